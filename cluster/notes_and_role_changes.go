@@ -137,7 +137,7 @@ func (l *loop) note(n core.Note) {
 		clear(l.history.notes)
 	}
 	now := note{text: n.Reason.String(), at: n.At}
-	now.lasting = slices.Contains([]core.Code{core.Skew, core.DirectorCount, core.NotHeardBy}, n.Reason.Code)
+	now.lasting = slices.Contains([]core.Code{core.Skew, core.DirectorCount, core.NotHeardBy, core.PacketLoss, core.LateConfirmations}, n.Reason.Code)
 	if n.Group != "" {
 		now.text = n.Group + ": " + now.text
 	}

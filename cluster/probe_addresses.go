@@ -24,10 +24,7 @@ type probe struct {
 }
 
 // maxUnanswered is how many consecutive probes of one VIP may remain unanswered
-// before the answers of the other VIPs of its group no longer count: the kernel
-// counts lifetimes in seconds, so the last VIP of a dead director may expire
-// one second after the first. The core still waits for its usual number of
-// unanswered probes, so only 14 lost in a row cause a wrong decision.
+// before the answers of the other VIPs of its group are only partial ones.
 const maxUnanswered = 2
 
 // claimPause is the minimum time between two announcements of other machines
@@ -113,12 +110,11 @@ func (l *loop) handleAnnouncement(c vip.Announcement) {
 	case l.probes[group] != nil:
 		p := l.probes[group]
 		p.silent[c.Addr] = 0
+		partial := false
 		for _, n := range p.silent {
-			if n > maxUnanswered {
-				return
-			}
+			partial = partial || n > maxUnanswered
 		}
-		l.push(core.Answered{Group: group, Interface: c.Interface, MAC: c.MAC})
+		l.push(core.Answered{Group: group, Interface: c.Interface, MAC: c.MAC, Partial: partial})
 	}
 	l.flush()
 }

@@ -65,9 +65,10 @@ func (w *neighborProbe) asked(name string) {
 	}
 }
 
-func (w *neighborProbe) unanswered(expiring bool) bool {
-	for _, f := range w.faces {
-		if f.silent < quietAfter && (!expiring || f.silent < quietAfterMany || f.streak < many) {
+func (g *group) unanswered() bool {
+	expiring := g.expiring()
+	for _, f := range g.probe.faces {
+		if f.silent < g.c.probesNeeded() && (!expiring || f.silent < quietAfterMany || f.streak < many) {
 			return false
 		}
 	}
@@ -76,9 +77,9 @@ func (w *neighborProbe) unanswered(expiring bool) bool {
 
 // undecided reports whether it is not clear yet if the VIPs answer: too few probes
 // were sent, or too few remained unanswered.
-func (w *neighborProbe) undecided() bool {
+func (w *neighborProbe) undecided(needed int) bool {
 	return slices.ContainsFunc(w.faces, func(f probedInterface) bool {
-		return f.silent < quietAfter && (f.silent > 0 || f.at == 0)
+		return f.silent < needed && (f.silent > 0 || f.at == 0)
 	})
 }
 
@@ -94,8 +95,13 @@ func (w *neighborProbe) answer() (mac MAC, at time.Duration) {
 
 // answered handles an answer to a probe. The answer counts if it comes from the
 // holder or, while a director is silent, from an unknown machine.
-func (g *group) answered(name string, mac MAC) {
-	c := g.c
+func (g *group) answered(in Answered) {
+	c, mac := g.c, in.MAC
+	// The kernel counts lifetimes in seconds, so the last VIP of a dead process may expire
+	// one second after the first. If packets are lost, a silent VIP doesn't show that.
+	if in.Partial && g.expiring() && !c.loss.on {
+		return
+	}
 	if slices.Contains(c.cfg.MACs, mac) {
 		return
 	}
@@ -113,7 +119,7 @@ func (g *group) answered(name string, mac MAC) {
 		return
 	}
 	for i := range g.probe.faces {
-		if f := &g.probe.faces[i]; f.name == name {
+		if f := &g.probe.faces[i]; f.name == in.Interface {
 			if f.streak++; f.silent > 0 {
 				f.streak = 0
 			}

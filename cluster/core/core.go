@@ -36,6 +36,10 @@ type Core struct {
 	leavesSent        int
 	leaveAt           time.Duration
 
+	loss, delays     symptom // lost messages; late confirmations of our leases
+	confirmationLate bool
+	lastShortDead    uint64 // sequence number of our last message before ownDead became longer
+
 	actions         []Action
 	witnessInterval time.Duration // Every of the last AskWitnesses
 	started         bool
@@ -86,6 +90,7 @@ func (c *Core) Step(now time.Duration, in Input) []Action {
 	}
 	in.apply(c) // runGroups then decides what to do
 	c.next = never
+	c.updateSymptoms()
 	c.runGroups()
 	c.stop()
 	c.ping()
@@ -195,7 +200,7 @@ func (c *Core) follows(p *peer) bool {
 // if our lease is about to expire: many lost messages, not a few, must make a
 // director look dead.
 func (c *Core) ping() {
-	all := slices.ContainsFunc(c.groups, (*group).leaseShort)
+	all := slices.ContainsFunc(c.groups, func(g *group) bool { return g.unconfirmedFor(c.cfg.Timers.overdue()) })
 	var whom []*peer
 	for _, p := range c.peers {
 		if c.late(p) {

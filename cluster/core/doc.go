@@ -19,6 +19,7 @@
 //   - witness_answers.go: whether a witness must have answered, and for how long its answer counts
 //   - address_answers.go: how many ARP requests must stay unanswered before a takeover; how many other machines that
 //     answer for an address are reported, and how often
+//   - loss_and_delays.go: longer times while packets are lost or answers are late, and when they end
 //   - active_director.go: how the holder renews and defends the addresses, for how long they last without it, how long
 //     they may take to come up, and when it drops them because it is cut off
 //   - flap_damping.go: for how long a director that often lost its addresses comes last; slows down frequent takeovers

@@ -1,10 +1,8 @@
 package core
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -18,6 +16,21 @@ type strain struct {
 	loss  float64
 	delay time.Duration // of a packet, at most
 	stall time.Duration // how long a process waits for a processor, at most, about twice a second
+
+	noticed bool // the directors use the longer times of loss_and_delays.go; if not, they never do
+}
+
+// pinSymptoms makes all directors use the longer times, or those of the profile.
+func (w *world) pinSymptoms(on bool) {
+	for _, n := range w.nodes {
+		s := &n.core.loss
+		if w.plan.quorum == Majority {
+			s = &n.core.delays
+		}
+		if *s = (symptom{on: s.on}); on {
+			s.until = never
+		}
+	}
 }
 
 // starve lets the process of n wait for a processor again and again. Its kernel
@@ -50,12 +63,13 @@ func strained(seed uint64, p plan, s strain) *world {
 	p.startHold = ms(500)
 	w := idle(seed, p)
 	w.check.off = true
+	w.pinSymptoms(s.noticed)
 	w.plan.loss, w.plan.delay = s.loss, max(s.delay, ms(1))
 	for _, n := range w.nodes {
 		w.starve(n, s.stall)
 	}
-	w.run(w.now + time.Second)
-	for w.active() == nil {
+	for end := w.now + time.Second; w.now < end || w.active() == nil; {
+		w.pinSymptoms(s.noticed)
 		w.run(w.now + ms(10))
 	}
 	return w
@@ -81,7 +95,7 @@ func (w *world) margin(holder *node) time.Duration {
 			if g.probe.on {
 				unanswered = g.probe.faces[0].silent
 			}
-			left = max(g.lastHolder.heard+g.lastHolder.dead-now, time.Duration(quietAfter-unanswered)*w.plan.timers.Burst)
+			left = max(g.lastHolder.heard+g.lastHolder.dead-now, time.Duration(n.core.probesNeeded()-unanswered)*w.plan.timers.Burst)
 		}
 	}
 	for _, n := range w.nodes {
@@ -92,75 +106,65 @@ func (w *world) margin(holder *node) time.Duration {
 	return left
 }
 
-// run is a simulated second. The seeds repeat it.
+// run is a simulation up to some time. The seeds repeat it.
 type run struct {
-	forks   []fork
-	closest time.Duration // the smallest margin
+	seed  uint64 // of the cluster
+	forks []fork
 }
 
-// fork is a time from which a run has other random numbers.
+// fork is a part of a run with its own random numbers.
 type fork struct {
-	at   time.Duration
-	seed uint64
+	seed  uint64
+	until time.Duration
 }
 
-// simulate repeats r until the margin is less than limit, and continues with
-// other random numbers.
-func simulate(p plan, s strain, r run, limit time.Duration, seed uint64) run {
-	w := strained(r.forks[0].seed, p, s)
+// extend repeats r and continues it with other random numbers until the margin is less
+// than limit. That must happen in the first second of the run, or soon after its last fork.
+func (r run) extend(p plan, s strain, limit time.Duration, seed uint64) (_ run, reached bool) {
+	w := strained(r.seed, p, s)
 	holder, end := w.active(), w.now+time.Second
-	out, todo := run{r.forks[:1:1], never}, r.forks[1:]
-	use := func(f fork) {
-		out.forks = append(out.forks, f)
-		w.rng = rand.New(rand.NewPCG(f.seed, 78))
-	}
-	for w.now < end && out.closest != moved {
-		for len(todo) > 0 && todo[0].at == w.now {
-			use(todo[0])
-			todo = todo[1:]
+	continueWhile := func(seed uint64, more func() bool) {
+		for w.rng = rand.New(rand.NewPCG(seed, 78)); more(); w.run(w.now + ms(1)) {
+			w.pinSymptoms(s.noticed)
 		}
-		if out.closest < limit {
-			use(fork{w.now, seed})
-			limit, todo = 0, nil
-		}
-		w.run(w.now + ms(1))
-		out.closest = min(out.closest, w.margin(holder))
 	}
-	return out
+	for _, f := range r.forks {
+		continueWhile(f.seed, func() bool { return w.now < f.until })
+	}
+	end = max(end, w.now+ms(200))
+	continueWhile(seed, func() bool { return w.now < end && w.margin(holder) >= limit })
+	return run{r.seed, append(slices.Clip(r.forks), fork{seed, w.now})}, w.margin(holder) < limit
 }
 
-// takeoversPerHour estimates how often the address moves although nothing but
-// the strain happens to the cluster. That is too rare to be counted, so it
-// uses adaptive multilevel splitting: the runs that stayed furthest from a
-// takeover are replaced by forks of the others, again and again, until all end
-// in one. The shares that remained each time, multiplied, are the probability of
-// a takeover in a run. It stops below enough.
-func takeoversPerHour(p plan, s strain, n int, enough float64, seed uint64) float64 {
-	rng := rand.New(rand.NewPCG(seed, 79))
+// takeoversPerHour estimates how often the address moves although nothing but the
+// strain happens to the cluster. That is too rare to be counted, so it uses multilevel
+// splitting: runs that came close to a takeover are extended until n of them come closer,
+// again and again. The shares that did so, multiplied, are the probability of a takeover in
+// a second. The result is only an upper limit if it is below enough, or if no run came closer.
+func takeoversPerHour(p plan, s strain, n int, enough float64) (rate float64, exact bool) {
+	rng := rand.New(rand.NewPCG(1, 79))
 	runs := make([]run, n)
 	for i := range runs {
-		runs[i] = simulate(p, s, run{forks: []fork{{seed: rng.Uint64()}}}, 0, 0)
+		runs[i].seed = rng.Uint64()
 	}
-	rate := float64(time.Hour / time.Second)
-	for rate > enough {
-		slices.SortFunc(runs, func(a, b run) int { return cmp.Compare(b.closest, a.closest) })
-		furthest := runs[0].closest
-		if furthest == moved {
-			return rate
+	rate = float64(time.Hour / time.Second)
+	for limit := deadAfterDelay; rate > enough; limit -= 3 * p.timers.Burst {
+		if limit < -ms(40) {
+			limit = moved + 1
 		}
-		k := 0
-		for k < n && runs[k].closest == furthest {
-			k++
+		var closer []run
+		tries := 0
+		for ; len(closer) < n && tries < 200*n; tries++ {
+			if r, ok := runs[tries%len(runs)].extend(p, s, limit, rng.Uint64()); ok {
+				closer = append(closer, r)
+			}
 		}
-		if k == n {
-			return math.NaN() // all ended at the same point: n is too small
-		}
-		rate *= 1 - float64(k)/float64(n)
-		for i := range k {
-			runs[i] = simulate(p, s, runs[k+rng.IntN(n-k)], furthest, rng.Uint64())
+		runs, rate = closer, rate*float64(max(len(closer), 1))/float64(tries)
+		if len(runs) == 0 || limit == moved+1 {
+			return rate, len(runs) > 0
 		}
 	}
-	return rate
+	return rate, false
 }
 
 // countedPerHour does the same by counting, for frequent takeovers.
@@ -170,6 +174,7 @@ func countedPerHour(p plan, s strain, span time.Duration) float64 {
 		w := strained(seed, p, s)
 		holder, begun := w.active(), w.now
 		for w.margin(holder) != moved && w.now < begun+span-total {
+			w.pinSymptoms(s.noticed)
 			w.run(w.now + ms(1))
 		}
 		if total += w.now - begun; w.margin(holder) == moved {
@@ -182,7 +187,8 @@ func countedPerHour(p plan, s strain, span time.Duration) float64 {
 // TestTakeoversPerHour compares the estimate with counting.
 func TestTakeoversPerHour(t *testing.T) {
 	p, s := plan{n: 3, quorum: Majority, timers: withDead(Standard, ms(200))}, strain{stall: ms(100)}
-	counted, estimated := countedPerHour(p, s, 15*time.Minute), takeoversPerHour(p, s, 100, 0, 1)
+	counted := countedPerHour(p, s, 15*time.Minute)
+	estimated, _ := takeoversPerHour(p, s, 100, 0)
 	if t.Logf("%.3g counted, %.3g estimated", counted, estimated); estimated < counted/2 || estimated > counted*2 {
 		t.Error("too different")
 	}
@@ -195,9 +201,9 @@ func withDead(t Timers, dead time.Duration) Timers {
 }
 
 // TestFalseTakeovers: clusters without a fault keep their addresses for 10⁶ hours
-// although the network loses 30 % of the packets.
+// although the network loses 30 % of the packets and processes wait for a processor.
 func TestFalseTakeovers(t *testing.T) {
-	strains := []strain{{.3, ms(10), 0}, {.3, ms(10), ms(40)}, {.3, ms(10), ms(100)}}
+	strains := []strain{{.3, ms(10), 0, false}, {.3, ms(10), ms(40), false}, {.3, ms(10), ms(100), false}, {.3, ms(10), ms(100), true}}
 	for _, c := range []struct {
 		n      int
 		quorum Policy
@@ -216,10 +222,16 @@ func TestFalseTakeovers(t *testing.T) {
 				row := fmt.Sprintf("| %d | `%s` | %d ms |", c.n, c.name, dead)
 				for j, s := range strains {
 					switch {
+					case s.noticed && i > 0:
+						row += " |"
 					case *simRates > 0:
-						row += fmt.Sprintf(" %.1g |", takeoversPerHour(p, s, *simRates, 1e-7, 1))
-					case i == 0 && j == 0 && c.name == "standard":
-						if rate := takeoversPerHour(p, s, 50, 1e-6, 1); !(rate <= 1e-6) {
+						rate, exact := takeoversPerHour(p, s, *simRates, 1e-7)
+						if !exact {
+							row += " <"
+						}
+						row += fmt.Sprintf(" %.1g |", rate)
+					case i == 0 && (c.name == "standard" && j == 0 || c.name == "fast" && c.n == 2 && s.noticed):
+						if rate, _ := takeoversPerHour(p, s, 10, 1e-6); rate > 1e-6 {
 							t.Errorf("%+v: %.2g false takeovers per hour", s, rate)
 						}
 					}

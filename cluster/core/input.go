@@ -24,6 +24,7 @@ type Asked struct{ Group, Interface string }
 type Answered struct {
 	Group, Interface string
 	MAC              MAC
+	Partial          bool // another VIP of the group has not answered several probes
 }
 
 // Claimed reports that another machine announced a VIP, or answered for it, while
@@ -109,7 +110,7 @@ func (in Asked) apply(c *Core) {
 }
 
 func (in Answered) apply(c *Core) {
-	c.withGroup(ID(in.Group), func(g *group) { g.answered(in.Interface, in.MAC) })
+	c.withGroup(ID(in.Group), func(g *group) { g.answered(in) })
 }
 
 func (in Claimed) apply(c *Core) {

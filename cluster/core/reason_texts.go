@@ -92,6 +92,10 @@ var (
 	TooManyPeers   = newCode("too-many-directors", "too many directors; %s is ignored")
 	SlowedDown     = newCode("slowed-down", "took over too often recently: waiting %n times as long")
 	FailoverFailed = newCode("failover-failed", "%t")
+
+	// Reported in notes while the times are longer than those of the profile.
+	PacketLoss        = newCode("packet-loss", "messages from the other director are often lost, so a takeover waits up to %a longer: check the network")
+	LateConfirmations = newCode("late-confirmations", "answers of the other directors are often late, so they wait %a before they replace this one: check the network and the load of the machines")
 )
 
 // Reason is why something happened or did not happen. It is comparable. String

@@ -32,6 +32,7 @@ func (c *Core) receive(m *Message) {
 		return
 	}
 	if m.Seq > p.maxSeq {
+		c.detectLoss(p, m.Seq)
 		p.maxSeq = m.Seq
 		p.heard, p.credit = c.now, 0
 	}
@@ -157,7 +158,7 @@ func (c *Core) state() *Advert {
 	a := &Advert{
 		Interval:    toMs(t.Interval),
 		Suspect:     toMs(t.Suspect),
-		Dead:        toMs(t.Dead),
+		Dead:        toMs(c.ownDead()),
 		Fence:       toMs(c.lifetime() + fenceMargin),
 		Directors:   uint8(c.cfg.Directors),
 		Reach:       uint8(c.witnessReplies.best()),

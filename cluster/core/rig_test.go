@@ -127,7 +127,7 @@ func (r *rig) run(d time.Duration, answers ...*actor) {
 		if r.now%ms(20) == 0 && r.c.groups[0].probe.on {
 			r.step(Asked{"web", "eth0"})
 			for _, a := range answers {
-				r.step(Answered{"web", "eth0", a.mac()})
+				r.step(Answered{"web", "eth0", a.mac(), false})
 			}
 		}
 		if r.c.NextDeadline() <= r.now {

@@ -347,7 +347,7 @@ func (n *node) probe(g, turn int) {
 		to.expire(g)
 		if to.addrs[g].present && !w.lost() && !w.lost() {
 			mac := to.mac
-			n.later(ms(1)/2, func() { n.step(Answered{name, "eth0", mac}) })
+			n.later(ms(1)/2, func() { n.step(Answered{name, "eth0", mac, false}) })
 		}
 	}
 	if n.core != nil && n.probing[g] > 0 {

@@ -159,7 +159,7 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 		// time without answers proves as little as a short time without adverts.
 		return Reason{Code: HeldRemote, Node: h.name}, false
 	}
-	if at > 0 && at >= g.suspectAt && g.probe.on && !g.probe.unanswered(g.expiring()) {
+	if at > 0 && at >= g.suspectAt && g.probe.on && !g.unanswered() {
 		if !silent {
 			return Reason{Code: UnknownHolder, MAC: mac}, false
 		}
@@ -168,7 +168,7 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 		}
 		return Reason{Code: WireAnswers, Node: h.name, MAC: mac}, false
 	}
-	if !g.probe.on || !g.probe.unanswered(g.expiring()) {
+	if !g.probe.on || !g.unanswered() {
 		return Reason{Code: WireAsked}, false
 	}
 	return Reason{}, true
@@ -218,7 +218,7 @@ func (g *group) askPace() {
 		long = g.lastHolder.fence
 	}
 	switch late := c.after(g.suspectAt + long + fenceMargin); {
-	case g.probe.undecided():
+	case g.probe.undecided(c.probesNeeded()):
 	case late:
 		every = max(3*every, ms(50))
 	default:

@@ -176,7 +176,7 @@ func (g *group) boundToHolder(candidate string) bool {
 func (g *group) stillServed(candidate string) bool {
 	_, at := g.probe.answer()
 	return g.state == Suspect && g.lastHolder.name != "" && g.lastHolder.gone == "" && g.lastHolder.name != candidate &&
-		at >= g.suspectAt && !g.probe.unanswered(g.expiring())
+		at >= g.suspectAt && !g.unanswered()
 }
 
 func (g *group) aborted(p *peer, m *Message) {
@@ -207,12 +207,20 @@ func (c *Core) leaseTime() time.Duration {
 // another director. The confirmation of each director counts from when the
 // confirmed message was sent.
 func (g *group) leasedUntil() (until time.Duration, confirmed int) {
+	return g.confirmedUntil(g.c.leaseTime(), g.c.ownDead()-g.c.cfg.Timers.Dead)
+}
+
+// confirmedUntil returns until when a majority confirms the holder, if each confirmation
+// counts for span. It counts for extra more if the message had the longer ownDead.
+func (g *group) confirmedUntil(span, extra time.Duration) (until time.Duration, confirmed int) {
 	c := g.c
-	span := c.leaseTime()
 	times := make([]time.Duration, 0, MaxPeers)
 	confirmed = 1
 	for _, p := range c.peers {
 		at, ok := c.confirmedAt(p, g.claimSeq)
+		if p.confirm > c.lastShortDead {
+			at += extra
+		}
 		voted := slices.Contains(g.vote.granted, p.name)
 		if voted && (!ok || at < g.vote.since) {
 			at, ok = g.vote.since, true
@@ -235,15 +243,14 @@ func (g *group) leasedUntil() (until time.Duration, confirmed int) {
 	return times[len(times)-need] + span, confirmed
 }
 
-// leaseShort reports whether the confirmation of the lease is late. Then all
-// directors get a ping.
-func (g *group) leaseShort() bool {
-	c := g.c
-	if c.cfg.Quorum != Majority || !g.state.Holds() {
+// unconfirmedFor reports whether this director holds the group by a lease, and the
+// last message that a majority has confirmed is older than d.
+func (g *group) unconfirmedFor(d time.Duration) bool {
+	if g.c.cfg.Quorum != Majority || !g.state.Holds() {
 		return false
 	}
-	until, _ := g.leasedUntil()
-	return until != never && c.after(until-c.leaseTime()+c.cfg.Timers.overdue())
+	until, _ := g.confirmedUntil(d, 0)
+	return g.c.after(until)
 }
 
 // directors returns the number of configured directors, or of present ones if that
