@@ -144,6 +144,10 @@ var smallFaults = []fault{
 		}
 		return func() {}
 	}},
+	{"ipvsd failover", func(s *soak, _ *rand.Rand, l *lb) func() {
+		tryOn(s.t, l.host, "failover", "--socket", l.socket()) // other faults may make it fail
+		return func() {}
+	}},
 	{"clocks step by an hour", func(s *soak, r *rand.Rand, _ *lb) func() {
 		step := []time.Duration{time.Hour, -time.Hour}[r.IntN(2)]
 		stepClock(s.t, step)
@@ -211,7 +215,7 @@ func newSoak(t *testing.T) *soak {
 		l.host.Run("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", l.state())
 	}
 	s.startWith(func(i int) string { return s.file(s.lbs[i]) })
-	s.load = s.client.Load("http://" + vip4 + "/")
+	s.load = s.client.Load("http://"+vip4+"/", lab.Every(50*time.Millisecond))
 	s.loads = append(s.loads, s.load)
 	return s
 }
@@ -329,7 +333,7 @@ func (s *soak) watchHolders(stop chan struct{}) (longest time.Duration) {
 		select {
 		case <-stop:
 			return longest
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(250 * time.Millisecond):
 		}
 		n := 0
 		for _, l := range s.lbs {
