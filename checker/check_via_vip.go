@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -85,7 +86,7 @@ func (e *env) openMarked(ctx context.Context, protocol int, spec *Spec, target n
 		if err != nil {
 			return nil, connectError(target.Addr(), err)
 		}
-		local, _ := unix.Getsockname(fd)
+		local, _ := syscall.Getsockname(fd)
 		key := stalePort{protocol, addrPort(local), target}
 		if e.stale.of(key, spec.Mark) {
 			_ = unix.Close(fd)
@@ -122,7 +123,7 @@ func ownAddress(spec *Spec, virtual netip.Addr) (netip.Addr, error) {
 		return netip.Addr{}, err
 	}
 	defer unix.Close(fd)
-	local, err := unix.Getsockname(fd)
+	local, err := syscall.Getsockname(fd)
 	if err != nil {
 		return netip.Addr{}, socketError(err)
 	}

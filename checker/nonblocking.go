@@ -25,6 +25,8 @@ func isAsync(p probe) bool {
 		return p.spec.Protocol == "tcp"
 	case *httpProbe:
 		return p.tls == nil
+	case *dialogueProbe:
+		return p.waitsOnlyForSocket()
 	}
 	return false
 }
@@ -59,6 +61,8 @@ type asyncRun struct {
 	got    []byte // bytes received so far, if the answer arrives in pieces
 	pieces int
 	ended  bool // the real server has closed its side
+
+	dialogue *coroutine // nil for connect and HTTP checks
 }
 
 func newReactor() (*reactor, error) {
@@ -87,14 +91,20 @@ func (r *reactor) wait(ctx context.Context, ready chan<- struct{}) {
 	})
 }
 
-func (s *schedule) startAsync(ctx context.Context, j *sharedCheck) {
-	f := &asyncRun{fd: -1, begun: s.now(), phase: connecting}
+func (s *schedule) startAsync(ctx context.Context, j *sharedCheck, now time.Duration) {
+	f := &asyncRun{fd: -1, begun: now, phase: connecting}
 	f.limit.job, j.async = j, f
 	if err := s.connect(ctx, j); err != nil {
 		s.finishAsync(j, failed(err, connecting, j.spec.Timeout), nil, s.now())
 		return
 	}
-	s.limits.add(&f.limit, int64((f.begun+j.spec.Timeout+tick-1)/tick))
+	s.setLimit(f, f.begun+j.spec.Timeout)
+}
+
+// setLimit sets when a check times out, relative to s.begun.
+func (s *schedule) setLimit(f *asyncRun, at time.Duration) {
+	s.limits.remove(&f.limit)
+	s.limits.add(&f.limit, int64((at+tick-1)/tick))
 }
 
 func (s *schedule) connect(ctx context.Context, j *sharedCheck) error {
@@ -145,12 +155,20 @@ func (s *schedule) serve(ctx context.Context) {
 // onReady continues one check after events on its socket.
 func (s *schedule) onReady(ctx context.Context, j *sharedCheck, events uint32, now time.Duration) {
 	f := j.async
+	if f.dialogue != nil {
+		f.dialogue.resume()
+		return
+	}
 	if f.phase == connecting {
 		switch {
 		case events&(unix.EPOLLERR|unix.EPOLLHUP) != 0:
 			s.finishAsync(j, failed(cmp.Or(socketErrno(f.fd), error(unix.ECONNRESET)), connecting, j.spec.Timeout), nil, now)
 			return
 		case events&unix.EPOLLOUT == 0:
+			return
+		}
+		if p, ok := j.probe.(*dialogueProbe); ok {
+			s.startDialogue(ctx, j, p)
 			return
 		}
 		if done := s.sendRequest(j, now); done {
@@ -253,6 +271,10 @@ func (s *schedule) moveToGoroutine(ctx context.Context, j *sharedCheck, begun []
 
 // expire ends a check that exceeded its timeout.
 func (s *schedule) expire(j *sharedCheck) {
+	if j.async.dialogue != nil {
+		j.async.dialogue.stop()
+		return
+	}
 	r := failed(os.ErrDeadlineExceeded, j.async.phase, j.spec.Timeout)
 	r.Sample = sample(j.async.got, "")
 	s.finishAsync(j, r, nil, s.now())
@@ -304,9 +326,13 @@ func (s *schedule) closeAll() {
 		return
 	}
 	for _, j := range s.reactor.active {
-		if j != nil {
-			rawClose(j.async.fd)
+		if j == nil {
+			continue
 		}
+		if j.async.dialogue != nil {
+			j.async.dialogue.stop()
+		}
+		rawClose(j.async.fd)
 	}
 	s.reactor.closeDelayed()
 	_ = s.reactor.file.Close()

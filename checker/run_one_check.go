@@ -99,12 +99,11 @@ func run(ctx context.Context, p probe, t *transcript) Result {
 // in ipvsd or in a library. It must not end the daemon, which also checks all other
 // real servers. It therefore returns a failed check and the stack trace.
 func recoverPanic(check func() Result) (r Result, stack []byte) {
-	start := time.Now()
 	defer func() {
 		if p := recover(); p != nil {
 			stack = debug.Stack()
 			r = bad("bug in ipvsd, please report it: panic: " + sample([]byte(fmt.Sprint(p)), ""))
-			r.Start, r.Duration = start, time.Since(start)
+			r.Start = time.Now()
 		}
 	}()
 	return check(), nil

@@ -41,6 +41,7 @@ type schedule struct {
 	begun    time.Time
 	turns    wheel                   // start times of checks
 	limits   wheel                   // deadlines of the checks that the Run goroutine runs
+	timerAt  int64                   // tick that the timer is set to; 0: none
 	jobs     map[uint64]*sharedCheck // see keyOf
 	seed     maphash.Seed
 	all      map[ID]checks
@@ -71,8 +72,8 @@ func (c *Checker) Run(ctx context.Context) error {
 
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	s.sleep(timer)
 	for {
+		s.sleep(timer)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -81,14 +82,13 @@ func (c *Checker) Run(ctx context.Context) error {
 			if next := c.next.Swap(nil); next != nil {
 				s.set(*next)
 			}
-			s.sleep(timer)
 		case o := <-c.ended:
 			s.finish(o)
 		case <-s.ready:
 			s.serve(ctx)
 		case <-timer.C:
+			s.timerAt = 0
 			s.fire(ctx)
-			s.sleep(timer)
 		}
 	}
 }
@@ -101,11 +101,10 @@ func (s *schedule) sleep(timer *time.Timer) {
 	if limit, some := s.limits.next(); some && (!ok || limit < next) {
 		next, ok = limit, true
 	}
-	if !ok {
-		timer.Reset(time.Hour)
-		return
+	if ok && next != s.timerAt {
+		s.timerAt = next
+		timer.Reset(time.Duration(next)*tick - s.now())
 	}
-	timer.Reset(time.Duration(next)*tick - s.now())
 }
 
 // fire ends checks that exceeded their timeout, starts checks that are due and
@@ -115,27 +114,32 @@ func (s *schedule) fire(ctx context.Context) {
 	now := s.now()
 	if s.reactor != nil {
 		s.reactor.closeDelayed()
+		s.serve(ctx) // if this process was paused, answers may be waiting that arrived in time
 	}
 	s.due = s.limits.advance(int64(now/tick), s.due[:0])
 	for _, j := range s.due {
 		s.expire(j)
 	}
+	now = s.now()
 	s.due = s.turns.advance(int64(now/tick), s.due[:0])
-	for _, j := range s.due {
-		s.start(ctx, j)
+	for i, j := range s.due {
+		if i%16 == 15 { // many starts take a while, which must not shorten the timeouts
+			now = s.now()
+		}
+		s.start(ctx, j, now)
 		s.reschedule(j, now)
 	}
 	clear(s.due)
 }
 
 // start starts j, either in the Run goroutine or in a new goroutine.
-func (s *schedule) start(ctx context.Context, j *sharedCheck) {
+func (s *schedule) start(ctx context.Context, j *sharedCheck, now time.Duration) {
 	if j.running {
 		return
 	}
 	j.running = true
 	if isAsync(j.probe) {
-		s.startAsync(ctx, j)
+		s.startAsync(ctx, j, now)
 		return
 	}
 	s.spawn(ctx, j, func() Result {
@@ -186,7 +190,7 @@ func (s *schedule) reschedule(j *sharedCheck, now time.Duration) {
 		j.phased = true
 		// About twenty groups per interval spread the load well enough, and the checks of one
 		// group share their wake-ups.
-		grain := min(max((j.spec.Interval/20).Truncate(tick), tick), 5*tick)
+		grain := min(max((j.spec.Interval/20).Truncate(tick), tick), 10*tick)
 		j.at = (now + rand.N(j.spec.Interval)).Truncate(grain) + grain
 	} else {
 		j.at += j.spec.Interval

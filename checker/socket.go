@@ -1,9 +1,11 @@
 package checker
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -18,7 +20,7 @@ import (
 // connection and that a check does not need. It implements net.Conn for crypto/tls and for
 // protocol libraries.
 type socket struct {
-	file  *os.File
+	file  socketFile
 	raw   syscall.RawConn
 	phase phase
 
@@ -28,6 +30,14 @@ type socket struct {
 
 	certUntil          time.Time // as in Result, set by the TLS handshake
 	onNeverEstablished func()    // if not nil, Close calls it when the connection was never established
+}
+
+// socketFile is an *os.File, or a coroutine.
+type socketFile interface {
+	io.Closer
+	SetDeadline(time.Time) error
+	SetReadDeadline(time.Time) error
+	SetWriteDeadline(time.Time) error
 }
 
 // phase is the phase of a check, for use in the reason of a failure.
@@ -86,7 +96,8 @@ func dial(protocol int, mark uint32, from netip.Addr, target netip.AddrPort) (fd
 // linger makes close reset the connection, so that the director does not keep it in
 // TIME_WAIT.
 func linger(fd int) {
-	_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+	reset := unix.Linger{Onoff: 1}
+	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_LINGER, uintptr(unsafe.Pointer(&reset)), unix.SizeofLinger, 0)
 }
 
 // socketErrno returns the error of a failed connection, or nil.
@@ -134,9 +145,10 @@ func (e *env) open(ctx context.Context, protocol int, spec *Spec, target netip.A
 
 // adopt returns a socket for fd and takes ownership of fd.
 func adopt(ctx context.Context, fd int, until time.Time) (*socket, error) {
-	s := &socket{file: os.NewFile(uintptr(fd), ""), phase: connecting, until: until, over: ctx.Done()}
+	file := os.NewFile(uintptr(fd), "")
+	s := &socket{file: file, phase: connecting, until: until, over: ctx.Done()}
 	var err error
-	if s.raw, err = s.file.SyscallConn(); err == nil {
+	if s.raw, err = file.SyscallConn(); err == nil {
 		err = s.file.SetDeadline(until)
 	}
 	if err != nil {
@@ -152,10 +164,9 @@ func adopt(ctx context.Context, fd int, until time.Time) (*socket, error) {
 func (s *socket) established() error {
 	var err error
 	if e := s.raw.Write(func(fd uintptr) bool {
-		if err = socketErrno(int(fd)); err != nil {
-			return true
+		if _, err = syscall.Getpeername(int(fd)); err == unix.ENOTCONN {
+			err = cmp.Or(socketErrno(int(fd)), err)
 		}
-		_, err = unix.Getpeername(int(fd))
 		return err != unix.ENOTCONN
 	}); e != nil {
 		return e
@@ -169,8 +180,9 @@ func (s *socket) established() error {
 // linger makes Close reset the connection.
 func (s *socket) linger() { _ = s.raw.Control(func(fd uintptr) { linger(int(fd)) }) }
 
-// addr returns the local or remote address of the connection, as read by of.
-func (s *socket) addr(of func(fd int) (unix.Sockaddr, error)) (end netip.AddrPort) {
+// addr returns the local or remote address of the connection, as read by of. The
+// functions of package unix would make a second system call, and not a raw one.
+func (s *socket) addr(of func(fd int) (syscall.Sockaddr, error)) (end netip.AddrPort) {
 	_ = s.raw.Control(func(fd uintptr) {
 		if sa, err := of(int(fd)); err == nil {
 			end = addrPort(sa)
@@ -179,7 +191,7 @@ func (s *socket) addr(of func(fd int) (unix.Sockaddr, error)) (end netip.AddrPor
 	return end
 }
 
-func (s *socket) local() netip.AddrPort { return s.addr(unix.Getsockname) }
+func (s *socket) local() netip.AddrPort { return s.addr(syscall.Getsockname) }
 
 // Close implements net.Conn.
 func (s *socket) Close() error {
@@ -205,11 +217,37 @@ func (s *socket) deadline(set func(time.Time) error, t time.Time) error {
 	}
 }
 
+// Read implements net.Conn.
+func (s *socket) Read(p []byte) (int, error) {
+	n, err := whenReady(s.raw.Read, unix.SYS_READ, p)
+	if n == 0 && err == nil && len(p) > 0 {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (s *socket) Write(p []byte) (written int, _ error) {
+	for {
+		n, err := whenReady(s.raw.Write, unix.SYS_WRITE, p[written:])
+		if written += n; err != nil || written == len(p) {
+			return written, err
+		}
+	}
+}
+
+// whenReady calls rawIO as soon as the socket is ready. wait is a method of socket.raw.
+func whenReady(wait func(func(uintptr) bool) error, call uintptr, p []byte) (n int, err error) {
+	late := wait(func(fd uintptr) bool {
+		n, err = rawIO(call, int(fd), p)
+		return err != unix.EAGAIN
+	})
+	return max(n, 0), cmp.Or(late, err)
+}
+
 // The other methods of net.Conn.
-func (s *socket) Read(p []byte) (int, error)        { return s.file.Read(p) }
-func (s *socket) Write(p []byte) (int, error)       { return s.file.Write(p) }
 func (s *socket) LocalAddr() net.Addr               { return net.TCPAddrFromAddrPort(s.local()) }
-func (s *socket) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(s.addr(unix.Getpeername)) }
+func (s *socket) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(s.addr(syscall.Getpeername)) }
 func (s *socket) SetDeadline(t time.Time) error     { return s.deadline(s.file.SetDeadline, t) }
 func (s *socket) SetReadDeadline(t time.Time) error { return s.deadline(s.file.SetReadDeadline, t) }
 
@@ -250,11 +288,11 @@ func sockaddr(a netip.Addr, zone uint32) unix.Sockaddr {
 	return &unix.SockaddrInet6{Addr: a.As16(), ZoneId: zone}
 }
 
-func addrPort(sa unix.Sockaddr) netip.AddrPort {
+func addrPort(sa syscall.Sockaddr) netip.AddrPort {
 	switch sa := sa.(type) {
-	case *unix.SockaddrInet4:
+	case *syscall.SockaddrInet4:
 		return netip.AddrPortFrom(netip.AddrFrom4(sa.Addr), uint16(sa.Port))
-	case *unix.SockaddrInet6:
+	case *syscall.SockaddrInet6:
 		return netip.AddrPortFrom(netip.AddrFrom16(sa.Addr), uint16(sa.Port))
 	}
 	return netip.AddrPort{}

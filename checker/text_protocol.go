@@ -56,20 +56,30 @@ type dialogueProbe struct {
 }
 
 func (p *dialogueProbe) check(ctx context.Context, t *transcript) Result {
-	s := &session{dialogueProbe: p, t: t, until: time.Now().Add(p.spec.Timeout), expecting: "the greeting"}
+	s := p.newSession(time.Now(), t)
+	s.dial(ctx, p.spec.Target.Port())
+	return s.run(ctx)
+}
+
+func (p *dialogueProbe) newSession(start time.Time, t *transcript) *session {
+	s := &session{dialogueProbe: p, t: t, until: start.Add(p.spec.Timeout), expecting: "the greeting"}
 	// FTP servers require that a data connection resumes the TLS session of the control
 	// connection, so that no other client can fetch the file.
 	if p.spec.Type == FTP && p.tls != nil {
 		s.resume = tls.NewLRUClientSessionCache(1)
 	}
+	return s
+}
+
+// run runs the dialogue and closes the connection.
+func (s *session) run(ctx context.Context) Result {
 	defer s.close()
-	s.dial(ctx, p.spec.Target.Port())
-	if p.tls != nil && !p.spec.StartTLS {
+	if s.tls != nil && !s.spec.StartTLS {
 		s.tlsHandshake()
 	}
 	var r Result
 	if s.err == nil {
-		r = p.talk(ctx, s)
+		r = s.talk(ctx, s)
 	}
 	if s.err != nil {
 		r = s.failure()
@@ -78,8 +88,8 @@ func (p *dialogueProbe) check(ctx context.Context, t *transcript) Result {
 		r.CertUntil = s.plain.certUntil
 	}
 	if r.Sample == "" {
-		p.last = sample(s.received, p.last)
-		r.Sample = p.last
+		s.last = sample(s.received, s.last)
+		r.Sample = s.last
 	}
 	r.Reason, r.Sample = s.redact(r.Reason), s.redact(r.Sample)
 	s.ok = r.OK
@@ -109,10 +119,13 @@ type session struct {
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, maxLine) }}
 
 func (s *session) dial(ctx context.Context, port uint16) {
-	if s.plain, s.err = s.env.connect(ctx, s.spec, netip.AddrPortFrom(s.spec.Target.Addr(), port), s.until, s.t); s.err != nil {
-		return
+	if s.plain, s.err = s.env.connect(ctx, s.spec, netip.AddrPortFrom(s.spec.Target.Addr(), port), s.until, s.t); s.err == nil {
+		s.use(s.plain)
 	}
-	s.conn = &limitedConn{Conn: s.plain, now: traffic{left: maxDialog}}
+}
+
+func (s *session) use(plain *socket) {
+	s.plain, s.conn = plain, &limitedConn{Conn: plain, now: traffic{left: maxDialog}}
 	s.in = readers.Get().(*bufio.Reader)
 	s.in.Reset(s.conn)
 }
