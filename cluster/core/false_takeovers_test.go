@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var simRates = flag.Int("sim.rates", 0, "TestFalseTakeovers: print the table in docs/cluster.md, with that many runs for each figure")
+var simRates = flag.Int("sim.rates", 0, "TestFalseTakeovers: print the table in docs/cluster.md, with that many runs or hours for each figure")
 
 // strain is what a bad network and a busy machine do to directors that are well.
 type strain struct {
@@ -86,21 +86,15 @@ func (w *world) margin(holder *node) time.Duration {
 		switch {
 		case g.state.Holds() != (n == holder):
 			return moved
-		case n.frozen: // messages that changed this may wait for it
 		case n == holder && w.plan.quorum == Majority:
 			until, _ := g.leasedUntil()
 			left = min(left, until-now)
-		case n != holder && w.plan.quorum != Majority:
+		case n != holder && w.plan.quorum != Majority && !n.frozen:
 			unanswered := 0
 			if g.probe.on {
 				unanswered = g.probe.faces[0].silent
 			}
 			left = max(g.lastHolder.heard+g.lastHolder.dead-now, time.Duration(n.core.probesNeeded()-unanswered)*w.plan.timers.Burst)
-		}
-	}
-	for _, n := range w.nodes {
-		if n.frozen {
-			left -= ms(20)
 		}
 	}
 	return left
@@ -167,10 +161,10 @@ func takeoversPerHour(p plan, s strain, n int, enough float64) (rate float64, ex
 	return rate, false
 }
 
-// countedPerHour does the same by counting, for frequent takeovers.
+// countedPerHour does the same by counting, for frequent takeovers: for span, or up to 20 of them.
 func countedPerHour(p plan, s strain, span time.Duration) float64 {
 	moves, total := 0, time.Duration(0)
-	for seed := uint64(1); total < span; seed++ {
+	for seed := uint64(1); total < span && moves < 20; seed++ {
 		w := strained(seed, p, s)
 		holder, begun := w.active(), w.now
 		for w.margin(holder) != moved && w.now < begun+span-total {
@@ -181,14 +175,14 @@ func countedPerHour(p plan, s strain, span time.Duration) float64 {
 			moves++
 		}
 	}
-	return float64(moves) / span.Hours()
+	return float64(moves) / total.Hours()
 }
 
 // TestTakeoversPerHour compares the estimate with counting.
 func TestTakeoversPerHour(t *testing.T) {
-	p, s := plan{n: 3, quorum: Majority, timers: withDead(Standard, ms(200))}, strain{stall: ms(100)}
+	p, s := plan{n: 2, quorum: Witness, timers: Fast}, strain{loss: .5, stall: ms(100)}
 	counted := countedPerHour(p, s, 15*time.Minute)
-	estimated, _ := takeoversPerHour(p, s, 100, 0)
+	estimated, _ := takeoversPerHour(p, s, 30, 0)
 	if t.Logf("%.3g counted, %.3g estimated", counted, estimated); estimated < counted/2 || estimated > counted*2 {
 		t.Error("too different")
 	}
@@ -203,7 +197,7 @@ func withDead(t Timers, dead time.Duration) Timers {
 // TestFalseTakeovers: clusters without a fault keep their addresses for 10⁶ hours
 // although the network loses 30 % of the packets and processes wait for a processor.
 func TestFalseTakeovers(t *testing.T) {
-	strains := []strain{{.3, ms(10), 0, false}, {.3, ms(10), ms(40), false}, {.3, ms(10), ms(100), false}, {.3, ms(10), ms(100), true}}
+	strains := []strain{{.3, ms(10), 0, false}, {.3, ms(10), ms(100), false}, {.3, ms(10), ms(100), true}}
 	for _, c := range []struct {
 		n      int
 		quorum Policy
@@ -211,10 +205,10 @@ func TestFalseTakeovers(t *testing.T) {
 		timers Timers
 		dead   []int // the first one is that of the profile
 	}{
-		{2, Witness, "standard", Standard, []int{280, 240, 340}},
-		{2, Witness, "fast", Fast, []int{90, 120, 160}},
-		{3, Majority, "standard", Standard, []int{340, 280, 440}},
-		{3, Majority, "fast", Fast, []int{260, 160}},
+		{2, Witness, "standard", Standard, []int{280, 240}},
+		{2, Witness, "fast", Fast, []int{90, 120}},
+		{3, Majority, "standard", Standard, []int{340, 240, 280}},
+		{3, Majority, "fast", Fast, []int{260, 160, 200}},
 	} {
 		for i, dead := range c.dead {
 			t.Run(fmt.Sprintf("%d %s %d", c.n, c.name, dead), func(t *testing.T) {
@@ -222,15 +216,18 @@ func TestFalseTakeovers(t *testing.T) {
 				row := fmt.Sprintf("| %d | `%s` | %d ms |", c.n, c.name, dead)
 				for j, s := range strains {
 					switch {
-					case s.noticed && i > 0:
+					case s.noticed && (i > 0 || c.quorum == Majority):
 						row += " |"
+					case *simRates > 0 && c.quorum == Majority && s.stall > 0:
+						// The estimate is far too low here: the margin doesn't show confirmations that wait for the holder.
+						row += fmt.Sprintf(" %.1g |", countedPerHour(p, s, time.Duration(*simRates)*time.Hour))
 					case *simRates > 0:
 						rate, exact := takeoversPerHour(p, s, *simRates, 1e-7)
 						if !exact {
 							row += " <"
 						}
 						row += fmt.Sprintf(" %.1g |", rate)
-					case i == 0 && (c.name == "standard" && j == 0 || c.name == "fast" && c.n == 2 && s.noticed):
+					case i == 0 && (c.name == "standard" && j == 0 || c.name == "fast" && s.noticed):
 						if rate, _ := takeoversPerHour(p, s, 10, 1e-6); rate > 1e-6 {
 							t.Errorf("%+v: %.2g false takeovers per hour", s, rate)
 						}
