@@ -264,8 +264,8 @@ func (d *Director) Run(ctx context.Context) error {
 	if err := l.start(ctx); err != nil {
 		return err
 	}
-	next := time.Now()     // time of the next full round
-	var took time.Duration // of the last round for new verdicts
+	next := time.Now()  // time of the next full round
+	var pause time.Time // no round for new verdicts until then
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -298,9 +298,7 @@ func (d *Director) Run(ctx context.Context) error {
 		case <-d.overrides.FilesChanged():
 			d.overrides.WarnUnknownFiles()
 		case <-d.opts.Checks.Changed():
-			// With thousands of real servers, a round takes longer than a check. The
-			// verdicts of this time share one round.
-			time.Sleep(min(4*took, maxVerdictDelay))
+			time.Sleep(time.Until(pause))
 			full = !time.Now().Before(next) // always for the first round
 		case <-timer.C:
 		case <-l.health.Compare.C:
@@ -312,7 +310,9 @@ func (d *Director) Run(ctx context.Context) error {
 		err := l.round(ctx, full)
 		l.recorder.flushEvents()
 		if !full {
-			took = time.Since(began)
+			// With thousands of real servers, a round takes longer than a check. The
+			// verdicts of the pause share one round.
+			pause = time.Now().Add(min(4*time.Since(began), maxVerdictDelay))
 		}
 		if err != nil {
 			return err
