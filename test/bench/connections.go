@@ -21,23 +21,24 @@ func benchConnections(b *bench) {
 	d.settled()
 	none := d.moves()
 	d.client.FillTables(netip.MustParseAddrPort(shared+":80"), netip.MustParseAddrPort(d.webs[0]+":80"), func() bool {
-		return !slices.ContainsFunc(d.directors[:], func(l *director) bool { return l.connections() < million })
+		return !slices.ContainsFunc(d.directors[:], func(l *director) bool { return l.connections("port80") < million })
 	})
 	full := d.moves()
-	for i, what := range []string{"planned failover, a million connections in the table", "status, a million connections in the table"} {
+	for i, what := range []string{"planned failover", "status", "sync of a new connection", "outage after a cut cable"} {
 		with, without := median(full.took[i]), median(none.took[i])
 		b.report.row(row{
-			what: what, ours: ms(with), peer: "without connections " + ms(without), ratio: quotient(with, without),
-			bar: "< 1 s, 0 failed", pass: with < time.Second && full.failed == 0,
+			what: what + ", a million connections in the table", ours: ms(with), peer: "without connections " + ms(without),
+			ratio: quotient(with, without), bar: "≤ 50 ms more", pass: with <= without+50*time.Millisecond && full.failed == 0,
 		})
 	}
-	b.report.note("%d of %d requests failed, %d of %d without connections", full.failed, full.sent, none.failed, none.sent)
+	b.report.note("%d connections were left at the end", d.directors[0].connections("port80"))
+	b.report.note("planned failovers: %d of %d requests failed, %d of %d without connections", full.failed, full.sent, none.failed, none.sent)
 }
 
-// moves is what some planned failovers took, and what happened to the requests
-// of a client meanwhile.
+// moves is what some failovers took, and what happened to the requests of a
+// client during the planned ones.
 type moves struct {
-	took         [2][]time.Duration // the failover, and a status after it
+	took         [4][]time.Duration // in the order of the rows
 	sent, failed int
 }
 
@@ -63,18 +64,43 @@ func (d *duo) moves() (m moves) {
 		m.sent += r.Sent
 		m.failed += len(r.Failed)
 	}
+	for range rounds {
+		m.took[2] = append(m.took[2], d.syncLag())
+	}
+	cut := faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == "cable cut" })]
+	for range rounds {
+		o := d.hit(cut)
+		if o.void != "" || !o.kept {
+			d.b.stage.Fatalf("cable cut: the connection was not kept. %s", o.void)
+		}
+		m.took[3] = append(m.took[3], o.outage)
+	}
 	return m
 }
 
-// connections is the number of established ones that the kernel counts.
-func (l *director) connections() (n int) {
+// syncLag returns how long it takes until the standby has a new connection.
+func (d *duo) syncLag() time.Duration {
+	_, other := d.settled()
+	time.Sleep(known) // until the ends of earlier connections have arrived
+	before, start := other.connections("port7"), time.Now()
+	defer d.client.Hold("tcp", sharedEcho).Stop()
+	for other.connections("port7") <= before && time.Since(start) < patience {
+		time.Sleep(20 * time.Millisecond)
+	}
+	return time.Since(start)
+}
+
+// connections is the number of established ones that the kernel counts for a virtual service.
+func (l *director) connections(virtual string) (n int) {
 	s, err := l.api.Status(context.Background())
 	if err != nil {
 		return 0
 	}
 	for _, v := range s.Virtuals {
 		for _, r := range v.Reals {
-			n += int(r.Active)
+			if v.Name == virtual {
+				n += int(r.Active)
+			}
 		}
 	}
 	return n

@@ -53,10 +53,7 @@ func benchCPU(b *bench) {
 		ratio: quotient(o, k), bar: "≤ 1.0 ×", pass: o <= k,
 	})
 	b.report.note("%s; by /proc/PID/stat the daemon's alone is %s, keepalived's %s", what, ms(ours.daemon), ms(ka.daemon))
-	b.report.row(row{
-		what: "  checks a second", ours: fmt.Sprintf("%.0f", ours.rate), peer: fmt.Sprintf("keepalived %.0f", ka.rate),
-		ratio: quotient(ours.rate, ka.rate),
-	})
+	b.report.note("%.0f checks a second, keepalived %.0f", ours.rate, ka.rate)
 	b.report.row(row{
 		what: "  its 5 real servers at 1 s", ours: ms(o), peer: fmt.Sprintf("ldirectord %s, %.1f/s", ms(l), ld.rate),
 		ratio: quotient(o, l),

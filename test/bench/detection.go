@@ -37,10 +37,10 @@ func benchDeath(b *bench) {
 	})
 
 	p = s.keepalived(small)
-	kaAfter, ka := s.deaths(kernel, p, web, 3)
+	kaAfter, ka := s.deaths(kernel, p, web, rounds)
 	s.end(p)
 	p = s.ldirectord(small)
-	ldAfter, ld := s.deaths(kernel, p, web, 3)
+	ldAfter, ld := s.deaths(kernel, p, web, rounds)
 	s.end(p)
 	for _, peer := range []struct {
 		name         string

@@ -11,24 +11,15 @@ import (
 
 const wide = "%-16s %-17s %4s  %9s %9s  %14s  %9s %9s  %6s %5s  %6s  %s\n"
 
-// benchFailover lets everything befall the active director of two, of each
-// kind in turn, so that a slow moment of the machine falls on all alike.
-func benchFailover(b *bench) {
+// bench applies the fault to the active director of two, of each kind in turn.
+func (f fault) bench(b *bench) {
 	s := b.segment(lab.New(b.stage), "lan", 2)
-	var duos []*duo
-	for _, k := range kinds {
-		duos = append(duos, s.duo(k))
-	}
 	b.report.line(wide, "fault", "directors", "runs", "outage", "worst", "failed of all", "taken in", "worst", "kept", "left", "ratio", "bar")
-	for _, f := range faults {
-		done := map[string]*tally{}
-		for _, d := range duos {
-			if f.oursOnly && !d.ours() {
-				continue
-			}
-			t := d.suffer(f)
-			done[d.name] = t
-			b.report.tally(f, d.kind, t, done[d.beside])
+	done := map[string]*tally{}
+	for _, k := range kinds {
+		if k.ours() || !f.oursOnly {
+			done[k.name] = s.duo(k).suffer(f)
+			b.report.tally(f, k, done[k.name], done[k.beside])
 		}
 	}
 	for _, text := range []string{
@@ -38,7 +29,6 @@ func benchFailover(b *bench) {
 	} {
 		b.report.note("%s", text)
 	}
-	b.heals(s)
 }
 
 // suffer starts the duo, lets the fault befall it again and again, and stops it.
@@ -165,7 +155,7 @@ func (r *report) tally(f fault, k kind, t, ours *tally) {
 	if outage := median(t.outages); ours != nil && ours.runs() > 0 && outage > 0 {
 		q := quotient(median(ours.outages), outage)
 		ratio = fmt.Sprintf("%.2f", q)
-		r.keep(row{what: "outage: " + f.name, ours: whole(median(ours.outages)), peer: k.name + " " + whole(outage), ratio: q})
+		r.keep(row{what: "outage for clients, " + f.name + ", " + k.beside, ours: whole(median(ours.outages)), peer: k.name + " " + whole(outage), ratio: q})
 	}
 	if k.ours() {
 		missed := t.misses(f.bar, k.profile == "fast")

@@ -40,7 +40,7 @@ const (
 // faults in the order in which they are measured.
 var faults = []fault{
 	{
-		name: "failover", oursOnly: true, bar: bar{clean: true},
+		name: "planned", oursOnly: true, bar: bar{clean: true},
 		// What the command does, without the start of its process.
 		hurt: func(d *duo, l *director) {
 			var a status.FailoverResult

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime"
-	"syscall"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -39,30 +41,37 @@ func meter(ctx context.Context, link string) {
 	}
 }
 
-// outside runs this very program in the lab, which may write to dir: by a virtual
-// clock, or in real time with the meter beside it.
-func outside(dir string, clock bool) (int, error) {
+// outside runs one measurement of this program in a lab, which may write to dir: by a
+// virtual clock, or in real time with the meter beside it.
+func outside(ctx context.Context, dir string, m measurement) error {
 	exe, err := os.Executable()
 	if err != nil {
-		return 1, err
+		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	flags := os.Args[1 : len(os.Args)-flag.NArg()]
+	job := lab.Job{
+		Argv: slices.Concat([]string{exe}, flags, []string{m.name}), Env: os.Environ(), Writable: []string{dir},
+		Stdout: os.Stdout, Stderr: os.Stderr, Limit: 3 * time.Hour, // the flags can make a measurement long
+	}
+	var meters sync.WaitGroup
+	defer meters.Wait()
+	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	job := lab.Job{Argv: append([]string{exe}, os.Args[1:]...), Env: os.Environ(), Writable: []string{dir}, Stdout: os.Stdout, Stderr: os.Stderr}
-	if clock {
-		if job.Clock, err = lab.BuildClock(dir); err != nil {
-			return 1, err
-		}
-		return lab.Exec(ctx, job)
+	if !m.clocked {
+		link := filepath.Join(dir, "meter")
+		meters.Go(func() { meter(ctx, link) })
+		job.Env = append(job.Env, meterVar+"="+link)
+	} else if job.Clock, err = lab.BuildClock(dir); err != nil {
+		return err
 	}
-	link := filepath.Join(dir, "meter")
-	go meter(ctx, link)
-	job.Env = append(job.Env, meterVar+"="+link)
 	status, err := lab.Exec(ctx, job)
-	if load, most := busy(); load > most {
+	if load, most := busy(); load > most && !m.clocked {
 		fmt.Printf("NOTE: this machine has other work, too (load %.1f, the lab's part is 1): times are too long\n", load)
 	}
-	return status, err
+	if err == nil && status != 0 {
+		err = errors.New("not measured")
+	}
+	return err
 }
 
 // busy is the machine's load over the last minutes, and what it may be.

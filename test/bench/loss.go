@@ -26,10 +26,10 @@ var strains = []strain{
 
 const narrow = "%-12s %-17s %6s %11s  %10s %18s  %12s %12s\n"
 
-// benchLoss has many duos at once, each on a segment of its own, that nothing
+// bench has many duos at once, each on a segment of its own, that nothing
 // befalls but a bad network or a busy machine: every move of the address is one
 // too many. Ours and the keepalived that they are compared with run together.
-func benchLoss(b *bench) {
+func (s strain) bench(b *bench) {
 	net := lab.New(b.stage)
 	var groups []*group
 	for _, k := range kinds {
@@ -39,40 +39,38 @@ func benchLoss(b *bench) {
 	for _, ours := range groups {
 		for _, peer := range groups {
 			if peer.beside == ours.name {
-				b.strain(ours, peer)
+				b.strain(s, ours, peer)
 			}
 		}
 	}
 }
 
-// strain starts groups of duos, lets every strain befall them all together, and
+// strain starts groups of duos, applies the strain to all of them, and
 // stops them.
-func (b *bench) strain(groups ...*group) {
+func (b *bench) strain(s strain, groups ...*group) {
 	for _, g := range groups {
 		g.start()
 	}
-	for _, s := range strains {
-		for _, g := range groups {
-			g.rest()
-		}
-		before := map[string]int{}
-		for _, g := range groups {
-			before[g.name] = g.masters()
-		}
-		clock := watchClock()
-		start, end := b.bear(groups, s)
-		pauses := clock.stop()
-		for _, g := range groups {
-			moves, none, many := g.moves(start, end)
-			if !g.ours() {
-				moves = g.masters() - before[g.name]
-			}
-			hours := end.Sub(start).Hours() * float64(len(g.duos))
-			b.report.line(narrow, s.name, g.name, fmt.Sprint(len(g.duos)), fmt.Sprintf("%.2f", hours), fmt.Sprint(moves),
-				fmt.Sprintf("%.1f", float64(moves)/hours), fmt.Sprintf("%.1f s", none.Seconds()), fmt.Sprintf("%.1f s", many.Seconds()))
-		}
-		b.confess(pauses, groups[0])
+	for _, g := range groups {
+		g.rest()
 	}
+	before := map[string]int{}
+	for _, g := range groups {
+		before[g.name] = g.masters()
+	}
+	clock := watchClock()
+	start, end := b.bear(groups, s)
+	pauses := clock.stop()
+	for _, g := range groups {
+		moves, none, many := g.moves(start, end)
+		if !g.ours() {
+			moves = g.masters() - before[g.name]
+		}
+		hours := end.Sub(start).Hours() * float64(len(g.duos))
+		b.report.line(narrow, s.name, g.name, fmt.Sprint(len(g.duos)), fmt.Sprintf("%.2f", hours), fmt.Sprint(moves),
+			fmt.Sprintf("%.1f", float64(moves)/hours), fmt.Sprintf("%.1f s", none.Seconds()), fmt.Sprintf("%.1f s", many.Seconds()))
+	}
+	b.confess(pauses, groups[0])
 	for _, g := range groups {
 		g.stop()
 	}

@@ -2,7 +2,7 @@
 // and keepalived, ldirectord and ipvsadm as Debian has them. "make bench" calls
 // it. It keeps the results in docs/performance.md.
 //
-//	bench [-ipvsd bin/ipvsd] [-runs 10] [-few 3] [-minutes 3] [-pairs 4] [-v] [NAME...]
+//	bench [-ipvsd bin/ipvsd] [-runs 5] [-few 3] [-minutes 3] [-pairs 4] [-v] [NAME...]
 //
 // NAME is one of the measurements, all of them if none is named. It prints one
 // line for each figure, with the bar it has to reach, and exits with 0 whether
@@ -22,44 +22,69 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
 	"github.com/ipvsd/ipvsd/test/lab/quickstart"
 )
 
-// measurements in the order in which they run.
-var measurements = []measurement{
-	{"table", benchTable},
-	{"start", benchStart},
-	{"death", benchDeath},
-	{"cpu", benchCPU},
-	{"mixed", benchMixed},
-	{"memory", benchMemory},
-	{"scrape", benchScrape},
-	{"failover", benchFailover},
-	{"idle", benchIdle},
-	{"loss", benchLoss},
-}
-
-// clocked are measurements by the lab's virtual clock, which doesn't depend on
-// how fast the lab is.
-var clocked = []measurement{{"scale", benchScale}, {"connections", benchConnections}}
-
+// measurement is a part of the benchmark. Each has a lab of its own, and takes less
+// than ten minutes with the default options.
 type measurement struct {
-	name string
-	run  func(*bench)
+	name    string
+	run     func(*bench)
+	clocked bool // by the lab's virtual clock, which doesn't depend on how fast the lab is
 }
 
-// wanted returns the measurements that are named; all if none is.
-func wanted(list []measurement, names []string) []measurement {
-	return slices.DeleteFunc(slices.Clone(list), func(m measurement) bool { return len(names) > 0 && !slices.Contains(names, m.name) })
+// measurements returns all of them, in the order in which they run.
+func measurements() []measurement {
+	all := []measurement{
+		{name: native},
+		{name: "table", run: benchTable},
+		{name: "start", run: benchStart},
+		{name: "death", run: benchDeath},
+		{name: "cpu", run: benchCPU},
+		{name: "mixed", run: benchMixed},
+		{name: "memory", run: benchMemory},
+		{name: "scrape", run: benchScrape},
+		{name: "idle", run: benchIdle},
+		{name: "scale", run: benchScale, clocked: true},
+		{name: "connections", run: benchConnections, clocked: true},
+		{name: "partition", run: benchPartition},
+	}
+	for _, f := range faults {
+		all = append(all, measurement{name: "failover/" + strings.ReplaceAll(f.name, " ", "-"), run: f.bench})
+	}
+	for _, s := range strains {
+		all = append(all, measurement{name: "loss/" + strings.Fields(s.name)[0], run: s.bench})
+	}
+	return all
+}
+
+// wanted returns the measurements that are named; all if none is. "loss" stands for all
+// that begin with "loss/".
+func wanted(names []string) (list []measurement, _ error) {
+	if len(names) == 0 {
+		return measurements(), nil
+	}
+	for _, name := range names {
+		found := slices.DeleteFunc(measurements(), func(m measurement) bool { return !strings.HasPrefix(m.name+"/", name+"/") })
+		if len(found) == 0 {
+			return nil, fmt.Errorf("there is no part %q; go run ./test/bench -h lists them", name)
+		}
+		list = append(list, found...)
+	}
+	return list, nil
 }
 
 // bench is one run.
@@ -105,7 +130,7 @@ func main() {
 	}
 	var o options
 	flag.StringVar(&o.ipvsd, "ipvsd", "bin/ipvsd", "the binary to measure")
-	flag.IntVar(&o.runs, "runs", 10, "failover: runs of a fault whose worst case counts")
+	flag.IntVar(&o.runs, "runs", 5, "failover: runs of a fault whose worst case counts")
 	flag.IntVar(&o.few, "few", 3, "failover: runs of the other faults, and of keepalived's")
 	flag.Float64Var(&o.minutes, "minutes", 3, "loss: minutes of each kind of loss")
 	flag.IntVar(&o.pairs, "pairs", 4, "loss: pairs of directors of each kind, half as many fast ones")
@@ -113,8 +138,7 @@ func main() {
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench [FLAG...] [NAME...]")
 		flag.PrintDefaults()
-		fmt.Fprintf(os.Stderr, "  %s\n", native)
-		for _, m := range slices.Concat(measurements, clocked) {
+		for _, m := range measurements() {
 			fmt.Fprintf(os.Stderr, "  %s\n", m.name)
 		}
 	}
@@ -127,76 +151,67 @@ func main() {
 		err = errors.New("-runs, -few and -pairs are 1 at least")
 	}
 	o.ipvsd = path
-	if err != nil {
+	list, unknown := wanted(flag.Args())
+	if err := errors.Join(err, unknown); err != nil {
 		fmt.Fprintf(os.Stderr, "bench: %v\n", err)
 		os.Exit(1)
 	}
 	if !lab.Inside() {
-		status, err := everything(flag.Args())
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "bench: %v\n", err)
-			status = max(status, 1)
-		}
-		os.Exit(status)
+		os.Exit(runAll(list))
 	}
 	_ = os.Unsetenv(quickstart.Variable) // it takes memory and changes how long a start takes
-	os.Exit(inside(o, flag.Args()))
+	os.Exit(inside(o, list[0]))
 }
 
 // native is the measurement that needs no lab.
 const native = "thousands"
 
-// everything runs what needs no lab, then the lab in real time, then by its own clock.
-func everything(names []string) (status int, err error) {
-	dir, err := os.MkdirTemp("", "ipvsd-bench-")
-	if err != nil {
-		return 1, err
-	}
-	defer os.RemoveAll(dir)
-	results := filepath.Join(dir, "results")
-	if err := os.Setenv(resultsVar, results); err != nil {
-		return 1, err
-	}
-	if len(names) == 0 || slices.Contains(names, native) {
-		start := time.Now()
-		r := newReport(os.Stdout)
-		err = benchThousands(r)
-		r.end(time.Since(start))
-	}
-	for _, clock := range []bool{false, true} {
-		if err == nil && len(wanted(inLab(clock), names)) > 0 {
-			var failed int
-			failed, err = outside(dir, clock)
-			status = max(status, failed)
+// runAll runs the measurements and updates the page after each. It continues after one that fails.
+func runAll(list []measurement) (status int) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	for _, m := range list {
+		if ctx.Err() != nil {
+			return 1
 		}
-	}
-	return status, errors.Join(err, updatePage(results, len(names) == 0 && status == 0 && err == nil))
-}
-
-func inLab(clock bool) []measurement {
-	if clock {
-		return clocked
-	}
-	return measurements
-}
-
-func inside(o options, names []string) int {
-	start := time.Now()
-	b := &bench{options: o, report: newReport(os.Stdout)}
-	status := 0
-	for _, m := range wanted(inLab(os.Getenv(meterVar) == ""), names) {
-		if err := b.measure(m.run); err != nil {
+		fmt.Printf("== %s\n", m.name)
+		if err := runOne(ctx, m); err != nil {
 			fmt.Fprintf(os.Stderr, "bench: %s: %v\n", m.name, err)
 			status = 1
 		}
 	}
-	b.report.end(time.Since(start))
 	return status
 }
 
-// measure runs one measurement in a lab network of its own.
-func (b *bench) measure(run func(*bench)) error {
-	b.stage = &stage{}
+func runOne(ctx context.Context, m measurement) error {
+	dir, err := os.MkdirTemp("", "ipvsd-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	results := filepath.Join(dir, "results")
+	if err := os.Setenv(resultsVar, results); err != nil {
+		return err
+	}
+	if m.name == native {
+		start, r := time.Now(), newReport(os.Stdout)
+		err = benchThousands(r)
+		r.end(time.Since(start))
+	} else {
+		err = outside(ctx, dir, m)
+	}
+	return errors.Join(err, updatePage(results))
+}
+
+// inside runs a measurement in the lab.
+func inside(o options, m measurement) int {
+	start := time.Now()
+	b := &bench{options: o, report: newReport(os.Stdout), stage: &stage{}}
 	defer b.stage.strike()
-	return b.stage.try(func() { run(b) })
+	if err := b.stage.try(func() { m.run(b) }); err != nil {
+		fmt.Fprintf(os.Stderr, "bench: %s: %v\n", m.name, err)
+		return 1
+	}
+	b.report.end(time.Since(start))
+	return 0
 }

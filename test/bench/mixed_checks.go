@@ -56,7 +56,11 @@ func benchMixed(b *bench) {
 	k := peers[0]
 	b.report.row(row{
 		what: "500 real servers, mixed checks at 2 s: CPU of one", ours: ms(ours.perCheck), peer: k.name + " " + ms(k.perCheck),
-		ratio: quotient(ours.perCheck, k.perCheck),
+		ratio: quotient(ours.perCheck, k.perCheck), bar: "≤ 0.8 ×", pass: quotient(ours.perCheck, k.perCheck) <= 0.8,
+	})
+	b.report.row(row{
+		what: "500 real servers, mixed checks at 2 s: lateness p99", ours: ms(ours.late()), peer: k.name + " " + ms(k.late()),
+		ratio: quotient(ours.late(), k.late()), bar: "≤ 1.0 ×", pass: ours.late() <= k.late(),
 	})
 	for _, k := range append([]keeping{ours}, peers...) {
 		b.report.note("%s: %.0f checks/s of %d wanted, %s late (p99), a server unchecked for %.1f s at most, %d of %d reached, %.0f MB",

@@ -26,7 +26,8 @@ What ipvsd needs for the same work as other programs, each pair measured in one 
 needs less. Times in the test lab are longer than on real machines, so only the ratios count.
 
 ` + "`make bench`" + ` measures everything and updates this table; ` + "`make bench PARTS=\"start memory\"`" + ` does a part of it, and
-` + "`go run ./test/bench -h`" + ` lists the parts. A run also prints what became slower since the last one.
+` + "`go run ./test/bench -h`" + ` lists the parts. Each takes less than ten minutes. A run also prints what became slower since the
+last one.
 
 | what | ipvsd | compared with | ratio | measured | kernel | processor |
 |---|---|---|---|---|---|---|
@@ -49,7 +50,7 @@ func (r *report) keep(l row) {
 		r.whole, _, _ = strings.Cut(l.what, " (")
 		r.last = r.whole
 	}
-	if l.ratio == 0 || strings.HasPrefix(l.bar, "≥") {
+	if l.ratio == 0 && (l.ours != whole(0) || l.peer == "") || strings.HasPrefix(l.bar, "≥") {
 		return
 	}
 	f, err := os.OpenFile(os.Getenv(resultsVar), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
@@ -65,9 +66,8 @@ func (r *report) keep(l row) {
 	})
 }
 
-// updatePage replaces the rows that were measured again; if everything was, the
-// others are out of date. It prints what became slower.
-func updatePage(results string, everything bool) error {
+// updatePage replaces the rows that were measured again. It prints what became slower.
+func updatePage(results string) error {
 	measured, err := os.Open(results)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // no measurement compares
@@ -86,14 +86,12 @@ func updatePage(results string, everything bool) error {
 		}
 	}
 	old := len(rows)
-	var current []result
 	for d := json.NewDecoder(measured); d.More(); {
 		var now result
 		if err := d.Decode(&now); err != nil {
 			return err
 		}
 		now.Processor = processor()
-		current = append(current, now)
 		rival, _, _ := strings.Cut(now.Peer, " ")
 		i := slices.IndexFunc(rows[:old], func(r result) bool { return r.What == now.What && strings.HasPrefix(r.Peer, rival) })
 		if i < 0 {
@@ -105,9 +103,6 @@ func updatePage(results string, everything bool) error {
 			fmt.Printf("SLOWER: %s: %s × that of %s, and %s on %s\n", now.What, now.Ratio, now.Peer, rows[i].Ratio, rows[i].Date)
 		}
 		rows[i] = now
-	}
-	if everything {
-		rows = current
 	}
 	var b strings.Builder
 	b.WriteString(resultsHead)

@@ -3,11 +3,14 @@ package main
 import (
 	"fmt"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// heals times for how long two directors have the address after a partition
+// benchPartition times for how long two directors have the address after a partition
 // between them is healed. Both have it where nobody is asked for a quorum.
-func (b *bench) heals(s *segment) {
+func benchPartition(b *bench) {
+	s := b.segment(lab.New(b.stage), "lan", 2)
 	const most = 200 * time.Millisecond
 	ours := map[string]time.Duration{}
 	for _, k := range kinds {
@@ -26,7 +29,10 @@ func (b *bench) heals(s *segment) {
 		d.stop()
 		what := fmt.Sprintf("two holders after a partition is healed, worst of %d", n)
 		if !k.ours() {
-			b.report.row(row{what: "  keepalived's", peer: k.name + " " + whole(worst(both)), ratio: quotient(ours[k.beside], median(both))})
+			b.report.row(row{
+				what: "two holders after a partition, " + k.beside, ours: whole(ours[k.beside]),
+				peer: k.name + " " + whole(median(both)), ratio: quotient(ours[k.beside], median(both)),
+			})
 			continue
 		}
 		ours[k.name] = median(both)
