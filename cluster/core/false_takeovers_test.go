@@ -97,6 +97,9 @@ func (w *world) margin(holder *node) time.Duration {
 			left = max(g.lastHolder.heard+g.lastHolder.dead-now, time.Duration(n.core.probesNeeded()-unanswered)*w.plan.timers.Burst)
 		}
 	}
+	if holder.frozen { // it will not answer for a while
+		left -= ms(30)
+	}
 	return left
 }
 

@@ -30,12 +30,31 @@ func (s *symptom) add(now time.Duration) {
 	s.recent = [2]time.Duration{now + symptomWindow, s.recent[0]}
 }
 
-// detectLoss looks for a gap in the sequence numbers of p. With more than two
-// directors, the missing messages may have been for another one. A longer silence
-// is an interruption, not packet loss.
+// gaps counts the messages of a director that are missing.
+type gaps struct {
+	missing int
+	lostAt  time.Duration // until then, they may still arrive: memberlist changes the order
+	from    time.Duration // earlier gaps belong to an interruption
+}
+
+// detectLoss looks for gaps in the sequence numbers of p. With more than two
+// directors, the missing messages may have been for another one.
 func (c *Core) detectLoss(p *peer, seq uint64) {
-	if c.directors() == 2 && p.maxSeq > 0 && seq > p.maxSeq+1 && c.now < p.heard+c.dead(p) {
+	g := &p.gaps
+	if c.directors() != 2 || p.maxSeq == 0 || c.now >= p.heard+c.dead(p) {
+		*g = gaps{from: c.now + c.dead(p)}
+	}
+	if g.missing > 0 && c.now >= g.lostAt {
+		g.missing = 0
 		c.loss.add(c.now)
+	}
+	if g.missing == 0 {
+		g.lostAt = c.now + c.cfg.Timers.Suspect
+	}
+	if seq < p.maxSeq {
+		g.missing = max(g.missing-1, 0)
+	} else if seq > p.maxSeq && c.now >= g.from {
+		g.missing += int(seq - p.maxSeq - 1)
 	}
 }
 

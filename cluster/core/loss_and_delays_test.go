@@ -95,6 +95,38 @@ func TestLongerLeaseIsSafe(t *testing.T) {
 	}
 }
 
+func TestDetectLoss(t *testing.T) {
+	for name, c := range map[string]struct {
+		happens func(r *rig, a *actor)
+		want    bool
+	}{
+		"a message is lost": {func(_ *rig, a *actor) { a.seq++ }, true},
+		"two messages change places": {func(_ *rig, a *actor) {
+			a.seq++
+			a.says()
+			a.seq -= 2
+			a.says()
+			a.seq++
+		}, false},
+		"the cable is cut": {func(r *rig, a *actor) {
+			a.silent = true
+			r.run(time.Second, a)
+			a.says() // waited in the kernel
+			a.silent, a.seq = false, a.seq+10
+		}, false},
+	} {
+		r := newRig(t, Config{Directors: 2})
+		holder := r.peer("lb2").holds(1)
+		for range 5 {
+			r.run(time.Second)
+			c.happens(r, holder)
+		}
+		if r.c.loss.on != c.want {
+			t.Errorf("%s, five times: packet loss is %t", name, r.c.loss.on)
+		}
+	}
+}
+
 // TestPartialAnswers: the holder is silent, and only some VIPs of its group answer.
 func TestPartialAnswers(t *testing.T) {
 	for _, c := range []struct {

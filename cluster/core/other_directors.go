@@ -18,6 +18,7 @@ type peer struct {
 	credit     time.Duration // stalls added to heard since the last message
 	advAt      time.Duration
 	adv        *Advert // empty if advSeq is 0
+	gaps       gaps
 	left       bool
 	confirm    uint64 // our newest advert that the peer has received
 	notHeardBy bool   // reported: the peer does not hear us

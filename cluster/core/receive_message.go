@@ -31,8 +31,8 @@ func (c *Core) receive(m *Message) {
 	if !c.fresh(p, m) {
 		return
 	}
+	c.detectLoss(p, m.Seq)
 	if m.Seq > p.maxSeq {
-		c.detectLoss(p, m.Seq)
 		p.maxSeq = m.Seq
 		p.heard, p.credit = c.now, 0
 	}
