@@ -22,7 +22,7 @@ DEPS_NFTABLES := qemu-system-x86 busybox-static kmod iproute2 ipvsadm
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build check docs test test-all test-stress test-servers test-nftables test-browser pictures soak soak-election soak-detection demo bench package release clean need-go deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build check docs test test-all test-stress test-servers test-nftables test-browser pictures soak soak-loss soak-election soak-detection demo bench package release clean need-go deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -101,6 +101,10 @@ MINUTES ?= 60
 SEED ?= 1
 soak: deps-test
 	$(GO) test -count=1 -timeout $$(($(MINUTES) * 5 + 10))m -v -run '^TestSoak$$' ./test/scenario -soak.minutes=$(MINUTES) -soak.seed=$(SEED)
+
+# Three kinds of clusters lose 20 % of their packets, and must not move their address.
+soak-loss: deps-test
+	$(GO) test -count=1 -timeout $$(($(MINUTES) * 5 + 10))m -v -run '^TestLoss' ./test/scenario -loss.minutes=$(MINUTES)
 
 # The election over random faults in virtual time, a hundred times what `make
 # test` has, with seeds that nobody saw before; a failure prints its seed.
