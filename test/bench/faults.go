@@ -62,8 +62,9 @@ var faults = []fault{
 	},
 	{
 		name: "machine dead", often: true, gone: true, bar: bar{outage: lost, fast: lostNow},
-		hurt: func(_ *duo, l *director) { l.host.Cut(); l.slay() },
-		heal: func(l *director) { l.clear(); l.host.Heal(); l.start() },
+		// Ending its processes now would take the lab's one processor from the other director.
+		hurt: func(_ *duo, l *director) { l.host.Cut(); _ = syscall.Kill(-l.proc.PID(), syscall.SIGSTOP) },
+		heal: func(l *director) { l.slay(); l.clear(); l.host.Heal(); l.start() },
 	},
 	{
 		name: "cable cut", often: true, bar: bar{outage: lost, fast: lostNow},
