@@ -99,8 +99,9 @@ pictures: need-go deps-browser
 # failure prints the SEED that repeats it.
 MINUTES ?= 60
 SEED ?= 1
+DIRECTORS ?= 3
 soak: deps-test
-	$(GO) test -count=1 -timeout $$(($(MINUTES) * 5 + 10))m -v -run '^TestSoak$$' ./test/scenario -soak.minutes=$(MINUTES) -soak.seed=$(SEED)
+	$(GO) test -count=1 -timeout $$(($(MINUTES) * 5 + 10))m -v -run '^TestSoak$$' ./test/scenario -soak.minutes=$(MINUTES) -soak.seed=$(SEED) -soak.directors=$(DIRECTORS)
 
 # Three kinds of clusters lose 20 % of their packets, and must not move their address.
 soak-loss: deps-test

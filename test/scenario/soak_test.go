@@ -18,8 +18,9 @@ import (
 )
 
 var (
-	soakMinutes = flag.Int("soak.minutes", 3, "TestSoak: how long it runs, by the lab's clock")
-	soakSeed    = flag.Uint64("soak.seed", 1, "TestSoak: seed of the first round; each round adds one")
+	soakMinutes   = flag.Int("soak.minutes", 3, "TestSoak: how long it runs, by the lab's clock")
+	soakDirectors = flag.Int("soak.directors", 3, "TestSoak: 3 with a majority, or 2 with a witness")
+	soakSeed      = flag.Uint64("soak.seed", 1, "TestSoak: seed of the first round; each round adds one")
 )
 
 // What TestSoak demands as long as a majority of the directors and one real server are healthy.
@@ -28,8 +29,8 @@ const (
 	soakTwoHolders = 3 * time.Second // two directors that reach each other have the address
 )
 
-// soak is a cluster of three directors and four real servers that suffers random
-// faults. loadb3 is never killed or restarted, so that a leak would show.
+// soak is a cluster of directors and four real servers that suffers random
+// faults. The last director is never killed or restarted, so that a leak would show.
 type soak struct {
 	*trial
 	webs    []*lab.Web
@@ -50,7 +51,7 @@ type fault struct {
 	hurt func(s *soak, r *rand.Rand, l *lb) (heal func())
 }
 
-// directorFaults may take a director out of service. At most one of three suffers one at a time.
+// directorFaults may take a director out of service. At most one suffers one at a time.
 var directorFaults = []fault{
 	{"killed", func(s *soak, _ *rand.Rand, l *lb) func() {
 		l.proc.Kill()
@@ -178,7 +179,7 @@ func (l *lb) state() string { return filepath.Join(l.dir, "state") }
 // file is a director's file.
 func (s *soak) file(l *lb) string {
 	i := slices.Index(s.lbs, l)
-	text, _, _ := strings.Cut(s.cluster.file(i, ""), "[check]")
+	text, _, _ := strings.Cut(s.cluster.file(i, map[int]string{2: witnessed}[len(s.lbs)]), "[check]")
 	var reals []string
 	for _, a := range soakReals {
 		reals = append(reals, fmt.Sprintf("address = %q", a))
@@ -197,8 +198,8 @@ func TestSoak(t *testing.T) {
 		s.history = nil
 		s.round(rand.New(rand.NewPCG(seed, 0)))
 		if t.Failed() {
-			t.Fatalf("round with seed %d failed; `make soak MINUTES=1 SEED=%d` begins with it. What happened:\n%s",
-				seed, seed, strings.Join(s.history, "\n"))
+			t.Fatalf("round with seed %d failed; `make soak MINUTES=1 SEED=%d DIRECTORS=%d` begins with it. What happened:\n%s",
+				seed, seed, len(s.lbs), strings.Join(s.history, "\n"))
 		}
 	}
 }
@@ -207,7 +208,7 @@ func newSoak(t *testing.T) *soak {
 	f, webs := drFarm(t, 4)
 	f.nodes[2].DelAddr("eth0", "192.168.0.103/24") // the address of the farm's own director
 	f.nodes[2].AddAddr("eth0", soakReals[2]+"/24")
-	s := &soak{trial: newTrial(clusterOf(f, 3)), webs: webs, usage: map[string]float64{}}
+	s := &soak{trial: newTrial(clusterOf(f, *soakDirectors)), webs: webs, usage: map[string]float64{}}
 	for _, l := range s.lbs {
 		if err := os.MkdirAll(l.state(), 0o755); err != nil {
 			t.Fatal(err)
@@ -241,7 +242,7 @@ func (s *soak) round(r *rand.Rand) {
 	order := r.Perm(len(s.lbs))
 	if r.IntN(4) > 0 {
 		l, faults := s.lbs[order[0]], processFaults
-		if l.name != "loadb3" {
+		if l != s.lbs[len(s.lbs)-1] {
 			faults = slices.Concat(directorFaults, processFaults)
 		}
 		f := faults[r.IntN(len(faults))]
@@ -352,9 +353,9 @@ func (s *soak) watchHolders(stop chan struct{}) (longest time.Duration) {
 	}
 }
 
-// leaks compares what loadb3's process uses with its use after the first round.
+// leaks compares what the last director's process uses with its use after the first round.
 func (s *soak) leaks() {
-	l := s.lbs[2]
+	l := s.lbs[len(s.lbs)-1]
 	for line := range strings.Lines(l.host.Run("curl", "-sf", "http://127.0.0.1:9117/metrics")) {
 		name, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		allowed, known := map[string]float64{"go_goroutines": 20, "process_open_fds": 20, "go_memstats_heap_inuse_bytes": 20e6}[name]
@@ -371,5 +372,8 @@ func (s *soak) leaks() {
 		} else if value > first+allowed {
 			s.t.Errorf("%s: %s grew from %v to %v", l.name, name, first, value)
 		}
+	}
+	if len(s.usage) != 3 {
+		s.t.Errorf("%s: metrics are missing, it has only %v", l.name, s.usage)
 	}
 }
