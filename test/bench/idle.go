@@ -96,10 +96,14 @@ func benchIdle(b *bench) {
 		if k.beside == "" {
 			continue
 		}
-		b.report.row(row{
+		r := row{
 			what: "CPU of an idle director, " + k.beside, ours: percent(lab[k.beside]),
 			peer: k.name + " " + percent(lab[k.name]), ratio: quotient(lab[k.beside], lab[k.name]),
-		})
+		}
+		if k.beside == kinds[0].name {
+			r.bar, r.pass = "≤ 2 %", lab[k.beside] <= 0.02
+		}
+		b.report.row(r)
 		b.report.note("of a core, the lab's; by /proc/PID/stat the daemon's alone is %s, keepalived's %s", percent(daemon[k.beside]), percent(daemon[k.name]))
 	}
 }
