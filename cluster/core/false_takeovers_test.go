@@ -198,48 +198,38 @@ func withDead(t Timers, dead time.Duration) Timers {
 }
 
 // TestFalseTakeovers: clusters without a fault keep their addresses for 10⁶ hours
-// although the network loses 30 % of the packets and processes wait for a processor.
+// although the network loses 30 % of the packets.
 func TestFalseTakeovers(t *testing.T) {
-	strains := []strain{{.3, ms(10), 0, false}, {.3, ms(10), ms(100), false}, {.3, ms(10), ms(100), true}}
 	for _, c := range []struct {
-		n      int
-		quorum Policy
-		name   string
-		timers Timers
-		dead   []int // the first one is that of the profile
+		plan
+		strain strain
 	}{
-		{2, Witness, "standard", Standard, []int{280, 240}},
-		{2, Witness, "fast", Fast, []int{90, 120}},
-		{3, Majority, "standard", Standard, []int{340, 240, 280}},
-		{3, Majority, "fast", Fast, []int{260, 160, 200}},
+		{plan{n: 2, quorum: Witness, timers: Standard}, strain{loss: .3, delay: ms(10)}},
+		{plan{n: 3, quorum: Majority, timers: Standard}, strain{loss: .3, delay: ms(10)}},
+		{plan{n: 2, quorum: Witness, timers: Fast}, strain{loss: .3, delay: ms(10), stall: ms(100), noticed: true}},
 	} {
-		for i, dead := range c.dead {
-			t.Run(fmt.Sprintf("%d %s %d", c.n, c.name, dead), func(t *testing.T) {
-				p := plan{n: c.n, quorum: c.quorum, timers: withDead(c.timers, ms(dead))}
-				row := fmt.Sprintf("| %d | `%s` | %d ms |", c.n, c.name, dead)
-				for j, s := range strains {
-					switch {
-					case s.noticed && (i > 0 || c.quorum == Majority):
-						row += " |"
-					case *simRates > 0 && c.quorum == Majority && s.stall > 0:
-						// The estimate is far too low here: the margin doesn't show confirmations that wait for the holder.
-						row += fmt.Sprintf(" %.1g |", countedPerHour(p, s, time.Duration(*simRates)*time.Hour))
-					case *simRates > 0:
-						rate, exact := takeoversPerHour(p, s, *simRates, 1e-7)
-						if !exact {
-							row += " <"
-						}
-						row += fmt.Sprintf(" %.1g |", rate)
-					case i == 0 && (c.name == "standard" && j == 0 || c.name == "fast" && s.noticed):
-						if rate, _ := takeoversPerHour(p, s, 10, 1e-6); rate > 1e-6 {
-							t.Errorf("%+v: %.2g false takeovers per hour", s, rate)
-						}
-					}
-				}
-				if *simRates > 0 {
-					t.Log(row)
-				}
-			})
+		if rate, _ := takeoversPerHour(c.plan, c.strain, 10, 1e-6); rate > 1e-6 {
+			t.Errorf("%v, %+v: %.2g false takeovers per hour", c.plan, c.strain, rate)
 		}
+	}
+	if *simRates > 0 {
+		logCurve(t, "standard", plan{n: 2, quorum: Witness}, 240, 280)
+		logCurve(t, "fast", plan{n: 2, quorum: Witness}, 90, 120)
+		logCurve(t, "standard", plan{n: 3, quorum: Majority}, 240, 280, 340)
+		logCurve(t, "fast", plan{n: 3, quorum: Majority}, 160, 200, 260)
+	}
+}
+
+// logCurve prints rows of the table in docs/cluster.md. It counts the takeovers of processes
+// that wait: the estimate is far too low if a takeover needs several waits in a row.
+func logCurve(t *testing.T, profile string, p plan, deadAfter ...int) {
+	timers, _ := Profile(profile)
+	for _, dead := range deadAfter {
+		t.Run(fmt.Sprintf("%d %s %d", p.n, profile, dead), func(t *testing.T) {
+			p.timers = withDead(timers, ms(dead))
+			estimated, exact := takeoversPerHour(p, strain{loss: .3, delay: ms(10)}, *simRates, 1e-7)
+			counted := countedPerHour(p, strain{loss: .3, delay: ms(10), stall: ms(100)}, time.Duration(*simRates)*time.Hour)
+			t.Logf("| %d | `%s` | %d ms | %s%.1g | %.1g |", p.n, profile, dead, map[bool]string{false: "< "}[exact], estimated, counted)
+		})
 	}
 }
