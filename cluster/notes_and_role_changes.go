@@ -137,7 +137,7 @@ func (l *loop) note(n core.Note) {
 		clear(l.history.notes)
 	}
 	now := note{text: n.Reason.String(), at: n.At}
-	now.lasting = slices.Contains([]core.Code{core.Skew, core.DirectorCount, core.NotHeardBy, core.PacketLoss, core.LateConfirmations}, n.Reason.Code)
+	now.lasting = slices.Contains(lastingNotes, n.Reason.Code)
 	if n.Group != "" {
 		now.text = n.Group + ": " + now.text
 	}
@@ -150,6 +150,8 @@ func (l *loop) note(n core.Note) {
 }
 
 const maxNotes = 100
+
+var lastingNotes = []core.Code{core.Skew, core.DirectorCount, core.NotHeardBy, core.PacketLoss, core.LateConfirmations}
 
 // current forgets old notes and returns the texts of the others.
 func (s *history) current(now time.Duration) (texts []string) {

@@ -16,7 +16,8 @@
 //   - other_directors.go: which directors count as alive, late or dead, also if their profiles differ
 //   - takeover.go: whether and when a standby takes over, how often it asks by ARP before, and which one is first
 //   - votes_for_takeover.go: quorum = "majority": how many directors must agree, and the pause after a failed vote
-//   - witness_answers.go: whether a witness must have answered, and for how long its answer counts
+//   - witness_answers.go: whether a witness must have answered, and for how long its answer counts; what
+//     happens to a director that sends but receives nothing
 //   - address_answers.go: how many ARP requests must stay unanswered before a takeover; how many other machines that
 //     answer for an address are reported, and how often
 //   - loss_and_delays.go: longer times while packets are lost or answers are late, and when they end

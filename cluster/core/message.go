@@ -55,8 +55,9 @@ type Flags uint8
 
 // The flags of an advert. The first versions also sent 2 and 8, which nobody reads.
 const (
-	Leaving         Flags = 1 // the process is about to end
-	WitnessesSilent Flags = 4 // no witness answers
+	Leaving         Flags = 1  // the process is about to end
+	WitnessesSilent Flags = 4  // no witness answers
+	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
 )
 
 // Advert is the state that a director sends to the others.

@@ -47,6 +47,12 @@ var trials = []trial{
 			w.cut[i][0] = true
 		}
 	}, healed},
+	{"the active one receives nothing at all, but is heard", 0, func(w *world) {
+		w.split(first, false)
+		for i := 1; i < w.plan.n; i++ {
+			w.cut[0][i] = false
+		}
+	}, healed},
 	{"one of two paths from the active one is cut", 3, func(w *world) { w.link(0, 1, true) }, healed},
 	{"the gateway dies", 0, func(w *world) {
 		for i := range w.gwDown {

@@ -93,9 +93,10 @@ var (
 	SlowedDown     = newCode("slowed-down", "took over too often recently: waiting %n times as long")
 	FailoverFailed = newCode("failover-failed", "%t")
 
-	// Reported in notes while the times are longer than those of the profile.
-	PacketLoss        = newCode("packet-loss", "messages from the other director are often lost, so a takeover waits up to %a longer: check the network")
-	LateConfirmations = newCode("late-confirmations", "answers of the other directors are often late, so they wait %a before they replace this one: check the network and the load of the machines")
+	// Reported in notes while the network has problems.
+	PeerReceivesNothing = newCode("peer-receives-nothing", "%s received nothing from directors or witnesses, so its adverts were ignored: check its cable and firewall")
+	PacketLoss          = newCode("packet-loss", "messages from the other director are often lost, so a takeover waits up to %a longer: check the network")
+	LateConfirmations   = newCode("late-confirmations", "answers of the other directors are often late, so they wait %a before they replace this one: check the network and the load of the machines")
 )
 
 // Reason is why something happened or did not happen. It is comparable. String

@@ -31,6 +31,10 @@ func (c *Core) receive(m *Message) {
 	if !c.fresh(p, m) {
 		return
 	}
+	if m.Kind.state() && c.ignores(m.Advert) {
+		c.note("", Reason{Code: PeerReceivesNothing, Node: p.name})
+		return
+	}
 	c.detectLoss(p, m.Seq)
 	if m.Seq > p.maxSeq {
 		p.maxSeq = m.Seq
@@ -171,6 +175,9 @@ func (c *Core) state() *Advert {
 	}
 	if c.noWitness() {
 		a.Flags |= WitnessesSilent
+	}
+	if c.receivesNothing() {
+		a.Flags |= ReceivesNothing
 	}
 	for _, g := range c.groups {
 		a.Groups = append(a.Groups, g.wireState())

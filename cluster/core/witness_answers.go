@@ -46,6 +46,30 @@ func (c *Core) noWitness() bool {
 	return c.needsWitness() && c.witnessReplies.known && c.witnessReplies.best() == 0
 }
 
+// witnessOverdue is more than the age of the last round with an answer, as long as a witness
+// answers: rounds begin every second, and their result may take another one.
+const witnessOverdue = 2100 * time.Millisecond
+
+// receivesNothing reports whether all other directors and all witnesses are silent.
+func (c *Core) receivesNothing() bool {
+	r := &c.witnessReplies
+	return c.needsWitness() && r.known && c.now > r.last+witnessOverdue && c.living() == 1
+}
+
+// ignores reports whether an advert must not count, because its sender holds a group and
+// receives nothing, although a witness answers here. Probably no client reaches it either, but
+// its adverts would prevent a takeover for ever. Without them, its VIPs are probed. After the
+// takeover they count again, so that the end of the conflict is noticed.
+func (c *Core) ignores(a *Advert) (is bool) {
+	if a.Flags&ReceivesNothing == 0 || !c.witnessReplies.since(c.now-witnessOverdue) {
+		return false
+	}
+	for _, s := range a.Groups {
+		c.withGroup(s.ID, func(g *group) { is = is || s.State.Holds() && !g.state.Holds() })
+	}
+	return is
+}
+
 // reachesFewer reports whether fewer witnesses answer this director than p.
 func (c *Core) reachesFewer(p *peer) bool {
 	return c.needsWitness() && c.witnessReplies.known && c.witnessReplies.best() < int(p.adv.Reach) && c.cfg.Witnesses == int(p.adv.Witnesses)

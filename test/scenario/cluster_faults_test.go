@@ -149,6 +149,14 @@ func (tr *trial) split() {
 	tr.whole("the active one was cut off", "loadb2", core.HolderDead)
 	tr.because("the active one was cut off", one, "default", core.HigherTerm, core.OtherHealthy, core.Refuted)
 
+	// The adverts of a director that receives nothing must not keep the address there.
+	two.host.LossIn(100)
+	lab.Eventually(t, 3*time.Second, "loadb1 takes over", one.hasVIP)
+	tr.served("the active one receives nothing")
+	tr.logged(one, "cluster note", "code="+string(core.PeerReceivesNothing))
+	healed("the active one received nothing", heal(two))
+	tr.whole("the active one received nothing", "loadb1", core.HolderDead)
+
 	// Without a quorum both hold it, whoever is cut off.
 	const none = `quorum = "none"`
 	for i, l := range tr.lbs {

@@ -25,8 +25,9 @@ var (
 
 // What TestSoak demands as long as a majority of the directors and one real server are healthy.
 const (
-	soakOutage     = 3 * time.Second // the longest time without any good answer
-	soakTwoHolders = 3 * time.Second // two directors that reach each other have the address
+	soakOutage      = 3 * time.Second // the longest time without any good answer
+	soakOutageOfTwo = 5 * time.Second // with a witness: 2.5 s for a director that receives nothing, then 2 s for a wiped table
+	soakTwoHolders  = 3 * time.Second // two directors that reach each other have the address
 )
 
 // soak is a cluster of directors and four real servers that suffers random
@@ -277,7 +278,7 @@ func (s *soak) round(r *rand.Rand) {
 	}
 	report := s.load.Between(began, time.Now())
 	s.t.Logf("%s\n%v", strings.Join(s.history, "\n"), report)
-	if d := report.Outage.Duration(); d > soakOutage {
+	if d := report.Outage.Duration(); d > soakOutage && len(s.lbs) > 2 || d > soakOutageOfTwo {
 		s.t.Errorf("no client was served for %v", d)
 	}
 	s.leaks()
