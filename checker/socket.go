@@ -191,7 +191,8 @@ func (s *socket) addr(of func(fd int) (syscall.Sockaddr, error)) (end netip.Addr
 	return end
 }
 
-func (s *socket) local() netip.AddrPort { return s.addr(syscall.Getsockname) }
+func (s *socket) local() netip.AddrPort  { return s.addr(syscall.Getsockname) }
+func (s *socket) remote() netip.AddrPort { return s.addr(syscall.Getpeername) }
 
 // Close implements net.Conn.
 func (s *socket) Close() error {
@@ -247,7 +248,7 @@ func whenReady(wait func(func(uintptr) bool) error, call uintptr, p []byte) (n i
 
 // The other methods of net.Conn.
 func (s *socket) LocalAddr() net.Addr               { return net.TCPAddrFromAddrPort(s.local()) }
-func (s *socket) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(s.addr(syscall.Getpeername)) }
+func (s *socket) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(s.remote()) }
 func (s *socket) SetDeadline(t time.Time) error     { return s.deadline(s.file.SetDeadline, t) }
 func (s *socket) SetReadDeadline(t time.Time) error { return s.deadline(s.file.SetReadDeadline, t) }
 
