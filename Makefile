@@ -114,8 +114,8 @@ soak-election: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestSchedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
 
 # How often addresses move without a fault, by the time after which a silent director
-# counts as dead: the table in docs/cluster.md. More SAMPLES make the figures more exact.
-SAMPLES ?= 100
+# counts as dead: the table in docs/cluster.md. SAMPLES: simulated hours for each row.
+SAMPLES ?= 30
 soak-detection: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestFalseTakeovers$$' ./cluster/core -sim.rates=$(SAMPLES)
 
