@@ -172,6 +172,14 @@ var realFaults = []struct {
 		w.Page(testPage, 500, "")
 		return func() { w.Page(testPage, 200, testBody+"\n") }
 	}},
+	{"answers 200 with a wrong page", func(_ *lab.Host, w *lab.Web) func() {
+		w.Page(testPage, 200, "It works!\n")
+		return func() { w.Page(testPage, 200, testBody+"\n") }
+	}},
+	{"passes the check, but fails its clients", func(_ *lab.Host, w *lab.Web) func() {
+		w.Page("/", 500, "")
+		return func() { w.Page("/", 200, w.Name) }
+	}},
 	{"cable cut", func(h *lab.Host, _ *lab.Web) func() { h.Cut(); return func() { h.Heal() } }},
 }
 
