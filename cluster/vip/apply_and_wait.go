@@ -81,6 +81,7 @@ func (k *Keeper) applyOrder(drop []netip.Addr) []Status {
 			continue // the kernel may remove other addresses of the subnet with it; Plan handles that
 		}
 		s := Step{Op: Delete, Addr: t.status.Addr, Interface: t.link.Name}
+		k.loop.stable = nil
 		if k.sys.Do(s) == nil { // otherwise the turn that follows tries again and reports the error
 			k.log.Info("address changed", "step", s.String())
 		}

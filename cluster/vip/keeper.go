@@ -16,6 +16,7 @@ import (
 
 const (
 	resync     = 30 * time.Second      // interval for reading the kernel's state when there is no event
+	reuseFor   = 10 * time.Second      // the same while lifetimes are renewed
 	backoffMin = time.Second           // first pause after an error; doubles …
 	backoffMax = 30 * time.Second      // … up to this
 	settle     = 10 * time.Millisecond // events within this time are handled together
@@ -139,6 +140,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-k.wake:
 			k.loop.reconcileAt = time.Now()
 		case <-k.event:
+			k.loop.stable = nil
 			k.loop.reconcileBy(k.loop.reconciled.Add(settle))
 		case v := <-k.verdicts:
 			k.applyProbeResult(v, time.Now())

@@ -394,3 +394,37 @@ func TestQuiet(t *testing.T) {
 		}
 	})
 }
+
+// TestRenewalsReadRarely: renewals don't read all interfaces each time, but they miss no change.
+func TestRenewalsReadRarely(t *testing.T) {
+	w := want("192.0.2.10/32", "eth0")
+	w.Lifetime = 2 * time.Second
+	for name, remove := range map[string]func(*fakeKernel){
+		"removed by another program": func(k *fakeKernel) { k.change(func() { k.remove(0) }) },
+		"removed during a pause, before the event": func(k *fakeKernel) {
+			time.Sleep(time.Second)
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			k.remove(0)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newFake(eth(1, "eth0"))
+			r := newRig(t, k)
+			for range 110 {
+				r.Set([]Want{w})
+				time.Sleep(500 * time.Millisecond)
+				r.wantAddrs(t, "192.0.2.10/32 eth0 *")
+			}
+			k.mu.Lock()
+			if k.reads < 6 || k.reads > 10 {
+				t.Errorf("read the kernel %d times in 55 s", k.reads)
+			}
+			k.mu.Unlock()
+			remove(k)
+			if s, _ := r.Apply(t.Context(), Order{Wants: []Want{w}}); s[0].State != Holding || s[0].Repaired != 1 {
+				t.Errorf("%s: %+v", name, s[0])
+			}
+		})
+	}
+}

@@ -27,6 +27,14 @@ type loop struct {
 	left        []string  // the last errors of removing unwanted addresses
 	links       []Link    // of this machine, when the kernel was last read
 	newProbes   []*probe  // to start after this turn
+	stable      *reading  // the last reading, if it needed no change and no event has followed
+}
+
+// reading is the kernel's state as it was read for some wanted addresses.
+type reading struct {
+	KernelState
+	wants []Want
+	at    time.Time
 }
 
 // track is the loop's state for one wanted address.
@@ -58,7 +66,7 @@ func (l *loop) start(now time.Time) {
 	for _, t := range l.tracks {
 		t.probe = nil
 	}
-	l.newProbes, l.reconcileAt = nil, now
+	l.newProbes, l.stable, l.reconcileAt = nil, nil, now
 }
 
 func (l *loop) wakeAt() time.Time {
@@ -95,7 +103,8 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 	l := &k.loop
 	l.admit(m, now)
 	live := l.live(m, now)
-	kernel, err := k.read(live)
+	read, err := k.read(live, now)
+	l.stable = nil
 	if err != nil {
 		if l.readErr != err.Error() {
 			k.log.Error("reading addresses failed, trying again", "err", err)
@@ -104,6 +113,7 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 		l.retry(now, true)
 		return
 	}
+	kernel := read.KernelState
 	l.readErr, l.links = "", kernel.Links
 
 	placements := kernel.placements(live, l.last)
@@ -115,6 +125,7 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 	}
 	kernel.Held = m.without(kernel.Held)
 	steps := Plan(kernel.Held, wants)
+	inPlace := len(steps) == 0 && len(wants) == len(live)
 	if m.granted.After(l.renewed) {
 		due := slices.DeleteFunc(slices.Clone(wants), func(w Want) bool { return !m.grants[w.Addr.Addr()].After(l.renewed) })
 		steps = append(steps, Renewals(kernel.Held, due)...)
@@ -142,6 +153,28 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 	}
 	l.left = left
 	l.retry(now, failing || len(left) > 0)
+	if inPlace && !failing {
+		l.stable = &read
+	}
+}
+
+// read reads the kernel's state, with the default routes only if a want needs them.
+//
+// That takes 10 ms on a machine with 500 interfaces, so renewals reuse the last reading.
+// After a pause in the renewals they don't: an address may have expired, and the event
+// that says so may not have arrived yet.
+func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
+	l := &k.loop
+	if r := l.stable; r != nil && len(k.event) == 0 && slices.Equal(r.wants, wants) &&
+		now.Sub(r.at) < reuseFor && now.Sub(l.renewed) < time.Second {
+		return *r, nil
+	}
+	kernel, err := k.sys.Read()
+	unfound := func(s placement) bool { return s.err != nil }
+	if err == nil && slices.ContainsFunc(kernel.placements(wants, l.last), unfound) {
+		kernel.Defaults, err = k.sys.Defaults(kernel.Links)
+	}
+	return reading{kernel, wants, now}, err
 }
 
 // admit creates the state of newly wanted addresses and deletes that of

@@ -212,20 +212,6 @@ func (f KernelState) hostAddressOn(addr netip.Addr) string {
 	return name
 }
 
-// read reads the kernel's state. It reads the default routes only if a want
-// needs them.
-func (k *Keeper) read(wants []Want) (KernelState, error) {
-	kernel, err := k.sys.Read()
-	if err != nil {
-		return kernel, err
-	}
-	unfound := func(s placement) bool { return s.err != nil }
-	if slices.ContainsFunc(kernel.placements(wants, k.loop.last), unfound) {
-		kernel.Defaults, err = k.sys.Defaults(kernel.Links)
-	}
-	return kernel, err
-}
-
 // last returns the index of the interface that had addr when the kernel's state
 // was last read, or 0.
 func (l *loop) last(addr netip.Addr) int {
