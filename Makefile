@@ -115,7 +115,7 @@ soak-election: need-go
 
 # How often addresses move without a fault, by the time after which a silent director
 # counts as dead: the table in docs/cluster.md. SAMPLES: simulated hours for each row.
-SAMPLES ?= 30
+SAMPLES ?= 20
 soak-detection: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestFalseTakeovers$$' ./cluster/core -sim.rates=$(SAMPLES)
 

@@ -17,17 +17,29 @@ type strain struct {
 	delay time.Duration // of a packet, at most
 	stall time.Duration // how long a process waits for a processor, at most, about twice a second
 
-	noticed bool // the directors use the longer times of loss_and_delays.go; if not, they never do
+	times times
 }
 
-// pinSymptoms makes all directors use the longer times, or those of the profile.
-func (w *world) pinSymptoms(on bool) {
+// times says when the directors use the longer times of loss_and_delays.go.
+type times int
+
+const (
+	shortTimes    times = iota // never, as in the first seconds of a strain
+	longTimes                  // always
+	adaptiveTimes              // when they decide to, as real directors do
+)
+
+// pinSymptoms makes all directors use these times.
+func (w *world) pinSymptoms(t times) {
+	if t == adaptiveTimes {
+		return
+	}
 	for _, n := range w.nodes {
 		s := &n.core.loss
 		if w.plan.quorum == Majority {
 			s = &n.core.delays
 		}
-		if *s = (symptom{on: s.on}); on {
+		if *s = (symptom{on: s.on}); t == longTimes {
 			s.until = never
 		}
 	}
@@ -63,13 +75,13 @@ func strained(seed uint64, p plan, s strain) *world {
 	p.startHold = ms(500)
 	w := idle(seed, p)
 	w.check.off = true
-	w.pinSymptoms(s.noticed)
+	w.pinSymptoms(s.times)
 	w.plan.loss, w.plan.delay = s.loss, max(s.delay, ms(1))
 	for _, n := range w.nodes {
 		w.starve(n, s.stall)
 	}
 	for end := w.now + time.Second; w.now < end || w.active() == nil; {
-		w.pinSymptoms(s.noticed)
+		w.pinSymptoms(s.times)
 		w.run(w.now + ms(10))
 	}
 	return w
@@ -122,7 +134,7 @@ func (r run) extend(p plan, s strain, limit time.Duration, seed uint64) (_ run, 
 	holder, end := w.active(), w.now+time.Second
 	continueWhile := func(seed uint64, more func() bool) {
 		for w.rng = rand.New(rand.NewPCG(seed, 78)); more(); w.run(w.now + ms(1)) {
-			w.pinSymptoms(s.noticed)
+			w.pinSymptoms(s.times)
 		}
 	}
 	for _, f := range r.forks {
@@ -171,7 +183,7 @@ func countedPerHour(p plan, s strain, span time.Duration) float64 {
 		w := strained(seed, p, s)
 		holder, begun := w.active(), w.now
 		for w.margin(holder) != moved && w.now < begun+span-total {
-			w.pinSymptoms(s.noticed)
+			w.pinSymptoms(s.times)
 			w.run(w.now + ms(1))
 		}
 		if total += w.now - begun; w.margin(holder) == moved {
@@ -206,30 +218,42 @@ func TestFalseTakeovers(t *testing.T) {
 	}{
 		{plan{n: 2, quorum: Witness, timers: Standard}, strain{loss: .3, delay: ms(10)}},
 		{plan{n: 3, quorum: Majority, timers: Standard}, strain{loss: .3, delay: ms(10)}},
-		{plan{n: 2, quorum: Witness, timers: Fast}, strain{loss: .3, delay: ms(10), stall: ms(100), noticed: true}},
+		{plan{n: 2, quorum: Witness, timers: Fast}, strain{loss: .3, delay: ms(10), stall: ms(100), times: longTimes}},
 	} {
 		if rate, _ := takeoversPerHour(c.plan, c.strain, 10, 1e-6); rate > 1e-6 {
 			t.Errorf("%v, %+v: %.2g false takeovers per hour", c.plan, c.strain, rate)
 		}
 	}
 	if *simRates > 0 {
-		logCurve(t, "standard", plan{n: 2, quorum: Witness}, 240, 280)
-		logCurve(t, "fast", plan{n: 2, quorum: Witness}, 90, 120)
+		logCurve(t, "standard", plan{n: 2, quorum: Witness}, 180, 240, 280)
+		logCurve(t, "fast", plan{n: 2, quorum: Witness}, 70, 90)
 		logCurve(t, "standard", plan{n: 3, quorum: Majority}, 240, 280, 340)
 		logCurve(t, "fast", plan{n: 3, quorum: Majority}, 160, 200, 260)
 	}
 }
 
 // logCurve prints rows of the table in docs/cluster.md. It counts the takeovers of processes
-// that wait: the estimate is far too low if a takeover needs several waits in a row.
+// that wait: the estimate is far too low if a takeover needs several waits in a row. The last
+// time is that of the profile; only it is also counted with adaptive times.
 func logCurve(t *testing.T, profile string, p plan, deadAfter ...int) {
 	timers, _ := Profile(profile)
 	for _, dead := range deadAfter {
 		t.Run(fmt.Sprintf("%d %s %d", p.n, profile, dead), func(t *testing.T) {
 			p.timers = withDead(timers, ms(dead))
 			estimated, exact := takeoversPerHour(p, strain{loss: .3, delay: ms(10)}, *simRates, 1e-7)
-			counted := countedPerHour(p, strain{loss: .3, delay: ms(10), stall: ms(100)}, time.Duration(*simRates)*time.Hour)
-			t.Logf("| %d | `%s` | %d ms | %s%.1g | %.1g |", p.n, profile, dead, map[bool]string{false: "< "}[exact], estimated, counted)
+			count := func(t times) string {
+				rate := countedPerHour(p, strain{.3, ms(10), ms(100), t}, time.Duration(*simRates)*time.Hour)
+				if rate == 0 {
+					return fmt.Sprintf("none in %d hours", *simRates)
+				}
+				return fmt.Sprintf("%.2g", rate)
+			}
+			adaptive := ""
+			if dead == deadAfter[len(deadAfter)-1] {
+				adaptive = count(adaptiveTimes)
+			}
+			t.Logf("| %d | `%s` | %d ms | %s%.1g | %s | %s |",
+				p.n, profile, dead, map[bool]string{false: "< "}[exact], estimated, count(shortTimes), adaptive)
 		})
 	}
 }

@@ -65,7 +65,7 @@ func TestFailoverWithLongerTimes(t *testing.T) {
 	for _, p := range shippedPlans {
 		for seed := range uint64(10) {
 			w := idle(seed, p.plan)
-			w.pinSymptoms(true)
+			w.pinSymptoms(longTimes)
 			w.run(w.now + time.Second)
 			w.active().off()
 			if gap := w.gap(2 * time.Second); gap > p.slow || w.check.failed != "" {
@@ -78,18 +78,18 @@ func TestFailoverWithLongerTimes(t *testing.T) {
 // TestLongerLeaseIsSafe: the holder is cut off at any moment around the change of its
 // times. It must drop the address before the others elect a new one.
 func TestLongerLeaseIsSafe(t *testing.T) {
-	for _, on := range []bool{true, false} {
+	for _, change := range [][2]times{{shortTimes, longTimes}, {longTimes, shortTimes}} {
 		for after := time.Duration(0); after < ms(250); after += ms(10) {
 			w := idle(1, plan{n: 3, quorum: Majority, timers: Standard})
 			holder := w.active()
-			w.pinSymptoms(!on)
+			w.pinSymptoms(change[0])
 			w.run(w.now + time.Second)
-			w.pinSymptoms(on)
+			w.pinSymptoms(change[1])
 			w.run(w.now + after)
 			w.split(func(i int) bool { return i == holder.i }, false)
 			w.run(w.now + 2*time.Second)
 			if w.check.failed != "" || w.active() == holder || w.active() == nil {
-				t.Errorf("longer times %t, cut %v later: no safe takeover. %s", on, after, w.check.failed)
+				t.Errorf("longer times %t, cut %v later: no safe takeover. %s", change[1] == longTimes, after, w.check.failed)
 			}
 		}
 	}
