@@ -123,9 +123,8 @@ var smallFaults = []fault{
 		l.host.Delay(100 * time.Millisecond)
 		return func() { l.host.Delay(0) }
 	}},
-	{"busy processor", func(_ *soak, _ *rand.Rand, l *lb) func() {
-		p := l.host.Start("sh", "-c", "while :; do :; done")
-		return p.Kill
+	{"busy processor for 2 s", func(_ *soak, _ *rand.Rand, l *lb) func() { // each second takes ten of the real clock
+		return l.host.Start("sh", "-c", "ulimit -t 2; while :; do :; done").Kill
 	}},
 	{"full disk", func(_ *soak, _ *rand.Rand, l *lb) func() {
 		_, _ = l.host.Try("dd", "if=/dev/zero", "of="+l.state()+"/fill", "bs=4k")
