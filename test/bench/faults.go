@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync"
 	"syscall"
 	"time"
 
@@ -120,12 +121,15 @@ const (
 func (d *duo) hit(f fault) outcome {
 	active, other := d.settled()
 	hold := d.client.Hold("tcp", sharedEcho)
+	defer hold.Stop() // the clients of a void run must not slow down the later ones
 	time.Sleep(max(known, time.Until(d.rested)))
 	if !active.holds.has() || other.holds.has() {
 		return outcome{void: "the address moved by itself\n" + d.said()}
 	}
-	clock := watchClock()
+	pauses := sync.OnceValue(watchClock().stop)
+	defer pauses()
 	load := d.client.Load(sharedURL, lab.Every(between), lab.Deadline(spare))
+	defer load.Stop()
 	time.Sleep(500 * time.Millisecond)
 
 	start := time.Now()
@@ -156,7 +160,7 @@ func (d *duo) hit(f fault) outcome {
 		}
 	}
 	out.hold = hold.Stop()
-	for _, p := range clock.stop() {
+	for _, p := range pauses() {
 		out.stood = max(out.stood, p.took)
 	}
 	f.heal(active)
