@@ -21,7 +21,7 @@ func benchDeath(b *bench) {
 	web.Page(page, 200, "Test Page\n")
 
 	p := s.ipvsd(small)
-	after, total := s.deaths(kernel, p, web, rounds)
+	after, total := s.deaths(kernel, p, web)
 	s.end(p)
 	b.report.row(row{
 		what: "dead server out", ours: ms(after), bar: "≤ 50 ms", pass: after <= 50*time.Millisecond,
@@ -30,17 +30,17 @@ func benchDeath(b *bench) {
 	many := small
 	many.extra = offServices(s)
 	p = s.ipvsd(many)
-	afterBig, _ := s.deaths(kernel, p, web, rounds)
+	afterBig, _ := s.deaths(kernel, p, web)
 	s.end(p)
 	b.report.row(row{
 		what: "  beside 1,000 × 10", ours: ms(afterBig), bar: "≤ 50 ms", pass: afterBig <= 50*time.Millisecond,
 	})
 
 	p = s.keepalived(small)
-	kaAfter, ka := s.deaths(kernel, p, web, rounds)
+	kaAfter, ka := s.deaths(kernel, p, web)
 	s.end(p)
 	p = s.ldirectord(small)
-	ldAfter, ld := s.deaths(kernel, p, web, rounds)
+	ldAfter, ld := s.deaths(kernel, p, web)
 	s.end(p)
 	for _, peer := range []struct {
 		name         string
@@ -64,9 +64,10 @@ func offServices(s *site) string {
 	return b.String()
 }
 
-// deaths kills the web server n times and returns the median times. Both real
+// deaths kills the web server repeatedly and returns the median times. Both real
 // servers are the same web server: the first that is out counts.
-func (s *site) deaths(kernel *ipvs.Table, p *lab.Proc, web *lab.Web, n int) (after, total time.Duration) {
+func (s *site) deaths(kernel *ipvs.Table, p *lab.Proc, web *lab.Web) (after, total time.Duration) {
+	const n = 15 // with fewer, the result depends on when the checks happen to run
 	var afters, totals []time.Duration
 	in := func() bool { return s.serving(kernel, small.key(0)) == 2 }
 	for i := 0; len(afters) < n; i++ {
