@@ -112,9 +112,11 @@ var processFaults = []fault{
 	}},
 }
 
+const packetLoss = "loses 20 % of the packets"
+
 // smallFaults leave a director in service. They may hit all directors at once.
 var smallFaults = []fault{
-	{"loses 20 % of the packets", func(_ *soak, _ *rand.Rand, l *lb) func() {
+	{packetLoss, func(_ *soak, _ *rand.Rand, l *lb) func() {
 		l.host.LossIn(20)
 		l.host.LossOut(20)
 		return func() { l.host.LossIn(0); l.host.LossOut(0) }
@@ -256,16 +258,19 @@ func (s *soak) round(r *rand.Rand) {
 		f := faults[r.IntN(len(faults))]
 		hurt(l.name+": "+f.name, func() func() { return f.hurt(s, r, l) })
 	}
-	healthy := s.lbs[order[1]]
+	healthy, brokenReals := s.lbs[order[1]], len(s.webs)-1
 	if r.IntN(2) == 0 {
 		f := smallFaults[r.IntN(len(smallFaults))]
 		hurt(healthy.name+": "+f.name, func() func() { return f.hurt(s, r, healthy) })
+		if f.name == packetLoss {
+			brokenReals = 1 // half of its checks time out, so a single good real server may be down for seconds
+		}
 	}
 	reals := r.Perm(len(s.webs)) // the last one stays healthy, so it must not be drained
 	if i := slices.Index(reals, slices.Index(soakReals, s.drained)); i > 0 {
 		reals[0], reals[i] = reals[i], reals[0]
 	}
-	for _, i := range reals[:r.IntN(len(s.webs))] {
+	for _, i := range reals[:min(r.IntN(len(s.webs)), brokenReals)] {
 		f := realFaults[r.IntN(len(realFaults))]
 		hurt(s.webs[i].Name+": "+f.name, func() func() { return f.hurt(s.nodes[i], s.webs[i]) })
 	}
