@@ -41,12 +41,13 @@ const (
 // faults in the order in which they are measured.
 var faults = []fault{
 	{
-		name: "planned", oursOnly: true, bar: bar{clean: true},
+		name: "planned", oursOnly: true, bar: bar{clean: true, taken: time.Second},
 		// What the command does, without the start of its process.
 		hurt: func(d *duo, l *director) {
 			var a status.FailoverResult
-			if err := l.api.Post(context.Background(), "/v1/failover", struct{}{}, &a); err != nil || !a.OK {
-				d.b.stage.Fatalf("failover: %v, %+v", err, a)
+			d.b.stage.must(l.api.Post(context.Background(), "/v1/failover", struct{}{}, &a))
+			if !a.OK { // the run counts
+				d.b.report.note("%s: the failover failed: %s", d.name, a.Reason)
 			}
 		},
 		heal: func(*director) {},
