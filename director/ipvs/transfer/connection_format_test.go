@@ -109,9 +109,9 @@ func TestCarry(t *testing.T) {
 	others := "TCP C0A80001 D431 C0A8006A 0050 C0A80065 0050 ESTABLISHED     897\n"
 	told := "TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED     700\n"
 	foreign := "TCP C0A80001 D431 C0A80069 01BB C0A80065 01BB ESTABLISHED     897\n"
-	out := &datagrams{}
+	out, timeouts := &datagrams{}, table.Timeouts{TCP: 900, TCPFin: 120}
 	n, err := sendSelected(context.Background(), strings.NewReader("Pro FromIP\n"+strings.Repeat(ours, 100)+others+told+foreign), out, 1,
-		NewFilter(services, []netip.Addr{vip}), 900)
+		NewFilter(services, []netip.Addr{vip}), timeouts)
 	if err != nil || n != 100 || out.conns != 100 || out.n != 3 {
 		t.Errorf("%d connections, %d in %d datagrams, %v", n, out.conns, out.n, err)
 	}
@@ -122,20 +122,38 @@ func TestCarry(t *testing.T) {
 		{table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.106:0")), []table.Real{keepsPort}},
 	} {
 		filter := NewFilter([]Service{s}, []netip.Addr{netip.MustParseAddr("192.168.0.106")})
-		if n, err := sendSelected(context.Background(), strings.NewReader(others), &datagrams{}, 1, filter, 900); err != nil || n != 1 {
+		if n, err := sendSelected(context.Background(), strings.NewReader(others), &datagrams{}, 1, filter, timeouts); err != nil || n != 1 {
 			t.Errorf("of %s to %s: %d, %v", s.Key, s.Reals[0].Addr, n, err)
-		}
-	}
-	for timeout, want := range map[int]int{0: 1, 703: 1, 900: 0, 3600: 1} { // 703: the connection is new
-		n, err := sendSelected(context.Background(), strings.NewReader(told), &datagrams{}, 1, NewFilter(services, []netip.Addr{vip}), timeout)
-		if err != nil || n != want {
-			t.Errorf("700 of %d seconds left: %d, %v", timeout, n, err)
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := sendSelected(ctx, strings.NewReader(strings.Repeat(ours, 1000)), out, 1, NewFilter(services, []netip.Addr{vip}), 900); err == nil {
+	if _, err := sendSelected(ctx, strings.NewReader(strings.Repeat(ours, 1000)), out, 1, NewFilter(services, []netip.Addr{vip}), timeouts); err == nil {
 		t.Error("no error for what was not sent")
+	}
+}
+
+func TestAlreadySynced(t *testing.T) {
+	usual := table.Timeouts{TCP: 900, TCPFin: 120}
+	for _, c := range []struct {
+		end      string // of the line: state and seconds left
+		timeouts table.Timeouts
+		want     bool
+	}{
+		{"ESTABLISHED     700", usual, true},
+		{"ESTABLISHED     700", table.Timeouts{}, false},
+		{"ESTABLISHED     700", table.Timeouts{TCP: 703}, false},
+		{"ESTABLISHED     700", table.Timeouts{TCP: 3600}, false},
+		{"FIN_WAIT        100", usual, true},
+		{"FIN_WAIT        118", usual, false},
+		{"FIN_WAIT         28", table.Timeouts{TCPFin: 30}, false},
+		{"TIME_WAIT         3", usual, true},
+		{"TIME_WAIT       118", usual, false},
+		{"SYN_RECV         20", usual, false},
+	} {
+		if got := alreadySynced([]byte("TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 "+c.end), c.timeouts); got != c.want {
+			t.Errorf("%s with %+v: %t", c.end, c.timeouts, got)
+		}
 	}
 }
 

@@ -32,7 +32,8 @@ const (
 	datagram   = 1472 // maximum payload: an Ethernet frame without the headers
 	burst      = 32   // datagrams before a pause, so that the receiver's buffer doesn't overflow
 	burstPause = time.Millisecond
-	idle       = 10 // after so many seconds without a packet, the sync daemon has already sent the connection
+	idle       = 10  // after so many seconds without a packet, the sync daemon has already sent the connection
+	timeWait   = 120 // the kernel's fixed timeout for the state TIME_WAIT, in seconds
 )
 
 // Send sends the connections to the multicast group of the daemon.
@@ -51,12 +52,12 @@ func (l *Linux) Send(ctx context.Context, d syncd.Daemon, pick *Filter) (int, er
 	}
 	defer out.Close()
 	timeouts, _ := l.Kernel.Timeouts(ctx) // on an error it is 0, and no connection is skipped
-	return sendSelected(ctx, f, out, d.SyncID, pick, int(timeouts.TCP))
+	return sendSelected(ctx, f, out, d.SyncID, pick, timeouts)
 }
 
 // sendSelected sends the selected connections from r, a table in the format of
-// /proc/net/ip_vs_conn. timeout is the kernel's for established connections, in seconds.
-func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, pick *Filter, timeout int) (n int, err error) {
+// /proc/net/ip_vs_conn. timeouts are those of the kernel.
+func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, pick *Filter, timeouts table.Timeouts) (n int, err error) {
 	m := message{syncID: syncID}
 	sent, flushed := 0, time.Now()
 	flush := func() error {
@@ -80,7 +81,7 @@ func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, p
 				return n, err
 			}
 		}
-		if alreadySynced(lines.Bytes(), timeout) {
+		if alreadySynced(lines.Bytes(), timeouts) {
 			continue
 		}
 		c, ok := parseConn(lines.Text())
@@ -100,15 +101,30 @@ func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, p
 	return n, nil
 }
 
-// alreadySynced reports whether a line is about an established TCP connection
+// alreadySynced reports whether a line is about an established or closed TCP connection
 // that has been idle for so long that the sync daemon must have sent it. This is
 // true for most connections of a large table, so it must be fast.
-func alreadySynced(line []byte, timeout int) bool {
+func alreadySynced(line []byte, timeouts table.Timeouts) bool {
+	rest, last := cutLastField(line)
+	left, err := strconv.Atoi(string(last))
+	if err != nil || !bytes.HasPrefix(line, []byte("TCP ")) {
+		return false
+	}
+	switch _, state := cutLastField(rest); string(state) {
+	case "ESTABLISHED":
+		return left < int(timeouts.TCP)-idle && left > int(timeouts.TCP)/2
+	case "FIN_WAIT":
+		return left < int(timeouts.TCPFin)-idle
+	case "TIME_WAIT":
+		return left < timeWait-idle
+	}
+	return false
+}
+
+func cutLastField(line []byte) (rest, field []byte) {
 	line = bytes.TrimRight(line, " ")
-	end := bytes.LastIndexByte(line, ' ') + 1
-	left, err := strconv.Atoi(string(line[end:]))
-	return err == nil && left < timeout-idle && left > timeout/2 &&
-		bytes.HasPrefix(line, []byte("TCP ")) && bytes.HasSuffix(bytes.TrimRight(line[:end], " "), []byte(" ESTABLISHED"))
+	start := bytes.LastIndexByte(line, ' ') + 1
+	return line[:start], line[start:]
 }
 
 // dial opens a socket that sends to the multicast group of the daemon, but not

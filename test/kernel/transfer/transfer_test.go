@@ -68,8 +68,8 @@ func services() []transfer.Service {
 	return out
 }
 
-// carry has the first director tell of the connections to both addresses.
-func (p pair) carry(t *testing.T) {
+// carry has the first director send its connections to both addresses, and expects that many.
+func (p pair) carry(t *testing.T, want int) {
 	t.Helper()
 	pick := transfer.NewFilter(services(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)})
 	d := syncd.Want{Interface: "eth0", SyncID: 5}.Daemon(syncd.Master)
@@ -78,8 +78,8 @@ func (p pair) carry(t *testing.T) {
 		n, err = (&transfer.Linux{Kernel: ipvstest.New()}).Send(context.Background(), d, pick)
 		return err
 	})
-	if err != nil || n != 2 {
-		t.Errorf("carried %d connections, %v", n, err)
+	if err != nil || n != want {
+		t.Errorf("sent %d connections, want %d: %v", n, want, err)
 	}
 }
 
@@ -102,7 +102,7 @@ func (p pair) hold() []*lab.Hold {
 func TestYoung(t *testing.T) {
 	p := newPair(t)
 	held := p.hold()
-	p.carry(t)
+	p.carry(t, 2)
 	lab.Eventually(t, 2*time.Second, "the second director knows both connections", func() bool {
 		return strings.Count(p.dirs[1].Run("ipvsadm", "-Lnc"), "ESTABLISHED") == 2
 	})
@@ -116,6 +116,23 @@ func TestYoung(t *testing.T) {
 			t.Errorf("%v", r)
 		}
 	}
+}
+
+// TestClosed: closed connections stay in the table for two minutes, so a busy web site has
+// more of them than of others. The kernel has sent them, and a move leaves them out.
+func TestClosed(t *testing.T) {
+	p := newPair(t)
+	p.dirs[0].Run("ipvsadm", "--start-daemon", "master", "--mcast-interface", "eth0", "--syncid", "5")
+	for _, h := range p.hold() {
+		h.Stop()
+	}
+	time.Sleep(15 * time.Second)
+	for _, d := range p.dirs {
+		if list := d.Run("ipvsadm", "-Lnc"); strings.Count(list, "_WAIT") != 2 {
+			t.Errorf("%s doesn't have both connections:\n%s", d.Name, list)
+		}
+	}
+	p.carry(t, 0)
 }
 
 // TestSilence: the client of a connection that isn't known yet is not reset,
@@ -147,7 +164,7 @@ func TestSilence(t *testing.T) {
 				return
 			}
 			t.Log(p.dirs[1].Run("tc", "-s", "filter", "show", "dev", "eth0", "egress"))
-			p.carry(t)
+			p.carry(t, 2)
 			time.Sleep(2 * time.Second)
 			for _, h := range held {
 				if r := h.Stop(); r.Broken != nil || r.Answered < 5 {
