@@ -12,8 +12,8 @@
 // come too late are sent by the sync daemon.
 //   - transfer.go: at which moments of a move connections are sent, that all are sent twice, the time limit for it, to
 //     which addresses and services they belong, and how long resets stay blocked
-//   - send_connections.go: how many packets at once and the pause between them, and which idle or closed connections are
-//     left out; connection_format.go: reads the kernel's list of connections, and encodes them
+//   - send_connections.go: how many packets at once and the pause between them, and which idle or closed ones are left
+//     out; connection_format.go: reads the kernel's list of connections, and encodes them
 //   - block_resets.go: the filters (tc), and on which interfaces
 //
 // Sources: net/netfilter/ipvs/ip_vs_sync.c (version 1 of the messages), ip_vs_conn.c and ip_vs_proto_tcp.c of the
