@@ -48,6 +48,7 @@ var faults = []fault{
 			d.b.stage.must(l.api.Post(context.Background(), "/v1/failover", struct{}{}, &a))
 			if !a.OK { // the run counts
 				d.b.report.note("%s: the failover failed: %s", d.name, a.Reason)
+				d.b.tell("%s", d.said())
 			}
 		},
 		heal: func(*director) {},
