@@ -118,7 +118,8 @@ func (g *group) release() bool {
 	case h.target == Faulty:
 		limit = h.at + unhealthyTimeout
 	}
-	if c.after(limit) || !h.taken && !g.canTake(h.to) {
+	// After a stall of this process, the answer of the successor may be among the waiting messages.
+	if (c.after(limit) || !h.taken && !g.canTake(h.to)) && c.after(c.stallAt+catchUp) {
 		return g.giveUp()
 	}
 	if c.after(h.retry) { // also after the successor accepted: its answer may be lost
