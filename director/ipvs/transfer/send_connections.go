@@ -51,7 +51,7 @@ func (l *Linux) Send(ctx context.Context, d syncd.Daemon, pick *Filter) (int, er
 		return 0, err
 	}
 	defer out.Close()
-	timeouts, _ := l.Kernel.Timeouts(ctx) // on an error it is 0, and no connection is skipped
+	timeouts, _ := l.Kernel.Timeouts(ctx) // on an error they are 0, and only TIME_WAIT is skipped
 	return sendSelected(ctx, f, out, d.SyncID, pick, timeouts)
 }
 
