@@ -18,7 +18,7 @@ func (g *group) serve() bool {
 	if r, bad := g.hardFault(); bad {
 		return g.handOver("", r, Faulty)
 	}
-	if c.stopping {
+	if c.stopping && !c.inDoubt() {
 		return g.handOver("", Reason{Code: Stopping}, Standby)
 	}
 	if w := g.wanted; w != nil {

@@ -44,6 +44,10 @@ var (
 // overdue returns the time after which the next advert of a director is late.
 func (t Timers) overdue() time.Duration { return t.Interval * 5 / 4 }
 
+// quiet returns for how long after its own stall a director may still get old messages.
+// It neither takes nor announces VIPs meanwhile.
+func (t Timers) quiet() time.Duration { return 2 * t.Interval }
+
 func ms(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
 func Profile(name string) (Timers, bool) {

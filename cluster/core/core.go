@@ -148,7 +148,7 @@ const maxTurns = 12 // more than there are states
 // not run.
 func (c *Core) stalled(gap time.Duration) {
 	c.stallAt = c.now
-	c.quietUntil = c.now + 2*c.cfg.Timers.Interval
+	c.quietUntil = c.now + c.cfg.Timers.quiet()
 	for _, p := range c.peers {
 		credit := min(gap, 3*c.dead(p)-p.credit)
 		if credit > 0 {

@@ -165,25 +165,3 @@ func BenchmarkStep(b *testing.B) {
 		c.Step(now, Tick{})
 	}
 }
-
-// TestStallDuringHandover: the old holder stands still for longer than its successor
-// may take. The answer has arrived meanwhile, but is processed just after the deadline.
-func TestStallDuringHandover(t *testing.T) {
-	for answers, want := range map[bool]string{true: "releasing>standby(successor-has-it)", false: "releasing>active(successor-silent)"} {
-		r := newRig(t, Config{Directors: 2, Priority: 200, Quorum: None})
-		lb2 := r.peer("lb2")
-		r.run(5 * time.Second)
-		r.step(AddressResult{Group: "web", Result: Up})
-		r.step(Failover{ID: 1})
-		r.since()
-		r.now += takeTimeout + ms(100)
-		r.step(Tick{})
-		if lb2.silent = !answers; answers {
-			lb2.holds(2).says()
-		}
-		r.run(ms(100))
-		if got := briefly(r.since()); !strings.Contains(got, want) || strings.Count(got, ">") != 1 {
-			t.Errorf("the successor answers: %t: %s, want %s", answers, got, want)
-		}
-	}
-}

@@ -326,7 +326,10 @@ func (g *group) stalled(gap time.Duration) {
 		g.lapsed = gap
 	}
 	if !g.state.Holds() {
-		g.holdTo = max(g.holdTo, c.now+2*c.cfg.Timers.Interval)
+		g.holdTo = max(g.holdTo, c.quietUntil)
+	}
+	if g.state == Releasing {
+		g.handover.at = min(g.handover.at+gap, c.now)
 	}
 }
 

@@ -29,7 +29,7 @@ type handoverState struct {
 	to       *peer
 	why      Reason
 	target   State
-	at       time.Duration
+	at       time.Duration // of the offer, plus our stalls since then
 	retry    time.Duration
 	seq      uint64 // the newest message of the successor when the handover began
 	taken    bool
@@ -108,7 +108,7 @@ func (g *group) release() bool {
 	if _, holder := g.seenByOthers(); holder != h.to.name && g.yieldToUnseen() {
 		return true
 	}
-	limit := h.at + takeTimeout
+	limit := h.at + takeTimeout + c.cfg.Timers.quiet() // the successor may just have had a stall
 	if c.cfg.Quorum == Majority {
 		limit += c.voteLimit() // the successor needs votes first, and may refuse after that time
 	}
@@ -118,8 +118,7 @@ func (g *group) release() bool {
 	case h.target == Faulty:
 		limit = h.at + unhealthyTimeout
 	}
-	// After a stall of this process, the answer of the successor may be among the waiting messages.
-	if (c.after(limit) || !h.taken && !g.canTake(h.to)) && c.after(c.stallAt+catchUp) {
+	if c.after(limit) {
 		return g.giveUp()
 	}
 	if c.after(h.retry) { // also after the successor accepted: its answer may be lost

@@ -10,6 +10,7 @@ import (
 type operation struct {
 	id      any // of Failover
 	to      string
+	begun   bool
 	from    string // the holder at the start
 	until   time.Duration
 	retry   time.Duration
@@ -24,7 +25,6 @@ func (c *Core) failover(in Failover) {
 		if in.Group == "" || in.Group == g.name {
 			found = true
 			g.operation = &operation{id: in.ID, to: in.To, until: c.now + operationLimit}
-			g.beginOperation()
 		}
 	}
 	if !found {
@@ -34,8 +34,7 @@ func (c *Core) failover(in Failover) {
 
 func (g *group) beginOperation() {
 	c, o := g.c, g.operation
-	g.findHolder()
-	o.from = g.holder()
+	o.begun, o.from = true, g.holder()
 	fail := func(text string) { g.endOperation(false, Reason{Code: FailoverFailed, Text: text}) }
 	unable := "" // why the requested director can't take the group
 	if p := c.peer(o.to); p != nil {
@@ -101,7 +100,10 @@ func (g *group) cannotTakeReason(p *peer) string {
 
 func (g *group) operate() {
 	c, o := g.c, g.operation
-	if o == nil {
+	if o != nil && !o.begun && !c.inDoubt() {
+		g.beginOperation()
+	}
+	if g.operation == nil || !o.begun {
 		return
 	}
 	holder, up := g.holder(), g.up

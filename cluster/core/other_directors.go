@@ -93,6 +93,12 @@ func (c *Core) late(p *peer) bool {
 	return c.after(p.heard+overdue) && !c.after(p.heard+c.dead(p))
 }
 
+// inDoubt reports whether a director is silent, but not yet dead. A move that can wait
+// does so until that is decided: the director may be the successor.
+func (c *Core) inDoubt() bool {
+	return slices.ContainsFunc(c.peers, func(p *peer) bool { return !c.alive(p) && c.late(p) })
+}
+
 // count returns the number of directors for which is returns true. This one counts
 // always.
 func (c *Core) count(is func(*peer) bool) int {

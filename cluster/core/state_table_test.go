@@ -289,7 +289,7 @@ func TestRows(t *testing.T) {
 				}
 				r.run(ms(10))
 			}
-			r.run(ms(510))
+			r.run(ms(710))
 			return r
 		}, "handover active>releasing(fewer-witnesses) handover drop yield releasing>standby(successor-silent)", Standby},
 		{"standby: doesn't preempt while it reaches fewer witnesses", func(t *testing.T) *rig {
@@ -319,7 +319,7 @@ func TestRows(t *testing.T) {
 		{"releasing: nobody takes it", func(t *testing.T) *rig {
 			r, _ := active(t, nil)
 			r.step(Stop{})
-			r.run(ms(495))
+			r.run(ms(695))
 			if r.state() != Releasing {
 				t.Errorf("%s before the time was over", r.state())
 			}
