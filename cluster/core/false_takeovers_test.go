@@ -3,6 +3,7 @@ package core
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -100,7 +101,8 @@ func (w *world) margin(holder *node) time.Duration {
 			return moved
 		case n == holder && w.plan.quorum == Majority:
 			until, _ := g.leasedUntil()
-			left = min(left, until-now)
+			confirmed, _ := g.confirmedUntil(0, 0)
+			left = min(left, until-now+max(w.aboutToBeConfirmed(holder)-confirmed, 0))
 		case n != holder && w.plan.quorum != Majority && !n.frozen:
 			unanswered := 0
 			if g.probe.on {
@@ -113,6 +115,27 @@ func (w *world) margin(holder *node) time.Duration {
 		left -= ms(30)
 	}
 	return left
+}
+
+// aboutToBeConfirmed returns when the holder sent the newest message whose confirmation only
+// waits for a processor. Such runs seem close to a takeover, but hardly any leads to one.
+func (w *world) aboutToBeConfirmed(holder *node) (at time.Duration) {
+	for _, n := range w.nodes {
+		for _, m := range n.unread {
+			if m.Advert == nil {
+				continue
+			}
+			if m.From == holder.name {
+				at = max(at, holder.core.sent[m.Seq%sentRing].at)
+			}
+			for _, h := range m.Advert.Heard {
+				if n == holder && h.Node == holder.name {
+					at = max(at, holder.core.sent[h.Seq%sentRing].at)
+				}
+			}
+		}
+	}
+	return at
 }
 
 // run is a simulation up to some time. The seeds repeat it.
@@ -218,7 +241,8 @@ func TestFalseTakeovers(t *testing.T) {
 	}{
 		{plan{n: 2, quorum: Witness, timers: Standard}, strain{loss: .3, delay: ms(10)}},
 		{plan{n: 3, quorum: Majority, timers: Standard}, strain{loss: .3, delay: ms(10)}},
-		{plan{n: 2, quorum: Witness, timers: Fast}, strain{loss: .3, delay: ms(10), stall: ms(100), times: longTimes}},
+		{plan{n: 2, quorum: Witness, timers: Fast}, strain{.3, ms(10), ms(100), longTimes}},
+		{plan{n: 3, quorum: Majority, timers: Standard}, strain{.3, ms(10), ms(100), longTimes}},
 	} {
 		if rate, _ := takeoversPerHour(c.plan, c.strain, 10, 1e-6); rate > 1e-6 {
 			t.Errorf("%v, %+v: %.2g false takeovers per hour", c.plan, c.strain, rate)
@@ -232,28 +256,47 @@ func TestFalseTakeovers(t *testing.T) {
 	}
 }
 
-// logCurve prints rows of the table in docs/cluster.md. It counts the takeovers of processes
-// that wait: the estimate is far too low if a takeover needs several waits in a row. The last
-// time is that of the profile; only it is also counted with adaptive times.
+// TestUnansweredProbes is the same for two directors with the longer times, by calculation.
+// The holder's kernel answers the probes, so it doesn't matter how its process waits.
+func TestUnansweredProbes(t *testing.T) {
+	const unanswered = 1 - .7*.7 // the probe or its answer is lost
+	for _, timers := range []Timers{Standard, Fast} {
+		perHour := float64(time.Hour/timers.Burst) * math.Pow(unanswered, quietAfterLoss)
+		if perHour > 2e-8 {
+			t.Errorf("%+v: up to %.2g false takeovers per hour", timers, perHour)
+		}
+	}
+}
+
+// logCurve prints rows of the table in docs/cluster.md. Takeovers of processes that wait are
+// both counted and estimated, which shows how far the estimates can be trusted. The last time
+// is that of the profile; only it is also simulated with the longer times.
 func logCurve(t *testing.T, profile string, p plan, deadAfter ...int) {
 	timers, _ := Profile(profile)
 	for _, dead := range deadAfter {
 		t.Run(fmt.Sprintf("%d %s %d", p.n, profile, dead), func(t *testing.T) {
 			p.timers = withDead(timers, ms(dead))
-			estimated, exact := takeoversPerHour(p, strain{loss: .3, delay: ms(10)}, *simRates, 1e-7)
-			count := func(t times) string {
-				rate := countedPerHour(p, strain{.3, ms(10), ms(100), t}, time.Duration(*simRates)*time.Hour)
-				if rate == 0 {
-					return fmt.Sprintf("none in %d hours", *simRates)
+			busy := func(t times) strain { return strain{.3, ms(10), ms(100), t} }
+			estimate := func(s strain, enough float64) string {
+				rate, exact := takeoversPerHour(p, s, *simRates, enough)
+				return fmt.Sprintf("%s%.1g", map[bool]string{false: "< "}[exact], rate)
+			}
+			count := func(s strain) string {
+				if rate := countedPerHour(p, s, time.Duration(*simRates)*time.Hour); rate > 0 {
+					return fmt.Sprintf("%.2g", rate)
 				}
-				return fmt.Sprintf("%.2g", rate)
+				return "none"
 			}
-			adaptive := ""
+			longer := ""
 			if dead == deadAfter[len(deadAfter)-1] {
-				adaptive = count(adaptiveTimes)
+				longer = count(busy(adaptiveTimes))
+				if p.quorum == Majority { // otherwise see TestUnansweredProbes
+					longer += "; " + estimate(busy(longTimes), 1e-12)
+				}
 			}
-			t.Logf("| %d | `%s` | %d ms | %s%.1g | %s | %s |",
-				p.n, profile, dead, map[bool]string{false: "< "}[exact], estimated, count(shortTimes), adaptive)
+			t.Logf("| %d | `%s` | %d ms | %s | %s; %s | %s |", p.n, profile, dead,
+				estimate(strain{loss: .3, delay: ms(10)}, 1e-7),
+				count(busy(shortTimes)), estimate(busy(shortTimes), 1e-7), longer)
 		})
 	}
 }

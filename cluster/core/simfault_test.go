@@ -43,7 +43,7 @@ func (n *node) off() {
 // wake lets a frozen process or machine go on.
 func (n *node) wake() {
 	inbox := n.inbox
-	n.inbox = nil
+	n.inbox, n.unread = nil, nil
 	if !n.w.plan.tickFirst {
 		n.tickAt = max(n.tickAt, n.w.now)
 	}

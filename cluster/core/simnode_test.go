@@ -26,6 +26,7 @@ type node struct {
 	froze       time.Duration
 	woke        time.Duration // from a freeze that its clocks didn't see
 	inbox       []func()
+	unread      []*Message    // the messages in inbox
 	tickAt      time.Duration // when the outstanding tick event fires; 0: none
 	addrs       []addr
 	probing     []time.Duration
@@ -327,6 +328,9 @@ func (w *world) deliver(m *Message, to *node, d time.Duration) {
 	w.after(d, func() {
 		if !to.powered || w.lost() { // not lost before, so that a fork has its own chances
 			return
+		}
+		if to.frozen {
+			to.unread = append(to.unread, m)
 		}
 		to.inProcess(max(epoch, to.epoch), func() { to.step(Received{m}) })
 	})
