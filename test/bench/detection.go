@@ -12,6 +12,10 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
+// single has one real server. With two, the time until the first one is out would only
+// show how far apart their checks happen to be.
+var single = plan{virtuals: 1, reals: 1, check: small.check, interval: small.interval, timeout: small.timeout}
+
 // benchDeath kills the web server and times how long it stays in: in all, and
 // after the check that failed, which is over when the refusal (RST) arrives.
 func benchDeath(b *bench) {
@@ -20,14 +24,14 @@ func benchDeath(b *bench) {
 	web := s.node.Web(":80", "web")
 	web.Page(page, 200, "Test Page\n")
 
-	p := s.ipvsd(small)
+	p := s.ipvsd(single)
 	after, total := s.deaths(kernel, p, web)
 	s.end(p)
 	b.report.row(row{
 		what: "dead server out", ours: ms(after), bar: "≤ 50 ms", pass: after <= 50*time.Millisecond,
 	})
 
-	many := small
+	many := single
 	many.extra = offServices(s)
 	p = s.ipvsd(many)
 	afterBig, _ := s.deaths(kernel, p, web)
@@ -36,10 +40,10 @@ func benchDeath(b *bench) {
 		what: "  beside 1,000 × 10", ours: ms(afterBig), bar: "≤ 50 ms", pass: afterBig <= 50*time.Millisecond,
 	})
 
-	p = s.keepalived(small)
+	p = s.keepalived(single)
 	kaAfter, ka := s.deaths(kernel, p, web)
 	s.end(p)
-	p = s.ldirectord(small)
+	p = s.ldirectord(single)
 	ldAfter, ld := s.deaths(kernel, p, web)
 	s.end(p)
 	for _, peer := range []struct {
@@ -64,23 +68,22 @@ func offServices(s *site) string {
 	return b.String()
 }
 
-// deaths kills the web server repeatedly and returns the median times. Both real
-// servers are the same web server: the first that is out counts.
+// deaths kills the web server repeatedly and returns the median times.
 func (s *site) deaths(kernel *ipvs.Table, p *lab.Proc, web *lab.Web) (after, total time.Duration) {
 	const n = 15 // with fewer, the result depends on when the checks happen to run
 	var afters, totals []time.Duration
-	in := func() bool { return s.serving(kernel, small.key(0)) == 2 }
+	in := func() bool { return s.serving(kernel, single.key(0)) == 1 }
 	for i := 0; len(afters) < n; i++ {
 		if i > 3*n {
 			s.b.stage.Fatalf("out without a refused check, again and again\n%s", p.Output())
 		}
-		s.within(60*time.Second, "real servers in", time.Now(), in)
+		s.within(60*time.Second, "the real server in", time.Now(), in)
 		// At any moment of the interval.
-		time.Sleep(small.interval/2 + time.Duration(i)*small.interval/time.Duration(n))
+		time.Sleep(single.interval/2 + time.Duration(i)*single.interval/time.Duration(n))
 		frames := s.listen()
 		start := time.Now()
 		web.Close()
-		out := start.Add(s.within(30*time.Second, "the dead server out", start, func() bool { return s.serving(kernel, small.key(0)) < 2 }))
+		out := start.Add(s.within(30*time.Second, "the dead server out", start, func() bool { return !in() }))
 		web.Reopen()
 		failed := s.firstRefusal(frames)
 		if failed.IsZero() || failed.After(out) {
