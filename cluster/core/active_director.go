@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"slices"
 	"time"
 )
 
@@ -128,11 +127,9 @@ func (g *group) claimedBy(mac MAC) {
 	if !g.state.Holds() {
 		return
 	}
-	for _, p := range c.peers {
-		if slices.Contains(p.adv.MACs, mac) {
-			c.sendState(KindPing, p.name) // the terms decide which director keeps the group
-			return
-		}
+	if p := c.peerAt(mac); p != nil {
+		c.sendState(KindPing, p.name) // the terms decide which director keeps the group
+		return
 	}
 	g.announce(Defend)
 	g.foreign(mac)

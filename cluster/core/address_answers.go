@@ -94,7 +94,8 @@ func (w *neighborProbe) answer() (mac MAC, at time.Duration) {
 }
 
 // answered handles an answer to a probe. The answer counts if it comes from the
-// holder or, while a director is silent, from an unknown machine.
+// holder, or from a silent director, which may have taken over. If no holder is known
+// and a director is silent, that of an unknown machine counts, too.
 func (g *group) answered(in Answered) {
 	c, mac := g.c, in.MAC
 	// The kernel counts lifetimes in seconds, so the last VIP of a dead process may expire
@@ -106,12 +107,10 @@ func (g *group) answered(in Answered) {
 		return
 	}
 	counts := g.lastHolder.name != "" && (slices.Contains(g.lastHolder.macs, mac) || len(g.lastHolder.macs) == 0)
-	if !counts && (g.lastHolder.name == "" || g.lastHolder.gone != "") {
-		counts = !c.complete()
-		for _, p := range c.peers {
-			if slices.Contains(p.adv.MACs, mac) {
-				counts = !c.isCurrent(p)
-			}
+	if !counts {
+		counts = (g.lastHolder.name == "" || g.lastHolder.gone != "") && !c.complete()
+		if p := c.peerAt(mac); p != nil {
+			counts = !c.isCurrent(p)
 		}
 	}
 	if !counts {

@@ -165,3 +165,24 @@ func BenchmarkStep(b *testing.B) {
 		c.Step(now, Tick{})
 	}
 }
+
+// TestSilentSuccessor: the holder dies, and a director whose messages don't arrive here
+// takes over. Its answers are not those of a stranger.
+func TestSilentSuccessor(t *testing.T) {
+	r, lb2 := standby(t, func(c *Config) { c.Directors = 3 })
+	lb3 := r.them["lb3"]
+	lb2.silent, lb3.silent = true, true
+	r.run(10*time.Second, lb3)
+	var why Reason
+	for _, a := range r.since() {
+		if d, ok := a.(Decision); ok {
+			why = d.Reason
+		}
+	}
+	if r.state() != Suspect || why.Node != "lb3" {
+		t.Errorf("%s while lb3 answers: %s", r.state(), why)
+	}
+	if r.run(2 * time.Second); r.state() != Active {
+		t.Errorf("%s after lb3 stopped answering", r.state())
+	}
+}

@@ -37,6 +37,16 @@ func (c *Core) peer(name string) *peer {
 	return nil
 }
 
+// peerAt returns the peer with that MAC address, or nil.
+func (c *Core) peerAt(mac MAC) *peer {
+	for _, p := range c.peers {
+		if slices.Contains(p.adv.MACs, mac) {
+			return p
+		}
+	}
+	return nil
+}
+
 // meet returns the peer with that name and creates it if it is new. It returns
 // nil if there are too many.
 func (c *Core) meet(name string) *peer {

@@ -323,6 +323,9 @@ func (k *check) needless(n *node, g int, t Transition) {
 	if t.Reason.Code != HolderDead && t.Reason.Code != NoHolder {
 		return
 	}
+	if w.now < n.woke+w.plan.timers.Dead {
+		return // it cannot know that the messages in its queue are old
+	}
 	since := w.now - w.plan.timers.Dead - w.plan.timers.Interval
 	for j, o := range w.nodes {
 		if o == n || o.powered && !o.vm && w.now < o.woke+w.plan.timers.Dead {

@@ -154,19 +154,23 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 		return Reason{}, true // all directors are heard, and none holds the group
 	}
 	mac, at := g.probe.answer()
+	who := h.name
+	if p := c.peerAt(mac); p != nil {
+		who = p.name
+	}
 	if silent && at > h.heard+h.fence && g.probe.on && !c.after(at+h.dead) {
 		// The holder's process is alive: nothing else renews its VIPs. A short
 		// time without answers proves as little as a short time without adverts.
-		return Reason{Code: HeldRemote, Node: h.name}, false
+		return Reason{Code: HeldRemote, Node: who}, false
 	}
 	if at > 0 && at >= g.suspectAt && g.probe.on && !g.unanswered() {
 		if !silent {
 			return Reason{Code: UnknownHolder, MAC: mac}, false
 		}
 		if c.after(h.heard + h.fence) {
-			return Reason{Code: HeldRemote, Node: h.name}, false
+			return Reason{Code: HeldRemote, Node: who}, false
 		}
-		return Reason{Code: WireAnswers, Node: h.name, MAC: mac}, false
+		return Reason{Code: WireAnswers, Node: who, MAC: mac}, false
 	}
 	if !g.probe.on || !g.unanswered() {
 		return Reason{Code: WireAsked}, false
