@@ -167,7 +167,7 @@ func BenchmarkStep(b *testing.B) {
 }
 
 // TestSilentSuccessor: the holder dies, and a director whose messages don't arrive here
-// takes over. Its answers are not those of a stranger.
+// takes over. Its ARP answers prevent a second takeover.
 func TestSilentSuccessor(t *testing.T) {
 	r, lb2 := standby(t, func(c *Config) { c.Directors = 3 })
 	lb3 := r.them["lb3"]

@@ -21,6 +21,9 @@ type strain struct {
 	times times
 }
 
+// busy returns the strain of the busy machines in docs/cluster.md.
+func busy(t times) strain { return strain{loss: .3, delay: ms(10), stall: ms(100), times: t} }
+
 // times says when the directors use the longer times of loss_and_delays.go.
 type times int
 
@@ -241,8 +244,8 @@ func TestFalseTakeovers(t *testing.T) {
 	}{
 		{plan{n: 2, quorum: Witness, timers: Standard}, strain{loss: .3, delay: ms(10)}},
 		{plan{n: 3, quorum: Majority, timers: Standard}, strain{loss: .3, delay: ms(10)}},
-		{plan{n: 2, quorum: Witness, timers: Fast}, strain{.3, ms(10), ms(100), longTimes}},
-		{plan{n: 3, quorum: Majority, timers: Standard}, strain{.3, ms(10), ms(100), longTimes}},
+		{plan{n: 2, quorum: Witness, timers: Fast}, busy(longTimes)},
+		{plan{n: 3, quorum: Majority, timers: Standard}, busy(longTimes)},
 	} {
 		if rate, _ := takeoversPerHour(c.plan, c.strain, 10, 1e-6); rate > 1e-6 {
 			t.Errorf("%v, %+v: %.2g false takeovers per hour", c.plan, c.strain, rate)
@@ -276,7 +279,6 @@ func logCurve(t *testing.T, profile string, p plan, deadAfter ...int) {
 	for _, dead := range deadAfter {
 		t.Run(fmt.Sprintf("%d %s %d", p.n, profile, dead), func(t *testing.T) {
 			p.timers = withDead(timers, ms(dead))
-			busy := func(t times) strain { return strain{.3, ms(10), ms(100), t} }
 			estimate := func(s strain, enough float64) string {
 				rate, exact := takeoversPerHour(p, s, *simRates, enough)
 				return fmt.Sprintf("%s%.1g", map[bool]string{false: "< "}[exact], rate)

@@ -6,19 +6,6 @@ import (
 	"time"
 )
 
-// serving returns an active director, and a standby whose advert has just arrived.
-func serving(t *testing.T, timers Timers) (*rig, *actor) {
-	r := newRig(t, Config{Directors: 2, Priority: 200, Quorum: None, Timers: timers})
-	lb2 := r.peer("lb2")
-	r.run(5 * time.Second)
-	r.step(AddressResult{Group: "web", Result: Up})
-	if r.state() != Active {
-		t.Fatalf("%s: %s", r.state(), briefly(r.since()))
-	}
-	r.since()
-	return r, lb2
-}
-
 // TestSlowHandover: a planned failover succeeds if one of the directors is slow for a
 // moment, and the holder keeps its VIPs until then.
 func TestSlowHandover(t *testing.T) {
@@ -55,7 +42,7 @@ func TestSlowHandover(t *testing.T) {
 			r.run(Standard.quiet() + repeatInterval)
 		}},
 	} {
-		r, lb2 := serving(t, c.timers)
+		r, lb2 := active(t, func(cfg *Config) { cfg.Timers = c.timers })
 		if c.before(r, lb2); r.state() != Releasing {
 			t.Errorf("%s: %s after %q", c.name, r.state(), briefly(r.since()))
 			continue
@@ -68,10 +55,11 @@ func TestSlowHandover(t *testing.T) {
 	}
 }
 
-// TestSuccessorDies: the holder keeps its VIPs and tells the operator.
+// TestSuccessorDies: if the successor is dead, the failover returns an error that names it,
+// and the holder keeps its VIPs.
 func TestSuccessorDies(t *testing.T) {
 	for _, before := range []time.Duration{0, ms(400), time.Second} {
-		r, lb2 := serving(t, Standard)
+		r, lb2 := active(t, nil)
 		lb2.silent = true
 		r.run(before)
 		r.step(Failover{ID: 1})
@@ -83,7 +71,30 @@ func TestSuccessorDies(t *testing.T) {
 			}
 		}
 		if got := briefly(actions); !failed || r.state() != Active || strings.Contains(got, "drop") {
-			t.Errorf("dead %s before: %s after %q; the operator knows: %t", before, r.state(), got, failed)
+			t.Errorf("dead %s before: %s after %q; the error names lb2: %t", before, r.state(), got, failed)
+		}
+	}
+}
+
+// TestStallDuringHandover: the holder's process stalls for longer than the time limit of the
+// handover. It then changes its state exactly once, whether the successor answers or not.
+func TestStallDuringHandover(t *testing.T) {
+	for answers, want := range map[bool]string{
+		true:  "releasing>standby(successor-has-it)",
+		false: "releasing>active(successor-silent)",
+	} {
+		r, lb2 := active(t, nil)
+		limit := takeTimeout + Standard.quiet()
+		r.step(Failover{ID: 1})
+		r.since()
+		r.now += limit + ms(100)
+		r.step(Tick{})
+		if lb2.silent = !answers; answers {
+			lb2.holds(2).says()
+		}
+		r.run(limit)
+		if got := briefly(r.since()); !strings.Contains(got, want) || strings.Count(got, ">") != 1 {
+			t.Errorf("the successor answers: %t: %s, want %s", answers, got, want)
 		}
 	}
 }

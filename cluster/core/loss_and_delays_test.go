@@ -25,7 +25,7 @@ var shippedPlans = []struct {
 // TestStrainIsNoticed: the longer times begin soon and last as long as the strain.
 func TestStrainIsNoticed(t *testing.T) {
 	for _, p := range shippedPlans {
-		w := strained(1, p.plan, strain{loss: .3, delay: ms(10), stall: ms(100)})
+		w := strained(1, p.plan, busy(shortTimes))
 		began := w.now
 		for !w.noticed() && w.now < began+time.Minute {
 			w.run(w.now + ms(100))

@@ -27,7 +27,7 @@ func (w *world) holder() *node {
 
 // kill ends the process without a word. The kernel keeps the addresses.
 func (n *node) kill() {
-	n.core, n.frozen, n.inbox = nil, false, nil
+	n.core, n.frozen, n.inbox, n.unread = nil, false, nil, nil
 	n.epoch++
 }
 

@@ -79,7 +79,7 @@ func (n *node) start() {
 	}
 	n.table = false
 	n.stopped, n.frozen, n.tickAt, n.asking = false, false, 0, 0
-	n.inbox = nil
+	n.inbox, n.unread = nil, nil
 	clear(n.probing)
 	clear(n.terms)
 	w.logf("%s starts", n.name)
