@@ -100,6 +100,7 @@ func TestMaintenance(t *testing.T) {
 		want := func(what string, want ...string) {
 			t.Helper()
 			time.Sleep(1200 * time.Millisecond)
+			synctest.Wait() // for a scan at this very moment, which would see half of the next change
 			var got []string
 			for _, real := range []string{"10.0.0.1:80", "10.0.0.1:443", "10.0.0.2:80"} {
 				p := table.Pair{Service: table.ByMark(table.IPv4, 1), Real: netip.MustParseAddrPort(real)}
