@@ -31,7 +31,10 @@ func TestContract(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		contract(t, &linux{})
+		k := &linux{}
+		defer k.Close()
+		renewalsAreNoEvents(t, k)
+		contract(t, k)
 		return
 	}
 	t.Run("fake", func(t *testing.T) {
@@ -234,6 +237,26 @@ func cable(t *testing.T, k system, addrs ...string) (ask Link, holder [6]byte) {
 	}
 	t.Fatal("the cable has no carrier")
 	return Link{}, [6]byte{}
+}
+
+func renewalsAreNoEvents(t *testing.T, k system) {
+	events := worker.NewSignal()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() { _ = k.Watch(ctx, events.Set) }()
+	await(t, events)
+	for _, op := range []Op{Add, Change, Delete} {
+		if err := k.Do(Step{op, netip.MustParsePrefix("192.0.2.9/32"), "lo", 100}); err != nil {
+			t.Fatal(err)
+		}
+		if op != Change {
+			await(t, events)
+		}
+		time.Sleep(50 * time.Millisecond) // the kernel's times of an address have steps of 10 ms
+		if len(events) > 0 {
+			t.Errorf("an unexpected event after %v", op)
+		}
+	}
 }
 
 func await(t *testing.T, events <-chan struct{}) {

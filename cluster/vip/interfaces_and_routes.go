@@ -18,11 +18,22 @@ import (
 )
 
 // linux implements system with the Linux kernel. It uses route netlink for
-// addresses and interfaces, with a new socket for each request so that no old
-// state remains, and packet sockets for announcements and probes. The netlink
-// library's address functions support neither the metric nor a preferred
+// addresses and interfaces, and packet sockets for announcements and probes. The
+// netlink library's address functions support neither the metric nor a preferred
 // lifetime of 0, so those messages are built here.
-type linux struct{ packetSender }
+type linux struct {
+	packetSender
+	route *nl.SocketHandle // for Do; nil: not open
+}
+
+// Close closes the sockets.
+func (k *linux) Close() {
+	k.packetSender.Close()
+	if k.route != nil {
+		k.route.Close()
+		k.route = nil
+	}
+}
 
 // Read returns the kernel's state, including the default routes.
 func Read() (KernelState, error) {
@@ -39,33 +50,35 @@ func (k *linux) Do(s Step) error {
 	if s.Op == Promote {
 		return host.Sysctl("net/ipv4/conf/"+s.Interface+"/promote_secondaries").Set(host.ProcSys, "1")
 	}
-	index, err := indexOf(s.Interface)
+	if k.route == nil {
+		socket, err := nl.Subscribe(unix.NETLINK_ROUTE) // to no group
+		if err != nil {
+			return fmt.Errorf("open a netlink socket: %w", err)
+		}
+		k.route = &nl.SocketHandle{Socket: socket}
+	}
+	index, err := k.indexOf(s.Interface)
 	switch {
 	case err != nil && s.Op == Delete:
 		return errNotFound // removed with its interface
 	case err != nil:
 		return fmt.Errorf("there is no interface %s", s.Interface)
 	}
-	_, err = request(s, index).Execute(unix.NETLINK_ROUTE, 0)
+	req := request(s, index)
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_ROUTE: k.route}
+	_, err = req.Execute(unix.NETLINK_ROUTE, 0)
 	return explain(s, err)
 }
 
 // indexOf returns the index of an interface. net.InterfaceByName would read all
 // interfaces, for each address of a failover.
-func indexOf(name string) (int, error) {
+func (k *linux) indexOf(name string) (int, error) {
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
 		return 0, err // the name is too long
 	}
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return 0, err
-	}
-	defer unix.Close(fd)
-	if err := unix.IoctlIfreq(fd, unix.SIOCGIFINDEX, ifr); err != nil {
-		return 0, err
-	}
-	return int(ifr.Uint32()), nil
+	err = unix.IoctlIfreq(k.route.Socket.GetFd(), unix.SIOCGIFINDEX, ifr)
+	return int(ifr.Uint32()), err
 }
 
 // request returns the netlink message for a step other than Promote.

@@ -38,7 +38,7 @@ type system interface {
 	// Watch calls wake once it is subscribed to events, and then whenever an
 	// address or an interface may have changed. It returns nil when ctx ends.
 	Watch(ctx context.Context, wake func()) error
-	// Close closes the socket that Announce keeps open.
+	// Close closes the sockets that Do and Announce keep open.
 	Close()
 }
 

@@ -1,16 +1,14 @@
 package host
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"net"
 	"net/netip"
-	"slices"
-	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -51,13 +49,15 @@ func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	}
 	defer context.AfterFunc(ctx, s.Close)() // a closed socket ends Receive
 	defer s.Close()
+	if err := dropRenewals(s.GetFd()); err != nil {
+		return fmt.Errorf("filter network changes: %w", err)
+	}
 	wake()
 	for {
-		events, _, err := s.Receive()
+		_, _, err := s.Receive()
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil && len(slices.DeleteFunc(events, renewed)) == 0:
 		case err == nil, errors.Is(err, unix.ENOBUFS): // events were lost, but wake causes a full read anyway
 			wake()
 		case errors.Is(err, unix.EINTR):
@@ -67,18 +67,30 @@ func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	}
 }
 
-// renewed reports whether an event is about an address that existed before. An active
-// director renews the lifetimes of its addresses twice a second.
-func renewed(event syscall.NetlinkMessage) bool {
-	if event.Header.Type != unix.RTM_NEWADDR || len(event.Data) < unix.SizeofIfAddrmsg {
-		return false
+// dropRenewals makes the kernel drop the events about addresses that existed before. An active
+// director renews the lifetime of each of its addresses twice a second.
+func dropRenewals(socket int) error {
+	const (
+		load, equal, ret = unix.BPF_LD | unix.BPF_W, unix.BPF_JMP | unix.BPF_JEQ, unix.BPF_RET | unix.BPF_K
+		findAttribute    = 0xfffff000 + 12 // SKF_AD_NLATTR: the offset of the attribute X after the offset A, or 0
+	)
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 4}, // the type of the message
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWADDR)), Jf: 10},
+		{Code: load | unix.BPF_IMM, K: unix.NLMSG_HDRLEN + unix.SizeofIfAddrmsg},
+		{Code: unix.BPF_LDX | unix.BPF_IMM, K: unix.IFA_CACHEINFO},
+		{Code: load | unix.BPF_ABS, K: findAttribute},
+		{Code: equal | unix.BPF_K, K: 0, Jt: 6},
+		{Code: unix.BPF_MISC | unix.BPF_TAX},
+		{Code: load | unix.BPF_IND, K: unix.SizeofNlAttr + 8}, // when the address was created
+		{Code: unix.BPF_ST},
+		{Code: load | unix.BPF_IND, K: unix.SizeofNlAttr + 12}, // when it was last changed
+		{Code: unix.BPF_LDX | unix.BPF_MEM},
+		{Code: equal | unix.BPF_X, Jf: 1},
+		{Code: ret, K: math.MaxUint32}, // accept
+		{Code: ret, K: 0},              // drop
 	}
-	for kind, b := range Attributes(event.Data[unix.SizeofIfAddrmsg:]) {
-		if kind == unix.IFA_CACHEINFO && len(b) == unix.SizeofIfaCacheinfo {
-			return !bytes.Equal(b[8:12], b[12:]) // the times of its creation and of its last change
-		}
-	}
-	return false
+	return unix.SetsockoptSockFprog(socket, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
 }
 
 // Attributes iterates over the netlink attributes in b. It stops at malformed
