@@ -52,7 +52,7 @@ func (m *Member) newSyncProgress() *syncProgress {
 		preempt: func() bool { return m.cfg.Load().Cluster.Preempt },
 		synced: func() (bool, bool) {
 			s := m.sync.Snapshot()
-			return syncWant(m.cfg.Load()) != syncd.Want{}, len(s.Running) == 2 && len(s.Problems) == 0
+			return wantsSync(m.cfg.Load()), len(s.Running) == 2 && len(s.Problems) == 0
 		},
 		holders:            m.otherHolders,
 		requestConnections: m.requestConnections,
@@ -252,14 +252,18 @@ func readConnections(ctx context.Context, read func(context.Context, ...table.Se
 	return have.Reals, err
 }
 
-// syncWant returns the connection synchronization that the configuration asks
-// for. There is none without virtual services, which have the connections, and
-// none on loopback, where no other director exists.
+// wantsSync reports whether connections are synchronized. They are not without virtual
+// services, which have the connections, or on loopback, where no other director exists.
+func wantsSync(cfg *config.Config) bool {
+	return len(cfg.Virtuals) > 0 && cfg.Cluster.Sync.Enabled && !cfg.Cluster.Listen.Addr().IsLoopback()
+}
+
+// syncWant returns the connection synchronization that the configuration asks for.
 func syncWant(cfg *config.Config) syncd.Want {
-	c := cfg.Cluster
-	if len(cfg.Virtuals) == 0 || !c.Sync.Enabled || c.Listen.Addr().IsLoopback() {
+	if !wantsSync(cfg) {
 		return syncd.Want{}
 	}
+	c := cfg.Cluster
 	name := cmp.Or(c.Sync.Interface, interfaceOf(c.Listen.Addr()))
 	return syncd.Want{Interface: name, SyncID: uint8(c.Sync.ID), ManageSysctl: cfg.Sysctl.Manage}
 }
