@@ -404,7 +404,7 @@ func (rec *recorder) recordServiceChange(n stateChange, s serviceSummary) {
 // clusterEventsInterval is the interval between two snapshots of the addresses and the
 // cluster, which publish their state but no events. Member records role changes
 // itself.
-const clusterEventsInterval = 500 * time.Millisecond
+const clusterEventsInterval = time.Second
 
 // recordClusterEvents writes changes of the addresses and the cluster to the journal until
 // ctx ends.

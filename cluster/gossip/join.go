@@ -53,6 +53,7 @@ func (g *Gossip) SetJoin(join []netip.AddrPort) {
 	}
 	g.peers.Store(&peers)
 	g.rejoin.Set()
+	g.problems.wake.Set()
 	g.view.changed.Set()
 }
 
@@ -79,7 +80,7 @@ func (g *Gossip) join(ctx context.Context, p *peer) {
 	again := jitter(syncEvery)
 	for {
 		began := time.Now()
-		if !g.left.Load() && (!g.view.joinedAt(p.addr) || began.Sub(synced) > again) {
+		if !g.left.Load() && (!g.view.joinedAt(p.addr) || began.Sub(synced) >= again) {
 			ok := g.dial(p)
 			if ok {
 				synced, again = time.Now(), jitter(syncEvery)
@@ -87,11 +88,15 @@ func (g *Gossip) join(ctx context.Context, p *peer) {
 			answering = g.checkMembership(p, ok, answering)
 			worker.Sleep(ctx, time.Until(began.Add(joinSoon)))
 		}
+		next := began.Add(jitter(joinEvery))
+		if due := synced.Add(again); g.view.joinedAt(p.addr) && due.After(next) {
+			next = due
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.wake:
-		case <-time.After(time.Until(began.Add(jitter(joinEvery)))):
+		case <-time.After(time.Until(next)):
 		}
 	}
 }

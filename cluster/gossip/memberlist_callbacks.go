@@ -64,9 +64,16 @@ func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (d *delegate) LocalState(bool) []byte          { return nil }
 func (d *delegate) MergeRemoteState([]byte, bool)   {}
 func (d *delegate) AckPayload() []byte              { return nil }
-func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.view.alive(n, true) }
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.view.alive(n, false) }
-func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.view.gone(n.Name) }
+func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.view.alive(n, true); d.problems.wake.Set() }
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.view.alive(n, false); d.problems.wake.Set() }
+
+func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	d.view.gone(n.Name)
+	for _, p := range *d.peers.Load() {
+		p.wake.Set() // it is dialed more often from now on
+	}
+}
+
 func (d *delegate) NotifyConflict(a, b *memberlist.Node) {
 	// This also happens for a few seconds after a director moved to another
 	// address, until memberlist declares the old address dead. Hence the

@@ -61,6 +61,7 @@ func (ps *problems) note(kind, about, text string, after time.Duration) {
 		}
 		p = &Problem{Kind: kind, About: about, Since: now, after: after}
 		ps.open[problemID{kind, about}] = p
+		ps.wake.Set()
 	}
 	p.Text, p.last, p.after = text, now, min(p.after, after)
 	if !p.shown && now.Sub(p.Since) >= p.after {
@@ -78,11 +79,12 @@ func (ps *problems) clear(kind, about string) {
 	}
 }
 
+// any reports whether there is a problem of this kind, or of any kind if kind is "".
 func (ps *problems) any(kind string) bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for id := range ps.open {
-		if id.kind == kind {
+		if kind == "" || id.kind == kind {
 			return true
 		}
 	}
@@ -145,17 +147,19 @@ func twoNamed(name, here, there string) string {
 
 // reportProblems logs each problem once when it appears and once when it is solved.
 func (g *Gossip) reportProblems(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
+		pause := clearDelay
+		if g.problems.any("") {
+			pause = time.Second
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.problems.wake:
-		case <-tick.C:
-			g.inspect()
-			g.view.forget(time.Now(), g.configured)
+		case <-time.After(pause):
 		}
+		g.inspect()
+		g.view.forget(time.Now(), g.configured)
 		came, went := g.problems.sweep(time.Now())
 		for _, p := range came {
 			g.opts.Log.Warn("cluster problem", "kind", p.Kind, "problem", p.Text)

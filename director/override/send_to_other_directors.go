@@ -30,7 +30,7 @@ const (
 
 const (
 	replicateEvery   = 5 * time.Second
-	peerScanInterval = time.Second // between two checks for new directors
+	peerScanInterval = time.Second // between two checks whether a missing director is back
 	requestTimeout   = time.Second // timeout of one request
 	mergeTimeout     = 800 * time.Millisecond
 	pushTimeout      = 2 * time.Second // how long an operator waits for the other directors
@@ -72,8 +72,7 @@ func NewReplicator(p Peers, m *Manager, merge func(context.Context, []Override) 
 
 // Run compares the overrides with those of the other directors until ctx ends.
 func (r *Replicator) Run(ctx context.Context) {
-	tick := time.NewTicker(peerScanInterval)
-	defer tick.Stop()
+	pause := peerScanInterval
 	synced := map[string]time.Time{} // time of the last comparison, by director
 	for {
 		news := false
@@ -82,13 +81,18 @@ func (r *Replicator) Run(ctx context.Context) {
 			return
 		case <-r.manager.Changed():
 			news = true
-		case <-tick.C:
+		case <-time.After(pause):
 		}
+		pause = replicateEvery
 		alive := map[string]bool{}
 		var asks sync.WaitGroup
 		for _, p := range r.peers.Peers() {
 			alive[p.Name] = p.Alive
-			if !p.Alive || !news && time.Since(synced[p.Name]) < replicateEvery {
+			if !p.Alive {
+				pause = peerScanInterval
+				continue
+			}
+			if !news && time.Since(synced[p.Name]) < replicateEvery {
 				continue
 			}
 			synced[p.Name] = time.Now()

@@ -105,9 +105,13 @@ func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGUSR2)
 	defer signal.Stop(signals)
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
 	for {
+		look := tick.C
+		if r.trial == nil && r.checked == nil && !r.running.Director.AutoReload {
+			look = nil
+		}
 		select {
 		case <-ctx.Done():
 			return false
@@ -120,7 +124,7 @@ func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
 			_ = r.reload(ctx, "SIGHUP", false)
 		case request := <-r.requests:
 			request(ctx)
-		case <-look.C:
+		case <-look:
 			if r.trial != nil && !time.Now().Before(r.trial.Deadline) {
 				r.o.Log.Warn("configuration not confirmed in time, rolling back", "by", r.trial.By)
 				_ = r.restore(ctx, "the file was not confirmed in time")
