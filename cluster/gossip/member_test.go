@@ -72,7 +72,7 @@ func TestPartition(t *testing.T) {
 				r.net.Partition(side(a...), side(b...))
 				if tc.lasts > 5*time.Second {
 					// Probed one after another, ever slower as probes fail.
-					r.within(12*time.Second, "dead", func() bool { return a[0].see(b[0].opts.Name).State == Dead && b[0].see(a[0].opts.Name).State == Dead })
+					r.within(20*time.Second, "dead", func() bool { return a[0].see(b[0].opts.Name).State == Dead && b[0].see(a[0].opts.Name).State == Dead })
 				}
 				time.Sleep(tc.lasts)
 				if !complete(a...) || !complete(b...) {
@@ -123,7 +123,7 @@ func TestCrash(t *testing.T) {
 				last := nodes[size-1]
 				last.crash()
 				suspected := false
-				r.within(5*time.Second, "dead everywhere", func() bool {
+				r.within(time.Duration(2*size+6)*time.Second, "dead everywhere", func() bool {
 					dead := true
 					for _, n := range nodes[:size-1] {
 						s := n.see(last.opts.Name).State
@@ -218,7 +218,7 @@ func TestLoss(t *testing.T) {
 						}
 					}
 				}
-				// 16 an hour and pair were measured at 30 %, so one that is soon
+				// About 10 an hour were measured at 30 %, so one that is soon
 				// over may happen.
 				if deaths > 20 {
 					t.Errorf("dead at %d of 600 looks", deaths)

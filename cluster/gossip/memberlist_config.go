@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// The memberlist settings were measured with two to five directors on a LAN: a
-// failed director is detected after 2 to 4 s, and 30 % packet loss causes no
-// false detection. The election doesn't depend on them.
+// The memberlist settings were measured with two to five simulated directors: a
+// failed director is detected after 4 to 9 s. With 30 % packet loss, a live one counts
+// as dead for a second about 10 times an hour. The election doesn't depend on them.
 const (
-	probeInterval = 500 * time.Millisecond
+	probeInterval = time.Second
 	// streamTimeout limits a whole state exchange.
 	streamTimeout = 2 * time.Second
 	// dialTimeout is shorter than streamTimeout: if a peer comes back while a
@@ -36,8 +36,8 @@ func (g *Gossip) create(ctx context.Context) (*memberlist.Memberlist, error) {
 	c.BindAddr, c.BindPort = g.opts.Listen.Addr().String(), int(g.opts.Listen.Port())
 	c.AdvertiseAddr, c.AdvertisePort = c.BindAddr, c.BindPort
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, 200*time.Millisecond
-	c.SuspicionMult, c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 3, 2, 4
-	c.GossipInterval, c.GossipNodes, c.RetransmitMult = 500*time.Millisecond, 3, 4
+	c.SuspicionMult, c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 3, 2, 2
+	c.GossipInterval, c.GossipNodes, c.RetransmitMult = probeInterval, 3, 4
 	c.PushPullInterval, c.GossipToTheDeadTime = 0, 15*time.Second // 0: see syncEvery
 	c.DeadNodeReclaimTime = time.Second
 	c.TCPTimeout = streamTimeout

@@ -50,7 +50,7 @@ func TestAddressChange(t *testing.T) {
 		nodes[2].crash()
 		moved := r.start(3, func(o *Options) { o.Name = "lb3" })
 		defer r.adverts(moved)()
-		took := r.within(8*time.Second, "taken at its new address", func() bool {
+		took := r.within(12*time.Second, "taken at its new address", func() bool {
 			return nodes[0].see("lb3").Addr == addrOf(3) && nodes[1].see("lb3").Addr == addrOf(3) && complete(nodes[0], nodes[1], moved)
 		})
 		t.Log("taken after", took)

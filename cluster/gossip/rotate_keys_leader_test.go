@@ -140,7 +140,7 @@ func TestRotateMissing(t *testing.T) {
 		nodes[2].crash()
 		a := mustRotate(t, nodes[0], false) // gossip takes it for alive
 		contains(t, a.StoppedAt, "Nothing was changed: lb3 doesn't answer.")
-		r.within(5*time.Second, "known dead", func() bool { return nodes[0].see("lb3").State == Dead })
+		r.within(10*time.Second, "known dead", func() bool { return nodes[0].see("lb3").State == Dead })
 		a = mustRotate(t, nodes[0], false)
 		contains(t, a.StoppedAt, "Nothing was changed: lb3 is dead.", "Run it again")
 		if a.Done || fmt.Sprint(nodes[0].Keyring().Keys()) != before {
