@@ -72,6 +72,8 @@ type fakeHost struct {
 	log        []string
 	fail       error
 
+	suspended time.Duration // how far the uptime is ahead of package time
+
 	announced int // times that AnnounceThese was called
 	accepted  int // number of addresses whose packets the kernel accepts, see vip.AcceptPackets
 }
@@ -110,6 +112,18 @@ func (h *fakeHost) again() *fakeHost {
 }
 
 func (h *fakeHost) Run(ctx context.Context) error { <-ctx.Done(); return nil }
+
+func (h *fakeHost) Uptime() time.Duration {
+	h.lan.mu.Lock()
+	defer h.lan.mu.Unlock()
+	return time.Duration(time.Now().UnixNano()) + h.suspended
+}
+
+func (h *fakeHost) WakeAt(uptime time.Duration) <-chan struct{} {
+	expired := worker.NewSignal()
+	time.AfterFunc(uptime-h.Uptime(), expired.Set)
+	return expired
+}
 
 func (h *fakeHost) Release(ctx context.Context) error {
 	_, err := h.Apply(ctx, vip.Order{})

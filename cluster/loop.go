@@ -32,9 +32,12 @@ type loop struct {
 	shared    sharedAddresses
 	stopped   context.Context // ends when the core has stopped
 	stopCore  context.CancelFunc
-	suspended time.Duration // the last value of suspended that counted as a stall
 	history   history
 	dirty     bool
+
+	// clockOffset is the machine's uptime minus now. It grows while the machine is
+	// suspended, because the monotonic clock stops then.
+	clockOffset time.Duration
 }
 
 // minSuspend is how long the machine must have been suspended for that to count
@@ -53,10 +56,11 @@ func newLoop(ctx context.Context, n *Node, e *icmpProber, snapshots <-chan hostS
 		peers:     make(map[string]netip.AddrPort),
 		faults:    faults{own: []core.Fault{{Name: "table", Text: "the table hasn't been programmed yet"}}},
 		shared:    newSharedAddresses(n.opts.Shared),
-		suspended: suspended(),
 		history:   newHistory(),
 		stopped:   stopped,
 		stopCore:  stopCore,
+
+		clockOffset: n.host.Uptime(),
 	}
 }
 
@@ -69,10 +73,10 @@ func (l *loop) run() {
 	l.adopt(kernel)
 	l.applySnapshot(hostSnapshot{kernel, err})
 	for l.ctx.Err() == nil {
-		l.turn()
+		due := l.turn()
 		select {
 		case <-l.ctx.Done():
-		case <-time.After(l.next()):
+		case <-due:
 		case m := <-l.gossip.Received():
 			l.received(m)
 		case c := <-l.host.Announcements():
@@ -95,8 +99,8 @@ func (l *loop) run() {
 
 // turn does everything that is due. It processes received messages before it
 // sends probes or checks deadlines: after a stall, they contain what was
-// missed.
-func (l *loop) turn() {
+// missed. The channel receives a value when the next turn is due.
+func (l *loop) turn() <-chan struct{} {
 	for more := true; more; {
 		select {
 		case m := <-l.gossip.Received():
@@ -109,12 +113,16 @@ func (l *loop) turn() {
 			more = false
 		}
 	}
-	if s := suspended(); s > l.suspended+minSuspend {
-		l.push(core.Stalled{For: s - l.suspended})
-		l.suspended = s
+	uptime, now := l.host.Uptime(), l.now() // in this order: a pause between them must not look like a suspend
+	offset := uptime - now
+	if gap := offset - l.clockOffset; gap > minSuspend {
+		l.push(core.Stalled{For: gap})
+		l.clockOffset = offset
 	}
-	l.flush()
-	now := l.now()
+	if len(l.inputs) > 0 {
+		l.flush()
+		now = l.now()
+	}
 	l.ask(now)
 	l.askWitnesses(now)
 	l.flush()
@@ -127,15 +135,16 @@ func (l *loop) turn() {
 		l.dirty = false
 		l.publish(now)
 	}
+	return l.host.WakeAt(offset + min(max(l.next(), now), now+time.Hour)) // next may be 0 or never
 }
 
-// next returns the time until the next task is due.
+// next returns when the next task is due.
 func (l *loop) next() time.Duration {
 	at := min(l.probes.next(), l.witnesses.at, l.shared.next())
 	if l.stopped.Err() == nil {
 		at = min(at, l.core.NextDeadline())
 	}
-	return max(at-l.now(), 0)
+	return at
 }
 
 func (l *loop) push(in ...core.Input) { l.inputs = append(l.inputs, in...) }

@@ -55,7 +55,11 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	if n.host == nil {
-		n.host = machine{vip.New(n.log), vip.NewNeighborWatcher(n.log)}
+		c, err := newClock()
+		if err != nil {
+			return nil, err
+		}
+		n.host = machine{vip.New(n.log), vip.NewNeighborWatcher(n.log), c}
 	}
 	n.opts = o
 	n.view.Store(newView(o))

@@ -400,6 +400,23 @@ func TestFrozenKernel(t *testing.T) {
 	})
 }
 
+// The clock of package time stops while a machine is suspended. If the lifetime of
+// the addresses has ended meanwhile, another director may hold them.
+func TestSuspend(t *testing.T) {
+	for pause, want := range map[time.Duration]string{time.Second: "lb1", time.Minute: "lb2"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, 2, nil)
+			r.until(webVIP, "lb1", 6*time.Second)
+			time.Sleep(3 * time.Second)
+			r.nodes[0].host.change(func(h *fakeHost) { h.suspended += pause })
+			time.Sleep(time.Second)
+			if got := r.holders(webVIP); got != want {
+				t.Errorf("after %v: held by %q, want %q", pause, got, want)
+			}
+		})
+	}
+}
+
 // A kernel that is slow for a moment, as on a starved machine, costs nothing.
 func TestKernelSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

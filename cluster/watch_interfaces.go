@@ -5,9 +5,6 @@ import (
 	"net/netip"
 	"sync"
 	"time"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
@@ -36,12 +33,18 @@ type host interface {
 	// Addresses, interfaces and routes in the kernel, and changes of interfaces.
 	Read() (vip.KernelState, error)
 	WatchLinks(ctx context.Context, wake func()) error
+
+	// The time, see clock. The channel of WakeAt receives a value at that uptime,
+	// and may receive one earlier. Each call replaces the last one.
+	Uptime() time.Duration
+	WakeAt(uptime time.Duration) <-chan struct{}
 }
 
 // machine is the host that this process runs on.
 type machine struct {
 	*vip.Keeper
 	*vip.NeighborWatcher
+	clock
 }
 
 func (m machine) Read() (vip.KernelState, error) { return vip.Read() }
@@ -49,9 +52,10 @@ func (m machine) Read() (vip.KernelState, error) { return vip.Read() }
 func (m machine) AcceptPackets(addrs []netip.Addr) error { return vip.AcceptPackets(addrs) }
 
 func (m machine) Run(ctx context.Context) error {
-	var neighbors sync.WaitGroup
-	neighbors.Go(func() { m.NeighborWatcher.Run(ctx) })
-	defer neighbors.Wait()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { m.NeighborWatcher.Run(ctx) })
+	tasks.Go(func() { m.clock.run(ctx) })
+	defer tasks.Wait()
 	return m.Keeper.Run(ctx)
 }
 
@@ -93,15 +97,4 @@ func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 			worker.Sleep(ctx, lookPause)
 		}
 	}
-}
-
-// suspended returns how long the machine was suspended since it was started. The monotonic
-// clock, which this package uses everywhere, stops meanwhile; CLOCK_BOOTTIME does not. If
-// this process is paused between the two readings, the result is too small.
-func suspended() time.Duration {
-	var boot, monotonic unix.Timespec
-	// Raw system calls, as in ReceiveFrom of package realserver/host. They fail only for unknown clocks.
-	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&boot)), 0)
-	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(&monotonic)), 0)
-	return time.Duration(boot.Nano() - monotonic.Nano())
 }

@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
+)
+
+// clock is the machine's uptime (CLOCK_BOOTTIME) with one timer. Unlike the clock of package
+// time, it continues while the machine is suspended.
+//
+// A timer of package time would wake the runtime's monitor thread for each advert. So would
+// ordinary system calls, see ReceiveFrom in package realserver/host. The raw ones fail only
+// for wrong arguments.
+type clock struct {
+	timer   *os.File // a timerfd
+	expired worker.Signal
+}
+
+func newClock() (clock, error) {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		return clock{}, fmt.Errorf("create a timer: %v", err)
+	}
+	timer := os.NewFile(uintptr(fd), "timer")
+	if err := timer.SetDeadline(time.Time{}); err != nil { // epoll has refused the file
+		timer.Close()
+		return clock{}, fmt.Errorf("wait for a timer: %v", err)
+	}
+	return clock{timer, worker.NewSignal()}, nil
+}
+
+func (clock) Uptime() time.Duration {
+	var t unix.Timespec
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&t)), 0)
+	return time.Duration(t.Nano())
+}
+
+func (c clock) WakeAt(uptime time.Duration) <-chan struct{} {
+	raw, _ := c.timer.SyscallConn()
+	_ = raw.Control(func(fd uintptr) { // it fails once run has ended
+		t := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(uptime))}
+		_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, unix.TFD_TIMER_ABSTIME, uintptr(unsafe.Pointer(&t)), 0, 0, 0)
+	})
+	return c.expired
+}
+
+// run signals each expiry of the timer until ctx ends, and then closes the timer.
+func (c clock) run(ctx context.Context) {
+	context.AfterFunc(ctx, func() { c.timer.Close() })
+	raw, _ := c.timer.SyscallConn()
+	_ = raw.Read(func(uintptr) bool { // epoll reports each expiry, even if the last one was not read
+		c.expired.Set()
+		return false
+	})
+}
