@@ -26,6 +26,7 @@ type witness struct {
 const (
 	witnessEvery = time.Second            // the usual time between two rounds of requests
 	witnessRetry = 100 * time.Millisecond // a request or its answer can get lost, so it is repeated
+	witnessEarly = 100 * time.Millisecond // a round may begin this much earlier, if the loop is awake for an advert
 )
 
 // findWitnesses returns the configured witnesses, or else the gateways on the
@@ -128,7 +129,11 @@ func (l *loop) askWitnesses(now time.Duration) {
 		w.at = never
 		return
 	}
-	if now < w.at {
+	due := w.at
+	if w.answered == nil && w.every == witnessEvery {
+		due -= witnessEarly
+	}
+	if now < due {
 		return
 	}
 	if w.answered == nil || now >= w.begun+w.every {

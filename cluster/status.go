@@ -156,9 +156,14 @@ func (v *view) setGroups(groups []Group) {
 }
 
 func (l *loop) publish(now time.Duration) {
+	old, status, notes := l.view.Load(), l.core.Status(), l.history.current(now)
+	if !l.history.changed && len(l.shared.groups)+len(l.shared.reports) == 0 &&
+		slices.Equal(notes, old.notes) && maps.Equal(l.peers, old.peers) && reflect.DeepEqual(status, old.core) {
+		return // most adverts change nothing
+	}
 	v := &view{
-		start: l.start, core: l.core.Status(), failovers: maps.Clone(l.history.failovers), transitions: maps.Clone(l.history.transitions),
-		notes: l.history.current(now), peers: maps.Clone(l.peers),
+		start: l.start, core: status, failovers: maps.Clone(l.history.failovers), transitions: maps.Clone(l.history.transitions),
+		notes: notes, peers: maps.Clone(l.peers),
 	}
 	for _, g := range v.core.Groups {
 		if g.Holder != "" {
@@ -167,7 +172,7 @@ func (l *loop) publish(now time.Duration) {
 	}
 	l.publishShared(v)
 	v.setGroups(l.opts.Groups)
-	old := l.view.Swap(v)
+	l.view.Store(v)
 	if l.history.changed || !reflect.DeepEqual(old.roles, v.roles) {
 		l.history.changed = false
 		l.changed.Set()
