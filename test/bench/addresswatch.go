@@ -16,6 +16,7 @@ import (
 type holding struct {
 	mu      sync.Mutex
 	changes []change
+	stop    func() // ends the watch; the last state stays
 }
 
 // change is the address coming to the host or leaving it.
@@ -26,8 +27,8 @@ type change struct {
 
 // watch follows an address of a host until the end of the measurement.
 func (b *bench) watch(h *lab.Host, addr netip.Addr) *holding {
-	w := &holding{}
 	updates, done := make(chan netlink.AddrUpdate, 64), make(chan struct{})
+	w := &holding{stop: sync.OnceFunc(func() { close(done) })}
 	b.stage.must(h.Do(func() error {
 		// The socket is made here, in the host's namespace, and stays there.
 		return netlink.AddrSubscribeWithOptions(updates, done, netlink.AddrSubscribeOptions{
@@ -41,7 +42,7 @@ func (b *bench) watch(h *lab.Host, addr netip.Addr) *holding {
 			},
 		})
 	}))
-	b.stage.Cleanup(func() { close(done) })
+	b.stage.Cleanup(w.stop)
 	go func() {
 		for u := range updates {
 			if ip, ok := netip.AddrFromSlice(u.LinkAddress.IP); ok && ip.Unmap() == addr {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -56,6 +57,18 @@ func (g *group) rest() {
 	}
 }
 
+// unwatched calls f while this program doesn't watch the directors' addresses. Each renewal
+// of a lifetime would wake it, and that would count as processor time of the directors.
+func (g *group) unwatched(f func()) {
+	for _, d := range g.duos {
+		for _, l := range d.directors {
+			l.holds.stop()
+			defer func() { l.holds = d.b.watch(l.host, netip.MustParseAddr(shared)) }()
+		}
+	}
+	f()
+}
+
 // cpu is what the directors have used, by /proc/PID/stat.
 func (g *group) cpu() time.Duration {
 	var sum time.Duration
@@ -85,10 +98,12 @@ func benchIdle(b *bench) {
 		none := share()
 		g.start()
 		g.rest()
-		time.Sleep(settle)
-		own := g.cpu()
-		lab[g.name] = max(0, share()-none) / n
-		daemon[g.name] = (g.cpu() - own).Seconds() / span.Seconds() / n
+		g.unwatched(func() {
+			time.Sleep(settle)
+			own := g.cpu()
+			lab[g.name] = max(0, share()-none) / n
+			daemon[g.name] = (g.cpu() - own).Seconds() / span.Seconds() / n
+		})
 		g.stop()
 	}
 	percent := func(x float64) string { return fmt.Sprintf("%.2f %%", 100*x) }
