@@ -33,7 +33,7 @@ keepalived is ahead in three things:
 
 - **An idle director** needs more processor time. It sends ten adverts a second instead of one, to notice a dead machine
   ten times sooner. Most of the cost is Go waking up, which the lab makes expensive: there, even reading the clock is a
-  system call.
+  system call. Runs on the same machine differ by up to 30 %.
 - **A killed or frozen process** costs clients about 50 ms. ipvsd takes an address only when the old director's kernel has
   dropped it. keepalived has no outage, but leaves the address on both machines.
 - **After a failed check**, the real server is out about 2 ms later. ipvsd reads the kernel's table before it changes it.
