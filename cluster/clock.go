@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -19,7 +20,8 @@ import (
 // ordinary system calls, see ReceiveFrom in package realserver/host. The raw ones fail only
 // for wrong arguments.
 type clock struct {
-	timer   *os.File // a timerfd
+	timer   *os.File        // a timerfd
+	raw     syscall.RawConn // of timer
 	expired worker.Signal
 }
 
@@ -33,7 +35,8 @@ func newClock() (clock, error) {
 		timer.Close()
 		return clock{}, fmt.Errorf("wait for a timer: %v", err)
 	}
-	return clock{timer, worker.NewSignal()}, nil
+	raw, _ := timer.SyscallConn() // it fails only without a file
+	return clock{timer, raw, worker.NewSignal()}, nil
 }
 
 func (clock) Uptime() time.Duration {
@@ -43,8 +46,7 @@ func (clock) Uptime() time.Duration {
 }
 
 func (c clock) WakeAt(uptime time.Duration) <-chan struct{} {
-	raw, _ := c.timer.SyscallConn()
-	_ = raw.Control(func(fd uintptr) { // it fails once run has ended
+	_ = c.raw.Control(func(fd uintptr) { // it fails once run has ended
 		t := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(uptime))}
 		_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, unix.TFD_TIMER_ABSTIME, uintptr(unsafe.Pointer(&t)), 0, 0, 0)
 	})
@@ -54,8 +56,7 @@ func (c clock) WakeAt(uptime time.Duration) <-chan struct{} {
 // run signals each expiry of the timer until ctx ends, and then closes the timer.
 func (c clock) run(ctx context.Context) {
 	context.AfterFunc(ctx, func() { c.timer.Close() })
-	raw, _ := c.timer.SyscallConn()
-	_ = raw.Read(func(uintptr) bool { // epoll reports each expiry, even if the last one was not read
+	_ = c.raw.Read(func(uintptr) bool { // epoll reports each expiry, even if the last one was not read
 		c.expired.Set()
 		return false
 	})
