@@ -3,8 +3,10 @@ package demo
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -105,7 +107,7 @@ func (p *player) steps(first, second *director) []step {
 			row:     second.name + ": machine dead",
 			play:    func(ctx context.Context, res *stepResult) bool { return p.directorFails(ctx, res, first, second) },
 			observe: longLook,
-			after:   func(ctx context.Context) { p.showStatus(ctx, first) },
+			after:   func(ctx context.Context) { p.showDeath(ctx, first, second) },
 			slack:   moveSlack,
 			outage:  deathOutage,
 		},
@@ -225,6 +227,15 @@ func (p *player) directorFails(ctx context.Context, res *stepResult, heir, dead 
 	}
 	p.checkHeld(held, (*lab.Hold).Stop, "new connections to chat")
 	return true
+}
+
+// showDeath prints the status of heir once it lists the other director as dead. That takes
+// some seconds longer than the takeover.
+func (p *player) showDeath(ctx context.Context, heir, dead *director) {
+	p.await(ctx, startWithin, heir, dead.name+" is listed as dead", func(v view) bool {
+		return slices.ContainsFunc(v.Cluster.Members, func(m cluster.Member) bool { return m.State == "dead" })
+	})
+	p.showStatus(ctx, heir)
 }
 
 // checkHeld reports how many of these connections broke.
