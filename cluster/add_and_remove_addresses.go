@@ -199,9 +199,9 @@ func (l *loop) report(group string, statuses []vip.Status, err error) {
 		l.push(core.AddressResult{Group: group, Result: core.Failed, Text: err.Error()})
 	case !le.up:
 		le.up = true
-		in := core.AddressResult{Group: group, Result: core.Up, AddressUp: up.Sub(l.start), Announced: l.now()}
+		in := core.AddressResult{Group: group, Result: core.Up, AddressUp: l.at(up), Announced: l.now()}
 		if !told.IsZero() {
-			in.Announced = told.Sub(l.start)
+			in.Announced = l.at(told)
 		}
 		l.push(in)
 	}

@@ -7,8 +7,8 @@
 // Only changes of VIPs block it, while it waits for the kernel. If only the context of Run ends, as for a restart,
 // the VIPs stay until their lifetime is over, and the next process adopts them.
 //   - node.go: the order of a stop, how long the kernel may take to change addresses, and which settings need a
-//     restart; loop.go: the goroutine of Run, and for how long the machine must be suspended until that counts
-//   - clock.go: the timer of that goroutine
+//     restart; loop.go: the goroutine of Run
+//   - clock.go: the clock and the timer of that goroutine
 //   - notes_and_role_changes.go: how long the election's warnings (notes) stay in the status, and how often the same
 //     one is logged; the log lines and the hooks for a new role
 //   - ask_witnesses.go: which machines are witnesses if none are configured, and how often they are asked

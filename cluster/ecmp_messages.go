@@ -153,7 +153,7 @@ func (l *loop) receivedReport(m gossip.Message) error {
 	if err != nil {
 		return err
 	}
-	if l.shared.received(m.From, peerReport{r, m.Boot, m.At.Sub(l.start)}) {
+	if l.shared.received(m.From, peerReport{r, m.Boot, l.at(m.At)}) {
 		l.history.changed = true
 	}
 	l.dirty = true

@@ -17,6 +17,7 @@ type loop struct {
 	*Node
 	ctx         context.Context
 	start       time.Time
+	startUptime time.Duration // of the machine, at start
 	opts        Options
 	core        *core.Core
 	inputs      []core.Input // inputs that the core has not processed yet
@@ -34,22 +35,15 @@ type loop struct {
 	stopCore  context.CancelFunc
 	history   history
 	dirty     bool
-
-	// clockOffset is the machine's uptime minus now. It grows while the machine is
-	// suspended, because the monotonic clock stops then.
-	clockOffset time.Duration
 }
-
-// minSuspend is how long the machine must have been suspended for that to count
-// as a stall.
-const minSuspend = 50 * time.Millisecond
 
 func newLoop(ctx context.Context, n *Node, e *icmpProber, snapshots <-chan hostSnapshot) *loop {
 	stopped, stopCore := context.WithCancel(context.WithoutCancel(ctx))
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return &loop{
-		Node: n, ctx: ctx, start: time.Now(), opts: n.opts, core: core.New(n.opts.core(localNetwork{})), snapshots: snapshots,
+		Node: n, ctx: ctx, opts: n.opts, core: core.New(n.opts.core(localNetwork{})), snapshots: snapshots,
+		start: time.Now(), startUptime: n.host.Uptime(),
 		holding:   newHeldGroups(),
 		probes:    make(neighborProbes),
 		witnesses: witnesses{echoes: e, every: witnessEvery},
@@ -59,12 +53,18 @@ func newLoop(ctx context.Context, n *Node, e *icmpProber, snapshots <-chan hostS
 		history:   newHistory(),
 		stopped:   stopped,
 		stopCore:  stopCore,
-
-		clockOffset: n.host.Uptime(),
 	}
 }
 
-func (l *loop) now() time.Duration { return time.Since(l.start) }
+// now returns the time since start. It includes the time in which the machine was suspended,
+// so the core handles a suspend like any other stall.
+func (l *loop) now() time.Duration { return l.host.Uptime() - l.startUptime }
+
+// at converts a recent time of package time, whose clock stops during a suspend, to the clock of now.
+func (l *loop) at(t time.Time) time.Duration {
+	suspended := max(l.now()-time.Since(l.start), 0) // negative if the process pauses between the two
+	return t.Sub(l.start) + suspended
+}
 
 // run processes events until l.ctx ends.
 func (l *loop) run() {
@@ -113,16 +113,8 @@ func (l *loop) turn() <-chan struct{} {
 			more = false
 		}
 	}
-	uptime, now := l.host.Uptime(), l.now() // in this order: a pause between them must not look like a suspend
-	offset := uptime - now
-	if gap := offset - l.clockOffset; gap > minSuspend {
-		l.push(core.Stalled{For: gap})
-		l.clockOffset = offset
-	}
-	if len(l.inputs) > 0 {
-		l.flush()
-		now = l.now()
-	}
+	l.flush()
+	now := l.now()
 	l.ask(now)
 	l.askWitnesses(now)
 	l.flush()
@@ -135,7 +127,7 @@ func (l *loop) turn() <-chan struct{} {
 		l.dirty = false
 		l.publish(now)
 	}
-	return l.host.WakeAt(offset + min(max(l.next(), now), now+time.Hour)) // next may be 0 or never
+	return l.host.WakeAt(l.startUptime + min(max(l.next(), now), now+time.Hour)) // next may be 0 or never
 }
 
 // next returns when the next task is due.

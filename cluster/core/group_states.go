@@ -322,7 +322,7 @@ func (g *group) stalled(gap time.Duration) {
 		g.lastHolder.heard = min(g.lastHolder.heard+credit, c.now)
 	}
 	g.probe.forget()
-	if g.state.Holds() && max(gap, c.now-g.renewed) >= g.lifetime { // c.now doesn't include a suspend
+	if g.state.Holds() && c.now-g.renewed >= g.lifetime {
 		g.lapsed = gap
 	}
 	if !g.state.Holds() {

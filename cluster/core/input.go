@@ -91,9 +91,6 @@ type Failover struct {
 // VIPs.
 type Stop struct{}
 
-// Stalled reports a stall that the monotonic clock does not show (suspend).
-type Stalled struct{ For time.Duration }
-
 // Reload applies another configuration. Name and boot ID do not change.
 type Reload struct{ Config Config }
 
@@ -102,7 +99,6 @@ func (in Received) apply(c *Core)       { c.receive(in.Message) }
 func (ConnectionsSynced) apply(c *Core) { c.connectionsSynced = true }
 func (in Failover) apply(c *Core)       { c.failover(in) }
 func (Stop) apply(c *Core)              { c.stopping, c.advertNow = true, true }
-func (in Stalled) apply(c *Core)        { c.stalled(in.For) }
 func (in Reload) apply(c *Core)         { c.reload(in.Config) }
 
 func (in Asked) apply(c *Core) {

@@ -368,16 +368,6 @@ func TestRows(t *testing.T) {
 			r.step(Tick{})
 			return r
 		}, "drop yield active>standby(lease-lapsed) standby>suspect(wire-asked)", Suspect},
-		{"active: suspended for less than the lifetime", func(t *testing.T) *rig {
-			r, _ := active(t, nil)
-			r.step(Stalled{For: 1200 * time.Millisecond})
-			return r
-		}, "", Active},
-		{"active: suspended for longer than the lifetime", func(t *testing.T) *rig {
-			r, _ := active(t, nil)
-			r.step(Stalled{For: 5 * time.Second})
-			return r
-		}, "drop yield active>standby(lease-lapsed) standby>suspect(wire-asked)", Suspect},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			r := row.play(t)
