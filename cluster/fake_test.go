@@ -288,7 +288,7 @@ func (h *fakeHost) Read() (vip.KernelState, error) {
 	return f, nil
 }
 
-func (h *fakeHost) WatchLinks(ctx context.Context, wake func()) error {
+func (h *fakeHost) WatchKernel(ctx context.Context, wake func()) error {
 	wake()
 	for {
 		select {

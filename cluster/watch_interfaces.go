@@ -30,9 +30,9 @@ type host interface {
 	Announcements() <-chan vip.Announcement
 	Pending() []vip.Announcement
 
-	// Addresses, interfaces and routes in the kernel, and changes of interfaces.
+	// Addresses, interfaces and routes in the kernel, and their changes.
 	Read() (vip.KernelState, error)
-	WatchLinks(ctx context.Context, wake func()) error
+	WatchKernel(ctx context.Context, wake func()) error
 
 	// The time, see clock. The channel of WakeAt receives a value at that uptime,
 	// and may receive one earlier. Each call replaces the last one.
@@ -48,6 +48,8 @@ type machine struct {
 }
 
 func (m machine) Read() (vip.KernelState, error) { return vip.Read() }
+
+func (m machine) WatchKernel(ctx context.Context, wake func()) error { return vip.Watch(ctx, wake) }
 
 func (m machine) AcceptPackets(addrs []netip.Addr) error { return vip.AcceptPackets(addrs) }
 
@@ -67,18 +69,19 @@ type hostSnapshot struct {
 
 // How often the kernel is read.
 const (
-	lookEvery = 10 * time.Second      // without an event, to notice changed routes and addresses
+	lookEvery = time.Minute           // without an event
 	lookPause = 20 * time.Millisecond // after an event, to handle several events at once
 	lookAgain = time.Second           // after an error
 )
 
-// watchHost reads the kernel when an interface changes, and every lookEvery.
+// watchHost reads the kernel when an interface, an address or a default route changes,
+// and every lookEvery.
 func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 	event := worker.NewSignal()
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	watch.Go(func() {
-		worker.Retry(ctx, func(ctx context.Context) error { return h.WatchLinks(ctx, event.Set) }, func(error) {})
+		worker.Retry(ctx, func(ctx context.Context) error { return h.WatchKernel(ctx, event.Set) }, func(error) {})
 	})
 	for ctx.Err() == nil {
 		kernel, err := h.Read()

@@ -34,6 +34,7 @@ func TestContract(t *testing.T) {
 		k := &linux{}
 		defer k.Close()
 		renewalsAreNoEvents(t, k)
+		onlyDefaultRoutesAreEvents(t, lo)
 		contract(t, k)
 		return
 	}
@@ -255,6 +256,29 @@ func renewalsAreNoEvents(t *testing.T, k system) {
 		time.Sleep(50 * time.Millisecond) // the kernel's times of an address have steps of 10 ms
 		if len(events) > 0 {
 			t.Errorf("an unexpected event after %v", op)
+		}
+	}
+}
+
+func onlyDefaultRoutesAreEvents(t *testing.T, lo netlink.Link) {
+	events := worker.NewSignal()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() { _ = Watch(ctx, events.Set) }()
+	await(t, events)
+	for prefix, event := range map[string]bool{"0.0.0.0/0": true, "192.0.2.0/24": false, "::/0": true, "2001:db8::/32": false} {
+		to, _ := netlink.ParseIPNet(prefix)
+		for _, change := range []func(*netlink.Route) error{netlink.RouteAdd, netlink.RouteDel} {
+			if err := change(&netlink.Route{LinkIndex: lo.Attrs().Index, Dst: to}); err != nil {
+				t.Fatal(prefix, err)
+			}
+			if event {
+				await(t, events)
+			}
+			time.Sleep(20 * time.Millisecond)
+			if len(events) > 0 {
+				t.Errorf("an unexpected event for %s", prefix)
+			}
 		}
 	}
 }

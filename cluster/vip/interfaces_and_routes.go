@@ -146,10 +146,11 @@ func (k *linux) Watch(ctx context.Context, wake func()) error {
 	return host.WatchNetwork(ctx, wake, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR)
 }
 
-// WatchLinks calls wake once it is subscribed to events, and then whenever an
-// interface may have changed. It returns nil when ctx ends.
-func (e *NeighborWatcher) WatchLinks(ctx context.Context, wake func()) error {
-	return host.WatchNetwork(ctx, wake, unix.RTNLGRP_LINK)
+// Watch calls wake once it is subscribed to events, and then whenever the result of Read
+// may have changed, except for lifetimes. It returns nil when ctx ends.
+func Watch(ctx context.Context, wake func()) error {
+	return host.WatchNetwork(ctx, wake, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
+		unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE)
 }
 
 // dump is like [host.Dump], but accepts a result that is still inconsistent:

@@ -16,7 +16,6 @@ import (
 
 const (
 	resync     = 30 * time.Second      // interval for reading the kernel's state when there is no event
-	reuseFor   = 10 * time.Second      // the same while lifetimes are renewed
 	backoffMin = time.Second           // first pause after an error; doubles …
 	backoffMax = 30 * time.Second      // … up to this
 	settle     = 10 * time.Millisecond // events within this time are handled together

@@ -417,7 +417,7 @@ func TestRenewalsReadRarely(t *testing.T) {
 				r.wantAddrs(t, "192.0.2.10/32 eth0 *")
 			}
 			k.mu.Lock()
-			if k.reads < 6 || k.reads > 10 {
+			if k.reads < 2 || k.reads > 6 {
 				t.Errorf("read the kernel %d times in 55 s", k.reads)
 			}
 			k.mu.Unlock()

@@ -166,7 +166,7 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
 	l := &k.loop
 	if r := l.stable; r != nil && len(k.event) == 0 && slices.Equal(r.wants, wants) &&
-		now.Sub(r.at) < reuseFor && now.Sub(l.renewed) < time.Second {
+		now.Sub(r.at) < resync && now.Sub(l.renewed) < time.Second {
 		return *r, nil
 	}
 	kernel, err := k.sys.Read()

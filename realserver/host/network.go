@@ -41,7 +41,7 @@ func Addresses() (map[netip.Addr]bool, error) {
 
 // WatchNetwork calls wake once it is subscribed to these groups of route netlink
 // (RTNLGRP_…), and then whenever something in them may have changed, except for the
-// lifetimes of addresses. It returns nil when ctx ends.
+// lifetimes of addresses and for routes other than default routes. It returns nil when ctx ends.
 func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	s, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
@@ -49,7 +49,7 @@ func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	}
 	defer context.AfterFunc(ctx, s.Close)() // a closed socket ends Receive
 	defer s.Close()
-	if err := dropRenewals(s.GetFd()); err != nil {
+	if err := dropFrequentEvents(s.GetFd()); err != nil {
 		return fmt.Errorf("filter network changes: %w", err)
 	}
 	wake()
@@ -67,15 +67,20 @@ func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	}
 }
 
-// dropRenewals makes the kernel drop the events about addresses that existed before. An active
-// director renews the lifetime of each of its addresses twice a second.
-func dropRenewals(socket int) error {
+// dropFrequentEvents makes the kernel drop the events about addresses that existed before, and
+// those about routes with a prefix. An active director renews the lifetime of each of its
+// addresses twice a second, and a routing daemon may change routes all the time.
+func dropFrequentEvents(socket int) error {
 	const (
 		load, equal, ret = unix.BPF_LD | unix.BPF_W, unix.BPF_JMP | unix.BPF_JEQ, unix.BPF_RET | unix.BPF_K
 		findAttribute    = 0xfffff000 + 12 // SKF_AD_NLATTR: the offset of the attribute X after the offset A, or 0
 	)
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 4}, // the type of the message
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWROUTE)), Jt: 1},
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_DELROUTE)), Jf: 2},
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 1}, // the length of the prefix
+		{Code: equal | unix.BPF_K, K: 0, Jt: 11, Jf: 12},
 		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWADDR)), Jf: 10},
 		{Code: load | unix.BPF_IMM, K: unix.NLMSG_HDRLEN + unix.SizeofIfAddrmsg},
 		{Code: unix.BPF_LDX | unix.BPF_IMM, K: unix.IFA_CACHEINFO},
