@@ -20,7 +20,8 @@ const (
 	// not. They replace those of memberlist, which are only with members: a
 	// director that one side considers alive and the other rejects would stay
 	// in that condition.
-	syncEvery = 7 * time.Second
+	syncEvery = 30 * time.Second
+	syncSoon  = 7 * time.Second // the same while there is a problem
 	// nonMemberTimeout is how long a peer may answer without being a member. It
 	// is longer than memberlist needs to declare the former owner of the peer's
 	// name dead.
@@ -76,21 +77,20 @@ func (g *Gossip) retry(e envelope, at time.Time) {
 // declared it dead, and it dials peers one after another, so each peer has its
 // own goroutine.
 func (g *Gossip) join(ctx context.Context, p *peer) {
-	var synced, answering time.Time
-	again := jitter(syncEvery)
+	var syncAt, answering time.Time
 	for {
 		began := time.Now()
-		if !g.left.Load() && (!g.view.joinedAt(p.addr) || began.Sub(synced) >= again) {
+		if !g.left.Load() && (!g.view.joinedAt(p.addr) || !began.Before(syncAt)) {
 			ok := g.dial(p)
 			if ok {
-				synced, again = time.Now(), jitter(syncEvery)
+				syncAt = g.nextSync()
 			}
 			answering = g.checkMembership(p, ok, answering)
 			worker.Sleep(ctx, time.Until(began.Add(joinSoon)))
 		}
 		next := began.Add(jitter(joinEvery))
-		if due := synced.Add(again); g.view.joinedAt(p.addr) && due.After(next) {
-			next = due
+		if g.view.joinedAt(p.addr) && syncAt.After(next) {
+			next = syncAt
 		}
 		select {
 		case <-ctx.Done():
@@ -99,6 +99,14 @@ func (g *Gossip) join(ctx context.Context, p *peer) {
 		case <-time.After(time.Until(next)):
 		}
 	}
+}
+
+// nextSync returns when to exchange states again with a peer that is a member.
+func (g *Gossip) nextSync() time.Time {
+	if g.problems.any("") {
+		return time.Now().Add(jitter(syncSoon))
+	}
+	return time.Now().Add(jitter(syncEvery))
 }
 
 // dial exchanges states with a peer and reports whether that succeeded.

@@ -34,7 +34,7 @@ const (
 	// instance while a director moves to another address.
 	reportDelay = 10 * time.Second
 	// clearDelay is how long a problem must not recur until it counts as
-	// solved. It is longer than two rounds of syncEvery, which would detect the
+	// solved. It is longer than two rounds of syncSoon, which would detect the
 	// problem again.
 	clearDelay  = 20 * time.Second
 	maxProblems = 64
