@@ -175,6 +175,22 @@ func TestDirectorsAgree(t *testing.T) {
 	})
 }
 
+// A request that got lost is sent again soon, although no director was seen missing.
+func TestLostRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newSegment()
+		all := directors(t, net, func(string) *config.Config { return webConfig(true) }, "lb1", "lb2")
+		time.Sleep(2 * time.Second)
+		serve := net.serve["lb2"]
+		net.set(func() { net.serve["lb2"] = func(context.Context, []byte) []byte { return nil } })
+		all["lb1"].ask(override.Disable, real2, 0)
+		all["lb2"].want("it was not told", map[string]uint32{real1: 3, real2: 5})
+		net.set(func() { net.serve["lb2"] = serve })
+		time.Sleep(6 * time.Second)
+		all["lb2"].want("after the next try", map[string]uint32{real1: 3})
+	})
+}
+
 // TestDirectorsHealManyMarks parts two directors, each of which is asked for
 // more than a message holds: together again they agree.
 func TestDirectorsHealManyMarks(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
@@ -29,9 +30,10 @@ const (
 )
 
 const (
-	replicateEvery   = 5 * time.Second
-	peerScanInterval = time.Second // between two checks whether a missing director is back
-	requestTimeout   = time.Second // timeout of one request
+	replicateEvery   = 30 * time.Second
+	retryAfter       = 5 * time.Second // if a comparison has failed; also the limit for one
+	peerScanInterval = time.Second     // between two checks whether a missing director is back
+	requestTimeout   = time.Second     // timeout of one request
 	mergeTimeout     = 800 * time.Millisecond
 	pushTimeout      = 2 * time.Second // how long an operator waits for the other directors
 
@@ -86,6 +88,7 @@ func (r *Replicator) Run(ctx context.Context) {
 		pause = replicateEvery
 		alive := map[string]bool{}
 		var asks sync.WaitGroup
+		var failed atomic.Bool
 		for _, p := range r.peers.Peers() {
 			alive[p.Name] = p.Alive
 			if !p.Alive {
@@ -97,14 +100,19 @@ func (r *Replicator) Run(ctx context.Context) {
 			}
 			synced[p.Name] = time.Now()
 			asks.Go(func() {
-				limited, cancel := context.WithTimeout(ctx, replicateEvery)
+				limited, cancel := context.WithTimeout(ctx, retryAfter)
 				defer cancel()
 				if err := r.syncWith(limited, p.Name); err != nil && ctx.Err() == nil {
+					failed.Store(true)
 					r.log.Debug("overrides not synchronized", "director", p.Name, "err", err)
 				}
 			})
 		}
 		asks.Wait()
+		if failed.Load() {
+			pause = min(pause, retryAfter)
+			clear(synced)
+		}
 		maps.DeleteFunc(synced, func(name string, _ time.Time) bool { return !alive[name] }) // compare at once when it is back
 	}
 }

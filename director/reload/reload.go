@@ -21,6 +21,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 )
@@ -82,11 +83,12 @@ type Reloader struct {
 	checked  *checkedFile
 	requests chan func(context.Context) // of operators, for the goroutine of Run
 	state    atomic.Pointer[State]
+	changed  worker.Signal
 }
 
 // New returns a Reloader, which continues a trial that an earlier process started.
 func New(o Options) *Reloader {
-	r := &Reloader{o: o, running: o.Running, requests: make(chan func(context.Context))}
+	r := &Reloader{o: o, running: o.Running, requests: make(chan func(context.Context)), changed: worker.NewSignal()}
 	r.watch.files = func() []string { return append([]string{o.File}, r.running.Included()...) }
 	r.watch.reset()
 	r.state.Store(&State{File: config.SharedHash(o.Running.Text), Rejected: rejectedHash(o.File)})

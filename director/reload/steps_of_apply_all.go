@@ -52,10 +52,14 @@ type State struct {
 // State returns the director's current state. Any goroutine may call it.
 func (r *Reloader) State() State { return *r.state.Load() }
 
+// Changed receives a value when the result of State may have changed.
+func (r *Reloader) Changed() <-chan struct{} { return r.changed }
+
 func (r *Reloader) publish(change func(*State)) {
 	s := *r.state.Load()
 	change(&s)
 	r.state.Store(&s)
+	r.changed.Set()
 }
 
 // checkedFile is a new file after Check.

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/reload"
 )
 
 // How often the directors compare their files.
 const (
 	compareInterval = 5 * time.Second
-	trialInterval   = time.Second // during a trial on all directors
+	trialInterval   = time.Second      // during a trial on all directors
+	agreedPause     = 25 * time.Second // in addition, while all have the same file
 )
 
 // compare compares this director's state with that of the others until ctx ends.
@@ -24,13 +26,12 @@ func (r *Rollout) compare(ctx context.Context) {
 		if r.o.Reloader.State().Change != "" {
 			interval = trialInterval
 		}
-		select {
-		case <-ctx.Done():
+		if !worker.Sleep(ctx, interval) {
 			return
-		case <-time.After(interval):
 		}
 		var notes []string
-		for _, p := range r.o.Peers.Peers() {
+		peers, agreed := r.o.Peers.Peers(), 0
+		for _, p := range peers {
 			if !p.Alive {
 				continue
 			}
@@ -49,10 +50,20 @@ func (r *Rollout) compare(ctx context.Context) {
 			if note := difference(mine, theirs, p.Name); note != "" {
 				notes = append(notes, note)
 			}
+			if mine.File == theirs.File && mine.Change == "" && theirs.Change == "" {
+				agreed++
+			}
 		}
 		if !slices.Equal(notes, before) {
 			r.o.Notes(notes)
 			before = notes
+		}
+		if agreed == len(peers) {
+			select {
+			case <-ctx.Done():
+			case <-r.o.Reloader.Changed():
+			case <-time.After(agreedPause):
+			}
 		}
 	}
 }
