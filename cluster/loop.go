@@ -91,8 +91,9 @@ func (l *loop) run() {
 			l.applySnapshot(s)
 		case <-l.host.Changed():
 			l.checkAddresses()
+			l.opts.OnChange()
 		case <-l.gossip.Changed():
-			l.dirty = true
+			l.opts.OnChange()
 		}
 	}
 }

@@ -49,6 +49,9 @@ func New(o Options) (*Node, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
+	if o.OnChange == nil {
+		o.OnChange = func() {}
+	}
 	o.Gossip.Name, o.Gossip.BootID, o.Gossip.Log = o.Core.Name, n.boot, n.log
 	var err error
 	if n.gossip, err = gossip.New(o.Gossip); err != nil {
@@ -144,7 +147,7 @@ func (n *Node) takeCommands() []func(*loop) {
 	return commands
 }
 
-// Changed receives a value when the result of Snapshot may have changed.
+// Changed receives a value when a role may have changed.
 func (n *Node) Changed() <-chan struct{} { return n.changed }
 
 // Keyring returns the keys in use. They can be changed there.
@@ -318,7 +321,8 @@ func (n *Node) Reload(o Options) error {
 		problems = []string{"[cluster] listen was changed in the file: restart the director to apply it"}
 	}
 	n.gossip.SetJoin(o.Gossip.Join)
-	o.Gossip, o.OnRoleChange, o.OnTransition, o.Log, o.host = old.Gossip, old.OnRoleChange, old.OnTransition, old.Log, old.host
+	o.Gossip, o.OnRoleChange, o.OnTransition, o.OnChange = old.Gossip, old.OnRoleChange, old.OnTransition, old.OnChange
+	o.Log, o.host = old.Log, old.host
 	n.mu.Lock()
 	n.opts, n.problems = o, problems
 	n.mu.Unlock()

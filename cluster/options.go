@@ -31,6 +31,9 @@ type Options struct {
 	// OnTransition is called on each change of a group's state, during the
 	// failover itself. It must not block.
 	OnTransition func(core.Transition)
+	// OnChange is called when the result of Snapshot or Addresses may have changed.
+	// It must not block.
+	OnChange func()
 
 	host host // for tests: replaces the machine
 }

@@ -173,6 +173,7 @@ func (l *loop) publish(now time.Duration) {
 	l.publishShared(v)
 	v.setGroups(l.opts.Groups)
 	l.view.Store(v)
+	l.opts.OnChange()
 	if l.history.changed || !reflect.DeepEqual(old.roles, v.roles) {
 		l.history.changed = false
 		l.changed.Set()

@@ -77,6 +77,7 @@ type Checks interface {
 type Addresses interface {
 	Set(*config.Config)
 	Status() []status.Address
+	Updated() <-chan struct{} // receives a value when Status, or the Snapshot of the Cluster, may have changed
 	Ping(context.Context) error
 }
 
@@ -257,7 +258,7 @@ func (d *Director) Run(ctx context.Context) error {
 		groupsChanged = d.opts.Cluster.Changed()
 		beside.Go(func() { d.replicator.Run(ctx) })
 	}
-	if d.opts.Journal != nil {
+	if d.opts.Journal != nil && d.opts.Addresses != nil {
 		beside.Go(func() { d.recordClusterEvents(ctx) })
 	}
 	l := newLoop(d)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/member"
@@ -401,28 +402,28 @@ func (rec *recorder) recordServiceChange(n stateChange, s serviceSummary) {
 	rec.add(e)
 }
 
-// clusterEventsInterval is the interval between two snapshots of the addresses and the
-// cluster, which publish their state but no events. Member records role changes
-// itself.
-const clusterEventsInterval = time.Second
+// clusterEventsDelay is the time from a change to the snapshot of the addresses and the
+// cluster, which publish their state but no events. A failover is usually over by then.
+// Member records role changes itself.
+const clusterEventsDelay = 500 * time.Millisecond
 
 // recordClusterEvents writes changes of the addresses and the cluster to the journal until
 // ctx ends.
 func (d *Director) recordClusterEvents(ctx context.Context) {
-	tick := time.NewTicker(clusterEventsInterval)
-	defer tick.Stop()
 	var before member.Snapshot
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-d.opts.Addresses.Updated():
+		}
+		if !worker.Sleep(ctx, clusterEventsDelay) {
+			return
 		}
 		var now member.Snapshot
-		switch {
-		case d.opts.Cluster != nil:
+		if d.opts.Cluster != nil {
 			now = d.opts.Cluster.Snapshot()
-		case d.opts.Addresses != nil:
+		} else {
 			now.Addresses = d.opts.Addresses.Status()
 		}
 		d.opts.Journal.Record(member.Changes(before, now)...)

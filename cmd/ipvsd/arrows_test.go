@@ -22,8 +22,8 @@ var arrows = map[string][]string{
 		"director/snat", "director/status", "director/table", "realserver", "realserver/host", "test/demo", "test/lab",
 	},
 	"director": {
-		"checker", "cluster", "cluster/core", "director/config", "director/discovery", "director/event", "director/member", "director/notify",
-		"director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
+		"checker", "cluster", "cluster/core", "cluster/worker", "director/config", "director/discovery", "director/event", "director/member",
+		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/api":                       {"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout", "director/status"},
 	"director/config":                    {"checker", "director/pool", "director/table", "realserver/host"},
@@ -43,8 +43,8 @@ var arrows = map[string][]string{
 	"director/ipvs/syncd/syncdtest": {"director/ipvs/syncd"},
 	"director/ipvs/transfer":        {"cluster/worker", "director/ipvs/syncd", "director/table", "realserver/host"},
 	"director/member": {
-		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "director/config", "director/event", "director/ipvs/syncd",
-		"director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/table", "realserver/host",
+		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
+		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/table", "realserver/host",
 	},
 	"director/notify": {"checker/command", "cluster/worker", "director/config", "director/table"},
 	"director/override": {

@@ -43,6 +43,9 @@ func (m *Member) Active() bool { return m.Node.Active("") }
 // Status returns the state of each address on this director.
 func (m *Member) Status() []status.Address { return m.Snapshot().Addresses }
 
+// Updated receives a value when the result of Snapshot may have changed.
+func (m *Member) Updated() <-chan struct{} { return m.updated }
+
 // Snapshot returns the cluster's part of a Status at one moment.
 func (m *Member) Snapshot() Snapshot {
 	s := m.Node.Snapshot()

@@ -31,6 +31,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
@@ -53,14 +54,16 @@ type Member struct {
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them
 
 	journal *event.Journal
+	updated worker.Signal
 }
 
 // NewMember returns the member that the configuration describes. It reads the
 // key file; from the kernel it only reads connection counts and timeouts. Cluster
 // events go into the journal, which may be nil.
 func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *slog.Logger) (*Member, error) {
-	m := &Member{journal: j, sync: syncd.New(log, syncd.Linux{}), transfer: transfer.New(log, &transfer.Linux{Kernel: kernel}), Hooks: notify.NewHooks(log)}
+	m := &Member{journal: j, updated: worker.NewSignal(), transfer: transfer.New(log, &transfer.Linux{Kernel: kernel}), Hooks: notify.NewHooks(log)}
 	m.log = log
+	m.sync = syncd.New(log, syncd.Linux{}, m.updated.Set)
 	m.cfg.Store(cfg)
 	m.faults.Store(new([]core.Fault))
 	m.history.read = kernel.Read
@@ -82,6 +85,10 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 		}
 	}
 	o.OnTransition = m.onTransition
+	o.OnChange = func() {
+		m.updated.Set()
+		m.syncProgress.wake.Set()
+	}
 	node, err := cluster.New(o)
 	if err != nil {
 		return nil, fmt.Errorf("[cluster]: %w", err)

@@ -122,7 +122,8 @@ func (r *syncProgressRig) progress() *syncProgress {
 			r.asked.Add(1)
 			return r.theirs, r.err
 		},
-		done: func() { r.synced.Add(1) },
+		done:    func() { r.synced.Add(1) },
+		updated: func() {},
 	}
 }
 

@@ -40,6 +40,8 @@ func (k Single) Set(cfg *config.Config) { k.Keeper.Set(WantedAddresses(cfg)) }
 
 func (k Single) Status() []status.Address { return addressStatus(k.Snapshot()) }
 
+func (k Single) Updated() <-chan struct{} { return k.Changed() }
+
 func addressStatus(list []vip.Status) []status.Address {
 	var out []status.Address
 	for _, s := range list {

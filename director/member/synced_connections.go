@@ -14,6 +14,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -41,6 +42,8 @@ type syncProgress struct {
 	requestConnections func(ctx context.Context, director string) (connections, error)
 	countConnections   func(ctx context.Context) (connections, error)
 	done               func()
+	updated            func()        // called when reason may have changed
+	wake               worker.Signal // the holders or the configuration may have changed
 
 	reason     atomic.Pointer[string]            // why preempt still waits
 	knownShare atomic.Pointer[cluster.SyncShare] // latest measurement; nil: there is nothing to compare
@@ -63,7 +66,9 @@ func (m *Member) newSyncProgress() *syncProgress {
 			}
 			return c, err
 		},
-		done: func() { m.Node.ConnectionsSynced() },
+		done:    func() { m.Node.ConnectionsSynced() },
+		updated: m.updated.Set,
+		wake:    worker.NewSignal(),
 	}
 }
 
@@ -78,18 +83,15 @@ func (m *Member) otherHolders() []string {
 }
 
 func (w *syncProgress) run(ctx context.Context) error {
-	began, synced := time.Now(), false
-	var looked time.Time
-	tick := time.NewTicker(preemptInterval)
+	began, synced, due := time.Now(), false, true
+	tick := time.NewTicker(statusInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		urgent := !synced && w.preempt() && time.Since(began) < preemptTimeout
-		if urgent || time.Since(looked) >= statusInterval {
+		if urgent || due {
 			holders := w.holders()
 			enough := w.compareConnections(ctx, holders)
-			if len(holders) > 0 { // otherwise no table was read
-				looked = time.Now()
-			}
+			due = len(holders) == 0 // no table was read
 			if urgent && enough {
 				synced = true
 				w.log.Info("connection sync is complete", "after", time.Since(began).Round(time.Millisecond).String())
@@ -99,9 +101,15 @@ func (w *syncProgress) run(ctx context.Context) error {
 		if !urgent || synced {
 			w.reason.Store(nil)
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
+		w.updated()
+		worker.Sleep(ctx, preemptInterval)
+		if !urgent {
+			select {
+			case <-ctx.Done():
+			case <-w.wake:
+			case <-tick.C:
+				due = true
+			}
 		}
 	}
 	return nil

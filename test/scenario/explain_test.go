@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -128,4 +130,30 @@ func TestExplainFailover(t *testing.T) {
 		`The addresses were up \d+ ms after that`,
 		`The first announcement to the neighbors went out \d+ ms after that, at`,
 		`Now, at .*, loadb2 holds group default`)
+}
+
+// awaitJournal waits for an entry with this text in the journal of a director.
+func awaitJournal(t *testing.T, socket, text string) {
+	t.Helper()
+	client := api.NewClient(socket)
+	defer client.Close()
+	lab.Eventually(t, 20*time.Second, "in the journal: "+text, func() bool {
+		events, _ := client.Journal(t.Context())
+		return slices.ContainsFunc(events, func(e event.Event) bool { return strings.Contains(e.Text, text) })
+	})
+}
+
+// TestClusterJournal changes the election, the list of directors and an address, one at a
+// time: each of them must wake the goroutine that writes the journal.
+func TestClusterJournal(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	c.startAll(witnessed)
+	one := c.lbs[0]
+	awaitJournal(t, c.lbs[1].socket(), "loadb1 holds group default")
+	c.lbs[1].die()
+	awaitJournal(t, one.socket(), "director loadb2 is dead")
+	time.Sleep(5 * time.Second) // the last announcements and the first error of a join
+	one.host.Run("ip", "address", "del", "192.168.0.105/32", "dev", "eth0")
+	awaitJournal(t, one.socket(), "another program removed the address 192.168.0.105/32")
 }

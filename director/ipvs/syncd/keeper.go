@@ -46,11 +46,12 @@ var (
 
 // Keeper keeps the wanted daemons running. Create it with New.
 type Keeper struct {
-	log    *slog.Logger
-	sys    Kernel
-	wake   worker.Signal // want was set
-	event  worker.Signal // an interface changed
-	worker *worker.Worker
+	log     *slog.Logger
+	sys     Kernel
+	wake    worker.Signal // want was set
+	event   worker.Signal // an interface changed
+	worker  *worker.Worker
+	changed func()
 
 	mu       sync.Mutex
 	want     Want
@@ -67,9 +68,10 @@ type Status struct {
 }
 
 // New returns a Keeper for the network namespace of the process. It does
-// nothing until Run is called.
-func New(log *slog.Logger, sys Kernel) *Keeper {
-	return &Keeper{log: log, sys: sys, wake: worker.NewSignal(), event: worker.NewSignal(), worker: worker.New()}
+// nothing until Run is called. It calls changed, which must not block, when the result
+// of Snapshot has changed.
+func New(log *slog.Logger, sys Kernel, changed func()) *Keeper {
+	return &Keeper{log: log, sys: sys, changed: changed, wake: worker.NewSignal(), event: worker.NewSignal(), worker: worker.New()}
 }
 
 // Set changes the wanted daemons. The zero Want stops the daemons that match the

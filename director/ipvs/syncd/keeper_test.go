@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,9 +30,10 @@ const (
 // rig is a keeper that runs on a kernel in memory.
 type rig struct {
 	*syncd.Keeper
-	kernel *fakeKernel
-	log    *buffer
-	stop   func() // ends Run and waits for it
+	changes atomic.Int32
+	kernel  *fakeKernel
+	log     *buffer
+	stop    func() // ends Run and waits for it
 }
 
 type buffer struct {
@@ -55,7 +57,7 @@ func run(t *testing.T, f func(t *testing.T, r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{kernel: newFake(), log: &buffer{}}
 		r.kernel.AddLink("eth0", "192.0.2.1/24")
-		r.Keeper = syncd.New(slog.New(slog.NewTextHandler(r.log, nil)), r.kernel)
+		r.Keeper = syncd.New(slog.New(slog.NewTextHandler(r.log, nil)), r.kernel, func() { r.changes.Add(1) })
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
@@ -115,8 +117,14 @@ func TestNothingBeforeSet(t *testing.T) {
 		if n := len(r.Snapshot().Running); n != 2 {
 			t.Errorf("%d run", n)
 		}
+		if r.changes.Swap(0) == 0 {
+			t.Error("no change was reported")
+		}
 		reads := r.kernel.Reads()
 		time.Sleep(time.Minute)
+		if n := r.changes.Load(); n > 0 {
+			t.Errorf("%d changes were reported while there was none", n)
+		}
 		if n := r.kernel.Reads() - reads; n < 5 || n > 7 {
 			t.Errorf("read %d times in a minute", n)
 		}

@@ -3,6 +3,7 @@ package syncd
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 )
@@ -161,6 +162,10 @@ func (k *Keeper) publish(s Status) {
 	}
 	s.Want, l.problems = l.want, s.Problems
 	k.mu.Lock()
+	same := reflect.DeepEqual(k.snapshot, s)
 	k.snapshot = s
 	k.mu.Unlock()
+	if !same {
+		k.changed()
+	}
 }

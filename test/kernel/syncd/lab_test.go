@@ -38,7 +38,7 @@ func keep(s string) error {
 	if err := json.Unmarshal([]byte(s), &want); err != nil {
 		return err
 	}
-	k := syncd.New(slog.New(slog.NewTextHandler(os.Stdout, nil)), syncd.Linux{})
+	k := syncd.New(slog.New(slog.NewTextHandler(os.Stdout, nil)), syncd.Linux{}, func() {})
 	k.Set(want)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
