@@ -134,6 +134,9 @@ func dial(ctx context.Context, d syncd.Daemon) (io.WriteCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("send connections on %s: %v", d.Interface, err)
 	}
+	if link.Flags&net.FlagRunning == 0 { // the kernel would accept the packets and drop them
+		return nil, fmt.Errorf("send connections on %s: it has no carrier", d.Interface)
+	}
 	multicast := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
 		var failed error
 		err := raw.Control(func(fd uintptr) {

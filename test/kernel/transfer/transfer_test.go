@@ -68,17 +68,21 @@ func services() []transfer.Service {
 	return out
 }
 
-// carry has the first director send its connections to both addresses, and expects that many.
-func (p pair) carry(t *testing.T, want int) {
-	t.Helper()
+// send has the first director send its connections to both addresses.
+func (p pair) send() (n int, err error) {
 	pick := transfer.NewFilter(services(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)})
 	d := syncd.Want{Interface: "eth0", SyncID: 5}.Daemon(syncd.Master)
-	var n int
-	err := p.dirs[0].Do(func() (err error) {
+	err = p.dirs[0].Do(func() (err error) {
 		n, err = (&transfer.Linux{Kernel: ipvstest.New()}).Send(context.Background(), d, pick)
 		return err
 	})
-	if err != nil || n != want {
+	return n, err
+}
+
+// carry sends the connections, and expects that many.
+func (p pair) carry(t *testing.T, want int) {
+	t.Helper()
+	if n, err := p.send(); err != nil || n != want {
 		t.Errorf("sent %d connections, want %d: %v", n, want, err)
 	}
 }
@@ -116,6 +120,16 @@ func TestYoung(t *testing.T) {
 			t.Errorf("%v", r)
 		}
 	}
+}
+
+// TestNoCarrier: without a carrier, the kernel would drop the connections silently.
+func TestNoCarrier(t *testing.T) {
+	p := newPair(t)
+	p.dirs[0].Cut()
+	lab.Eventually(t, 5*time.Second, "sending fails", func() bool {
+		_, err := p.send()
+		return err != nil && strings.Contains(err.Error(), "on eth0: it has no carrier")
+	})
 }
 
 // TestClosed: closed connections stay in the table for two minutes, so a busy web site has
