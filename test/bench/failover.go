@@ -39,6 +39,7 @@ func (d *duo) suffer(f fault) *tally {
 		n = d.b.few
 	}
 	d.start()
+	d.rested = time.Now().Add(afterStart)
 	t := &tally{}
 	for t.runs() < n && t.void < 2*n+3 {
 		o := d.once(f)

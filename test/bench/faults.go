@@ -110,6 +110,9 @@ const (
 	// apart are faults that are taken each for itself. ipvsd waits longer for a
 	// silent director when it took the addresses three times within 30 s.
 	apart = 16 * time.Second
+	// afterStart is when the first fault comes. 5 s after their start, both directors
+	// inspect their host (doctor), which keeps the lab's one processor busy for a moment.
+	afterStart = 8 * time.Second
 	// watched is how long a fault is looked at. By then the kernel has let go an
 	// address whose lifetime (2 s) nobody renews.
 	watched = 5 * time.Second
