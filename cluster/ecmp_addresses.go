@@ -137,7 +137,7 @@ func (s *sharedAddresses) adopt(k vip.KernelState) {
 // next returns when turn must run again.
 func (s *sharedAddresses) next() time.Duration {
 	if len(s.groups) == 0 {
-		return time.Hour
+		return never
 	}
 	return min(s.reportAt, s.renewAt)
 }

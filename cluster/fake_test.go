@@ -58,6 +58,8 @@ type fakeHost struct {
 	heard   chan vip.Announcement
 	event   worker.Signal
 
+	noWait int // consecutive calls of WakeAt with a time that has come
+
 	// Guarded by lan.mu.
 	cut        bool // its cable is out
 	dead       bool // the machine is
@@ -121,7 +123,13 @@ func (h *fakeHost) Uptime() time.Duration {
 
 func (h *fakeHost) WakeAt(uptime time.Duration) <-chan struct{} {
 	expired := worker.NewSignal()
-	time.AfterFunc(uptime-h.Uptime(), expired.Set)
+	wait := uptime - h.Uptime()
+	if h.noWait++; wait > 0 {
+		h.noWait = 0
+	} else if h.noWait > 1000 {
+		panic("the loop never sleeps") // the time of synctest would stand still for ever
+	}
+	time.AfterFunc(wait, expired.Set)
 	return expired
 }
 

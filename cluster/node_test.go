@@ -417,6 +417,23 @@ func TestSuspend(t *testing.T) {
 	}
 }
 
+// Directors run for years. Their loops still sleep then, and they still take over.
+func TestLongUptime(t *testing.T) {
+	both(t, func(t *testing.T, n int) {
+		r := newRig(t, n, nil)
+		r.until(webVIP, "lb1", 6*time.Second)
+		for _, age := range []time.Duration{time.Hour, 30 * 24 * time.Hour, 1000 * 24 * time.Hour} {
+			for _, f := range r.nodes {
+				f.host.change(func(h *fakeHost) { h.suspended = age })
+			}
+			time.Sleep(10 * time.Second)
+			r.stays(webVIP, "lb1", 5*time.Second)
+		}
+		r.nodes[0].die()
+		r.until(webVIP, "lb2", time.Second)
+	})
+}
+
 // A kernel that is slow for a moment, as on a starved machine, costs nothing.
 func TestKernelSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
