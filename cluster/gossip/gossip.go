@@ -66,6 +66,7 @@ type Options struct {
 // Gossip is this director's membership in the cluster. Make it with New.
 type Gossip struct {
 	opts     Options
+	created  time.Time
 	peers    atomic.Pointer[[]*peer] // Join without this director; SetJoin replaces it
 	rejoin   worker.Signal           // wakes Run, which starts and stops the join goroutines
 	keyring  *Keyring
@@ -93,6 +94,7 @@ func New(o Options) (*Gossip, error) {
 	}
 	g := &Gossip{
 		opts:     o,
+		created:  time.Now(),
 		view:     &memberTable{self: o.Name, changed: worker.NewSignal(), members: map[string]*Member{}},
 		problems: &problems{wake: worker.NewSignal(), open: map[problemID]*Problem{}},
 		asker:    &requestTable{questions: make(chan request, askQueue)},

@@ -26,7 +26,7 @@ func (d *delegate) NodeMeta(int) []byte {
 }
 
 func (d *delegate) NotifyMsg(b []byte) {
-	at := time.Now()
+	at := d.created.Add(time.Since(d.created)) // only for ages; time.Now would read a second clock
 	e, err := decodeEnvelope(b)
 	if err != nil || e.boot == d.opts.BootID {
 		return // not from ipvsd, or from this process: [cluster] join may include this director

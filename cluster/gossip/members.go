@@ -37,7 +37,7 @@ type Member struct {
 	Since      time.Time // when State last changed
 	Boot       uint64    // boot ID of its running process
 	Meta       []byte    // metadata from its SetMeta; read-only
-	Heard      time.Time // time of its last message or answer to a probe
+	Heard      time.Time // of its last message or answer to a probe; only good for time.Since
 	Self       bool
 	Configured bool   // its address is in Join, or Self is true
 	Err        string // why it can't be joined
@@ -160,7 +160,7 @@ func (v *memberTable) heard(name string, addr netip.AddrPort, at time.Time) {
 	}
 	m.Heard = at
 	if m.State == Suspect {
-		v.set(m, Alive, at)
+		v.set(m, Alive, time.Now())
 	}
 }
 

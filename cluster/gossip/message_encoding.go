@@ -15,7 +15,7 @@ type Message struct {
 	Addr    netip.AddrPort // advertised address of the sender
 	Boot    uint64         // boot ID of the sending process
 	Payload []byte
-	At      time.Time // when it was received, with a monotonic clock reading
+	At      time.Time // when it was received; only good for time.Since
 	Report  bool      // it was sent by BroadcastReport
 }
 
