@@ -151,8 +151,8 @@ func (l *loop) muteAnnouncements(group string, silent bool) {
 // apply applies an order to the kernel and waits for limit at most. The only error is
 // that the kernel takes longer; the keeper continues to try.
 func (l *loop) apply(o vip.Order, limit time.Duration) ([]vip.Status, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, limit)
-	defer cancel()
+	ctx, cancel := context.WithCancel(l.ctx)
+	defer time.AfterFunc(limit, cancel).Reset(0) // a stopped timer would still wake the process at its time
 	s, err := l.host.Apply(ctx, o)
 	if err != nil {
 		err = fmt.Errorf("the kernel did not respond in time (%s)", limit)
