@@ -20,7 +20,8 @@ type loop struct {
 	startUptime time.Duration // of the machine, at start
 	opts        Options
 	core        *core.Core
-	inputs      []core.Input // inputs that the core has not processed yet
+	inputs      []core.Input  // inputs that the core has not processed yet
+	stepAt      time.Duration // when the last input was processed
 	snapshots   <-chan hostSnapshot
 	kernelState vip.KernelState
 
@@ -72,11 +73,13 @@ func (l *loop) run() {
 	kernel, err := l.host.Read()
 	l.adopt(kernel)
 	l.applySnapshot(hostSnapshot{kernel, err})
-	for l.ctx.Err() == nil {
-		due := l.turn()
+	for tick := true; l.ctx.Err() == nil; {
+		due := l.host.WakeAt(l.startUptime + l.turn(tick))
+		tick = false
 		select {
 		case <-l.ctx.Done():
 		case <-due:
+			tick = true
 		case m := <-l.gossip.Received():
 			l.received(m)
 		case c := <-l.host.Announcements():
@@ -100,8 +103,9 @@ func (l *loop) run() {
 
 // turn does everything that is due. It processes received messages before it
 // sends probes or checks deadlines: after a stall, they contain what was
-// missed. The channel receives a value when the next turn is due.
-func (l *loop) turn() <-chan struct{} {
+// missed. It returns when the next turn is due. tick says that this time has come;
+// without it, turn does only what was due at the last input.
+func (l *loop) turn(tick bool) time.Duration {
 	for more := true; more; {
 		select {
 		case m := <-l.gossip.Received():
@@ -114,26 +118,19 @@ func (l *loop) turn() <-chan struct{} {
 			more = false
 		}
 	}
-	l.flush()
-	now := l.now()
-	l.ask(now)
-	l.askWitnesses(now)
-	l.flush()
-	if l.stopped.Err() == nil && now >= l.core.NextDeadline() {
+	if tick {
 		l.push(core.Tick{})
-		l.flush()
 	}
+	l.flush()
+	l.ask(l.stepAt)
+	l.askWitnesses(l.stepAt)
+	l.flush()
 	l.share()
 	if l.dirty {
 		l.dirty = false
-		l.publish(now)
+		l.publish(l.stepAt)
 	}
-	return l.host.WakeAt(l.startUptime + min(max(l.next(), now), now+time.Hour)) // next may be 0 or never
-}
-
-// next returns when the next task is due.
-func (l *loop) next() time.Duration {
-	at := min(l.probes.next(), l.witnesses.at, l.shared.next())
+	at := min(l.probes.next(), l.witnesses.at, l.shared.next(), l.stepAt+time.Hour)
 	if l.stopped.Err() == nil {
 		at = min(at, l.core.NextDeadline())
 	}
@@ -147,11 +144,11 @@ func (l *loop) push(in ...core.Input) { l.inputs = append(l.inputs, in...) }
 func (l *loop) flush() {
 	for len(l.inputs) > 0 {
 		in := l.inputs[0]
-		l.inputs = l.inputs[1:]
+		l.inputs, l.stepAt = l.inputs[1:], l.now()
 		if l.stopped.Err() != nil {
 			continue
 		}
-		l.carryOut(l.core.Step(l.now(), in))
+		l.carryOut(l.core.Step(l.stepAt, in))
 		l.dirty = true
 	}
 	l.inputs = nil
@@ -169,9 +166,9 @@ func (l *loop) carryOut(actions []core.Action) {
 		case core.Announce:
 			l.host.AnnounceThese(l.holding.addrs(a.Group), a.Kind == core.AfterConflict)
 		case core.Probe:
-			l.probes.probe(a.Group, a.Every, l.now())
+			l.probes.probe(a.Group, a.Every, l.stepAt)
 		case core.AskWitnesses:
-			l.witnesses.pace(a.Every, l.now())
+			l.witnesses.pace(a.Every, l.stepAt)
 		case core.Transition:
 			l.transition(a)
 		case core.Decision:

@@ -73,7 +73,7 @@ func TestFindPlaces(t *testing.T) {
 func TestEqualGateways(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	l := &loop{stopped: stopped, witnesses: witnesses{every: witnessEvery, answered: make(map[witness]bool)}}
+	l := &loop{Node: &Node{host: (&lan{}).host(1)}, stopped: stopped, witnesses: witnesses{every: witnessEvery, answered: make(map[witness]bool)}}
 	gateway := netip.MustParseAddr("fe80::1")
 	for _, name := range []string{"eth0", "eth1"} {
 		l.witnesses.list = append(l.witnesses.list, witness{addr: gateway, link: vip.Link{Name: name, Ethernet: true}})
