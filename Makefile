@@ -54,7 +54,7 @@ test: deps-test
 
 # Everything: the longer scenarios too, and the unit tests with the race detector.
 test-all: deps-test
-	CGO_ENABLED=1 $(GO) test -race $$($(GO) list ./... | grep -vxF "$$($(GO) list $(LAB))")
+	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(LAB))")
 	$(GO) test -count=1 -timeout 60m $(LAB)
 	$(ORACLE)
 
