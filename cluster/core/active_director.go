@@ -152,7 +152,7 @@ func (g *group) addressesChanged(in AddressResult) {
 		}
 		g.report(g.state, Reason{Code: AddressesUp})
 	case Lost, Failed:
-		if !g.state.Holds() {
+		if !g.state.Holds() || g.lapsed > 0 { // after a long stall, dropIfUnsafe knows the cause
 			return
 		}
 		if in.Result == Failed {

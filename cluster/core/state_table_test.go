@@ -368,6 +368,12 @@ func TestRows(t *testing.T) {
 			r.step(Tick{})
 			return r
 		}, "drop yield active>standby(lease-lapsed) standby>suspect(wire-asked)", Suspect},
+		{"active: the same, and the first news is that the addresses are gone", func(t *testing.T) *rig {
+			r, _ := active(t, nil)
+			r.now += 5 * time.Second
+			r.step(AddressResult{Group: "web", Result: Lost})
+			return r
+		}, "drop yield active>standby(lease-lapsed) standby>suspect(wire-asked)", Suspect},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			r := row.play(t)
