@@ -11,14 +11,15 @@ TOOL := $(GO) tool -modfile=test/tools/go.mod
 LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/...
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
-DEPS_TEST := $(DEPS_RUN) adduser kmod lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace
+DEPS_TEST := $(DEPS_RUN) adduser kmod lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
+	procps isc-dhcp-client dnsmasq-base vsftpd
 
 # Real servers for every check; test/servers starts them, and only on loopback.
 DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgresql redis-server memcached \
 	dovecot-imapd dovecot-pop3d exim4-daemon-light jamnntpd vsftpd kamailio
 
 DEPS_BROWSER := chromium
-DEPS_NFTABLES := qemu-system-x86 busybox-static kmod iproute2 ipvsadm
+DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables nftables conntrack ufw firewalld dbus
 
 export CGO_ENABLED ?= 0
 
@@ -79,9 +80,9 @@ test-stress: deps-test
 test-servers: need-go deps-servers
 	$(GO) test -count=1 -timeout 10m -tags servers ./test/servers
 
-# Source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4.
-test-nftables: need-go deps-nftables
-	test/lab/debian-kernel TestSNAT
+# Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
+test-nftables: deps-nftables
+	test/lab/debian-kernel 'TestSNAT|TestDebian.*'
 
 # The dashboard in Debian's chromium, driven by playwright-core. node and npm may
 # be others than Debian's.
