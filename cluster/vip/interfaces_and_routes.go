@@ -2,6 +2,7 @@ package vip
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -173,8 +174,10 @@ func (k *linux) Read() (KernelState, error) {
 	}
 	var f KernelState
 	byIndex := make(map[int]Link, len(list))
+	vrfs := host.VRFsOf(list)
 	for _, l := range list {
 		link := linkOf(l.Attrs())
+		link.VRF = vrfs[link.Index]
 		f.Links = append(f.Links, link)
 		byIndex[link.Index] = link
 	}
@@ -275,16 +278,16 @@ func parseAddr(m []byte) (h Held, index int, ok bool) {
 	return h, int(msg.Index), h.Addr.IsValid()
 }
 
-// Defaults reads the default routes of the main table.
+// Defaults reads the default routes of the main table and of the VRFs.
 func (k *linux) Defaults(links []Link) ([]Default, error) {
-	names := make(map[int]string)
+	byIndex := make(map[int]Link)
 	for _, l := range links {
-		names[l.Index] = l.Name
+		byIndex[l.Index] = l
 	}
 	var out []Default
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
 		routes, err := dump(func() ([]netlink.Route, error) {
-			return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_MAIN}, netlink.RT_FILTER_TABLE)
+			return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE) // all tables
 		})
 		if errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EOPNOTSUPP) {
 			continue // the kernel doesn't support this family
@@ -301,10 +304,10 @@ func (k *linux) Defaults(links []Link) ([]Default, error) {
 			if r.Dst != nil {
 				bits, _ = r.Dst.Mask.Size()
 			}
-			if name := names[index]; name != "" && bits == 0 {
+			if l := byIndex[index]; l.Name != "" && bits == 0 && r.Table == cmp.Or(l.VRF.Table, unix.RT_TABLE_MAIN) {
 				gateway, _ := netip.AddrFromSlice(gw) // zero if there is no gateway
 				out = append(out, Default{
-					IPv6: family == unix.AF_INET6, Interface: name, Metric: r.Priority, Gateway: gateway.Unmap(),
+					IPv6: family == unix.AF_INET6, Interface: l.Name, Metric: r.Priority, Gateway: gateway.Unmap(),
 				})
 			}
 		}

@@ -25,6 +25,8 @@ package vip
 import (
 	"net/netip"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Mark is the metric of the addresses that this package manages: "vip" in
@@ -82,9 +84,11 @@ type Link struct {
 	Loopback bool
 	Up       bool // administratively up
 	Carrier  bool // up, and the cable is connected
+
+	VRF host.VRF // zero: the default VRF
 }
 
-// Default is a default route.
+// Default is a default route in the VRF of its interface.
 type Default struct {
 	IPv6      bool
 	Interface string
@@ -98,6 +102,10 @@ type KernelState struct {
 	Links    []Link
 	Held     []Held
 	Defaults []Default // only read if InterfaceFor needs them
+
+	// Home is the name of the VRF in which InterfaceFor looks first. Read leaves
+	// it "", which is the default VRF.
+	Home string
 }
 
 // State is the state of a wanted address.
