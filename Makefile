@@ -23,23 +23,28 @@ DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build check docs test test-all test-stress test-servers test-nftables test-browser pictures soak soak-loss soak-election soak-detection demo bench package release clean need-go deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-race test-all test-stress test-servers test-nftables test-browser pictures soak soak-loss soak-election soak-detection demo bench package release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
 build: need-go
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ipvsd ./cmd/ipvsd
 
-# Formatting, vet, staticcheck, tidy modules, the arrows between packages, and
-# the pages in docs: what comes from the code is of now, every link leads somewhere.
-check: need-go
+# Formatting, static analysis and tidy modules.
+lint: deps-lint
 	@unformatted="$$($(TOOL) gofumpt -l .)"; [ -z "$$unformatted" ] || { echo "not formatted by gofumpt: $$unformatted"; exit 1; }
 	$(GO) vet ./...
 	$(GO) vet -tags servers ./test/servers
+	$(GO) vet -tags debiankernel ./test/scenario
 	$(GO) vet -tags oracle ./director/config/convert/ldirectord
 	$(TOOL) staticcheck ./...
 	$(TOOL) staticcheck -tags servers ./test/servers
+	$(TOOL) staticcheck -tags debiankernel ./test/scenario
+	shellcheck .ci/run deploy/deps test/lab/debian-kernel test/scenario/long-tests
 	$(GO) mod tidy -diff
+
+# lint, and the quick part of make test that checks imports, links and generated pages.
+check: lint
 	$(GO) test -count=1 -run '^Test(Arrows|Pages.*)$$' ./cmd/ipvsd
 	$(GO) test -count=1 -run '^Test(Links|MigrationGuide)' ./docs/gen ./director/config/convert/...
 
@@ -48,19 +53,23 @@ docs: need-go
 	$(GO) test -count=1 -run '^TestPages$$' ./cmd/ipvsd -update
 	$(GO) test -count=1 -run '^TestMigrationGuide$$' ./director/config/convert/keepalived ./director/config/convert/heartbeat -update
 
-# All unit tests, and in the lab the scenarios of the main job, the cluster and the importers.
+# All unit tests, and in the lab the scenarios of the main job, the cluster and the importers. The
+# second command compares the importer with the real ldirectord's own parser.
 test: deps-test
 	$(GO) test -short -timeout 30m ./...
-	$(ORACLE)
+	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
 
-# Everything: the longer scenarios too, and the unit tests with the race detector.
-test-all: deps-test
+# What make test leaves out in the lab: the longer scenarios and the packages.
+test-long: deps-test
+	long="$$(test/scenario/long-tests)"; \
+	$(GO) test -count=1 -timeout 60m -run "^($$long)$$" ./test/scenario
+	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/...
+
+# The tests outside of the lab with the race detector, and with more simulated elections.
+test-race: deps-test
 	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(LAB))")
-	$(GO) test -count=1 -timeout 60m $(LAB)
-	$(ORACLE)
 
-# Compares the importer with the real ldirectord's own parser.
-ORACLE = LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
+test-all: test test-long test-race
 
 # Proves that tests don't depend on how busy the machine is: make test RUNS times while
 # another process keeps one processor busy, and RUNS times without it.
@@ -77,7 +86,7 @@ test-stress: deps-test
 	done
 
 # Every check against Debian's own servers: healthy, wrong, stopped, gone.
-test-servers: need-go deps-servers
+test-servers: deps-servers
 	$(GO) test -count=1 -timeout 10m -tags servers ./test/servers
 
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
@@ -88,11 +97,11 @@ test-nftables: deps-nftables
 # be others than Debian's.
 BROWSER = $(GO) build -o test/browser/node_modules/.director ./test/browser/director && \
 	cd test/browser && DIRECTOR="$$PWD/node_modules/.director" node
-test-browser: need-go deps-browser
+test-browser: deps-browser
 	$(BROWSER) --test --test-reporter=spec --test-concurrency=1 words.test.mjs dashboard.test.mjs
 
 # What docs/dashboard.md shows.
-pictures: need-go deps-browser
+pictures: deps-browser
 	mkdir -p docs/pictures
 	$(BROWSER) pictures.mjs ../../docs/pictures
 
@@ -146,9 +155,15 @@ release: need-go
 clean:
 	rm -rf bin dist
 
+GO_NEEDED := $(shell sed -n 's/^go //p' go.mod)
 need-go:
-	@command -v $(GO) >/dev/null || { echo 'ipvsd: building needs Go 1.26 or newer, and there is no go in PATH; see https://go.dev/doc/install'; exit 1; }
+	@have="$$($(GO) env GOVERSION 2>/dev/null)" || true; \
+	printf '%s\n' go$(GO_NEEDED) "$$have" | sort -VC || \
+		{ echo "ipvsd: building needs Go $(GO_NEEDED) or newer in PATH, and found $${have:-none}; see https://go.dev/doc/install"; exit 1; }
 
+# Nothing is installed on a machine that can't build ipvsd.
+deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser: need-go
+deps-lint: ; @deploy/deps shellcheck
 deps-run: ; @deploy/deps $(DEPS_RUN)
 deps-test: ; @deploy/deps $(DEPS_TEST)
 deps-bench: ; @deploy/deps $(DEPS_TEST)

@@ -4,7 +4,7 @@ labels: [bug]
 body:
   - type: markdown
     attributes:
-      value: Please remove addresses that must stay secret. Report security problems [in private](https://github.com/ipvsd/ipvsd/security/policy).
+      value: Please remove addresses that must stay secret. Report security problems in private, as SECURITY.md says.
   - type: textarea
     id: problem
     attributes:

@@ -8,7 +8,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test-all, test-servers, test-browser]
+        target: [test, lint, test-long, test-race, test-nftables, test-servers, test-browser]
     runs-on: ubuntu-24.04
     # The tests compare with Debian 12's own programs. They need root, network namespaces and sysctls.
     container:

@@ -27,6 +27,27 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// TestLinksToNoHomePage: the module's path looks like an address of the web, but nothing is published there.
+func TestLinksToNoHomePage(t *testing.T) {
+	tree := os.DirFS("../..")
+	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() {
+			if err == nil && d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules"}, d.Name()) {
+				return fs.SkipDir
+			}
+			return err
+		}
+		data, err := fs.ReadFile(tree, name)
+		if strings.Contains(string(data), "://github.com/"+"ipvsd") {
+			t.Errorf("%s links to a home page of ipvsd, which doesn't exist", name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestLinksToCode looks for the folders and files that the pages for developers name.
 func TestLinksToCode(t *testing.T) {
 	name := regexp.MustCompile("`((?:checker|cluster|cmd|deploy|director|realserver|test)/[^` ]+)`")

@@ -50,7 +50,7 @@ func run(t *testing.T, argv ...string) string {
 
 func TestPackages(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-all runs it")
+		t.Skip("make test-long runs it")
 	}
 	machines := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
 	folder := build(t, "022", nil, "amd64", "arm64")

@@ -43,16 +43,21 @@ func tutorialFile(method string, ipv6 bool) string {
 
 // TestTutorial takes the tutorial's farm through its life, by every forwarding
 // method and both families: spread, death, broken page, fallback, return.
-func TestTutorial(t *testing.T) { eachMode(t, tutorialLife) }
+func TestTutorial(t *testing.T) { eachMode(t, false, tutorialLife) }
 
-// eachMode runs a test by every forwarding method and both families.
-func eachMode(t *testing.T, life func(t *testing.T, method string, ipv6 bool)) {
+func TestTutorialOtherFamily(t *testing.T) {
+	long(t)
+	eachMode(t, true, tutorialLife)
+}
+
+// eachMode runs a test by every forwarding method: nat with IPv6 and the others with IPv4, or each with the other family.
+func eachMode(t *testing.T, otherFamily bool, life func(t *testing.T, method string, ipv6 bool)) {
 	for _, mode := range []struct {
 		method string
 		ipv6   bool
 	}{{"dr", false}, {"nat", false}, {"tun", false}, {"dr", true}, {"nat", true}, {"tun", true}} {
-		if testing.Short() && mode.ipv6 != (mode.method == "nat") {
-			continue // each method once, and both families
+		if other := mode.ipv6 != (mode.method == "nat"); other != otherFamily {
+			continue
 		}
 		name := mode.method + "-ipv4"
 		if mode.ipv6 {

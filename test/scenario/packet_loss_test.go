@@ -15,15 +15,25 @@ import (
 
 var lossMinutes = flag.Float64("loss.minutes", 0.25, "TestLoss…: how long packets are lost, by the lab's clock")
 
-func TestLossStandard(t *testing.T) { sufferLoss(t, 2, witnessed, core.PacketLoss) }
-func TestLossFast(t *testing.T)     { sufferLoss(t, 2, witnessed+"\nprofile = \"fast\"", core.PacketLoss) }
-func TestLossMajority(t *testing.T) { sufferLoss(t, 3, "", core.LateConfirmations) }
+func TestLossStandard(t *testing.T) {
+	long(t)
+	sufferLoss(t, 2, witnessed, core.PacketLoss)
+}
+
+func TestLossFast(t *testing.T) {
+	long(t)
+	sufferLoss(t, 2, witnessed+"\nprofile = \"fast\"", core.PacketLoss)
+}
+
+func TestLossMajority(t *testing.T) {
+	long(t)
+	sufferLoss(t, 3, "", core.LateConfirmations)
+}
 
 // sufferLoss loses 20 % of the packets of each director, and stops the active process for
 // 100 ms again and again. The address must stay, and the directors must report what they
 // notice. At the end the active machine dies. `make soak-loss` runs it for an hour.
 func sufferLoss(t *testing.T, directors int, settings string, note core.Code) {
-	long(t)
 	tr := newTrial(newCluster(t, directors))
 	tr.startWith(func(i int) string { // with frequent checks, the loss would fill the log
 		return strings.ReplaceAll(tr.file(i, settings), `"500ms"`, `"30s"`)

@@ -38,7 +38,12 @@ func (f *farm) checkLines() string {
 // TestPathVIP checks real servers through the forwarding method, on a director
 // that has the VIP itself: a web node that clients can't reach by the VIP is
 // dead, though its own address answers.
-func TestPathVIP(t *testing.T) { eachMode(t, pathLife) }
+func TestPathVIP(t *testing.T) { eachMode(t, false, pathLife) }
+
+func TestPathVIPOtherFamily(t *testing.T) {
+	long(t)
+	eachMode(t, true, pathLife)
+}
 
 func pathLife(t *testing.T, method string, ipv6 bool) {
 	f := newFarm(t, 2)

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	lab.MaybeInit() // the lab kernel starts this binary with flags of its own
 	flag.Parse()
 	if testing.Short() {
-		fmt.Println("skipped: make test-all installs the packages")
+		fmt.Println("skipped: make test-long installs the packages")
 		return
 	}
 	lab.Suite{Prepare: buildPackages}.Main(m)
