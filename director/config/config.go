@@ -130,6 +130,9 @@ func (i IPVS) Timeouts() table.Timeouts {
 type VIP struct {
 	Address   netip.Prefix `toml:"address" type:"text"`
 	Interface string       `toml:"interface"`
+	Label     string       `toml:"label"`
+	Routes    lines        `toml:"routes" type:"list of text"` // for host.ParseRoute
+	Rules     lines        `toml:"rules" type:"list of text"`  // for host.ParseRule
 }
 
 // Virtual is one [[virtual]].

@@ -168,13 +168,20 @@ func diffGroups(before, after []Group) []string {
 
 func diffVIPs(before, after []VIP) []string {
 	byAddr := func(v VIP) netip.Addr { return v.Address.Addr() }
+	settings := func(v VIP) []setting {
+		return []setting{
+			{"prefix length", fmt.Sprint(v.Address.Bits())},
+			{"interface", v.Interface},
+			{"label", strconv.Quote(v.Label)},
+			{"routes", v.Routes.String()},
+			{"rules", v.Rules.String()},
+		}
+	}
 	return diffKeyed(before, after, byAddr,
 		func(v VIP) string { return fmt.Sprintf("vip %s removed", v.Address) },
 		func(v VIP) string { return fmt.Sprintf("vip %s added on %s", v.Address, v.Interface) },
 		func(b, a VIP) []string {
-			return changes(fmt.Sprintf("vip %s: ", a.Address.Addr()),
-				[]setting{{"prefix length", fmt.Sprint(b.Address.Bits())}, {"interface", b.Interface}},
-				[]setting{{"prefix length", fmt.Sprint(a.Address.Bits())}, {"interface", a.Interface}})
+			return changes(fmt.Sprintf("vip %s: ", a.Address.Addr()), settings(b), settings(a))
 		})
 }
 

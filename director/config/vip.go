@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // checkVIPs validates the [[vip]] tables. A VIP does not need a [[virtual]]: it may
@@ -32,7 +34,49 @@ func checkVIPs(r *diagnostics, raw *rawFile) {
 		case raw.Cluster != nil:
 			vip.Interface = raw.Cluster.Interface
 		}
+		r.checkLabel(t, vip)
+		for text := range strings.Lines(string(vip.Routes)) {
+			if _, err := host.ParseRoute(text, addr.Is6()); err != nil {
+				r.keyErrorf(t, "routes", "%q: %v", strings.TrimSpace(text), err)
+			}
+		}
+		for text := range strings.Lines(string(vip.Rules)) {
+			if _, err := host.ParseRule(text, addr.Is6()); err != nil {
+				r.keyErrorf(t, "rules", "%q: %v", strings.TrimSpace(text), err)
+			}
+		}
 	}
+}
+
+func (r *diagnostics) checkLabel(t *position, vip *VIP) {
+	switch {
+	case vip.Label == "":
+	case vip.Address.Addr().Is6():
+		r.keyErrorf(t, "label", "Linux has labels only for IPv4 addresses; remove this line")
+	case len(vip.Label) > 15:
+		r.keyErrorf(t, "label", "%q is longer than the 15 bytes that Linux allows; write a shorter one, such as \"eth0:1\"", vip.Label)
+	case strings.ContainsFunc(vip.Label, func(c rune) bool { return c <= ' ' || c == '/' || c == 0x7f }):
+		r.keyErrorf(t, "label", "%q can't be a label; write the interface, a colon and a name, such as \"eth0:1\"", vip.Label)
+	}
+}
+
+// lines is a list of texts, each on a line that ends with a newline. Unlike a slice, it keeps its struct comparable.
+type lines string
+
+func (l *lines) read(key string, v any) string {
+	var list []string
+	problem := readList(&list, key, v)
+	var b strings.Builder
+	for _, text := range list {
+		b.WriteString(strings.Join(strings.Fields(text), " ") + "\n")
+	}
+	*l = lines(b.String())
+	return problem
+}
+
+// String returns the list for a message.
+func (l lines) String() string {
+	return "[" + strings.ReplaceAll(strings.TrimSpace(string(l)), "\n", ", ") + "]"
 }
 
 // parsePrefix parses an address with or without a prefix length.
