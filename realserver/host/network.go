@@ -41,7 +41,8 @@ func Addresses() (map[netip.Addr]bool, error) {
 
 // WatchNetwork calls wake once it is subscribed to these groups of route netlink
 // (RTNLGRP_…), and then whenever something in them may have changed, except for the
-// lifetimes of addresses and for routes other than default routes. It returns nil when ctx ends.
+// lifetimes of addresses and for most routes: it reports default routes, and the removal of
+// routes that the kernel or ipvsd added. It returns nil when ctx ends.
 func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	s, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
@@ -68,7 +69,7 @@ func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 }
 
 // dropFrequentEvents makes the kernel drop the events about addresses that existed before, and
-// those about routes with a prefix. An active director renews the lifetime of each of its
+// most about routes with a prefix. An active director renews the lifetime of each of its
 // addresses twice a second, and a routing daemon may change routes all the time.
 func dropFrequentEvents(socket int) error {
 	const (
@@ -77,8 +78,12 @@ func dropFrequentEvents(socket int) error {
 	)
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 4}, // the type of the message
-		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWROUTE)), Jt: 1},
-		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_DELROUTE)), Jf: 2},
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWROUTE)), Jt: 5},
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_DELROUTE)), Jf: 6},
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 5}, // who added the route
+		{Code: equal | unix.BPF_K, K: unix.RTPROT_KERNEL, Jt: 15},
+		{Code: equal | unix.BPF_K, K: unix.RTPROT_RA, Jt: 14},
+		{Code: equal | unix.BPF_K, K: RouteProtocol, Jt: 13},
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 1}, // the length of the prefix
 		{Code: equal | unix.BPF_K, K: 0, Jt: 11, Jf: 12},
 		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWADDR)), Jf: 10},
