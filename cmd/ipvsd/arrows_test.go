@@ -44,7 +44,8 @@ var arrows = map[string][]string{
 	"director/ipvs/transfer":        {"cluster/worker", "director/ipvs/syncd", "director/table", "realserver/host"},
 	"director/member": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
-		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/table", "realserver/host",
+		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
+		"director/table", "realserver/host",
 	},
 	"director/notify": {"checker/command", "cluster/worker", "director/config", "director/table"},
 	"director/override": {
