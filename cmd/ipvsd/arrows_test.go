@@ -11,8 +11,8 @@ const module = "github.com/ipvsd/ipvsd/"
 // arrows says which packages of ours each package may import. A package that
 // isn't named may import none.
 var arrows = map[string][]string{
-	"checker":        {"checker/command"},
-	"cluster":        {"cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker"},
+	"checker":        {"checker/command", "cluster/worker", "realserver/host"},
+	"cluster":        {"cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "realserver/host"},
 	"cluster/gossip": {"cluster/worker", "realserver/host"},
 	"cluster/vip":    {"cluster/worker", "realserver/host"},
 	"cmd/ipvsd": {
