@@ -244,6 +244,7 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	cfg.Groups = readGroups(r, raw, cfg.Cluster, vips)
 	checkSharedGroups(r, raw, &cfg)
 	checkRealsInCluster(r, &cfg)
+	warnUnservable(r, &cfg)
 	cfg.Note = recommendHashing(r, &cfg)
 	return &cfg
 }
@@ -265,11 +266,12 @@ func checkKernelTimeout(r *diagnostics, t *position, key string, d time.Duration
 type hostInfo struct {
 	hostname  func() (string, error)
 	addresses func() (map[netip.Addr]bool, error)
-	hidden    []string // directories that the director doesn't see
+	subnets   func() []netip.Prefix // nil: not known
+	hidden    []string              // directories that the director doesn't see
 }
 
 func thisMachine() *hostInfo {
-	return &hostInfo{hostname: os.Hostname, addresses: host.Addresses}
+	return &hostInfo{hostname: os.Hostname, addresses: host.Addresses, subnets: machineSubnets}
 }
 
 // filesOf checks the files and the program of a check.

@@ -1,0 +1,85 @@
+package config
+
+import (
+	"slices"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// FTPPort is the only port that IPVS treats as FTP by itself: the persistence of a virtual
+// service on it also covers the data connections (ip_vs_service_find, ip_vs_sched_persist).
+const FTPPort = 21
+
+// FTPService is a virtual service for FTP whose data connections have no virtual service of
+// their own. Passive FTP then needs persistence, or with nat the kernel module ip_vs_ftp.
+type FTPService struct {
+	Virtual
+	NAT, Direct bool // it has real servers with nat; with dr or tun
+}
+
+// Persistent reports whether persistence sends the data connections to the real server of
+// the control connection.
+func (s FTPService) Persistent() bool {
+	return s.Service.Timeout > 0 && s.Service.Addr.Port() == FTPPort
+}
+
+// FTPServices returns the FTP services of the configuration.
+func (c *Config) FTPServices() (list []FTPService) {
+	for _, v := range c.Virtuals {
+		if !v.isFTP() || slices.ContainsFunc(c.Virtuals, v.mayLeaveDataTo) {
+			continue
+		}
+		list = append(list, FTPService{v, v.forwardsBy(table.NAT), v.forwardsBy(table.DR) || v.forwardsBy(table.Tun)})
+	}
+	return list
+}
+
+// FTPWithoutModule returns the virtual services with nat through which passive FTP on port 21
+// works without ip_vs_ftp, if the servers announce the VIP in their answer to PASV. Loading the
+// module would break that: it sends the data connection to the announced address.
+func (c *Config) FTPWithoutModule() (list []Virtual) {
+	for _, v := range c.Virtuals {
+		port := v.Service.Addr.Port() // 0 also for a firewall mark
+		if v.Service.Family != table.IPv4 || !v.forwardsBy(table.NAT) || v.Service.Protocol != table.TCP && v.Service.Protocol != 0 {
+			continue
+		}
+		if port == 0 || port == FTPPort && (v.Service.Timeout > 0 || slices.ContainsFunc(c.Virtuals, v.mayLeaveDataTo)) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+// forwardsBy reports whether a real server uses the method, or one that is discovered will.
+func (v Virtual) forwardsBy(method table.Forward) bool {
+	return v.Discover != nil && v.method == method || slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Forward == method })
+}
+
+// isFTP reports whether the service has FTP's port, or a check of type ftp on its own port.
+func (v Virtual) isFTP() bool {
+	port := v.Service.Addr.Port()
+	if v.Service.Protocol != table.TCP || port == 0 {
+		return false
+	}
+	return port == FTPPort || slices.ContainsFunc(v.Reals, func(r Real) bool {
+		return r.AnyCheck(func(s checker.Spec) bool {
+			return s.Type == checker.FTP && (s.Target.Port() == r.Addr.Port() || s.Via.IsValid() && s.Target.Port() == port)
+		})
+	})
+}
+
+// mayLeaveDataTo reports whether another virtual service may carry the data connections of
+// this one: it leads to the same real servers, from a firewall mark, all ports or a high port.
+func (v Virtual) mayLeaveDataTo(other Virtual) bool {
+	key, port := other.Service.ServiceKey, other.Service.Addr.Port()
+	marked := key.Protocol == 0 && key.Family == v.Service.Family
+	high := key.Protocol == table.TCP && key.Addr.Addr() == v.Service.Addr.Addr() && (port == 0 || port >= 1024)
+	if key == v.Service.ServiceKey || !marked && !high {
+		return false
+	}
+	return v.Discover != nil && other.Discover != nil || slices.ContainsFunc(other.Reals, func(o Real) bool {
+		web := o.AnyCheck(func(s checker.Spec) bool { return s.Uses("method") })
+		return !web && slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Addr() == o.Addr.Addr() })
+	})
+}

@@ -1,0 +1,178 @@
+package config
+
+import (
+	"net"
+	"net/netip"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// warnUnservable warns about valid settings with which a virtual service, or one of its real
+// servers, can never serve a client. It works on the finished configuration, because a reload
+// doesn't read unchanged tables again.
+func warnUnservable(r *diagnostics, cfg *Config) {
+	if len(r.syntax)+len(r.problems) > r.unusable {
+		return // invalid values would cause false warnings
+	}
+	u := unservable{r, make(map[table.ServiceKey]int, len(cfg.Virtuals)), subnetEdges(cfg.VIPs, r.here)}
+	for _, v := range cfg.Virtuals {
+		u.lines[v.Service.ServiceKey] = v.Line
+	}
+	for i := range cfg.Virtuals {
+		v := &cfg.Virtuals[i]
+		u.host(v.Line, "address", v.Service.Addr.Addr())
+		u.weights(v)
+		for _, real := range v.Reals {
+			if u.server(v, real.Line, "address", real.Real) {
+				real.AnyCheck(func(s checker.Spec) bool { u.check(v, real, s); return false })
+			}
+		}
+		if v.Fallback != nil {
+			u.server(v, v.Line, "fallback", *v.Fallback)
+		}
+	}
+	for _, s := range cfg.FTPServices() {
+		u.ftp(s)
+	}
+}
+
+// unservable has what the rules of warnUnservable need to know about the whole file.
+type unservable struct {
+	*diagnostics
+	lines map[table.ServiceKey]int    // of the virtual services
+	edges map[netip.Addr]netip.Prefix // network and broadcast addresses, with their subnets
+}
+
+// subnetEdges returns the network and broadcast addresses of the IPv4 subnets of the [[vip]]
+// tables and of this machine. It omits those that the file or the machine has as an address.
+func subnetEdges(vips []VIP, here *hostInfo) map[netip.Addr]netip.Prefix {
+	var known []netip.Prefix
+	if here != nil && here.subnets != nil {
+		known = here.subnets()
+	}
+	for _, v := range vips {
+		known = append(known, v.Address)
+	}
+	edges := map[netip.Addr]netip.Prefix{}
+	for _, p := range known {
+		if !p.Addr().Is4() || p.Bits() > 30 {
+			continue
+		}
+		p = p.Masked()
+		last := p.Addr().As4()
+		for i, b := range net.CIDRMask(p.Bits(), 32) {
+			last[i] |= ^b
+		}
+		edges[p.Addr()], edges[netip.AddrFrom4(last)] = p, p
+	}
+	for _, p := range known {
+		if p.Bits() < 32 { // a host of a larger subnet
+			delete(edges, p.Addr())
+		}
+	}
+	return edges
+}
+
+// machineSubnets returns the addresses of this machine with their prefix lengths.
+func machineSubnets() (list []netip.Prefix) {
+	addrs, _ := net.InterfaceAddrs() // without them there are only fewer warnings
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// host warns about an address that no host of its subnet can have, and then returns false.
+func (u unservable) host(line int, key string, addr netip.Addr) bool {
+	subnet, edge := u.edges[addr]
+	if edge {
+		u.warnf(line, "%s: in %s, %s is the %s, so it can't serve clients; write the address of a host",
+			key, subnet, addr, NetworkOrBroadcast(netip.PrefixFrom(addr, subnet.Bits())))
+	}
+	return !edge
+}
+
+// weights warns if too few real servers can ever get a weight. A fallback that serves because
+// all weights are 0 is a way to show a maintenance page.
+func (u unservable) weights(v *Virtual) {
+	if v.Discover != nil || len(v.Reals) == 0 {
+		return
+	}
+	usable := 0
+	for _, r := range v.Reals {
+		if r.Weight > 0 || r.Check.Type == checker.Off { // with off, the operator sets the weight in the kernel
+			usable++
+		}
+	}
+	switch {
+	case v.Fallback == nil && usable == 0:
+		u.warnf(v.Line, "weight: all real servers have weight 0, so this virtual service can't serve clients; write weight = 1 for at least one")
+	case v.Fallback != nil && usable > 0 && usable < v.Pool.MinUp:
+		u.warnf(v.Line, "min_up: %d is more than the number of real servers with a weight above 0 (%d), so only the fallback serves clients; "+
+			"write a smaller number", v.Pool.MinUp, usable)
+	}
+}
+
+// server warns about a real server or fallback to which the kernel can't deliver, and then returns false.
+func (u unservable) server(v *Virtual, line int, key string, r table.Real) bool {
+	addr, vip := r.Addr.Addr(), v.Service.Addr.Addr()
+	virtual, isVirtual := u.lines[table.ByAddr(v.Service.Protocol, r.Addr)]
+	switch {
+	case r.Addr == v.Service.Addr:
+		u.warnf(line, "%s: %s is this virtual service itself, so neither clients nor checks reach a real server; "+
+			"write the server's own address, or 127.0.0.1 or ::1 for a program on the director", key, r.Addr)
+	case isVirtual:
+		u.warnf(line, "%s: %s is the virtual service in %s, and the kernel doesn't balance a packet twice, so it can't serve clients; "+
+			"write the address of a real server", key, r.Addr, u.at(virtual))
+	case addr.IsLoopback() && r.Forward == table.NAT && !vip.IsLoopback():
+		u.warnf(line, "%s: the kernel drops packets that nat sends from the network to %s, so it can't serve clients; "+
+			"write another address of the director, or use forward = \"dr\" and the port of the virtual service", key, addr)
+	case vip.IsLoopback() && !addr.IsLoopback():
+		u.warnf(v.Line, "address: no other machine reaches %s, and the kernel sends no packet from it to another machine, "+
+			"so this virtual service can't serve clients; write the address that clients connect to", vip)
+	default:
+		return u.host(line, key, addr)
+	}
+	return false
+}
+
+// check warns about a health check that can't succeed.
+func (u unservable) check(v *Virtual, r Real, s checker.Spec) {
+	const never = "so this real server never comes up"
+	target := s.Target
+	if !target.Addr().IsValid() {
+		target = netip.AddrPortFrom(r.Addr.Addr(), target.Port())
+	}
+	plain := s.Type == checker.HTTP && !s.TLS && s.Status == "" // a server answers such a request with 400
+	switch {
+	case !s.Type.Checked():
+	case !s.Via.IsValid() && target == v.Service.Addr && len(v.Reals) == 1 && v.Fallback == nil && v.Discover == nil:
+		u.warnf(r.Line, "check: it connects to this virtual service, which refuses it until it has succeeded, %s; "+
+			"leave out its address, and write path = %q to check through the virtual address", never, viaVIP)
+	case s.Source.IsLoopback() && !target.Addr().IsLoopback():
+		u.warnf(r.Line, "check: no packet from source = %q leaves the director, %s; leave source out", s.Source, never)
+	case s.Receive != "" && (s.Status == "204" || s.Status == "304"):
+		u.warnf(r.Line, "check: an answer with status %s has no body that could match receive, %s; leave one of the two out", s.Status, never)
+	case plain && target.Port() == 443:
+		u.warnf(v.Line, "check: type = \"http\" uses no TLS, and servers on port 443 expect it, so they never come up; write type = \"https\"")
+	case s.Type == checker.HTTPS && target.Port() == 80:
+		u.warnf(v.Line, "check: type = \"https\" uses TLS, and servers on port 80 don't, so they never come up; write type = \"http\"")
+	}
+}
+
+// ftp warns if the data connections of passive FTP reach no real server. With nat, that
+// depends on a kernel module, so the doctor reports it.
+func (u unservable) ftp(s FTPService) {
+	if !s.Direct || s.Persistent() {
+		return
+	}
+	key, cure := "persistence", `add persistence = "5m"`
+	if s.Service.Addr.Port() != FTPPort {
+		key, cure = "address", `write port 0, which means all ports, with persistence = "5m"`
+	}
+	u.warnf(s.Line, "%s: the data connections of passive FTP go to other ports, which reach no real server, so clients can log in "+
+		"but transfer nothing; %s", key, cure)
+}
