@@ -56,6 +56,7 @@ type weights struct {
 	recorder *recorder
 	memory   map[table.ServiceKey]pool.History // only of virtual services whose rules need a history
 	next     time.Time                         // when a weight may change without a new event; zero: never
+	crowded  map[table.ServiceKey]bool         // virtual services with more real servers than buckets
 }
 
 func (w *weights) weightInputs() weightInputs {
@@ -73,6 +74,27 @@ func (w *weights) updateAllHistory() {
 	})
 	for _, v := range w.cfg.Virtuals {
 		w.updateHistory(v, s)
+	}
+	w.recordCrowded()
+}
+
+// recordCrowded warns once about each virtual service whose hash table has become too
+// small. The check of the file doesn't see discovered real servers.
+func (w *weights) recordCrowded() {
+	before := w.crowded
+	w.crowded = map[table.ServiceKey]bool{}
+	for _, v := range w.cfg.Virtuals {
+		key, buckets := v.Service.ServiceKey, pool.Buckets(v.Service.Scheduler)
+		if buckets == 0 || len(v.Reals) <= buckets {
+			continue
+		}
+		if w.crowded[key] = true; !before[key] {
+			why := fmt.Sprintf("the scheduler %s has only %d buckets for %d real servers", v.Service.Scheduler, buckets, len(v.Reals))
+			w.recorder.add(event.Event{
+				Kind: event.Virtual, Pair: table.Pair{Service: key}, Level: slog.LevelWarn, Message: "some real servers get no clients",
+				Cause: why, Text: fmt.Sprintf("some real servers of %s get no clients: %s", v.Name, why),
+			})
+		}
 	}
 }
 

@@ -76,7 +76,7 @@ func (s weightInputs) desired(cfg *config.Config) DesiredState {
 }
 
 func (w DesiredState) add(v config.Virtual, s weightInputs) {
-	rules := pool.Rules{Policy: v.Pool, Fallback: v.Fallback != nil, FineWeights: v.FineWeights()}
+	rules := pool.Rules{Policy: v.Pool, Fallback: v.Fallback != nil, FineWeights: v.FineWeights(), Scheduler: v.Service.Scheduler}
 	d := pool.Decide(rules, s.servers(v, nil), s.memory[v.Service.ServiceKey], s.now)
 	delete(w.Decisions, v.Service.ServiceKey)
 	if d.Fallback || d.Notable() {
@@ -112,7 +112,7 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 		e.Reals[v.Fallback.Addr] = *v.Fallback
 	}
 	if v.HeldByAll {
-		e.Hashed = hashed(v, e)
+		e.Hashed = hashed(v, e, d)
 	}
 	w.State[v.Service.ServiceKey] = e
 	if waiting && !serving {
@@ -123,12 +123,12 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 // hashed returns what mh computes its hash table from, so that it is the same on all
 // directors that have the same file: the real servers by address, whether they are
 // up or not, with the weights of the file.
-func hashed(v config.Virtual, e table.Entry) []table.Hashed {
+func hashed(v config.Virtual, e table.Entry, d pool.Decision) []table.Hashed {
 	list := make([]table.Hashed, 0, len(v.Reals))
-	for _, r := range v.Reals {
+	for i, r := range v.Reals {
 		real, ok := e.Reals[r.Addr]
 		// Until its first verdict, a real server keeps the weight that it had in the kernel.
-		if weight := cmp.Or(real.Weight, r.Weight); ok && weight > 0 {
+		if weight := cmp.Or(real.Weight, d.Assignments[i].Serving); ok && weight > 0 {
 			list = append(list, table.Hashed{Addr: r.Addr, Weight: weight})
 		}
 	}
@@ -141,7 +141,7 @@ func hashed(v config.Virtual, e table.Entry) []table.Hashed {
 //
 //   - If a virtual service waits for a first verdict, the real servers that serve
 //     now stay and replace the fallback.
-//   - A real server with established connections stays at weight 0, together with
+//   - A real server with open connections stays at weight 0, together with
 //     its virtual service, so that no connection is cut. left reports whether it
 //     may still finish them; it is called for no other real server.
 //
@@ -164,7 +164,7 @@ func Retain(want DesiredState, have table.Have, ours func(table.ServiceKey) bool
 			if want.Waiting[key] && real.Weight > 0 {
 				kept[addr], retained[pair] = real, true
 				serving = true
-			} else if have.Reals[pair].Active > 0 && left(pair) {
+			} else if have.Open(pair) > 0 && left(pair) {
 				real.Weight = 0
 				kept[addr], retained[pair] = real, true
 			}

@@ -50,14 +50,14 @@ func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides o
 	}
 	for _, s := range table.Plan(state, want, ours) {
 		p := Planned{Step: s}
-		switch active := have.Reals[s.Pair()].Active; {
+		switch active := have.Open(s.Pair()); {
 		case s.Op == table.DeleteReal && !s.Ordered:
 			p.Cuts = active
 		case s.Op == table.EditReal && retained[s.Pair()]:
 			p.Finishing = active
 		case s.Op == table.DeleteService:
 			for addr := range have.State[s.Service.ServiceKey].Reals {
-				p.Cuts += have.Reals[table.Pair{Service: s.Service.ServiceKey, Real: addr}].Active
+				p.Cuts += have.Open(table.Pair{Service: s.Service.ServiceKey, Real: addr})
 			}
 		}
 		out = append(out, p)

@@ -27,7 +27,7 @@ const (
 // unweightedSchedulers are the kernel's schedulers that do not distribute
 // connections in proportion to the weights: rr, lc and dh only distinguish zero
 // from nonzero, fo and ovf fill the real server with the highest weight first,
-// and sh assigns its 256 buckets by weight until none is left.
+// and the 256 buckets of sh allow only coarse shares.
 var unweightedSchedulers = []string{"rr", "lc", "dh", "sh", "fo", "ovf"}
 
 // poolReader reads how the real servers of one virtual service share the
@@ -43,6 +43,7 @@ type poolReader struct {
 func (b *poolReader) read() pool.Policy {
 	b.checkPercent()
 	b.checkTiers()
+	b.checkBuckets()
 	return pool.Policy{
 		MinUp:     b.minUp(),
 		SlowStart: b.slowStart(),
@@ -120,6 +121,15 @@ func (b *poolReader) checkTiers() {
 	}
 	if b.check == checker.Off {
 		b.keyErrorf(&b.raw.Reals[backup], "tier", "with check type \"off\" the director doesn't know whether the tiers before this one are up; leave tier out or use another type")
+	}
+}
+
+// checkBuckets warns if the scheduler's hash table is too small for the real servers.
+func (b *poolReader) checkBuckets() {
+	scheduler := b.virtual.Service.Scheduler
+	if n, buckets := len(b.virtual.Reals), pool.Buckets(scheduler); buckets > 0 && n > buckets {
+		b.warnf(b.raw.lineOf("scheduler"), "scheduler: %q has %d buckets, so %d of the %d real servers get no clients; %s",
+			scheduler, buckets, n-buckets, n, `use fewer, or another scheduler ("mh" has 4093)`)
 	}
 }
 

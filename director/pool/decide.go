@@ -21,6 +21,7 @@ func Decide(r Rules, servers []Server, m History, now time.Time) Decision {
 		}
 		d.Assignments[i] = a
 	}
+	r.fit(d.Assignments, servers, scale)
 	r.restoreDamped(d.Assignments, serving)
 	r.tiers(d.Assignments, servers)
 	for _, a := range d.Assignments {

@@ -8,6 +8,7 @@
 //  2. Damping: a server that fails repeatedly stays out until it is stable (damping.go).
 //  3. Weight: the configured weight, multiplied by the percentage that the server's
 //     agent asks for (weight.go) and by the progress of its slow start (slow_start.go: in which steps).
+//     For sh and mh, all are reduced in proportion if the kernel's hash table needs that (hash_buckets.go).
 //  4. Tiers: backups serve only while too few servers of the tiers before them do (decide.go).
 //  5. min_up: the fallback takes over if too few servers serve in total (decide.go).
 //  6. Fail-open: if too many servers fail at once, those that were good stay in (fail_open.go). Rule 4 doesn't count
@@ -39,6 +40,8 @@ type Rules struct {
 	Policy
 	Fallback    bool // a fallback is configured
 	FineWeights bool // multiply the weights so that 1 % of the smallest one can be expressed
+
+	Scheduler string // the weights are reduced if its hash table needs that
 }
 
 // FailOpen keeps failing servers in service if many fail at once: the likely
@@ -107,6 +110,8 @@ type Assignment struct {
 	Rising   bool   // in its slow start
 	Damped   bool
 	FailOpen bool // down, and in service only because of fail-open
+
+	Serving uint32 // with a scheduler that has a hash table: the weight while it serves, also if it doesn't now
 
 	Until time.Time // latest end of slow start, damping or fail-open, if nothing changes; zero: none
 }

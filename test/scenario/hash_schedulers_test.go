@@ -1,0 +1,143 @@
+package scenario
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// hashedService is a UDP service on a port of 192.168.0.106. Its real servers are
+// 192.168.0.N, each written as "N" or "N=WEIGHT".
+func hashedService(scheduler string, port int, keys string, reals ...string) string {
+	var list []string
+	for _, r := range reals {
+		n, weight, ok := strings.Cut(r, "=")
+		if !ok {
+			weight = "1"
+		}
+		list = append(list, fmt.Sprintf(`{ address = "192.168.0.%s", weight = %s }`, n, weight))
+	}
+	return fmt.Sprintf(`
+[[virtual]]
+name = "port%d"
+address = "192.168.0.106:%[1]d"
+protocol = "udp"
+scheduler = %q
+%s
+check = { type = "connect", port = 80, interval = "1s", timeout = "900ms" }
+real = [%s]
+`, port, scheduler, keys, strings.Join(list, ", "))
+}
+
+const (
+	shFlags = "scheduler_flags = [\"sh-port\", \"sh-fallback\"]\nquiescent = true"
+	mhFlags = "scheduler_flags = [\"mh-port\", \"mh-fallback\"]\nquiescent = true"
+
+	shortUDP = "[ipvs]\nudp_timeout = \"2s\"\n"
+)
+
+// chosenBy sends a packet from each of 256 ports of a client to a port of 192.168.0.106,
+// and returns the last number of the real server that the director has chosen for each.
+// The director's kernel must not know the flows yet.
+func chosenBy(t *testing.T, director, client *lab.Host, port int) (chosen [256]int) {
+	t.Helper()
+	const firstPort = 20000
+	client.Run("ip", "neigh", "replace", "192.168.0.106", "lladdr", director.MAC().String(), "dev", "eth0")
+	err := client.Do(func() error {
+		for i := range chosen {
+			c, err := net.DialUDP("udp", &net.UDPAddr{Port: firstPort + i}, &net.UDPAddr{IP: net.IPv4(192, 168, 0, 106), Port: port})
+			if err != nil {
+				return err
+			}
+			_, _ = c.Write([]byte("x"))
+			c.Close()
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(connectionsOf(t, director)) {
+		var from, to, real int
+		if n, _ := fmt.Sscanf(line, "UDP C0A80001 %X C0A8006A %X C0A800%X", &from, &to, &real); n == 3 && to == port {
+			chosen[from-firstPort] = real
+		}
+	}
+	return chosen
+}
+
+// connectionsOf returns the connections in a director's kernel, as in /proc/net/ip_vs_conn.
+func connectionsOf(t *testing.T, director *lab.Host) string {
+	t.Helper()
+	var list []byte
+	err := director.Do(func() (err error) {
+		list, err = os.ReadFile("/proc/thread-self/net/ip_vs_conn")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(list)
+}
+
+// TestSourceHashWeights has weights that add up to more than the 256 buckets of sh.
+func TestSourceHashWeights(t *testing.T) {
+	f := newFarm(t, 1)
+	f.webs()
+	for n := 201; n <= 206; n++ {
+		f.nodes[0].AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", n))
+	}
+	shares := func(when string, weights map[int]int) [256]int {
+		t.Helper()
+		time.Sleep(4 * time.Second)
+		chosen := chosenBy(t, f.director, f.client, 53)
+		got, total := map[int]int{}, 0
+		for _, n := range chosen {
+			got[n]++
+		}
+		for _, w := range weights {
+			total += w
+		}
+		for n, w := range weights {
+			if want := len(chosen) * w / total; got[n] < want*3/4 || got[n] > want*5/4 {
+				t.Errorf("%s: server %d has %d clients, want about %d; all: %v", when, n, got[n], want, got)
+			}
+		}
+		if out, code := f.try("plan", "-c", f.file(), "--socket", f.socket()); code != 0 {
+			t.Errorf("%s: plan: exit %d\n%s", when, code, out)
+		}
+		return chosen
+	}
+	f.start(shortUDP + hashedService("sh", 53, shFlags, "201=100", "202=100", "203=100", "204=100", "205=100"))
+	weights := map[int]int{201: 100, 202: 100, 203: 100, 204: 100, 205: 100}
+	before := shares("five times 100", weights)
+
+	f.nodes[0].DelAddr("eth0", "192.168.0.203/24")
+	f.awaitTable(5*time.Second, "-a -u 192.168.0.106:53 -r 192.168.0.203:53 -g -w 0")
+	time.Sleep(4 * time.Second)
+	for i, now := range chosenBy(t, f.director, f.client, 53) {
+		if (now != before[i]) != (before[i] == 203) || now == 0 {
+			t.Fatalf("server 203 is down, and a client of server %d gets server %d", before[i], now)
+		}
+	}
+	f.nodes[0].AddAddr("eth0", "192.168.0.203/24")
+
+	f.must("real", "add", "port53", "192.168.0.206", "--weight", "301")
+	weights[206] = 301
+	before = shares("one more at run time", weights)
+
+	f.proc.Signal(syscall.SIGUSR2)
+	if err := f.proc.Wait(10 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	f.restart()
+	if shares("after a restart", weights) != before || strings.Contains(f.proc.Output(), "kernel step") {
+		t.Error("the restart has changed the table")
+	}
+}

@@ -1,0 +1,55 @@
+package scenario
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// TestRemovalGraceForUDP removes a real server with a UDP flow from the file. The flow
+// continues until removal_grace has passed, and plan counts it.
+func TestRemovalGraceForUDP(t *testing.T) {
+	long(t)
+	for name, service := range map[string]string{
+		"address": "address = \"192.168.0.105:53\"\nprotocol = \"udp\"",
+		"fwmark":  "fwmark = 5\nfamily = \"ipv4\"",
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, 2)
+			f.setup("dr", vip4)
+			for _, h := range f.nodes {
+				h.Echo("udp", vip4+":53", h.Name)
+			}
+			f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-j", "MARK", "--set-mark", "5")
+			file := func(real string) string {
+				return "[[vip]]\naddress = \"192.168.0.105/32\"\ninterface = \"eth0\"\n[[virtual]]\n" +
+					service + "\ncheck = { type = \"on\" }\n[[virtual.real]]\n" + real
+			}
+			f.directorKeys = `removal_grace = "10s"`
+			f.start(file(rs1))
+			client := newFlow(t, f.client, vip4+":53")
+			lab.Eventually(t, 5*time.Second, "web1 answers", func() bool { return client.ask() == "web1" })
+			f.reload(file(rs1 + "\n[[virtual.real]]\n" + rs2))
+			time.Sleep(time.Second)
+
+			for grace, want := range map[string]string{"10s": "1 active connection may finish", "0s": "1 active connection cut"} {
+				f.directorKeys = `removal_grace = "` + grace + `"`
+				f.write(file(rs2))
+				if out, _ := f.try("plan", "-c", f.file(), "--socket", f.socket()); !strings.Contains(out, want) {
+					t.Errorf("plan with removal_grace = %s doesn't say %q:\n%s", grace, want, out)
+				}
+			}
+			f.directorKeys = `removal_grace = "10s"`
+			f.reload(file(rs2))
+			for i := range 8 {
+				time.Sleep(time.Second)
+				if got := client.ask(); got != "web1" {
+					t.Fatalf("%d s after the reload, the flow is answered by %q", i+1, got)
+				}
+			}
+			lab.Eventually(t, 5*time.Second, "the flow moves to web2", func() bool { return client.ask() == "web2" })
+		})
+	}
+}
