@@ -77,8 +77,7 @@ type loop struct {
 	reconciler *reconciler
 	health     *member.Health
 	sharing    *sharing
-
-	sysctlsPending bool // some sysctls can't be set before a route exists
+	sysctls    *sysctl.Keeper
 }
 
 func newLoop(d *Director) *loop {
@@ -104,6 +103,7 @@ func newLoop(d *Director) *loop {
 		reconciler: &reconciler{state: s, recorder: r, leaving: map[table.Pair]time.Time{}, hashed: table.State{}, hasSNAT: snat.MayExist(d.opts.SysctlRoot)},
 		health:     member.NewHealth(d.opts.Cluster),
 		sharing:    &sharing{state: s, recorder: r},
+		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),
 	}
 	l.setConfig(s.cfg)
 	return l
@@ -154,7 +154,7 @@ func (l *loop) start(ctx context.Context) error {
 // keeper and the other parts.
 func (l *loop) configureParts() {
 	l.opts.Checks.Set(l.allChecks()) // first, so that the next round already has verdicts
-	l.sysctlsPending = !sysctl.Apply(l.opts.SysctlRoot, l.cfg, l.opts.Log)
+	l.sysctls.Keep(l.cfg, false)
 	if l.opts.Addresses != nil {
 		l.opts.Addresses.Set(l.cfg)
 	}
@@ -237,7 +237,7 @@ func (l *loop) round(ctx context.Context, full bool) error {
 	var keys []table.ServiceKey
 	var snatErr error
 	if full {
-		l.retrySysctls()
+		l.sysctls.Keep(l.cfg, false)
 		l.overrides.Save()
 		l.updateOverrides()
 		l.weights.updateAllHistory()
@@ -387,19 +387,4 @@ func (l *loop) updateOverrides() {
 	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.verdicts[p].String() })...)
 	l.kernel.Draining = l.overrides.Draining()
 	l.sharing.updateDirectors()
-}
-
-// retrySysctls sets the sysctls of reply interfaces whose route was missing
-// when the configuration was loaded.
-func (l *loop) retrySysctls() {
-	if !l.sysctlsPending {
-		return
-	}
-	links, complete := sysctl.ReadReplyInterfaces(l.opts.SysctlRoot, l.cfg)
-	if l.cfg.Sysctl.Manage { // otherwise the settings were already logged
-		for _, a := range links {
-			sysctl.Set(l.opts.SysctlRoot, a.Settings(), true, l.opts.Log)
-		}
-	}
-	l.sysctlsPending = !complete
 }

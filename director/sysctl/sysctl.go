@@ -5,9 +5,7 @@ package sysctl
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
@@ -28,6 +26,18 @@ type Setting struct {
 	Reason string
 }
 
+// Accepts reports whether a value serves the purpose of the setting. The modes
+// of conn_reuse_mode above 1 include mode 1.
+func (s Setting) Accepts(value string) bool {
+	if s.Key == connReuseMode && s.Value == "1" {
+		mode, _ := strconv.Atoi(value)
+		return mode > 0
+	}
+	return value == s.Value
+}
+
+const connReuseMode host.Sysctl = "net/ipv4/vs/conn_reuse_mode"
+
 // KernelFeatures has the properties of this host that decide, with the
 // configuration, which sysctls are needed.
 type KernelFeatures struct {
@@ -35,6 +45,8 @@ type KernelFeatures struct {
 	Conntrack                bool     // net.ipv4.vs.conntrack
 	RouterAdverts            []string // interfaces that configure themselves from IPv6 router advertisements
 	Answers                  []ReplyInterface
+
+	FirewallNeedsConntrack bool // the firewall drops answers of real servers unless IPVS keeps its connections tracked
 }
 
 // Required returns the settings that the configured features need, in the order
@@ -78,16 +90,18 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 	}
 	if snat {
 		add("net/ipv4/vs/conntrack", "1", "snat: without it, nftables can't replace the source address of packets from IPVS")
+	} else if kernel.FirewallNeedsConntrack {
+		add("net/ipv4/vs/conntrack", "1", "without it, the firewall drops the answers of real servers as invalid")
 	}
 	add("net/ipv4/vs/expire_nodest_conn", "1", "clients of a removed real server reconnect at once and don't hang")
 	if persistent {
 		add("net/ipv4/vs/expire_quiescent_template", "1", "persistent clients leave a real server of weight 0")
 	}
 	fixed := cmp.Or(cmp.Compare(kernel.KernelMajor, 5), cmp.Compare(kernel.KernelMinor, 9)) >= 0
-	if !fixed && (kernel.Conntrack || snat) {
-		add("net/ipv4/vs/conn_reuse_mode", "0", "kernels before 5.9 delay reused client ports by a second with conntrack")
+	if !fixed && (kernel.Conntrack || snat || kernel.FirewallNeedsConntrack) {
+		add(connReuseMode, "0", "kernels before 5.9 delay reused client ports by a second with conntrack")
 	} else {
-		add("net/ipv4/vs/conn_reuse_mode", "1", "a reused client port is scheduled again and not pinned to a quiescent real server")
+		add(connReuseMode, "1", "a reused client port is scheduled again and not pinned to a quiescent real server")
 	}
 	for _, a := range kernel.Answers {
 		out = append(out, a.Settings()...)
@@ -108,7 +122,7 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 
 // Apply sets the sysctls that Required returns, or only logs them if [sysctl]
 // manage is false. settled is false if a route to a real server is still missing,
-// so that the settings of its interface are not known.
+// so that the settings of its interface are not known. A daemon uses a Keeper.
 func Apply(root string, cfg *config.Config, log *slog.Logger) (settled bool) {
 	kernel := ReadHost(root)
 	kernel.Answers, settled = ReadReplyInterfaces(root, cfg)
@@ -121,23 +135,8 @@ func Apply(root string, cfg *config.Config, log *slog.Logger) (settled bool) {
 // settings.
 func Set(root string, list []Setting, manage bool, log *slog.Logger) {
 	for _, s := range list {
-		old, err := s.Key.Get(root)
-		attrs := []any{"key", s.Key.String(), "old", old, "new", s.Value, "reason", s.Reason}
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			log.Warn("sysctl unknown to this kernel", attrs...)
-		case err != nil:
-			log.Warn("sysctl unreadable", append(attrs, "err", err)...)
-		case old == s.Value:
-		case !manage:
-			log.Warn("sysctl not changed, [sysctl] manage is false", attrs...)
-		default:
-			if err := s.Key.Set(root, s.Value); err != nil {
-				log.Warn("sysctl not set", append(attrs, "err", err)...)
-				continue
-			}
-			log.Info("sysctl set", attrs...)
-		}
+		o, err := set(root, s, manage)
+		o.log(log, err)
 	}
 }
 

@@ -1,0 +1,66 @@
+package scenario
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// TestSysctlsAreRepaired: `sysctl --system` or a reload of ufw turns forwarding off
+// again, and a new interface has the default settings.
+func TestSysctlsAreRepaired(t *testing.T) {
+	long(t)
+	f := newFarm(t, 2)
+	f.webs()
+	f.behind()
+	f.setup("dr", vip4)
+	f.director.SetSysctl("net.ipv4.vs.conn_reuse_mode", "2")
+	f.start(`
+[[virtual]]
+address = "192.168.0.105:8080"
+forward = "nat"
+real = [{ address = "192.168.0.101:80" }]
+
+[[virtual]]
+name = "direct"
+address = "192.168.0.105:80"
+check = { type = "connect", path = "vip", interval = "1s" }
+real = [{ address = "192.168.0.102" }]
+`)
+	served := func(what string) {
+		t.Helper()
+		lab.Eventually(t, 10*time.Second, what+": nat and dr serve", func() bool {
+			_, nat := f.client.Get("http://192.168.0.105:8080/", 500*time.Millisecond)
+			_, dr := f.client.Get("http://192.168.0.105/", 500*time.Millisecond)
+			return nat == nil && dr == nil
+		})
+	}
+	served("at the start")
+	for range 2 {
+		f.director.SetSysctl("net.ipv4.ip_forward", "0")
+		served("forwarding was turned off")
+	}
+	if n := strings.Count(f.proc.Output(), "sysctl restored"); n != 1 {
+		t.Errorf("the repair is in the log %d times, want once", n)
+	}
+
+	// The director reaches the second real server by an interface of its own, which is created twice.
+	for range 2 {
+		f.director.Run("ip", "link", "add", "inner", "link", "eth0", "type", "macvlan", "mode", "bridge")
+		f.director.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
+		f.director.Run("ip", "address", "add", "192.168.0.104/32", "dev", "inner")
+		f.director.Run("ip", "link", "set", "inner", "up")
+		f.director.Run("ip", "route", "add", "192.168.0.102", "dev", "inner")
+		lab.Eventually(t, 35*time.Second, "the new interface accepts the answers to checks", func() bool {
+			return f.director.Sysctl("net.ipv4.conf.inner.accept_local") == "1"
+		})
+		time.Sleep(10 * time.Second) // without the setting, the check would fail by now
+		served("a new interface")
+		f.director.Run("ip", "link", "delete", "inner")
+	}
+	if got := f.director.Sysctl("net.ipv4.vs.conn_reuse_mode"); got != "2" {
+		t.Errorf("conn_reuse_mode is %s, want the operator's 2", got)
+	}
+}
