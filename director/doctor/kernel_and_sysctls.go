@@ -142,7 +142,7 @@ func sysctls(check string) func(*Facts) []Finding {
 			have, known := f.Sysctls[s.Key]
 			ofIPVS := strings.HasPrefix(string(s.Key), "net/ipv4/vs/")
 			switch {
-			case have == s.Value, !known && ofIPVS && !f.IPVS: // the setting appears when the module is loaded
+			case s.Accepts(have), !known && ofIPVS && !f.IPVS: // the setting appears when the module is loaded
 			case !known && len(f.Sysctls) == 0: // no sysctl could be read
 			case !known:
 				out = append(out, Finding{
