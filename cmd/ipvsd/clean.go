@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -39,6 +40,10 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 	if _, err := api.NewClient(socket).Status(ctx); !errors.Is(err, api.ErrNoDaemon) {
 		return errors.New("a director is running; stop it first")
 	}
+	return errors.Join(member.RemoveResetFilters(), e.cleanTable(ctx, stateDir))
+}
+
+func (e *env) cleanTable(ctx context.Context, stateDir string) error {
 	owned, err := director.ReadOwned(stateDir)
 	if err != nil {
 		return fmt.Errorf("read the list of ipvsd's virtual services: %v", err)

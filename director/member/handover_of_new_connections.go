@@ -1,12 +1,16 @@
 package member
 
 import (
+	"context"
 	"net/netip"
+	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
+	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -30,6 +34,7 @@ func (m *Member) onTransition(t core.Transition) {
 // connection synchronization is.
 func handoverSettings(cfg *config.Config, want syncd.Want) transfer.Settings {
 	s := transfer.Settings{Sync: want, Groups: make(map[string][]netip.Addr)}
+	s.SloppyTCP = want != syncd.Want{} && cfg.Sysctl.Manage && len(sysctl.ByRole(cfg)) > 0
 	for _, g := range cfg.Groups {
 		if g.Holders != config.AllHolders { // such addresses never move
 			s.Groups[g.Name] = g.VIPs
@@ -43,7 +48,44 @@ func handoverSettings(cfg *config.Config, want syncd.Want) transfer.Settings {
 		if v.Fallback != nil {
 			reals = append(reals, *v.Fallback)
 		}
-		s.Services = append(s.Services, transfer.Service{Key: v.Service.ServiceKey, Reals: reals})
+		s.Services = append(s.Services, transfer.Service{Key: v.Service.ServiceKey, Reals: reals, Persistence: v.Service.Timeout})
 	}
 	return s
 }
+
+// configureSync passes the running configuration to the sync daemons and the handover.
+func (m *Member) configureSync() {
+	m.configuring.Lock()
+	defer m.configuring.Unlock()
+	cfg := m.cfg.Load()
+	want := syncWant(cfg)
+	m.sync.Set(want)
+	m.transfer.Set(handoverSettings(cfg, want))
+}
+
+// followSyncInterface looks for the interface again while connections are not synchronized.
+// By default it is the one with the listen address, which may appear late or move.
+func (m *Member) followSyncInterface(ctx context.Context) error {
+	for worker.Sleep(ctx, 2*time.Second) {
+		if s := m.sync.Snapshot(); len(s.Problems) > 0 {
+			if now := syncWant(m.cfg.Load()); now.Interface != "" && now != s.Want {
+				m.configureSync()
+			}
+		}
+	}
+	return nil
+}
+
+// vipInterfaces returns the interfaces that the configuration names for virtual addresses.
+func (m *Member) vipInterfaces() []string {
+	cfg := m.cfg.Load()
+	names := []string{cfg.Cluster.Interface}
+	for _, v := range cfg.VIPs {
+		names = append(names, v.Interface)
+	}
+	return names
+}
+
+// RemoveResetFilters removes the filters against TCP resets that a killed standby has
+// left. With them, a closed port of a virtual address would not refuse its clients.
+func RemoveResetFilters() error { return new(transfer.Linux).BlockResets(nil) }

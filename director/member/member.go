@@ -25,6 +25,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/ipvsd/ipvsd/cluster"
@@ -53,6 +54,8 @@ type Member struct {
 	transfer *transfer.Keeper // of connections that are too new to be synchronized
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them
 
+	configuring sync.Mutex // see configureSync
+
 	journal *event.Journal
 	updated worker.Signal
 }
@@ -61,8 +64,9 @@ type Member struct {
 // key file; from the kernel it only reads connection counts and timeouts. Cluster
 // events go into the journal, which may be nil.
 func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *slog.Logger) (*Member, error) {
-	m := &Member{journal: j, updated: worker.NewSignal(), transfer: transfer.New(log, &transfer.Linux{Kernel: kernel}), Hooks: notify.NewHooks(log)}
+	m := &Member{journal: j, updated: worker.NewSignal(), Hooks: notify.NewHooks(log)}
 	m.log = log
+	m.transfer = transfer.New(log, &transfer.Linux{Kernel: kernel, Interfaces: m.vipInterfaces})
 	m.sync = syncd.New(log, syncd.Linux{}, m.updated.Set)
 	m.cfg.Store(cfg)
 	m.faults.Store(new([]core.Fault))
@@ -191,7 +195,7 @@ func fingerprint(cfg *config.Config) uint64 {
 func (m *Member) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	runs := []func(context.Context) error{m.Node.Run, m.sync.Run, m.transfer.Run, m.syncProgress.run}
+	runs := []func(context.Context) error{m.Node.Run, m.sync.Run, m.transfer.Run, m.syncProgress.run, m.followSyncInterface}
 	ends := make(chan error, len(runs))
 	for _, run := range runs {
 		go func() { ends <- run(ctx) }()
@@ -234,9 +238,7 @@ func (m *Member) Set(cfg *config.Config) {
 			m.log.Error("loading the cluster keys failed, the previous ones stay in use", "err", err)
 		}
 	}
-	want := syncWant(cfg)
-	m.sync.Set(want)
-	m.transfer.Set(handoverSettings(cfg, want))
+	m.configureSync()
 }
 
 // Ping returns nil once all loops of the member have responded.

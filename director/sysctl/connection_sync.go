@@ -3,6 +3,7 @@ package sysctl
 import (
 	"slices"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -27,13 +28,9 @@ import (
 // as one that is younger than syncd.Delay when a standby takes over. The connection
 // reaches the same real server only if the packet determines the real server,
 // not a counter: with the schedulers mh, sh and dh, and for persistent clients,
-// whose template is synchronized with their first connection. (mh is the best
-// of them: the tables of sh and dh depend on the order in which real servers
-// were added.) With other schedulers, such a packet is always answered with a
-// reset: by the director without sloppy_tcp, by some real server with it. For
-// those alone it isn't set, because it would only let a flood of ACKs create
-// connection entries. The setting applies to the whole network namespace, so it
-// is set if at least one service benefits.
+// whose template is synchronized with their first connection. If no service is like
+// that, it isn't set, because it would only let a flood of ACKs create connection
+// entries. If only some are, it depends on the role and is not in the list: see ByRole.
 func ForSync(services []table.Service) []Setting {
 	out := []Setting{
 		{"net/ipv4/vs/backup_only", "0", "sync: both daemons run, and a director with a backup daemon would refuse its own traffic"},
@@ -41,11 +38,51 @@ func ForSync(services []table.Service) []Setting {
 		{"net/ipv4/vs/sync_refresh_period", "10", "sync: connections are sent again every 10 s, so that they don't expire on the standby"},
 		{"net/ipv4/vs/sync_retries", "3", "sync: messages can get lost, so they are repeated"},
 	}
-	benefit := slices.DeleteFunc(slices.Clone(services), func(s table.Service) bool {
-		return s.Scheduler != "mh" && s.Scheduler != "sh" && s.Scheduler != "dh" && s.Timeout == 0
-	})
-	return append(out, sloppy(benefit, "sync: after a failover, connections not yet synchronized keep their real server, which the scheduler finds by the client's address")...)
+	for _, s := range sloppy(benefit(services), sloppyReason) {
+		if s.Key != sloppyTCP || !dependsOnRole(services) {
+			out = append(out, s)
+		}
+	}
+	return out
 }
+
+const (
+	sloppyTCP    host.Sysctl = "net/ipv4/vs/sloppy_tcp"
+	sloppyReason             = "sync: after a failover, connections not yet synchronized keep their real server, " +
+		"which the scheduler finds by the client's address"
+)
+
+// ByRole returns the settings that a director needs only while it is active; package
+// transfer sets them. There is one: sloppy_tcp applies to the whole network namespace. During
+// a planned takeover, it would send the connections of services without a hash to any real
+// server, although the old director is about to say which one is right. It must stay on if
+// all directors have an address, and SCTP has no filter against aborts that could replace it.
+func ByRole(cfg *config.Config) []Setting {
+	var services, shared []table.Service
+	for _, v := range cfg.Virtuals {
+		services = append(services, v.Service)
+		if v.HeldByAll {
+			shared = append(shared, v.Service)
+		}
+	}
+	if cfg.Cluster == nil || !cfg.Cluster.Sync.Enabled || !dependsOnRole(services) || slices.ContainsFunc(shared, carriesTCP) {
+		return nil
+	}
+	return []Setting{{sloppyTCP, "1", sloppyReason}}
+}
+
+// dependsOnRole reports whether sloppy_tcp helps one service and can harm one. A persistent
+// service is both: the template of a new client may not have arrived.
+func dependsOnRole(services []table.Service) bool {
+	return slices.ContainsFunc(benefit(services), carriesTCP) &&
+		slices.ContainsFunc(services, func(s table.Service) bool { return carriesTCP(s) && (!s.Hashes() || s.Timeout > 0) })
+}
+
+func benefit(services []table.Service) []table.Service {
+	return slices.DeleteFunc(slices.Clone(services), func(s table.Service) bool { return !s.Hashes() && s.Timeout == 0 })
+}
+
+func carriesTCP(s table.Service) bool { return s.Protocol == table.TCP || s.FWMark != 0 }
 
 // sloppy returns the settings with which a director accepts connections to these
 // services whose start it has not seen.

@@ -143,6 +143,12 @@ type Service struct {
 	PE        string // persistence engine, "" or "sip"
 }
 
+// Hashes reports whether the scheduler chooses by a hash table, which the kernel
+// computes from the list of real servers.
+func (s Service) Hashes() bool {
+	return s.Scheduler == "mh" || s.Scheduler == "sh" || s.Scheduler == "dh"
+}
+
 // RefusesClients reports whether the kernel refuses the clients of a real server
 // at weight 0 instead of sending them to another one: ip_vs_dh.c, ip_vs_sh.c and
 // ip_vs_mh.c keep such a real server in their hash table. The last two have a

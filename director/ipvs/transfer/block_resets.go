@@ -29,69 +29,114 @@ func (*Linux) Addrs() (map[netip.Addr]bool, error) { return host.Addresses() }
 // not the firewall, because operators may flush the firewall's rules, and
 // because kernels differ in their firewall support.
 func (l *Linux) BlockResets(addrs []netip.Addr) error {
-	links, err := host.Dump(netlink.LinkList)
-	if err != nil {
+	links, linksErr := host.Dump(netlink.LinkList)
+	qdiscs, qdiscsErr := host.Dump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(nil) })
+	own, ownErr := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	if err := errors.Join(linksErr, qdiscsErr, ownErr); err != nil {
 		return fmt.Errorf("suppress TCP resets: list interfaces: %v", err)
+	}
+	kinds := map[int]string{} // clsact and ingress have the same place
+	for _, q := range qdiscs {
+		if q.Attrs().Parent == netlink.HANDLE_CLSACT {
+			kinds[q.Attrs().LinkIndex] = q.Type()
+		}
+	}
+	addressed := map[int]bool{}
+	for _, a := range own {
+		addressed[a.LinkIndex] = true
+	}
+	var named []string
+	if l.Interfaces != nil && len(addrs) > 0 {
+		named = l.Interfaces()
 	}
 	var errs []error
 	for _, link := range links {
-		a := link.Attrs()
-		if a.Flags&net.FlagUp == 0 || a.Flags&net.FlagLoopback != 0 || a.MasterIndex != 0 || !addressed(link) {
-			continue
+		a, want := link.Attrs(), addrs
+		_, inVRF := a.Slave.(*netlink.VrfSlave)
+		isPort := a.MasterIndex != 0 && !inVRF // of a bridge or bond
+		if a.Flags&net.FlagLoopback != 0 || isPort || !addressed[a.Index] && !slices.Contains(named, a.Name) {
+			want = nil
 		}
-		if err := l.silence(a.Index, addrs); err != nil {
+		if err := l.silence(a.Index, kinds[a.Index], want); err != nil {
 			errs = append(errs, fmt.Errorf("suppress TCP resets on %s: %w", a.Name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// addressed reports whether an interface has an address and may therefore send
-// responses.
-func addressed(link netlink.Link) bool {
-	addrs, err := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, netlink.FAMILY_ALL) })
-	return err == nil && len(addrs) > 0
-}
-
-// silence replaces our filters on one interface. If addrs is empty, it also
-// deletes the qdisc clsact, if this process created it and no other program
-// uses it.
-func (l *Linux) silence(link int, addrs []netip.Addr) error {
-	if len(addrs) == 0 && !l.made[link] && !hasOurFilters(link) {
+// silence gives one interface the filters for addrs; qdisc is the kind that it has
+// in the place of clsact. If addrs is empty, it also deletes the qdisc clsact, if this
+// process created it and no other program uses it.
+func (l *Linux) silence(link int, qdisc string, addrs []netip.Addr) error {
+	switch {
+	case qdisc == "" && len(addrs) == 0:
+		delete(l.made, link)
 		return nil
-	}
-	for pref, proto := range map[uint16]uint16{preference4: unix.ETH_P_IP, preference6: unix.ETH_P_IPV6} {
-		err := netlink.FilterDel(&netlink.U32{FilterAttrs: filterAt(link, pref, proto)})
-		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) { // there is no such filter
-			return fmt.Errorf("remove filters: %v", err)
+	case qdisc == "":
+		if err := netlink.QdiscAdd(clsact(link)); err != nil {
+			return fmt.Errorf("add qdisc clsact: %v", err)
 		}
-	}
-	if len(addrs) == 0 {
-		if l.made[link] && len(filters(link, netlink.HANDLE_MIN_EGRESS)) == 0 && len(filters(link, netlink.HANDLE_MIN_INGRESS)) == 0 {
-			_ = netlink.QdiscDel(clsact(link)) // the next director that needs it creates it again
-			delete(l.made, link)
-		}
-		return nil
-	}
-	switch err := netlink.QdiscAdd(clsact(link)); {
-	case err == nil:
 		if l.made == nil {
 			l.made = make(map[int]bool)
 		}
 		l.made[link] = true
-	case !errors.Is(err, unix.EEXIST):
-		return fmt.Errorf("add qdisc clsact: %v", err)
+	case qdisc != "clsact":
+		// It would accept the filters, and apply them to incoming packets. Earlier versions left them there.
+		delete(l.made, link)
+		if err := setFilters(link, nil); err != nil || len(addrs) == 0 {
+			return err
+		}
+		return fmt.Errorf("it has the qdisc %s, which can't filter outgoing packets; use clsact instead, which takes the same filters", qdisc)
+	}
+	if err := setFilters(link, addrs); err != nil {
+		return err
+	}
+	if len(addrs) == 0 && l.made[link] && isEmpty(link, netlink.HANDLE_MIN_EGRESS) && isEmpty(link, netlink.HANDLE_MIN_INGRESS) {
+		_ = netlink.QdiscDel(clsact(link)) // the next director that needs it creates it again
+		delete(l.made, link)
+	}
+	return nil
+}
+
+// setFilters adds the filters that are missing, and deletes ours for other addresses.
+// Those that are right stay, so no reset passes meanwhile.
+func setFilters(link int, addrs []netip.Addr) error {
+	have, err := filters(link, netlink.HANDLE_MIN_EGRESS)
+	if err != nil {
+		return fmt.Errorf("list filters: %v", err)
+	}
+	missing := make(map[netip.Addr]bool, len(addrs))
+	needed := map[uint16]bool{} // by priority
+	for _, a := range addrs {
+		missing[a], needed[filterFor(link, a).Priority] = true, true
+	}
+	surplus := map[netlink.FilterAttrs]bool{}
+	for _, f := range have {
+		u, ok := f.(*netlink.U32)
+		if !ok || u.Priority != preference4 && u.Priority != preference6 {
+			continue
+		}
+		at := filterAt(link, u.Priority, u.Protocol) // without a handle: all of this priority
+		if a := sourceOf(u.Sel); missing[a] {
+			delete(missing, a)
+			continue
+		}
+		if needed[u.Priority] {
+			at.Handle = u.Handle
+		}
+		surplus[at] = true
+	}
+	for at := range surplus {
+		if err := netlink.FilterDel(&netlink.U32{FilterAttrs: at}); err != nil && !errors.Is(err, unix.ENOENT) {
+			return fmt.Errorf("remove filters: %v", err)
+		}
 	}
 	for _, a := range addrs {
-		f := &netlink.U32{
-			FilterAttrs: filterAt(link, preference4, unix.ETH_P_IP),
-			Sel:         resets(a),
-			Actions:     []netlink.Action{&netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}},
+		if !missing[a] {
+			continue
 		}
-		if a.Is6() {
-			f.FilterAttrs = filterAt(link, preference6, unix.ETH_P_IPV6)
-		}
-		if err := netlink.FilterAdd(f); err != nil {
+		drop := &netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}
+		if err := netlink.FilterAdd(&netlink.U32{FilterAttrs: filterFor(link, a), Sel: resets(a), Actions: []netlink.Action{drop}}); err != nil {
 			return fmt.Errorf("add a filter for %s: %v", a, err)
 		}
 	}
@@ -109,16 +154,34 @@ func filterAt(link int, pref, proto uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{LinkIndex: link, Parent: netlink.HANDLE_MIN_EGRESS, Priority: pref, Protocol: proto}
 }
 
-// hasOurFilters reports whether an earlier process left filters behind.
-func hasOurFilters(link int) bool {
-	return slices.ContainsFunc(filters(link, netlink.HANDLE_MIN_EGRESS), func(f netlink.Filter) bool {
-		return f.Attrs().Priority == preference4 || f.Attrs().Priority == preference6
+func filterFor(link int, a netip.Addr) netlink.FilterAttrs {
+	if a.Is6() {
+		return filterAt(link, preference6, unix.ETH_P_IPV6)
+	}
+	return filterAt(link, preference4, unix.ETH_P_IP)
+}
+
+func filters(link int, parent uint32) ([]netlink.Filter, error) {
+	return host.Dump(func() ([]netlink.Filter, error) {
+		return netlink.FilterList(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: link}}, parent)
 	})
 }
 
-func filters(link int, parent uint32) []netlink.Filter {
-	fs, _ := netlink.FilterList(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: link}}, parent)
-	return fs
+func isEmpty(link int, parent uint32) bool {
+	list, err := filters(link, parent)
+	return err == nil && len(list) == 0
+}
+
+// sourceOf returns the address in a result of resets: the words that must match as a whole.
+func sourceOf(sel *netlink.TcU32Sel) netip.Addr {
+	var b []byte
+	for _, key := range sel.Keys {
+		if key.Mask == 0xffffffff {
+			b = binary.BigEndian.AppendUint32(b, key.Val)
+		}
+	}
+	a, _ := netip.AddrFromSlice(b)
+	return a
 }
 
 // resets matches TCP segments with the RST bit (RFC 9293 section 3.1) from an

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"net/netip"
@@ -35,13 +36,18 @@ var states = map[table.Protocol]map[string]state{
 		"NONE": {0, false}, "ESTABLISHED": {1, true}, "SYN_SENT": {2, true}, "SYN_RECV": {3, true}, "FIN_WAIT": {4, false},
 		"TIME_WAIT": {5, false}, "CLOSE": {6, false}, "CLOSE_WAIT": {7, false}, "LAST_ACK": {8, false}, "SYNACK": {10, true},
 	},
-	table.UDP: {"UDP": {0, true}},
+	table.UDP: {"UDP": {0, false}},
 	table.SCTP: {
-		"NONE": {0, true}, "INIT1": {1, true}, "INIT": {2, true}, "COOKIE_SENT": {3, true}, "COOKIE_REPLIED": {4, true},
-		"COOKIE_WAIT": {5, true}, "COOKIE": {6, true}, "COOKIE_ECHOED": {7, true}, "ESTABLISHED": {8, true},
-		"SHUTDOWN_SENT": {9, true}, "SHUTDOWN_RECEIVED": {10, true}, "SHUTDOWN_ACK_SENT": {11, true},
-		"REJECTED": {12, true}, "CLOSED": {13, false},
+		"NONE": {0, false}, "INIT1": {1, false}, "INIT": {2, false}, "COOKIE_SENT": {3, false}, "COOKIE_REPLIED": {4, false},
+		"COOKIE_WAIT": {5, false}, "COOKIE": {6, false}, "COOKIE_ECHOED": {7, false}, "ESTABLISHED": {8, true},
+		"SHUTDOWN_SENT": {9, false}, "SHUTDOWN_RECEIVED": {10, false}, "SHUTDOWN_ACK_SENT": {11, false},
+		"REJECTED": {12, false}, "CLOSED": {13, false},
 	},
+}
+
+func (c conn) established() bool {
+	s, ok := states[c.proto]["ESTABLISHED"]
+	return ok && !c.template && c.state == s.number
 }
 
 // templateStates are the states of persistence templates (IP_VS_CTPL_S_*).
@@ -110,6 +116,7 @@ const (
 
 	typeIPv6 = 1
 
+	flagNoOutput = 0x0080 // answers don't pass through the director
 	flagInactive = 0x0100
 	flagTemplate = 0x1000
 )
@@ -124,7 +131,7 @@ type message struct {
 // full reports whether there may be no room for another connection.
 func (m *message) full() bool { return len(m.buf)+connSize6 > datagram }
 
-func (m *message) add(c conn, mark uint32) {
+func (m *message) add(c conn, to target) {
 	if len(m.buf) == 0 {
 		m.buf = append(m.buf, make([]byte, headerSize)...)
 	}
@@ -132,9 +139,16 @@ func (m *message) add(c conn, mark uint32) {
 	if c.client.Addr().Is6() {
 		size, kind = connSize6, typeIPv6
 	}
-	flags := uint32(0) // the receiver takes the forwarding method from its real server
+	// The receiver takes the forwarding method from its real server. If it finds none, the
+	// flags count: 0 is nat, and the kernel's code for tunnels can't do without a real server.
+	flags, timeout := uint32(0), c.left
+	if to.real.Forward == table.DR {
+		flags = uint32(table.DR) | flagNoOutput
+	}
 	if c.template {
-		flags |= flagTemplate
+		// The receiver renews a template with this time at each use. It finds the real
+		// server only by its own port, which the templates of a firewall mark lack.
+		flags, timeout, c.real = flags|flagTemplate, cmp.Or(to.persistence, c.left), to.real.Addr
 	} else if !c.active {
 		flags |= flagInactive
 	}
@@ -146,8 +160,8 @@ func (m *message) add(c conn, mark uint32) {
 	b = be.AppendUint16(b, c.client.Port())
 	b = be.AppendUint16(b, c.virtual.Port())
 	b = be.AppendUint16(b, c.real.Port())
-	b = be.AppendUint32(b, mark)
-	b = be.AppendUint32(b, c.left)
+	b = be.AppendUint32(b, to.mark)
+	b = be.AppendUint32(b, timeout)
 	for _, a := range []netip.Addr{c.client.Addr(), c.virtual.Addr(), c.real.Addr()} {
 		b = append(b, a.AsSlice()...)
 	}

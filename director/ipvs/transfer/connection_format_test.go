@@ -37,7 +37,7 @@ func TestParseConn(t *testing.T) {
 		},
 		{
 			"UDP", "UDP C0A80001 D431 C0A80069 0035 C0A80065 0035 UDP         298",
-			conn{table.UDP, ap("192.168.0.1:54321"), ap("192.168.0.105:53"), ap("192.168.0.101:53"), 0, true, false, 298},
+			conn{table.UDP, ap("192.168.0.1:54321"), ap("192.168.0.105:53"), ap("192.168.0.101:53"), 0, false, false, 298},
 			true,
 		},
 		{
@@ -71,8 +71,8 @@ func TestMessage(t *testing.T) {
 	if m.take() != nil {
 		t.Error("a message without connections")
 	}
-	m.add(four, 5)
-	m.add(six, 0)
+	m.add(four, target{mark: 5})
+	m.add(six, target{})
 	want := "0007" + "0074" + "02" + "01" + "0000" +
 		"00060024" + "00000100" + "0004" + "d431" + "0050" + "1f90" + "00000005" + "0000006e" + "c0a80001" + "c0a80069" + "c0a80065" +
 		"01060048" + "00000000" + "0001" + "d431" + "0050" + "0050" + "00000000" + "00000381" +
@@ -82,7 +82,7 @@ func TestMessage(t *testing.T) {
 	}
 	n := 0
 	for ; !m.full(); n++ {
-		m.add(six, 0)
+		m.add(six, target{})
 	}
 	if b := m.take(); len(b) > datagram || n != (datagram-headerSize)/connSize6 {
 		t.Errorf("%d connections in %d bytes", n, len(b))
@@ -102,8 +102,8 @@ func TestCarry(t *testing.T) {
 	vip := netip.MustParseAddr("192.168.0.105")
 	real := table.Real{Addr: netip.MustParseAddrPort("192.168.0.101:80")}
 	services := []Service{
-		{table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.105:80")), []table.Real{real}},
-		{table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.106:80")), []table.Real{real}},
+		{Key: table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.105:80")), Reals: []table.Real{real}},
+		{Key: table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.106:80")), Reals: []table.Real{real}},
 	}
 	ours := "TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED     897\n"
 	others := "TCP C0A80001 D431 C0A8006A 0050 C0A80065 0050 ESTABLISHED     897\n"
@@ -117,9 +117,9 @@ func TestCarry(t *testing.T) {
 	}
 	keepsPort := table.Real{Addr: netip.MustParseAddrPort("192.168.0.101:0")}
 	for _, s := range []Service{
-		{table.ByMark(table.IPv4, 5), []table.Real{real}},
-		{table.ByMark(table.IPv4, 5), []table.Real{keepsPort}},
-		{table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.106:0")), []table.Real{keepsPort}},
+		{Key: table.ByMark(table.IPv4, 5), Reals: []table.Real{real}},
+		{Key: table.ByMark(table.IPv4, 5), Reals: []table.Real{keepsPort}},
+		{Key: table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.106:0")), Reals: []table.Real{keepsPort}},
 	} {
 		filter := NewFilter([]Service{s}, []netip.Addr{netip.MustParseAddr("192.168.0.106")})
 		if n, err := sendSelected(context.Background(), strings.NewReader(others), &datagrams{}, 1, filter, timeouts); err != nil || n != 1 {
@@ -166,7 +166,7 @@ func FuzzParseConn(f *testing.F) {
 			return
 		}
 		m := message{}
-		if m.add(c, 0); bytes.Equal(m.take(), nil) {
+		if m.add(c, target{}); bytes.Equal(m.take(), nil) {
 			t.Errorf("%q: no message", line)
 		}
 	})

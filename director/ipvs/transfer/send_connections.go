@@ -24,6 +24,10 @@ import (
 type Linux struct {
 	Kernel table.Kernel // has the timeout of TCP connections
 
+	// Interfaces returns the interfaces that get virtual addresses, and so need filters even
+	// if they have no address now. It may be nil.
+	Interfaces func() []string
+
 	made map[int]bool // interfaces on which this process created the qdisc clsact
 }
 
@@ -88,11 +92,11 @@ func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, p
 		if !ok {
 			continue
 		}
-		mark, ok := pick.wants(c)
+		to, ok := pick.wants(c)
 		if !ok {
 			continue
 		}
-		m.add(c, mark)
+		m.add(c, to)
 		n++
 	}
 	if err := errors.Join(flush(), ctx.Err(), lines.Err()); err != nil {

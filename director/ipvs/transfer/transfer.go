@@ -6,12 +6,14 @@
 // sends them in the message format of the sync daemons, so the backup daemon of the new director accepts them.
 // Packets may arrive at the new director before the connections do, and the kernel would answer them with a reset. A
 // director therefore blocks resets from addresses that it doesn't hold, and for a moment longer; the client
-// retransmits.
+// retransmits. Meanwhile sloppy_tcp is off, or the kernel would pass such a packet to any real server, whose reset no
+// filter here can block.
 //
 // The goroutine of Keeper.Run owns the filters and sends the connections. It never delays a move; connections that
 // come too late are sent by the sync daemon.
-//   - transfer.go: at which moments of a move connections are sent, that all are sent twice, the time limit for it, to
-//     which addresses and services they belong, and how long resets stay blocked
+//   - transfer.go: at which moments of a move connections are sent, that all are sent twice, the time limit for it,
+//     how long resets stay blocked, and when sloppy_tcp is off
+//   - filter.go: to which addresses and services connections belong
 //   - send_connections.go: how many packets at once and the pause between them, and which idle or closed ones are left
 //     out; connection_format.go: reads the kernel's list of connections, and encodes them
 //   - block_resets.go: the filters (tc), and on which interfaces
@@ -25,12 +27,14 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Phase is the state of a group of addresses on this director.
@@ -48,6 +52,7 @@ const (
 	repeatInterval = 30 * time.Millisecond // everything is sent twice, because a datagram may be lost
 	resetHoldTime  = syncd.Delay           // resets are blocked for this time after a move; the kernel has sent all connections by then
 	sendTimeout    = time.Second           // for reading and sending a large table
+	repairInterval = 2 * time.Second       // between comparisons of the filters and sloppy_tcp with the kernel
 )
 
 // Settings are the values from the configuration. The zero value disables the
@@ -56,18 +61,23 @@ type Settings struct {
 	Sync     syncd.Want              // the sync daemons whose message format and group are used; zero: send nothing
 	Groups   map[string][]netip.Addr // the addresses of each group, by its name
 	Services []Service               // used to find the service of a connection
+
+	SloppyTCP bool // set net.ipv4.vs.sloppy_tcp, except while a planned takeover needs it off
 }
 
 // Service is a virtual service with its real servers, including the fallback.
 type Service struct {
 	Key   table.ServiceKey
 	Reals []table.Real
+
+	Persistence uint32 // in seconds; 0: none
 }
 
 // System is the interface to the machine.
 type System interface {
 	// BlockResets drops TCP resets that this machine sends from the addresses, and
-	// from no others. An empty list removes all filters.
+	// from no others. An empty list removes all filters. It changes only what
+	// differs, so calling it again repairs the filters.
 	BlockResets(addrs []netip.Addr) error
 	// Addrs returns the addresses of this machine.
 	Addrs() (map[netip.Addr]bool, error)
@@ -82,13 +92,20 @@ type Keeper struct {
 	sys  System
 	wake worker.Signal
 
+	sloppyTCP func(on bool) (changed bool, err error)
+
 	mu       sync.Mutex
 	settings Settings
 	mail     []phaseChange
+	failed   string // why resets are not blocked
 
-	groups   map[string]*group // groups, silenced and failed are used only by Run
-	silenced []netip.Addr
-	failed   string
+	// Used only by Run:
+	groups       map[string]*group
+	own          map[netip.Addr]bool // this machine's addresses at the last comparison
+	silenced     []netip.Addr
+	repairAt     time.Time // of the next comparison
+	clean        bool      // the kernel is known to have no filters of ours
+	sloppyFailed bool
 }
 
 type phaseChange struct {
@@ -106,7 +123,7 @@ type group struct {
 
 // New returns a Keeper. It does nothing until Run is called.
 func New(log *slog.Logger, sys System) *Keeper {
-	return &Keeper{log: log, sys: sys, wake: worker.NewSignal(), groups: make(map[string]*group)}
+	return &Keeper{log: log, sys: sys, sloppyTCP: setSloppyTCP, wake: worker.NewSignal(), groups: make(map[string]*group)}
 }
 
 // Set replaces the settings.
@@ -125,6 +142,13 @@ func (k *Keeper) SetPhase(name string, p Phase) {
 	k.wake.Set()
 }
 
+// Problem returns why a planned takeover may reset new connections, or "".
+func (k *Keeper) Problem() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.failed
+}
+
 // Run works until ctx ends. It then sends the connections of groups that were
 // released by the shutdown, and removes the reset filters.
 func (k *Keeper) Run(ctx context.Context) error {
@@ -133,6 +157,10 @@ func (k *Keeper) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			k.turn(context.WithoutCancel(ctx))
+			k.mu.Lock()
+			s := k.settings
+			k.mu.Unlock()
+			k.setSloppy(s, true)       // after a restart, the addresses may stay here
 			_ = k.sys.BlockResets(nil) // without the addresses, this machine sends no resets from them
 			return nil
 		case <-next:
@@ -151,8 +179,14 @@ func (k *Keeper) turn(ctx context.Context) time.Duration {
 		k.applyPhase(ctx, s, w)
 	}
 	now := time.Now()
-	next := time.Hour
+	repair := !now.Before(k.repairAt)
+	if repair {
+		k.repairAt = now.Add(repairInterval)
+		k.updateStandbys(s)
+	}
+	next := k.repairAt.Sub(now)
 	var silent []netip.Addr
+	serves, awaitsConnections := false, false
 	for name, g := range k.groups {
 		if !g.again.IsZero() && !now.Before(g.again) {
 			g.again = time.Time{}
@@ -167,12 +201,71 @@ func (k *Keeper) turn(ctx context.Context) time.Duration {
 			next = min(next, g.until.Sub(now))
 		}
 		silent = append(silent, g.silent...)
+		serves = serves || g.phase != Standby && len(s.Groups[name]) > 0
+		awaitsConnections = awaitsConnections || g.phase == TakenOver && len(g.silent) > 0
 	}
 	if s.Sync == (syncd.Want{}) {
 		silent = nil
 	}
-	k.blockResets(silent)
+	// At every moment, a packet of an unknown connection must be either scheduled or ignored.
+	strict := len(silent) > 0 && (awaitsConnections || !serves)
+	if !strict {
+		k.setSloppy(s, true)
+	}
+	k.blockResets(silent, repair)
+	if strict {
+		k.setSloppy(s, k.Problem() != "")
+	}
 	return next
+}
+
+// updateStandbys follows changes of the groups' addresses and of this machine's own. An
+// address that has just appeared here stays blocked, because a takeover adds the
+// addresses before it reports its phase.
+func (k *Keeper) updateStandbys(s Settings) {
+	before := k.own
+	k.own = nil
+	for name, g := range k.groups {
+		if g.phase != Standby || s.Sync == (syncd.Want{}) {
+			continue
+		}
+		if k.own == nil {
+			var err error
+			if k.own, err = k.sys.Addrs(); err != nil {
+				return
+			}
+		}
+		g.silent = slices.DeleteFunc(slices.Clone(s.Groups[name]), func(a netip.Addr) bool {
+			return k.own[a] && (before[a] || !slices.Contains(g.silent, a))
+		})
+	}
+}
+
+func (k *Keeper) setSloppy(s Settings, on bool) {
+	if !s.SloppyTCP {
+		return
+	}
+	changed, err := k.sloppyTCP(on)
+	switch {
+	case err != nil && !k.sloppyFailed:
+		k.log.Warn("sysctl not set", "key", sloppyKey.String(), "err", err)
+	case changed:
+		k.log.Info("sysctl set", "key", sloppyKey.String(), "on", on, "reason", "sync: it is off on a standby and just after a planned takeover")
+	}
+	k.sloppyFailed = err != nil
+}
+
+const sloppyKey host.Sysctl = "net/ipv4/vs/sloppy_tcp"
+
+func setSloppyTCP(on bool) (changed bool, err error) {
+	want := "0"
+	if on {
+		want = "1"
+	}
+	if old, err := sloppyKey.Get("/proc/sys"); err != nil || old == want {
+		return false, err
+	}
+	return true, sloppyKey.Set("/proc/sys", want)
 }
 
 func (k *Keeper) applyPhase(ctx context.Context, s Settings, w phaseChange) {
@@ -229,59 +322,25 @@ func (k *Keeper) sendConnections(ctx context.Context, s Settings, name string) {
 	k.log.Info("recent connections sent to the next director", "group", name, "connections", n, "took", time.Since(begun).Round(time.Microsecond))
 }
 
-// blockResets blocks the resets from exactly these addresses. It logs an error
-// once and retries on its next call.
-func (k *Keeper) blockResets(addrs []netip.Addr) {
+// blockResets blocks the resets from exactly these addresses. With repair, it also
+// does so if they have not changed. It logs an error once and retries on its next call.
+func (k *Keeper) blockResets(addrs []netip.Addr, repair bool) {
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	addrs = slices.Compact(addrs)
-	if slices.Equal(addrs, k.silenced) && k.failed == "" {
+	before := k.Problem()
+	if slices.Equal(addrs, k.silenced) && before == "" && (!repair || k.clean) {
 		return
 	}
 	err := k.sys.BlockResets(addrs)
-	if err == nil {
-		k.silenced, k.failed = addrs, ""
-		return
+	k.silenced, k.clean = addrs, err == nil && len(addrs) == 0
+	failed := ""
+	if err != nil {
+		failed = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
-	if err.Error() != k.failed {
-		k.log.Warn("cannot suppress TCP resets during the planned failover", "err", err)
+	if failed != "" && failed != before {
+		k.log.Warn("cannot suppress TCP resets during the planned failover", "err", failed)
 	}
-	k.failed = err.Error()
-}
-
-// Filter selects connections and finds the firewall marks of their services.
-type Filter struct {
-	vips  []netip.Addr
-	reals map[table.Pair]bool
-	marks map[netip.AddrPort]uint32 // firewall marks by real server
-}
-
-// NewFilter returns a filter for the connections to vips. It also selects all
-// connections of services with a firewall mark, because these have no address.
-func NewFilter(services []Service, vips []netip.Addr) *Filter {
-	p := &Filter{vips: vips, reals: make(map[table.Pair]bool), marks: make(map[netip.AddrPort]uint32)}
-	for _, s := range services {
-		for _, r := range s.Reals {
-			if s.Key.FWMark != 0 {
-				p.marks[r.Addr] = s.Key.FWMark
-			} else {
-				p.reals[table.Pair{Service: s.Key, Real: r.Addr}] = true
-			}
-		}
-	}
-	return p
-}
-
-// wants reports whether a connection is selected, and returns the firewall mark
-// of its service. Connections to the addresses of another group are not
-// selected; the director that holds that group sends them.
-func (p *Filter) wants(c conn) (mark uint32, ok bool) {
-	if p.reals[table.Pair{Service: table.ByAddr(c.proto, c.virtual), Real: c.real}] {
-		return 0, slices.Contains(p.vips, c.virtual.Addr())
-	}
-	if mark, ok = p.marks[c.real]; ok || c.real.Port() == 0 {
-		return mark, ok
-	}
-	// With a firewall mark and for all ports, real servers may have port 0: packets keep their port.
-	c.virtual, c.real = netip.AddrPortFrom(c.virtual.Addr(), 0), netip.AddrPortFrom(c.real.Addr(), 0)
-	return p.wants(c)
+	k.mu.Lock()
+	k.failed = failed
+	k.mu.Unlock()
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +26,9 @@ type fake struct {
 	did  []string
 	fail error
 	slow bool // Send takes until its time limit
+
+	blocked []netip.Addr
+	sloppy  bool
 }
 
 func (f *fake) note(format string, args ...any) error {
@@ -34,11 +38,34 @@ func (f *fake) note(format string, args ...any) error {
 	return f.fail
 }
 
-func (f *fake) BlockResets(addrs []netip.Addr) error { return f.note("silence %v", addrs) }
+// BlockResets notes only changes, as the kernel would see them.
+func (f *fake) BlockResets(addrs []netip.Addr) error {
+	f.mu.Lock()
+	same := slices.Equal(f.blocked, addrs)
+	if f.fail == nil {
+		f.blocked = addrs
+	}
+	f.mu.Unlock()
+	if same {
+		return nil
+	}
+	return f.note("silence %v", addrs)
+}
+
+func (f *fake) setSloppy(on bool) (bool, error) {
+	if f.sloppy == on {
+		return false, nil
+	}
+	f.sloppy = on
+	_ = f.note("sloppy %v", on)
+	return true, nil
+}
 
 func (f *fake) Send(ctx context.Context, d syncd.Daemon, p *Filter) (int, error) {
 	if f.slow {
 		<-ctx.Done()
+		_ = f.note("carry %d by %s", len(p.vips), d.Interface)
+		return 0, ctx.Err()
 	}
 	return len(p.vips), f.note("carry %d by %s", len(p.vips), d.Interface)
 }
@@ -59,6 +86,7 @@ func run(t *testing.T, f func(t *testing.T, k *Keeper, sys *fake, did func(...st
 	synctest.Test(t, func(t *testing.T) {
 		sys := &fake{}
 		k := New(slog.New(slog.NewTextHandler(&log, nil)), sys)
+		k.sloppyTCP = sys.setSloppy
 		k.Set(Settings{
 			Sync:   syncd.Want{Interface: "eth0", SyncID: 1},
 			Groups: map[string][]netip.Addr{"a": {vip1}, "b": {vip2}},
@@ -126,7 +154,7 @@ func TestPredecessor(t *testing.T) {
 // A table that is too large to be read in time is not read again and again.
 func TestLargeTable(t *testing.T) {
 	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
-		sys.slow, sys.fail = true, context.DeadlineExceeded
+		sys.slow = true
 		k.SetPhase("a", Releasing)
 		time.Sleep(repeatInterval)
 		k.SetPhase("a", Standby)
@@ -190,4 +218,55 @@ func TestFailure(t *testing.T) {
 	if n := strings.Count(log, "cannot suppress TCP resets"); n != 1 {
 		t.Errorf("told %d times:\n%s", n, log)
 	}
+}
+
+// The filters follow the machine and the file without a change of role.
+func TestRepair(t *testing.T) {
+	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
+		change := func(f func()) {
+			sys.mu.Lock()
+			f()
+			sys.mu.Unlock()
+			time.Sleep(repairInterval)
+		}
+		k.SetPhase("a", Standby)
+		did("silence [192.0.2.100]")
+		change(func() { sys.blocked = nil })
+		did("silence [192.0.2.100]")
+		change(func() {
+			k.Set(Settings{Sync: syncd.Want{SyncID: 1}, Groups: map[string][]netip.Addr{"a": {vip1, vip2}}})
+		})
+		did("silence [192.0.2.100 2001:db8::100]")
+		change(func() { sys.own = map[netip.Addr]bool{vip1: true} })
+		did() // it may be a takeover
+		time.Sleep(repairInterval)
+		did("silence [2001:db8::100]")
+	})
+}
+
+func TestSloppyByRole(t *testing.T) {
+	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
+		k.Set(Settings{Sync: syncd.Want{SyncID: 1}, Groups: map[string][]netip.Addr{"a": {vip1}, "b": {vip2}}, SloppyTCP: true})
+		did("sloppy true")
+		k.SetPhase("a", Standby)
+		did("silence [192.0.2.100]", "sloppy false")
+		k.SetPhase("b", Standby)
+		did("silence [192.0.2.100 2001:db8::100]")
+		k.SetPhase("a", Active)
+		did("sloppy true", "silence [2001:db8::100]")
+		k.SetPhase("b", TakenOver)
+		did("sloppy false")
+		time.Sleep(resetHoldTime)
+		did("sloppy true", "silence []")
+
+		// Without filters, the kernel would reset what it doesn't schedule.
+		sys.fail = errors.New("no")
+		k.SetPhase("a", Standby)
+		did("silence [192.0.2.100]")
+		k.SetPhase("b", Standby)
+		did("silence [192.0.2.100 2001:db8::100]")
+		if k.Problem() != "no" {
+			t.Errorf("problem: %q", k.Problem())
+		}
+	})
 }

@@ -1,0 +1,221 @@
+package scenario
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// startServices starts the directors with these virtual services in place of the tutorial's.
+func (c *cluster) startServices(services string) {
+	c.t.Helper()
+	c.startWith(func(i int) string { return c.head(i) + services })
+}
+
+// head is the file of director i without virtual services.
+func (c *cluster) head(i int) string {
+	head, _, _ := strings.Cut(c.file(i, witnessed), "[check]")
+	return head
+}
+
+// onBothNodes is a virtual service with the first two web nodes, which count as up.
+func onBothNodes(name, keys string) string {
+	reals := `{ address = "192.168.0.101" }, { address = "192.168.0.102" }`
+	if strings.Contains(keys, vip6) || strings.Contains(keys, "ipv6") {
+		reals = `{ address = "fd00::101" }, { address = "fd00::102" }`
+	}
+	return fmt.Sprintf("[[virtual]]\nname = %q\n%s\ncheck = { type = \"on\" }\nreal = [%s]\n", name, keys, reals)
+}
+
+const (
+	echoService = `address = "192.168.0.105:7"`
+	listedVIP   = "[[vip]]\naddress = \"192.168.0.105/32\"\ninterface = \"eth0\"\n"
+)
+
+// mark lets the directors mark the packets to a TCP port.
+func (c *cluster) mark(iptables string, port, mark int) {
+	for _, l := range c.lbs {
+		l.host.Run(iptables, "-t", "mangle", "-A", "PREROUTING", "-p", "tcp", "--dport", fmt.Sprint(port), "-j", "MARK", "--set-mark", fmt.Sprint(mark))
+	}
+}
+
+// counts returns a director's connections to both real servers of a virtual service.
+func (l *lb) counts(virtual string) (active, inactive uint32) {
+	for _, v := range l.status().Virtuals {
+		for _, r := range v.Reals {
+			if v.Name == virtual {
+				active, inactive = active+r.Active, inactive+r.Inactive
+			}
+		}
+	}
+	return active, inactive
+}
+
+func (c *cluster) holdMany(n int, addr string) (held []*lab.Hold) {
+	for range n {
+		held = append(held, c.client.Hold("tcp", addr, 300*time.Millisecond))
+	}
+	return held
+}
+
+func noneBroken(t *testing.T, when string, held []*lab.Hold) {
+	t.Helper()
+	broken := 0
+	for _, h := range held {
+		if r := h.Stop(); r.Broken != nil || r.Answered < r.Sent-1 {
+			broken++
+		}
+	}
+	if broken > 0 {
+		t.Errorf("%s: %d of %d connections broke or hang", when, broken, len(held))
+	}
+}
+
+// TestFailoverKeepsPersistence moves the addresses when little of the persistence is left. A
+// request on the new director renews it in full. UDP flows stay inactive there.
+func TestFailoverKeepsPersistence(t *testing.T) {
+	c := newCluster(t, 2)
+	for _, h := range c.nodes {
+		h.AddAddr("lo", vip6+"/128")
+		h.Web(":81", h.Name)
+		h.Web(":82", h.Name)
+		h.Echo("udp", vip4+":53", h.Name)
+	}
+	c.mark("iptables", 81, 5)
+	c.mark("ip6tables", 82, 6)
+	const sticky = "\nscheduler = \"rr\"\npersistence = \"20s\""
+	c.startServices(onBothNodes("web", `address = "192.168.0.105:80"`+sticky) +
+		onBothNodes("web6", `address = "[fd00::105]:80"`+sticky) +
+		onBothNodes("mark", "fwmark = 5\nfamily = \"ipv4\""+sticky) +
+		onBothNodes("mark6", "fwmark = 6\nfamily = \"ipv6\""+sticky) +
+		onBothNodes("dns", "address = \"192.168.0.105:53\"\nprotocol = \"udp\""))
+	time.Sleep(2 * time.Second)
+	servers := func() (names []string) {
+		for _, url := range []string{"192.168.0.105:80", "[fd00::105]:80", "192.168.0.105:81", "[fd00::105]:82"} {
+			name, err := c.client.Get("http://"+url+"/", 3*time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			names = append(names, name)
+		}
+		return names
+	}
+	before := fmt.Sprint(servers())
+	time.Sleep(12 * time.Second)
+	for range 10 {
+		newFlow(t, c.client, vip4+":53").ask()
+	}
+	c.failover("loadb2")
+	time.Sleep(500 * time.Millisecond)
+
+	if active, inactive := c.lbs[1].counts("dns"); active != 0 || inactive != 10 {
+		t.Errorf("10 UDP flows count as %d active and %d inactive", active, inactive)
+	}
+	if after := fmt.Sprint(servers()); after != before {
+		t.Errorf("the client had %s, and now has %s", before, after)
+	}
+	templates := 0
+	for line := range strings.Lines(connectionsOf(t, c.lbs[1].host)) {
+		if f := strings.Fields(line); f[2] == "0000" {
+			templates++
+			if left, _ := strconv.Atoi(f[8]); left < 17 {
+				t.Errorf("just after a request, this is left of a persistence of 20 s: %s", line)
+			}
+		}
+	}
+	if templates != 4 {
+		t.Errorf("%d templates, want 4", templates)
+	}
+}
+
+// lateFailover moves the address under new connections, which the successor receives only
+// from the kernel, as with a large table. None may break.
+func (c *cluster) lateFailover(when string, to *lb) {
+	c.t.Helper()
+	drop := func(op string) {
+		for _, l := range c.lbs { // the kernel's own packets have no owner
+			l.host.Run("iptables", op, "OUTPUT", "-p", "udp", "--dport", "8848", "-m", "owner", "--uid-owner", "0", "-j", "DROP")
+		}
+	}
+	drop("-I")
+	held := c.holdMany(20, "192.168.0.105:7")
+	c.failover(to.name)
+	time.Sleep(8 * time.Second)
+	noneBroken(c.t, when, held)
+	drop("-D")
+}
+
+// TestPersistenceBesideOtherServices has a persistent and a hashed service, which want
+// sloppy_tcp, beside one that it harms. A planned failover breaks no connection, and
+// after the death of a director, those of the hashed service still survive.
+func TestPersistenceBesideOtherServices(t *testing.T) {
+	c := newCluster(t, 2)
+	for _, h := range c.nodes {
+		h.Echo("tcp", ":8", h.Name)
+	}
+	c.startServices(onBothNodes("echo", echoService) + onBothNodes("hashed", "address = \"192.168.0.105:8\"\nscheduler = \"mh\"\n"+mhFlags) +
+		onBothNodes("web", "address = \"192.168.0.105:80\"\npersistence = \"5m\""))
+	c.lbs[1].host.SetSysctl("net.ipv4.vs.sloppy_tcp", "1") // as an earlier version left it
+	time.Sleep(3 * time.Second)
+	c.lateFailover("planned", c.lbs[1])
+
+	c.lbs[0].host.Run("iptables", "-I", "INPUT", "-p", "udp", "--dport", "8848", "-j", "DROP")
+	held := c.holdMany(20, "192.168.0.105:8")
+	c.lbs[1].die()
+	time.Sleep(5 * time.Second)
+	noneBroken(t, "unplanned", held)
+}
+
+// TestFailoverOfMarksAndFTP has new connections whose service is hard to tell from the kernel's
+// list: the same real servers behind two firewall marks, and a data connection of FTP.
+func TestFailoverOfMarksAndFTP(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	for _, h := range c.nodes {
+		h.Echo("tcp", ":8", h.Name)
+	}
+	c.mark("iptables", 7, 5)
+	c.mark("iptables", 8, 6)
+	c.startServices(listedVIP + onBothNodes("five", "fwmark = 5\nfamily = \"ipv4\"") + onBothNodes("six", "fwmark = 6\nfamily = \"ipv4\""))
+	time.Sleep(time.Second)
+	held := append(c.holdMany(4, vip4+":7"), c.holdMany(6, vip4+":8")...)
+	c.failover("loadb2")
+	time.Sleep(8 * time.Second)
+	five, _ := c.lbs[1].counts("five")
+	six, _ := c.lbs[1].counts("six")
+	if five != 4 || six != 6 {
+		t.Errorf("the marks have %d and %d connections, want 4 and 6", five, six)
+	}
+	noneBroken(t, "two marks", held)
+
+	for i, l := range c.lbs {
+		l.reload(c.head(i) + listedVIP + onBothNodes("ftp", "address = \"192.168.0.105:21\"\npersistence = \"5m\""))
+		c.nodes[i].Echo("tcp", ":50000", c.nodes[i].Name)
+	}
+	time.Sleep(time.Second)
+	data := c.client.Hold("tcp", vip4+":50000")
+	c.failover("loadb1")
+	time.Sleep(5 * time.Second)
+	if r := data.Stop(); r.Broken != nil || r.Silence > time.Second {
+		t.Errorf("data connection of FTP: %v", r)
+	}
+
+	// The template of a mark has port 0, and the real server another one.
+	for i, l := range c.lbs {
+		nat := onBothNodes("five", "fwmark = 5\nfamily = \"ipv4\"\nforward = \"nat\"\npersistence = \"5m\"")
+		l.reload(c.head(i) + listedVIP + strings.NewReplacer(`.101"`, `.101:7"`, `.102"`, `.102:7"`).Replace(nat))
+	}
+	time.Sleep(time.Second)
+	_, _ = c.client.Dial("tcp", vip4+":7", 100*time.Millisecond) // the answer bypasses the director
+	c.failover("loadb2")
+	time.Sleep(time.Second)
+	list := c.lbs[1].host.Run("ipvsadm", "-Ln", "-f", "5", "--persistent-conn")
+	if !regexp.MustCompile(`:7 +1 +1 `).MatchString(list) {
+		t.Errorf("no real server has the client's template:\n%s", list)
+	}
+}
