@@ -113,6 +113,8 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 			return err
 		}
 		parts.Addresses, parts.Cluster, release = m, m, m.Stop
+	} else if err := member.RemoveResetFilters(); err != nil {
+		log.Warn("filters of an earlier standby may be left", "err", err)
 	}
 	rounds := doctor.NewPeriodicCheck(log, metrics.Registerer(), func(ctx context.Context, wire bool) doctor.Facts {
 		return doctor.ThisMachine.Gather(ctx, doctor.Request{Config: d.Config(), PID: os.Getpid(), Network: wire})

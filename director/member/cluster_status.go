@@ -85,6 +85,9 @@ func (m *Member) complete(s *cluster.Status) {
 		Enabled: sync.Want != syncd.Want{}, Running: len(sync.Running) == 2, ID: int(sync.Want.SyncID), Interface: sync.Want.Interface,
 		Error: strings.Join(sync.Problems, "; "), Known: m.syncProgress.knownShare.Load(),
 	}
+	if why := m.transfer.Problem(); why != "" {
+		s.Problems = append(slices.Clone(s.Problems), "a planned failover to this director may reset new connections: "+why)
+	}
 	if waits := m.syncProgress.waitReason(); waits != "" {
 		s.Notes = append(slices.Clone(s.Notes), waits)
 	}

@@ -112,7 +112,7 @@ func (m *Manager) Expired(done []table.Step, have table.Have, holders Holders, n
 		if s.Op != table.DeleteReal || c.override.Wish != Drain || c.effect != Remove || c.drained != nil || holders != nil && !holders.HoldsAddress(pair.Service) {
 			continue
 		}
-		d := NewDrainResult(pair, c.override.Version, now, have.Reals[pair].Active)
+		d := NewDrainResult(pair, c.override.Version, now, have.Open(pair))
 		ended = append(ended, d)
 		events = append(events, event.Event{
 			Level: slog.LevelWarn, Message: "drain deadline reached", Attrs: []any{"connections_cut", d.Cut}, Pair: pair,

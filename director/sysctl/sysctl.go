@@ -108,6 +108,9 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 	}
 	if c := cfg.Cluster; c != nil && c.Sync.Enabled {
 		out = append(out, ForSync(services)...)
+		if !cfg.Sysctl.Manage { // then the operator sets them, for all roles
+			out = append(out, ByRole(cfg)...)
+		}
 	}
 	if len(shared) > 0 {
 		add("net/ipv4/vs/schedule_icmp", "1", "all directors have an address: \"packet too big\" may arrive at another director than the connection, which hangs without it")

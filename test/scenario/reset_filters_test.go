@@ -2,9 +2,13 @@ package scenario
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestResetFiltersAreRepaired takes the filters from the standby in several ways. Each time,
@@ -51,4 +55,49 @@ func TestResetFiltersAreRepaired(t *testing.T) {
 	create(1, "other")
 	ready(one)
 	c.lateFailover("the address is on a new interface", two)
+}
+
+// TestResetFiltersBesideOthers has a standby with the qdisc ingress, and one that is killed
+// and leaves its filters.
+func TestResetFiltersBesideOthers(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	standby := c.lbs[1]
+	filters := func(side string) bool {
+		return strings.Contains(standby.host.Run("tc", "filter", "show", "dev", "eth0", side), "pref 7760")
+	}
+	reported := func() bool {
+		return strings.Contains(fmt.Sprint(standby.status().Cluster.Problems), "eth0: it has the qdisc ingress")
+	}
+	standby.host.Run("tc", "qdisc", "add", "dev", "eth0", "ingress")
+	standby.host.Run("tc", "filter", "add", "dev", "eth0", "ingress", "pref", "7760", "protocol", "ip", "u32", "match", "ip", "src", vip4,
+		"action", "drop") // as an earlier version left it
+	file := c.head(1) + onBothNodes("echo", echoService)
+	c.startServices(onBothNodes("echo", echoService))
+	lab.Eventually(t, 5*time.Second, "status reports the qdisc", reported)
+	if filters("ingress") {
+		t.Error("there are filters for incoming packets")
+	}
+	standby.host.Run("tc", "qdisc", "del", "dev", "eth0", "ingress")
+	lab.Eventually(t, 5*time.Second, "the standby has its filters", func() bool { return !reported() && filters("egress") })
+
+	kill := func() {
+		standby.proc.Kill()
+		_ = standby.proc.Wait(5 * time.Second)
+	}
+	kill()
+	state := filepath.Join(standby.dir, "state")
+	standby.host.Run(os.Getenv(binaryVar), "clean", "--state-dir", state, "--socket", standby.socket())
+	if filters("egress") {
+		t.Error("ipvsd clean left the filters")
+	}
+	standby.start(file)
+	lab.Eventually(t, 10*time.Second, "the standby has its filters again", func() bool { return filters("egress") })
+	kill()
+	c.lbs[0].stop()
+	standby.start(fmt.Sprintf("[director]\nstate_dir = %q\n", state) + onBothNodes("echo", echoService))
+	lab.Eventually(t, 10*time.Second, "without [cluster], a closed port refuses clients", func() bool {
+		_, err := c.client.Dial("tcp", vip4+":81", time.Second)
+		return standby.hasVIP() && strings.Contains(fmt.Sprint(err), "refused")
+	})
 }
