@@ -34,9 +34,9 @@ docs/doctor.md lists all checks.
 
 --fix sets sysctls, loads modules, makes the key file unreadable for other users,
 repairs the setup of a real server, and prints old and new values. It asks no
-questions, stops no program and writes nothing below /etc, except what "ipvsd
-realserver setup --persist" wrote there. It prints what to write to keep the
-changes after a reboot.
+questions and stops no program. Below /etc it writes only what "ipvsd realserver
+setup --persist" wrote there, and for FTP a file that loads ip_vs_ftp at boot. It
+prints what to write to keep the other changes after a reboot.
 
 Exit status: 0 nothing found (notes don't count), 2 problems found, 1 error.`,
 		Args: cobra.NoArgs,
@@ -216,6 +216,9 @@ func (r *renderer) examination(x report, fix bool) {
 		if n := counts[s]; n > 0 {
 			tally += ", " + table.Count(n, string(s))
 		}
+	}
+	if len(x.Findings) == 1 && x.Findings[0].Check == "local-clients" { // nearly every healthy director has this note
+		tally = "nothing found for clients on other machines" + tally
 	}
 	r.newline()
 	r.write(terminal.Bold, cmp.Or(strings.TrimPrefix(tally, ", "), "nothing found"))

@@ -26,12 +26,16 @@ func arpAnswers(f *Facts) (out []Finding) {
 			out = append(out, Finding{Object: a.Addr.String() + " on " + a.Interface, Reason: reason, Fix: fix})
 		}
 		var directors, strangers []string // MAC addresses, with the names of the directors
+		var named []string                // addresses of those directors
+		isNamed := func(who string) bool { return slices.Contains(named, who) }
 		for _, m := range a.MACs {
 			who := strings.Join(f.Who[m], ", ")
 			switch {
 			case who == "":
 				strangers = append(strangers, m.String())
+			case slices.ContainsFunc(f.Who[m], isNamed): // another interface of the same director
 			case slices.ContainsFunc(f.Who[m], isDirector):
+				named = append(named, f.Who[m]...)
 				directors = append(directors, fmt.Sprintf("%s (%s)", m, who))
 			default:
 				add(fmt.Sprintf("real server %s answers for it from %s", who, m),

@@ -13,6 +13,8 @@
 //   - kernel_and_sysctls.go: versions, modules and settings of the kernel, a full table of conntrack, and errors in the
 //     configuration file
 //   - interfaces_and_tunnels.go: interfaces, rp_filter, ICMP redirects, tunnel MTU, and the setup of a real server
+//   - routes.go: missing routes, and answers that bypass the director; ftp.go: passive FTP through nat;
+//     local_clients.go: programs on the director that connect to a VIP
 //   - routing_daemon.go: addresses that all directors have: whether BIRD or FRR announces them, and their subnet
 //   - fix.go: what --fix changes, and how to make it last (cmd/ipvsd/doctor.go prints it); periodic.go: how often the
 //     daemon repeats the checks, and those that ask the network
@@ -74,12 +76,18 @@ func Checks() []Check {
 		{"sync", Warning, "connections are synchronized late or incompletely, or a director refuses those of another one: a failover breaks more of them", true, sysctls("sync")},
 		{"interface", Error, "the interface of a virtual address is missing or down", false, interfaces},
 		{"ipv6-off", Error, "IPv6 is off on the interface of an IPv6 virtual address", false, ipv6Off},
+		{"subnet-route", Error, "an own address on the interface of a VIP or of the cluster lacks the route to its subnet", false, subnetRoutes},
+		{"client-route", Error, "the interface of a VIP has no route to any client", false, clientRoutes},
+		{"ftp", Error, "passive FTP fails through nat, most often because the module ip_vs_ftp is not loaded", true, passiveFTP},
 		{arpCheck, Error, "a real server or an unknown machine answers ARP or neighbor solicitations for a virtual address: clients bypass the director", false, arpAnswers},
 		{routingCheck, Error, "no routing daemon announces the addresses of a group with holders = \"all\": clients don't reach this director", false, routing},
 		{"director-is-real", Warning, "a director of the cluster is also a real server, but by nat or tun, or without the virtual address on lo: as a standby it doesn't serve", false, directorIsReal},
 		{"routed-address", Warning, "an address that all directors have is in a subnet of this machine: neighbors keep using a director that has failed", false, routedAddresses},
 		{"rp-filter", Warning, "strict reverse path filtering although answers leave by another interface: the kernel silently drops packets of distant clients", true, reversePath},
 		{"redirects", Warning, "nat with clients and real servers on one interface: because of ICMP redirects, answers bypass the director", true, sendRedirects},
+		{"nat-bypass", Note, "real servers with nat are in the subnet of the VIP: their answers may bypass the director", false, natBypass},
+		{"ftp-address", Note, "passive FTP through nat depends on the address that the real servers announce", false, ftpAddress},
+		{"local-clients", Note, "programs on the active director itself can't connect to a VIP with dr or tun", false, localClients},
 		{"tunnel-mtu", Note, "a client's largest packet doesn't fit into the tunnel: uploads hang where ICMP is filtered on the way to the client", false, tunnelMTU},
 		{"owner", Error, "another program manages the kernel's IPVS table: it and ipvsd undo each other's changes", false, ipvsPrograms},
 		{"port", Error, "another program listens on a configured port: the director can't use it", false, ports},
@@ -88,6 +96,7 @@ func Checks() []Check {
 		{"clock", Warning, "the clock of a director of a cluster is not synchronized: drain deadlines and the order of overrides depend on it", false, clock},
 		{skewCheck, Warning, "the clocks of two directors are more than a second apart: a drain ends early or late on one of them", false, clockSkew},
 		{"conntrack-full", Warning, "the connection tracking table is more than 90 % full: soon the kernel drops new connections", false, conntrackFull},
+		{"counters", Warning, "the kernel doesn't update the counters of IPVS: status and metrics show no traffic", true, frozenCounters},
 		{"node", Error, "a part of this real server's setup is missing", true, nodeMissing},
 		{"node-note", Note, "a note about this real server's setup", false, nodeNotes},
 	}

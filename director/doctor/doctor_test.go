@@ -22,6 +22,7 @@ import (
 // TestDiagnose has for each check what triggers it, and beside it what just
 // doesn't. A finding is "check object: cure", and its reason has the words.
 func TestDiagnose(t *testing.T) {
+	const bypass = `nat-bypass web: add snat = true to the virtual service, or use forward = "dr"`
 	var triggered []string
 	for _, tt := range []struct {
 		name   string
@@ -42,6 +43,65 @@ func TestDiagnose(t *testing.T) {
 
 		{"kernel 4.18", func(f *Facts) { f.Host.KernelMajor, f.Host.KernelMinor = 4, 18 }, nil, ""},
 		{"kernel 4.17", func(f *Facts) { f.Host.KernelMajor, f.Host.KernelMinor, f.Release = 4, 17, "4.17.0" }, []string{"kernel 4.17.0: boot a newer kernel"}, "since 4.18"},
+
+		{
+			"no estimator", func(f *Facts) { f.set("net/ipv4/vs/run_estimation", "0", "net/ipv4/vs/est_cpulist", "") },
+			[]string{
+				"counters net.ipv4.vs.est_cpulist: sysctl -w net.ipv4.vs.est_cpulist=0",
+				"counters net.ipv4.vs.run_estimation: sysctl -w net.ipv4.vs.run_estimation=1",
+			},
+			"is empty",
+		},
+		{"estimator on one processor", func(f *Facts) { f.set("net/ipv4/vs/run_estimation", "1", "net/ipv4/vs/est_cpulist", "0") }, nil, ""},
+
+		{
+			"no route to the subnet", func(f *Facts) { f.missing.unrouted = f.Net.Held[1:2] },
+			[]string{"subnet-route 192.0.2.1/24 on eth0: ip route replace 192.0.2.0/24 dev eth0 src 192.0.2.1"},
+			"no route to its subnet",
+		},
+		{"dr needs no route to clients", func(f *Facts) { f.missing.cutOff = []netip.Addr{vip4} }, nil, ""},
+		{
+			"but a reverse path filter does", func(f *Facts) { f.missing.cutOff = []netip.Addr{vip4}; f.set("net/ipv4/conf/all/rp_filter", "2") },
+			[]string{`client-route 192.0.2.105 on eth0: in [[vip]], write the address with the length of its subnet, such as "192.0.2.105/24", ` +
+				`and for other clients routes = ["default via GATEWAY"]`},
+			"no default route",
+		},
+
+		{
+			"a local client needs only accept_local", func(f *Facts) {
+				f.localPaths = []localPath{{service: netip.AddrPortFrom(vip4, 80), link: "eth0"}}
+			},
+			[]string{"local-clients 192.0.2.105:80: sysctl -w net.ipv4.conf.eth0.accept_local=1"},
+			"on the director itself",
+		},
+		{
+			"local clients of all ports, after the rule for local was moved", func(f *Facts) {
+				f.localPaths = []localPath{{service: netip.AddrPortFrom(vip6, 0), link: "eth0", own: vip6.Next(), fromVIP: true}}
+			},
+			[]string{"local-clients [2001:db8::105]:0: ip -6 route replace local 2001:db8::105 dev eth0 src 2001:db8::106 table 4950\n" +
+				"ip -6 rule add pref 0 iif lo to 2001:db8::105 lookup 4950"},
+			"",
+		},
+
+		{"ftp without the module", func(f *Facts) { f.withFTP(0, announcesUnknown) }, []string{"ftp web: " + loadFTP}, "reach no real server"},
+		{"ftp with the module", func(f *Facts) { f.withFTP(0, announcesUnknown, 21) }, nil, ""},
+		{"ftp with persistence and pasv_address", func(f *Facts) { f.withFTP(300, announcesOther) }, nil, ""},
+		{"ftp with persistence", func(f *Facts) { f.withFTP(300, announcesItself) }, []string{"ftp web: " + loadFTP}, "PASV fails"},
+		{"ftp that can't be asked", func(f *Facts) { f.withFTP(300, announcesUnknown) }, []string{"ftp-address web: " + loadFTP}, "not with both"},
+		{
+			"ftp with the module on another port", func(f *Facts) { f.withFTP(0, announcesUnknown, 2121) },
+			[]string{"ftp web: echo 'options ip_vs_ftp ports=21,2121' > /etc/modprobe.d/ip_vs_ftp.conf\nrmmod ip_vs_ftp\n" + loadFTP},
+			"",
+		},
+		{
+			"ftp with TLS", func(f *Facts) {
+				f.withFTP(0, announcesUnknown, 21)
+				f.ftp.services[0].Reals[0].Check.StartTLS = true
+			},
+			[]string{`ftp web: use port 21, or port 0 for all ports, with persistence = "5m", ` +
+				"and let the FTP servers announce 192.0.2.105 (vsftpd: pasv_address=192.0.2.105)"},
+			"with TLS",
+		},
 
 		{"module not loaded", func(f *Facts) { f.IPVS = false }, []string{"module ip_vs: modprobe ip_vs"}, "not loaded"},
 		{"only addresses, no module, clock not synchronized", func(f *Facts) {
@@ -204,7 +264,7 @@ func TestDiagnose(t *testing.T) {
 		{"one-armed nat", func(f *Facts) {
 			f.withReal(drReal, table.NAT, Route{"eth0", 1500})
 			f.set("net/ipv4/ip_forward", "1")
-		}, []string{"redirects eth0: sysctl -w net.ipv4.conf.all.send_redirects=0\nsysctl -w net.ipv4.conf.eth0.send_redirects=0"}, "192.0.2.101 (nat)"},
+		}, []string{"redirects eth0: sysctl -w net.ipv4.conf.all.send_redirects=0\nsysctl -w net.ipv4.conf.eth0.send_redirects=0", bypass}, "192.0.2.101 (nat)"},
 		{"one-armed nat with snat", func(f *Facts) {
 			f.withReal(drReal, table.NAT, Route{"eth0", 1500})
 			f.Config.Virtuals[0].SNAT.Enabled = true
@@ -213,7 +273,7 @@ func TestDiagnose(t *testing.T) {
 		{"one-armed nat, one of the two is on", func(f *Facts) {
 			f.withReal(drReal, table.NAT, Route{"eth0", 1500})
 			f.set("net/ipv4/ip_forward", "1", "net/ipv4/conf/eth0/send_redirects", "0")
-		}, []string{"redirects eth0: sysctl -w net.ipv4.conf.all.send_redirects=0"}, ""},
+		}, []string{"redirects eth0: sysctl -w net.ipv4.conf.all.send_redirects=0", bypass}, ""},
 
 		{"tunnel", func(f *Facts) { f.withReal(inside, table.Tun, Route{"eth1", 1500}) }, []string{
 			"tunnel-mtu eth1: on each real server behind it, `ip route change default … advmss 1440`; or an MTU of 1520 between them; " +
@@ -244,7 +304,7 @@ func TestDiagnose(t *testing.T) {
 			f.withCluster()
 			f.withReal(netip.MustParseAddr("192.0.2.2"), table.NAT, Route{"eth1", 1500})
 			f.set("net/ipv4/ip_forward", "1")
-		}, []string{"director-is-real 192.0.2.2: set forward = \"dr\" for it, and run `ipvsd realserver setup` there"}, "real server of web"},
+		}, []string{"director-is-real 192.0.2.2: set forward = \"dr\" for it, and run `ipvsd realserver setup` there", bypass}, "real server of web"},
 
 		{"ldirectord", func(f *Facts) { f.Processes = []Process{{12, "ldirectord", nil}} }, []string{"owner ldirectord: systemctl disable --now ldirectord"}, "pid 12"},
 		{"keepalived twice", func(f *Facts) { f.Processes = []Process{{7, "keepalived", nil}, {8, "keepalived", nil}} }, []string{"owner keepalived: systemctl disable --now keepalived"}, "pid 7, 8"},

@@ -53,6 +53,10 @@ type Facts struct {
 
 	addresses []netip.Addr          // virtual addresses in the configuration file that one director has
 	places    map[netip.Addr]string // interface name of each virtual address
+
+	missing    routeFacts
+	localPaths []localPath
+	ftp        ftpFacts
 }
 
 // MAC is a 48-bit hardware address.

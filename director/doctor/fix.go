@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
@@ -24,7 +25,12 @@ const (
 	LoadModule Op = "module"
 	SetMode    Op = "mode"
 	RepairNode Op = "node" // repair the setup that `ipvsd realserver setup` recorded
+
+	// keepModule also loads the module at each boot, because the director may not load it.
+	keepModule Op = "boot-module"
 )
+
+const bootModules = "/etc/modules-load.d"
 
 // Action is one change that --fix makes. String returns the equivalent shell command.
 type Action struct {
@@ -39,6 +45,8 @@ func (a Action) String() string {
 		return sysctl.Setting{Key: host.Sysctl(a.Name), Value: a.New}.String()
 	case LoadModule:
 		return "modprobe " + a.Name
+	case keepModule:
+		return fmt.Sprintf("modprobe %s\necho %[1]s > %s/%[1]s.conf", a.Name, bootModules)
 	case SetMode:
 		return fmt.Sprintf("chmod %s %s", a.New, a.Name)
 	}
@@ -52,6 +60,8 @@ func (a Action) Done() string {
 		return fmt.Sprintf("%s: %s -> %s", host.Sysctl(a.Name), a.Old, a.New)
 	case LoadModule:
 		return "loaded module " + a.Name
+	case keepModule:
+		return fmt.Sprintf("loaded module %s, and wrote %s/%[1]s.conf, which loads it at each boot", a.Name, bootModules)
 	case SetMode:
 		return fmt.Sprintf("mode of %s: %s -> %s", a.Name, a.Old, a.New)
 	}
@@ -78,6 +88,8 @@ func (s Sources) Do(a Action) (Action, error) {
 		err = host.Sysctl(a.Name).Set(s.procSys(), a.New)
 	case LoadModule:
 		err = host.LoadModule(context.Background(), a.Name)
+	case keepModule:
+		err = loadAtBoot(a.Name)
 	case SetMode:
 		err = restrictMode(a.Name)
 	case RepairNode:
@@ -89,6 +101,17 @@ func (s Sources) Do(a Action) (Action, error) {
 		err = fmt.Errorf("%s: %w", a, withPermissionHint(err))
 	}
 	return a, err
+}
+
+// loadAtBoot loads a module now and at each boot.
+func loadAtBoot(name string) error {
+	if err := host.LoadModule(context.Background(), name); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(bootModules, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(bootModules, name+".conf"), []byte(name+"\n"), 0o644)
 }
 
 // restrictMode sets the mode of a file of cluster keys to 0600. It refuses any other

@@ -175,7 +175,7 @@ func TestFix(t *testing.T) {
 	}
 	h.sysctls(f)
 	f.KeyMode = info.Mode()
-	if left := Diagnose(*f); len(left) > 0 {
+	if left := Diagnose(*f); len(left) != 1 || left[0].Check != "nat-bypass" { // no sysctl cures that
 		t.Errorf("left: %+v", left)
 	}
 	if _, err := h.Do(Action{Op: SetSysctl, Name: "net/ipv4/nosuch/key", New: "1"}); err == nil || !strings.HasPrefix(err.Error(), "sysctl -w net.ipv4.nosuch.key=1: ") {

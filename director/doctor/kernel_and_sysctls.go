@@ -181,6 +181,22 @@ func conntrackFull(f *Facts) []Finding {
 	}}
 }
 
+// frozenCounters checks the kernel's estimator, which also sums up the counters of all
+// processors (ip_vs_est.c). Since Linux 6.2 it runs only on the processors in est_cpulist.
+func frozenCounters(f *Facts) (out []Finding) {
+	for _, a := range []Action{{SetSysctl, "net/ipv4/vs/run_estimation", "0", "1"}, {SetSysctl, "net/ipv4/vs/est_cpulist", "", "0"}} {
+		key := host.Sysctl(a.Name)
+		if have, known := f.Sysctls[key]; known && have == a.Old && f.Config != nil && !f.onlyAddresses() {
+			out = append(out, Finding{
+				Object:  key.String(),
+				Reason:  fmt.Sprintf("is %s, so the kernel doesn't update the counters of connections, packets and bytes", cmp.Or(have, "empty")),
+				Actions: []Action{a},
+			})
+		}
+	}
+	return out
+}
+
 func joinNames(names []string) string {
 	return config.JoinNames(slices.Compact(slices.Sorted(slices.Values(names))))
 }

@@ -52,7 +52,7 @@ func (a Request) SetsItself(check string) bool {
 
 // Gather reads the facts from the host. It lists what it cannot read in Unknown. With
 // Network it takes about 300 ms for each interface that has virtual addresses, without
-// it a few milliseconds.
+// it a few milliseconds. It also asks the real servers of FTP services with nat, if there are any.
 func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID}
 	f.discovered()
@@ -64,6 +64,9 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	}
 	f.findInterfaces()
 	f.routes()
+	f.readMissingRoutes()
+	f.readLocalPaths()
+	s.ftp(ctx, &f)
 	s.processes(&f)
 	f.Listeners = s.listeners(&f)
 	f.clockAndKey()
@@ -298,19 +301,21 @@ func (f *Facts) probeNetwork(ctx context.Context) {
 	f.Answers = slices.DeleteFunc(f.Answers, func(a ARPReply) bool { return f.holds(a.Addr) != now.holds(a.Addr) })
 }
 
-// neighbors returns the real servers and directors in the subnets of an interface.
+// neighbors returns the real servers in the subnets of an interface, and the other directors. Linux
+// answers ARP for an address on all interfaces, so a director may answer for one of another subnet.
 func (f *Facts) neighbors(l vip.Link) []netip.Addr {
-	all := f.directors()
+	var all []netip.Addr
 	for _, v := range f.Config.Virtuals {
 		for _, r := range v.Reals {
 			all = append(all, r.Addr.Addr())
 		}
 	}
-	return slices.DeleteFunc(all, func(addr netip.Addr) bool {
+	all = slices.DeleteFunc(all, func(addr netip.Addr) bool {
 		return !slices.ContainsFunc(f.Net.Held, func(h vip.Held) bool {
 			return h.Interface == l.Name && !h.Managed && h.Addr.Contains(addr) && h.Addr.Addr() != addr
 		})
 	})
+	return append(all, slices.DeleteFunc(f.directors(), func(d netip.Addr) bool { return !d.IsGlobalUnicast() || f.holds(d) })...)
 }
 
 func withPermissionHint(err error) error {
