@@ -155,6 +155,7 @@ func (l *loop) start(ctx context.Context) error {
 func (l *loop) configureParts() {
 	l.opts.Checks.Set(l.allChecks()) // first, so that the next round already has verdicts
 	l.sysctls.Keep(l.cfg, false)
+	loadFTPModule(l.cfg, l.opts.Log)
 	if l.opts.Addresses != nil {
 		l.opts.Addresses.Set(l.cfg)
 	}

@@ -33,7 +33,7 @@ var arrows = map[string][]string{
 	"director/config/convert/ldirectord": {"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table"},
 	"director/discovery":                 {"cluster/worker", "director/config", "director/table", "realserver/host"},
 	"director/doctor": {
-		"cluster/gossip", "cluster/vip", "director/config", "director/discovery", "director/member", "director/status", "director/sysctl",
+		"checker", "cluster/gossip", "cluster/vip", "director/config", "director/discovery", "director/member", "director/status", "director/sysctl",
 		"director/table", "realserver", "realserver/host",
 	},
 	"director/event":                {"cluster/worker", "director/table"},

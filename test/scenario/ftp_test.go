@@ -1,0 +1,147 @@
+package scenario
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// ftpFarm is a director with two vsftpd behind it, in a network that the client can't reach.
+// Each has a file "name" with its name.
+type ftpFarm struct {
+	*farm
+	servers []*lab.Proc
+}
+
+func newFTPFarm(t *testing.T) *ftpFarm {
+	f := &ftpFarm{farm: newFarm(t, 0)}
+	f.director.Private("/etc/modules-load.d", "/etc/modprobe.d")
+	f.director.Attach("inside", "eth1", "10.0.0.1/24", "fd00:1::1/64")
+	for i := 1; i <= 2; i++ {
+		h := f.net.Bare(fmt.Sprint("ftp", i)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.1%d/24", i), fmt.Sprintf("fd00:1::1%d/64", i))
+		h.Route("default", "10.0.0.1")
+		h.Route("default", "fd00:1::1")
+		f.nodes = append(f.nodes, h)
+	}
+	return f
+}
+
+// serve starts or restarts the servers with more lines in vsftpd.conf.
+func (f *ftpFarm) serve(settings string) {
+	for _, p := range f.servers {
+		p.Kill()
+	}
+	f.servers = nil
+	for _, h := range f.nodes {
+		root := "/run/" + h.Name
+		conf := fmt.Sprintf("anonymous_enable=YES\nanon_root=%s\nsecure_chroot_dir=%[1]s\n"+
+			"seccomp_sandbox=NO\nisolate=NO\nisolate_network=NO\n%s\n", root, settings)
+		h.Run("sh", "-c", `mkdir -p -m 755 "$0" && printf %s "$1" > "$0/name" && printf %s "$2" > "$0.conf"`, root, h.Name, conf)
+		f.servers = append(f.servers, h.Start("/usr/sbin/vsftpd", root+".conf"))
+	}
+	time.Sleep(time.Second)
+}
+
+func ftpService(address, more string) string {
+	reals := `{ address = "10.0.0.11" }, { address = "10.0.0.12" }`
+	if strings.HasPrefix(address, "[") {
+		reals = `{ address = "fd00:1::11" }, { address = "fd00:1::12" }`
+	}
+	return fmt.Sprintf("[[virtual]]\naddress = %q\nforward = \"nat\"\nscheduler = \"rr\"\ncheck = { type = \"ftp\", interval = \"1m\" }\n"+
+		"real = [%s]\n%s\n", address, reals, more)
+}
+
+func (f *ftpFarm) run(file string) {
+	f.start(file)
+	f.eventually(10*time.Second, "the servers are up", func(s status.Status) bool {
+		for _, v := range s.Virtuals {
+			for _, r := range v.Reals {
+				if r.Weight == 0 {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+// The two kinds of clients. With PASV, curl connects to the address in the answer.
+const (
+	pasv = "--disable-epsv"
+	epsv = "--epsv"
+)
+
+// fetches checks twice whether a client gets the file.
+func (f *ftpFarm) fetches(want bool, mode, address string) {
+	f.t.Helper()
+	for range 2 {
+		out, err := f.client.Try("curl", "-gsS", "-m", "3", "--no-ftp-skip-pasv-ip", mode, "ftp://"+address+"/name")
+		if got := err == nil && strings.HasPrefix(out, "ftp"); got != want {
+			f.t.Fatalf("curl %s %s: %q, %v; want success: %v", mode, address, out, err, want)
+		}
+	}
+}
+
+func (f *ftpFarm) look(more ...string) diagnosis {
+	f.t.Helper()
+	return examine(f.t, f.director, append([]string{"-c", f.file(), "--socket", f.socket()}, more...)...)
+}
+
+// TestFTP: a director that may load modules needs nothing else for passive FTP through nat.
+func TestFTP(t *testing.T) {
+	f := newFTPFarm(t)
+	f.serve("listen=NO\nlisten_ipv6=YES")
+	f.run(ftpService(vip4+":21", "") + ftpService("["+vip6+"]:21", ""))
+	f.fetches(true, pasv, vip4)
+	f.fetches(true, epsv, vip4)
+	f.fetches(true, epsv, "["+vip6+"]")
+	f.look().has("the module is loaded")
+}
+
+// TestFTPPersistent: servers that announce the VIP work without the module, so neither the director nor
+// the doctor loads it. For servers that announce their own address, the doctor does, also for the next boot.
+func TestFTPPersistent(t *testing.T) {
+	long(t)
+	f := newFTPFarm(t)
+	const announceVIP = "listen=YES\npasv_address=" + vip4
+	f.serve(announceVIP)
+	f.run(ftpService(vip4+":21", `persistence = "5m"`))
+	f.look("--fix").has("the servers announce the VIP")
+	f.fetches(true, pasv, vip4)
+
+	f.serve("listen=YES")
+	f.fetches(false, pasv, vip4)
+	f.look().has("the servers announce their own address", "ftp 192.168.0.105:21")
+	f.look("--fix").has("fixed")
+	f.fetches(true, pasv, vip4)
+	f.fetches(true, epsv, vip4)
+	if list := f.director.Run("cat", "/etc/modules-load.d/ip_vs_ftp.conf"); list != "ip_vs_ftp\n" {
+		t.Errorf("the modules for the next boot: %q", list)
+	}
+
+	f.serve(announceVIP)
+	f.fetches(false, pasv, vip4)
+	if _, cure := f.look().finding("ftp"); !strings.Contains(cure, "remove pasv_address") {
+		t.Errorf("with the module and pasv_address: cure %q", cure)
+	}
+}
+
+// TestFTPOtherPort follows the doctor's advice for a port that the kernel doesn't know as FTP.
+func TestFTPOtherPort(t *testing.T) {
+	long(t)
+	f := newFTPFarm(t)
+	f.serve("listen=YES\nlisten_port=2121")
+	const address = vip4 + ":2121"
+	f.run(ftpService(address, ""))
+	f.fetches(false, pasv, address)
+	f.look().follow("ftp", f.director) // the module
+	f.fetches(false, pasv, address)
+	f.look().follow("ftp", f.director) // connection tracking
+	f.fetches(true, pasv, address)
+	f.fetches(true, epsv, address)
+	f.look().has("cured")
+}
