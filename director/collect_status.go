@@ -153,6 +153,8 @@ func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Ha
 		Scheduler: v.Service.Scheduler,
 		FailOpen:  decision.FailOpen,
 		Counters:  traffic(have.Services[key]),
+
+		ClientsFail: (*d.clientFailures.Load())[v.Name],
 	}
 	if v.SNAT.Enabled {
 		out.SNAT = v.SNAT.String()

@@ -17,7 +17,7 @@ import (
 const (
 	prometheusDir = "../../deploy/prometheus/"
 	grafanaFile   = "../../deploy/grafana/ipvsd.json"
-	runbook       = "https://github.com/ipvsd/ipvsd/blob/main/docs/operations.md#"
+	runbook       = "file:///usr/share/doc/ipvsd/docs/operations.md#" // where deploy/package puts the page
 )
 
 func mustRead(t *testing.T, file string) string {

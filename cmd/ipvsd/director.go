@@ -100,6 +100,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	happened := event.New(event.Options{Dir: cfg.Director.StateDir, Log: log})
 	lists := discovery.New(cfg.Director.StateDir, log)
 	parts := director.Options{Kernel: kernel, Checks: checks, Log: log, Version: version, Journal: happened, Discovery: lists, SNAT: snat.Apply}
+	parts.WatchNetwork = true
 	if unusable != nil {
 		log.Error("starting in spite of these errors, because they concern only checks and notifications; a reload is refused until they are fixed")
 		parts.FileError = unusable.Error()

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,6 +48,9 @@ func (s *explainer) realNow(virtual, addr string) {
 	if c := r.Check.Last; c != nil {
 		result := map[bool]string{true: "succeeded", false: "failed"}[c.OK]
 		s.say("Its last check, at %s, %s: %s.", s.when(c.At), result, open(c.Reason))
+	}
+	if i := slices.IndexFunc(s.status.Virtuals, func(v status.Virtual) bool { return v.Name == virtual }); i >= 0 {
+		s.clientsNow(&s.status.Virtuals[i], addr)
 	}
 	s.next(r)
 }
@@ -138,8 +142,16 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 		out = append(out[:most], fmt.Sprintf("and %d more", more))
 	}
 	s.quote(out, "%s.", text)
+	s.clientsNow(v, "")
 	if d := v.Discovery; d != nil && !(d.Read.IsZero() && d.Failed.IsZero()) {
 		s.discoveryNow(d)
+	}
+}
+
+// clientsNow explains why the clients of a virtual service fail; with real, only if they fail on that real server.
+func (s *explainer) clientsNow(v *status.Virtual, real string) {
+	if f := v.ClientsFail; f != nil && (real == "" || slices.Contains(f.Reals, real)) {
+		s.quote([]string{f.Cure}, "Clients of %s have failed since %s: %s.", v.Name, s.when(f.Since), f.Reason)
 	}
 }
 

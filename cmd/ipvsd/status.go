@@ -41,8 +41,8 @@ elsewhere is on another director, as expected.
 
 Exit status: 0 all is up, 1 no director is running, 2 something is down: a virtual
 service, a real server, an address, another director, the connection
-synchronization; or no director holds a group, or the kernel's table is not as
-wanted.`,
+synchronization; or clients fail, no director holds a group, or the kernel's table
+is not as wanted.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ask := api.NewClient(socket).Status

@@ -229,19 +229,27 @@ func (r *renderer) list(title string, entries []cell) {
 	}
 }
 
+// cureMark separates a problem from its cure, which begins a new line.
+const cureMark = "\n\t"
+
 // problems prints the problems that cause exit status 2.
 func (r *renderer) problems(st *status.Status) {
 	var list []cell
 	for _, p := range problems(st) {
-		list = append(list, cell{text: terminal.Cut(terminal.Clean(p), r.opts.width-2), style: terminal.Red})
+		text := terminal.Cut(terminal.Clean(p), r.opts.width-2)
+		if what, cure, ok := strings.Cut(p, cureMark); ok { // the table has neither, so they are not cut
+			lines := slices.Concat(terminal.Wrap(terminal.Clean(what), r.opts.width-4), terminal.Wrap(terminal.Clean(cure), r.opts.width-4))
+			text = strings.Join(lines, "\n    ")
+		}
+		list = append(list, cell{text: text, style: terminal.Red})
 	}
 	r.list("Problems:", list)
 }
 
-// problems returns everything that is wrong: a virtual service without a real server, a real
-// server that is not up, a missing address, a difference between the kernel and the desired
-// state, a group without a holder, a missing director. A real server that an operator took out
-// of service is not a problem.
+// problems returns everything that is wrong: a virtual service without a real server or whose
+// clients fail, a real server that is not up, a missing address, a difference between the kernel
+// and the desired state, a group without a holder, a missing director. A real server that an
+// operator took out of service is not a problem.
 func problems(st *status.Status) []string {
 	var list []string
 	if st.Kernel.Error != "" {
@@ -258,6 +266,9 @@ func problems(st *status.Status) []string {
 	}
 	for i := range st.Virtuals {
 		v := &st.Virtuals[i]
+		if f := v.ClientsFail; f != nil {
+			list = append(list, fmt.Sprintf("%s: clients fail: %s", v.Name, f.Reason+cureMark+f.Cure))
+		}
 		if v.FailOpen != "" {
 			list = append(list, v.Name+": "+v.FailOpen)
 		}

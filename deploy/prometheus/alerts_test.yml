@@ -113,6 +113,13 @@ tests:
       - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 4m30s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
+  # IpvsdClientsFail: for one scrape, then for long
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_virtual_clients_failing{job="ipvsd-web",instance="lb1",virtual="web"}', values: '0x3 1 0x3 1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdClientsFail",alertstate="firing"}', eval_time: 90s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdClientsFail",alertstate="firing"}', eval_time: 3m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdClientsFail",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
   # IpvsdVirtualServiceOnFallback: on the standby, then on the active director
   - interval: 15s
     input_series:

@@ -295,7 +295,7 @@ func TestJournalRefuses(t *testing.T) {
 		"?after=-1":    "after=-1: must be the number of an entry\n",
 		"?limit=0":     "limit=0: must be a number from 1 to 1000\n",
 		"?limit=1001":  "limit=1001: must be a number from 1 to 1000\n",
-		"?kind=drifts": "kind=drifts: there are verdict, weight, virtual, operator, reload, role, failover, member, address, sync, drift, kernel, daemon, discovery\n",
+		"?kind=drifts": "kind=drifts: there are verdict, weight, virtual, operator, reload, role, failover, member, address, sync, drift, kernel, daemon, discovery, clients\n",
 		"?reals=a":     "unknown parameter \"reals\"; there are after, limit, real, virtual and kind\n",
 	} {
 		rec := httptest.NewRecorder()

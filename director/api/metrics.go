@@ -160,6 +160,11 @@ var virtualFamilies = []family[status.Virtual]{
 		func(v *status.Virtual) uint64 { return boolValue(v.Fallback) },
 	},
 	{
+		"ipvsd_virtual_clients_failing", gauge,
+		"1 while connections of clients arrive at this director but don't complete or get no answers, although real servers are in service.", nil,
+		func(v *status.Virtual) uint64 { return boolValue(v.ClientsFail != nil) },
+	},
+	{
 		"ipvsd_virtual_fail_open", gauge, "1 while fail_open keeps failing real servers in service because too many fail at once.", nil,
 		func(v *status.Virtual) uint64 { return boolValue(v.FailOpen != "") },
 	},

@@ -29,10 +29,11 @@ const (
 	Daemon   Kind = "daemon"   // start, programmed, ready, stop
 
 	Discovery Kind = "discovery" // a source of real servers added or removed one, fails, or works again
+	Clients   Kind = "clients"   // the clients of a virtual service fail although it has real servers, or no longer do
 )
 
 // Kinds lists all kinds in the order of their declaration.
-var Kinds = []Kind{Verdict, Weight, Virtual, Operator, Reload, Role, Failover, Member, Address, Sync, Drift, Kernel, Daemon, Discovery}
+var Kinds = []Kind{Verdict, Weight, Virtual, Operator, Reload, Role, Failover, Member, Address, Sync, Drift, Kernel, Daemon, Discovery, Clients}
 
 // Values of After in an Event of kind Daemon or Reload.
 const (
@@ -51,7 +52,7 @@ const (
 type Event struct {
 	Seq     uint64        `json:"seq"`               // number of the event; increases by one with each event, also across restarts
 	Time    time.Time     `json:"time"`              // when the event happened; for a verdict, when the check ended
-	Kind    Kind          `json:"kind"`              // subject of the event: verdict, weight, virtual, operator, reload, role, failover, member, address, sync, drift, kernel, daemon, discovery
+	Kind    Kind          `json:"kind"`              // subject of the event: verdict, weight, virtual, operator, reload, role, failover, member, address, sync, drift, kernel, daemon, discovery, clients
 	Virtual string        `json:"virtual,omitempty"` // name of the virtual service in the configuration file
 	Real    string        `json:"real,omitempty"`    // address and port of the real server, such as 192.168.0.101:80
 	Group   string        `json:"group,omitempty"`   // name of the group of addresses

@@ -92,6 +92,17 @@ type Virtual struct {
 	Reals     []Real  `json:"reals"`
 
 	Discovery *Discovery `json:"discovery,omitempty"` // the source in [virtual.discover]; nil: there is none
+
+	ClientsFail *ClientFailure `json:"clients_fail,omitempty"` // why clients fail although real servers are in service; nil: none are seen to fail
+}
+
+// ClientFailure says that the connections of clients arrive at this director, but
+// don't complete or get no answers.
+type ClientFailure struct {
+	Since  time.Time `json:"since"`           // when the first of these connections was seen
+	Reals  []string  `json:"reals,omitempty"` // real servers that get these connections; absent: they don't get as far as IPVS
+	Reason string    `json:"reason"`          // what happens to the connections
+	Cure   string    `json:"cure"`            // the likely causes, and what to do
 }
 
 // Discovery is the state of a source of real servers.

@@ -81,6 +81,8 @@ function ofVirtual(v, now) {
       add("bad", "down " + reason, what, reason, latest(reals), 3);
     }
   }
+  const f = v.clients_fail;
+  if (f) add("bad", "clients", "clients fail: " + f.reason, f.cure, f.since, 5);
   if (v.fail_open) add("warn", "open", "failing real servers are kept in service", v.fail_open, undefined, 3);
   const d = v.discovery;
   if (d?.error) add("warn", "source", d.source + " fails, its last list stays in use", d.error, d.failed, 3);
@@ -141,6 +143,8 @@ export function headline(st, list) {
   if (orphan) return { text: "No director holds the " + orphan.where + ".", sub, level, down };
   if (lost.length === 1) return { text: lost[0] + " has no real server that is up.", sub, level, down };
   if (lost.length) return { text: number(lost.length) + " of " + number(st.virtuals.length) + " virtual services have no real server that is up.", sub, level, down };
+  const failing = st.virtuals.filter((v) => v.clients_fail).map((v) => v.name);
+  if (failing.length) return { text: "Clients of " + some(failing) + " fail.", sub, level, down };
   if (down) return { text: number(down) + " of " + count(all, "real server") + (down === 1 ? " is down." : " are down."), sub, level, down };
   const rest = list.filter((t) => t.weight > 0 || t.level === "bad").length;
   if (onlyAddresses) {

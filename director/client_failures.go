@@ -1,0 +1,140 @@
+package director
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/served"
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// clientFailures are the virtual services whose clients fail, by name.
+type clientFailures map[string]*status.ClientFailure
+
+// watchClients publishes and records the virtual services whose clients fail, until ctx ends.
+func (d *Director) watchClients(ctx context.Context) {
+	w := served.Watcher{Kernel: d.opts.Kernel}
+	defer w.Close()
+	logged := ""
+	for ok := true; ok; ok = worker.Sleep(ctx, served.Interval) {
+		cfg := d.Config()
+		var found map[table.ServiceKey]served.Failure
+		var err error
+		if len(cfg.Virtuals) > 0 && d.Active() {
+			found, err = w.Round(ctx, udpWithNAT(cfg), func() []served.Service { return d.servicesHere(cfg) })
+		} else {
+			w.Close()
+		}
+		if err != nil && err.Error() != logged && ctx.Err() == nil {
+			logged = err.Error()
+			d.opts.Log.Warn("can't see whether clients are served", "err", err)
+		}
+		before, now := *d.clientFailures.Load(), clientFailures{}
+		for i := 0; len(found) > 0 && i < len(cfg.Virtuals); i++ {
+			if f, ok := found[cfg.Virtuals[i].Service.ServiceKey]; ok {
+				now[cfg.Virtuals[i].Name] = describeFailure(f)
+			}
+		}
+		d.clientFailures.Store(&now)
+		d.recordClientFailures(before, now)
+	}
+}
+
+func udpWithNAT(cfg *config.Config) (keys []table.ServiceKey) {
+	for i := range cfg.Virtuals {
+		v := &cfg.Virtuals[i]
+		if v.Service.Protocol == table.UDP && slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT }) {
+			keys = append(keys, v.Service.ServiceKey)
+		}
+	}
+	return keys
+}
+
+// servicesHere returns the virtual services, without those whose address is not on this director.
+func (d *Director) servicesHere(cfg *config.Config) (list []served.Service) {
+	absent := map[netip.Addr]bool{}
+	if d.opts.Addresses != nil {
+		for _, a := range d.opts.Addresses.Status() {
+			if p, err := netip.ParsePrefix(a.Address); err == nil {
+				absent[p.Addr()] = a.State == status.AddressElsewhere || a.State == status.AddressMissing
+			}
+		}
+	}
+	for i := range cfg.Virtuals {
+		v := &cfg.Virtuals[i]
+		if key := v.Service.ServiceKey; !absent[key.Addr.Addr()] {
+			list = append(list, served.Service{Key: key, Answers: key.Protocol == table.UDP && slices.ContainsFunc(v.Reals, answersCheck)})
+		}
+	}
+	return list
+}
+
+// answersCheck reports whether the health check expects an answer over UDP from the port that clients use.
+func answersCheck(r config.Real) bool {
+	return slices.Contains([]checker.Type{checker.DNS, checker.Radius, checker.SIP, checker.UDP}, r.Check.Type) &&
+		r.Check.Target.Port() == r.Addr.Port()
+}
+
+// describeFailure returns a failure with its likely causes and their cures.
+func describeFailure(f served.Failure) *status.ClientFailure {
+	const firewall = "\"ipvsd doctor\" checks this director's firewall"
+	out := &status.ClientFailure{Since: f.Since}
+	for _, r := range f.Reals {
+		out.Reals = append(out.Reals, r.String())
+	}
+	const most = 4
+	reals := strings.Join(out.Reals[:min(len(out.Reals), most)], ", ")
+	if more := len(out.Reals) - most; more > 0 {
+		reals += fmt.Sprintf(" and %d more", more)
+	}
+	switch {
+	case f.Cause == served.NotScheduled:
+		out.Reason = fmt.Sprintf("their connections to %s reach this director, but IPVS gets none of them", f.To)
+		out.Cure = "most likely this director's firewall drops them: open the port. " +
+			"Otherwise rp_filter drops them, or all real servers are at their limit of connections; run \"ipvsd doctor\""
+	case f.Cause == served.NoAnswer:
+		out.Reason = fmt.Sprintf("their packets go to %s by nat, but no answers come back through this director", reals)
+		out.Cure = "most likely the answers bypass it: make it the gateway of the real servers, or set snat. " +
+			"Otherwise a firewall drops the packets; " + firewall
+	case f.Cause == served.Refused:
+		out.Reason = fmt.Sprintf("their connections to %s are refused by %s", f.To, reals)
+		out.Cure = "start the server on that port, or let its firewall accept clients; let the health check use the same port"
+	case f.Forward == table.NAT:
+		out.Reason = fmt.Sprintf("their connections go to %s by nat, and answers come back, but the handshake doesn't complete", reals)
+		out.Cure = "most likely a firewall drops the answers or what follows the SYN; " + firewall + ". Check its route to the clients, too"
+	default:
+		out.Reason = fmt.Sprintf("their connections to %s go to %s by %s, but the handshake doesn't complete", f.To, reals, f.Forward)
+		out.Cure = fmt.Sprintf("most likely the real server lacks the VIP %s, doesn't listen on it, drops the packets by rp_filter, "+
+			"or has no route to the clients: run \"ipvsd realserver status\" there. Otherwise a firewall drops packets; %s", f.To.Addr(), firewall)
+	}
+	return out
+}
+
+// recordClientFailures logs the start and the end of each failure, and writes them to the journal.
+func (d *Director) recordClientFailures(before, now clientFailures) {
+	for _, name := range slices.Sorted(maps.Keys(now)) {
+		if f := now[name]; before[name] == nil || before[name].Cure != f.Cure {
+			d.opts.Log.Error("clients fail", "virtual", name, "reason", f.Reason, "cure", f.Cure)
+			d.opts.Journal.Record(event.Event{
+				Kind: event.Clients, Virtual: name, After: "failing", Cause: f.Reason, Text: fmt.Sprintf("clients of %s fail: %s.", name, f.Reason),
+			})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if now[name] == nil {
+			d.opts.Log.Info("clients no longer fail", "virtual", name)
+			d.opts.Journal.Record(event.Event{
+				Kind: event.Clients, Virtual: name, Before: "failing", Text: fmt.Sprintf("clients of %s no longer fail on this director.", name),
+			})
+		}
+	}
+}

@@ -1,0 +1,258 @@
+package served
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// round is the input of one decision.
+type round struct {
+	now      time.Time
+	services []Service
+	arrivals arrivals
+	have     table.Have
+	table    lookup
+}
+
+// path is where clients connect to, and the real server that gets them. A service with a firewall mark has a path for
+// each port, so that a scan of its closed ports doesn't add up, and a port that works doesn't hide one that fails.
+type path struct {
+	to, real netip.AddrPort // real is zero for the way from the network into IPVS
+}
+
+// evidence is what became of the new connections on one path in one round.
+type evidence struct {
+	service table.ServiceKey
+	served  int
+	failed  []netip.AddrPort // the clients
+	cause   Cause
+	counted bool // the counters, from which the cause follows, have some of these packets
+}
+
+// change is the difference between two readings of a real server's counters. Only active and inactive are up to date;
+// the others lag by up to 2 s, and never change with net.ipv4.vs.run_estimation = 0.
+type change struct {
+	active, inactive        int64
+	conns, in, out, bytesIn uint64
+}
+
+func changeOf(before, now table.Counters) change {
+	c := change{active: int64(now.Active) - int64(before.Active), inactive: int64(now.Inactive) - int64(before.Inactive)}
+	if now.Conns >= before.Conns && now.PacketsIn >= before.PacketsIn && now.PacketsOut >= before.PacketsOut { // otherwise they were reset
+		c.conns, c.in, c.out = now.Conns-before.Conns, now.PacketsIn-before.PacketsIn, now.PacketsOut-before.PacketsOut
+		c.bytesIn = now.BytesIn - before.BytesIn
+	}
+	return c
+}
+
+// small reports whether the clients' packets are, on average, no larger than a SYN with all usual options.
+func (c change) small(f table.Family) bool {
+	if f == table.IPv6 {
+		return c.bytesIn <= 84*c.in
+	}
+	return c.bytesIn <= 64*c.in
+}
+
+// onePacketEach reports whether no client has sent more than its SYN.
+func (c change) onePacketEach() bool { return c.conns > 0 && c.in <= c.conns }
+
+// flooded reports whether a few connections with more packets are among many that have only one. If clients repeat their
+// SYN, there are more.
+func (c change) flooded() bool { return c.in > c.conns && 2*c.in < 3*c.conns }
+
+func (j *judge) change(r round, p table.Pair) change {
+	before, ok := j.counters[p]
+	if !ok {
+		return change{}
+	}
+	return changeOf(before, r.have.Reals[p])
+}
+
+// accepts reports whether IPVS has made a new connection for the service.
+func (j *judge) accepts(r round, key table.ServiceKey) bool {
+	for addr := range r.have.State[key].Reals {
+		if c := j.change(r, table.Pair{Service: key, Real: addr}); c.conns > 0 || c.active+c.inactive > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// hasClients reports whether clients of a service may be among the arrivals.
+func (r round) hasClients(key table.ServiceKey) bool {
+	switch key.Protocol {
+	case table.TCP:
+		if key.Addr.Port() != 0 {
+			return len(r.arrivals.clients[key.Addr]) > 0
+		}
+	case 0:
+	default:
+		return false
+	}
+	return len(r.arrivals.clients) > 0
+}
+
+// needsTable reports whether the counters leave a doubt that new connections are served. The kernel counts a half-open
+// connection as active, for a minute. So a real server whose new connections fail has at least as many active ones, and
+// either their number grows, or it gets nothing but SYNs.
+func (j *judge) needsTable(r round) bool {
+	for p := range j.streaks {
+		if len(r.arrivals.clients[p.to]) > 0 {
+			return true
+		}
+	}
+	for _, s := range r.services {
+		if !r.hasClients(s.Key) {
+			continue
+		}
+		accepts := j.accepts(r, s.Key)
+		if !accepts && s.Key.Addr.Port() != 0 {
+			return true
+		}
+		for addr := range r.have.State[s.Key].Reals {
+			pair := table.Pair{Service: s.Key, Real: addr}
+			c, active := j.change(r, pair), uint64(r.have.Reals[pair].Active)
+			grows := c.active > 0 && 2*uint64(c.active) >= c.conns
+			onlySYNs := c.small(s.Key.Family) && (c.conns > 0 || !accepts)
+			if active >= max(c.conns, 1) && (grows || onlySYNs) || c.onePacketEach() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// findReal returns the real server to which the kernel has sent a connection. The table doesn't name the virtual service.
+// Of several with a firewall mark, it is taken to be the one with the most active connections to that real server.
+func (r round) findReal(here map[table.ServiceKey]bool, marks []table.ServiceKey, p path) (best table.Pair, ok bool) {
+	byAddress := []table.ServiceKey{table.ByAddr(table.TCP, p.to), table.ByAddr(table.TCP, netip.AddrPortFrom(p.to.Addr(), 0))}
+	for _, key := range append(byAddress, marks...) {
+		for _, addr := range []netip.AddrPort{p.real, netip.AddrPortFrom(p.real.Addr(), 0)} {
+			pair := table.Pair{Service: key, Real: addr}
+			c, exists := r.have.Reals[pair]
+			if !exists || !here[key] || key.Family != table.FamilyOf(p.to.Addr()) {
+				continue
+			}
+			if key.Protocol != 0 {
+				return pair, true
+			}
+			if !ok || c.Active > r.have.Reals[best].Active {
+				best, ok = pair, true
+			}
+		}
+	}
+	return best, ok
+}
+
+// collect returns the evidence of a round.
+func (j *judge) collect(r round) map[path]evidence {
+	all := map[path]evidence{}
+	here := map[table.ServiceKey]bool{}
+	var marks []table.ServiceKey
+	for _, s := range r.services {
+		if here[s.Key] = true; s.Key.Protocol == 0 {
+			marks = append(marks, s.Key)
+		}
+	}
+	sampled := r.arrivals.partial || !r.table.whole
+	for f, conn := range r.table.found {
+		pair, ok := r.findReal(here, marks, path{f.to, conn.real})
+		if !ok {
+			continue
+		}
+		p, c := path{f.to, pair.Real}, j.change(r, pair)
+		e := all[p]
+		e.service, e.cause, e.counted = pair.Service, j.cause(r, pair), c.in > 0
+		closed := conn.state == "CLOSE" && isNAT(r, pair) // by the real server before the handshake, or by either side after it
+		switch {
+		case closed && c.conns == 0: // only the counters can tell, and they lag
+			continue
+		case closed && c.onePacketEach():
+			e.failed, e.cause = append(e.failed, f.from), Refused
+		case conn.state == "SYN_RECV" && !(sampled && c.flooded()):
+			e.failed = append(e.failed, f.from)
+		default:
+			e.served++
+		}
+		all[p] = e
+	}
+	for _, s := range r.services {
+		switch {
+		case s.Key.Protocol == table.UDP:
+			j.collectUDP(r, s, all)
+		case s.Key.Addr.Port() != 0 && r.hasClients(s.Key) && r.table.found != nil:
+			j.collectUnscheduled(r, s.Key, all)
+			if sampled {
+				j.collectFromCounters(r, s.Key, all)
+			}
+		}
+	}
+	return all
+}
+
+func isNAT(r round, p table.Pair) bool {
+	return r.have.State[p.Service].Reals[p.Real].Forward == table.NAT
+}
+
+func (j *judge) cause(r round, p table.Pair) Cause {
+	if isNAT(r, p) && j.change(r, p).out == 0 {
+		return NoAnswer
+	}
+	return Incomplete
+}
+
+// collectUnscheduled finds out whether the clients get as far as IPVS. A firewall may be meant to keep some of them out,
+// so this counts as a failure only while it lets none in.
+func (j *judge) collectUnscheduled(r round, key table.ServiceKey, all map[path]evidence) {
+	clients := r.arrivals.clients[key.Addr]
+	e := evidence{service: key, cause: NotScheduled, failed: clients}
+	if j.accepts(r, key) || slices.ContainsFunc(clients, func(from netip.AddrPort) bool { return r.table.found[flow{from, key.Addr}].state != "" }) {
+		e.served, e.failed = len(clients), nil
+	}
+	all[path{to: key.Addr}] = e
+}
+
+// collectFromCounters judges the real servers that are not in a sample of the connections. A sample is only needed on a
+// busy director, where the counters change enough to be clear.
+func (j *judge) collectFromCounters(r round, key table.ServiceKey, all map[path]evidence) {
+	clients := r.arrivals.clients[key.Addr]
+	if r.arrivals.scans[key.Addr] > len(clients) {
+		return
+	}
+	synSize := uint64(r.arrivals.sizes[key.Addr] / len(clients))
+	for addr := range r.have.State[key].Reals {
+		pair, p := table.Pair{Service: key, Real: addr}, path{key.Addr, addr}
+		c := j.change(r, pair)
+		if _, ok := all[p]; ok || c.conns == 0 {
+			continue
+		}
+		e := evidence{service: key, cause: j.cause(r, pair), counted: true, served: int(c.conns)}
+		noneClosed := uint64(r.have.Reals[pair].Active) >= c.conns && c.inactive <= 0
+		onlySYNs := c.small(key.Family) && c.bytesIn >= (synSize-2)*c.in // an ACK is at least 8 bytes smaller
+		if noneClosed && onlySYNs && !c.flooded() {
+			e.served, e.failed = 0, clients[:min(len(clients), int(c.conns))]
+		}
+		all[p] = e
+	}
+}
+
+// collectUDP compares requests and answers. Only nat shows the answers, and only some protocols have them: those that the
+// configuration names, and those that have answered most packets so far.
+func (j *judge) collectUDP(r round, s Service, all map[path]evidence) {
+	total := r.have.Services[s.Key]
+	for addr := range r.have.State[s.Key].Reals {
+		pair, p := table.Pair{Service: s.Key, Real: addr}, path{s.Key.Addr, addr}
+		c := j.change(r, pair)
+		_, failing := j.streaks[p]
+		switch {
+		case !isNAT(r, pair):
+		case c.out > 0:
+			all[p] = evidence{service: s.Key, served: 1}
+		case c.in > 0 && (s.Answers || failing || total.PacketsOut >= 10 && 4*total.PacketsOut >= total.PacketsIn):
+			all[p] = evidence{service: s.Key, cause: NoAnswer, failed: make([]netip.AddrPort, min(c.in, manyConnections))}
+		}
+	}
+}

@@ -1,0 +1,236 @@
+package served
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+var (
+	vip = netip.MustParseAddrPort("192.0.2.10:80")
+	web = table.ByAddr(table.TCP, vip)
+)
+
+func realServer(i int) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 80)
+}
+
+// simulation plays the kernel. A script has a word for each round; a word has a part for each real server, separated by
+// "/"; a part has a letter for each new connection:
+//
+//	o  served and closed       q  served, stays open and quiet    x  SYN without an answer     y  the same, repeated
+//	s  SYN scan                f  SYN without options             d  dropped before IPVS       r  refused, with nat
+//	X  a hundred times x       O  a hundred times o               -  nothing
+type simulation struct {
+	key      table.ServiceKey
+	forward  table.Forward
+	hidden   bool // the table is too large: the part that is read has none of the connections
+	frozen   bool // run_estimation = 0
+	scanning bool // each connection goes to another port
+	spread   bool // each connection comes from another address
+
+	counters map[table.Pair]table.Counters
+	n        uint16
+	reads    int // of the table
+	judge    judge
+}
+
+// connect adds a connection to the counters, and returns its packets and its state in the table.
+func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, state string) {
+	s.n++
+	syn := segment{from: netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), s.n), to: vip, size: 60}
+	if s.scanning {
+		syn.to = netip.AddrPortFrom(vip.Addr(), s.n)
+	}
+	if s.spread {
+		syn.from = netip.AddrPortFrom(netip.AddrFrom4([4]byte{198, 51, byte(s.n >> 8), byte(s.n)}), 1)
+	}
+	effect := map[rune]struct {
+		state          string
+		in, bytes, out uint64
+	}{
+		'o': {"FIN_WAIT", 6, 420, 5}, 'q': {"ESTABLISHED", 2, 112, 1}, 'x': {"SYN_RECV", 1, 60, 0}, 'y': {"SYN_RECV", 3, 180, 0},
+		's': {"SYN_RECV", 2, 100, 1}, 'f': {"SYN_RECV", 1, 40, 1}, 'r': {"CLOSE", 1, 60, 1},
+	}[kind]
+	switch effect.state {
+	case "":
+		return []segment{syn}, ""
+	case "ESTABLISHED", "SYN_RECV":
+		c.Active++
+	default:
+		c.Inactive++
+	}
+	if !s.frozen {
+		c.Conns, c.PacketsIn, c.BytesIn, c.PacketsOut = c.Conns+1, c.PacketsIn+effect.in, c.BytesIn+effect.bytes, c.PacketsOut+effect.out
+	}
+	if kind == 'f' {
+		syn.size = 0
+	}
+	if kind == 's' {
+		return []segment{syn, {from: syn.from, to: syn.to, seq: 1, reset: true}}, effect.state
+	}
+	return []segment{syn}, effect.state
+}
+
+// play returns a word for each round: "-", or the numbers of the real servers that are reported, or "!" for none.
+func (s *simulation) play(script string) (result string, last Failure) {
+	s.counters = map[table.Pair]table.Counters{}
+	var out []string
+	words := strings.Fields(script)
+	reals := map[netip.AddrPort]table.Real{}
+	for i := range strings.Count(words[0], "/") + 1 {
+		reals[realServer(i)] = table.Real{Addr: realServer(i), Forward: s.forward, Weight: 1}
+		s.counters[table.Pair{Service: s.key, Real: realServer(i)}] = table.Counters{}
+	}
+	many := strings.NewReplacer("X", strings.Repeat("x", 100), "O", strings.Repeat("o", 100), "-", "")
+	for n, word := range append([]string{"-"}, words...) {
+		var packets []segment
+		found := map[flow]connection{}
+		for i, part := range strings.Split(many.Replace(word), "/") {
+			pair := table.Pair{Service: s.key, Real: realServer(i)}
+			c := s.counters[pair]
+			for _, kind := range part {
+				sent, state := s.connect(kind, &c)
+				packets = append(packets, sent...)
+				if state != "" && !s.hidden && kind != 's' && kind != 'f' {
+					found[flow{sent[0].from, sent[0].to}] = connection{real: pair.Real, state: state}
+				}
+			}
+			s.counters[pair] = c
+		}
+		r := round{
+			now: time.Unix(0, 0).Add(time.Duration(n) * Interval), services: []Service{{Key: s.key}}, arrivals: sortArrivals(packets, false),
+			have: table.Have{State: table.State{s.key: {Reals: reals}}, Reals: maps.Clone(s.counters)},
+		}
+		if s.judge.needsTable(r) {
+			r.table = lookup{found, !s.hidden}
+			s.reads++
+		}
+		s.judge.update(r)
+		word = "-"
+		if f, ok := s.judge.failures()[s.key]; ok {
+			word, last = "!", f
+			for _, addr := range f.Reals {
+				word = strings.TrimPrefix(word, "!") + fmt.Sprint(addr.Addr().As4()[3])
+			}
+		}
+		out = append(out, word)
+	}
+	return strings.Join(out[1:], " "), last
+}
+
+func TestJudge(t *testing.T) {
+	dr, nat := simulation{key: web, forward: table.DR}, simulation{key: web, forward: table.NAT}
+	large, frozen, spread, mark := dr, dr, dr, dr
+	large.hidden, frozen.frozen, spread.spread, mark.key = true, true, true, table.ByMark(table.IPv4, 7)
+	scanned := mark
+	scanned.scanning = true
+	const never = ""
+	for _, tt := range []struct {
+		name         string
+		sim          simulation
+		script, want string
+		cause        Cause
+	}{
+		{"one of two fails and is repaired", dr, "o/o o/x o/x o/x o/x o/x o/xo o/o", "- - - - 1 1 - -", Incomplete},
+		{"fails again right after a repair", dr, "x x x x xxo o x x x x", "- - - 0 - - - - - 0", Incomplete},
+		{"clients repeat their SYN", dr, "y y y y", "- - - 0", Incomplete},
+		{"one client in 4 s", dr, "x - x - x", "- - - - 0", Incomplete},
+		{"each real server gets too few clients", dr, "x/-/-/- -/x/-/- -/-/x/- -/-/-/x", "- - - 0123", Incomplete},
+		{"the clients give up", dr, "x x x x" + strings.Repeat(" -", 16), "- - -" + strings.Repeat(" 0", 16) + " -", Incomplete},
+		{"many addresses", spread, "x x x x x x", "- - - - - 0", Incomplete},
+		{"firewall mark", mark, "o/x o/x o/x o/x o/o", "- - - 1 -", Incomplete},
+		{"frozen counters", frozen, "o/x o/x o/x o/x o/o", "- - - 1 -", Incomplete},
+		{"large table", large, "O/X O/X O/X O/X O/O", "- - - 1 -", Incomplete},
+		{"large table, repeated SYNs", large, "oo/yy oo/yy oo/yy oo/yy", "- - - 1", Incomplete},
+		{"nat without answers", nat, "x x x x o", "- - - 0 -", NoAnswer},
+		{"nat refuses", nat, "o/r o/r o/r o/r o/o", "- - - 1 -", Refused},
+		{"closed port", dr, "o d d d d o", "- - - - ! -", NotScheduled},
+		{"a failure during a flood", dr, "Xo Xo Xo X X X X", "- - - - - - 0", Incomplete},
+
+		{"idle", dr, "- - - - - -", never, 0},
+		{"a short outage", dr, "o X X X o o", never, 0},
+		{"sporadic SYNs", dr, "x - - - - - - - x - - - - - - - x - - - - - - - x", never, 0},
+		{"quiet connections", dr, "q q q q q q", never, 0},
+		{"quiet connections, large table", large, "qq qq qq qq qq qq", never, 0},
+		{"SYN scan", dr, "ss ss ss ss ss ss", never, 0},
+		{"SYN scan whose last reset is late", dr, "ssx ssx ssx ssx ssx", never, 0},
+		{"scan of the closed ports behind a mark", scanned, "X X X X X X", never, 0},
+		{"flood without options", dr, "ff ff ff ff ff ff", never, 0},
+		{"flood beside few clients", dr, "Xo/X Xo/X Xo/X Xo/X X/X Xo/X Xo/X", never, 0},
+		{"flood beside one client in 4 s", dr, "X Xo X Xo X Xo X Xo", never, 0},
+		{"flood beside clients, large table", large, "Xo Xo Xo Xo Xo Xo", never, 0},
+		{"a firewall keeps some out", dr, "do do do do do do", never, 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got, failure := tt.sim.play(tt.script)
+			if tt.want == never {
+				tt.want = strings.TrimSpace(strings.Repeat("- ", len(strings.Fields(tt.script))))
+			}
+			if got != tt.want || failure.Cause != tt.cause {
+				t.Errorf("%s\n got %s, cause %d\nwant %s, cause %d", tt.script, got, failure.Cause, tt.want, tt.cause)
+			}
+		})
+	}
+}
+
+func TestServedClientsNeedNoTable(t *testing.T) {
+	s := simulation{key: web, forward: table.DR}
+	if s.play("O/O o/- -/- ooq/oo ss/ff"); s.reads > 0 {
+		t.Errorf("the table was read %d times", s.reads)
+	}
+}
+
+func TestJudgeUDP(t *testing.T) {
+	key := table.ByAddr(table.UDP, vip)
+	pair := table.Pair{Service: key, Real: realServer(0)}
+	for _, tt := range []struct {
+		name     string
+		forward  table.Forward
+		answers  bool
+		answered int // rounds before the answers stop
+		want     bool
+	}{
+		{"one way", table.NAT, false, 0, false},
+		{"has answered", table.NAT, false, 2, true},
+		{"known to answer", table.NAT, true, 0, true},
+		{"answers", table.NAT, true, 30, false},
+		{"dr", table.DR, true, 0, false},
+	} {
+		var j judge
+		var c table.Counters
+		for n := range 30 {
+			if c.PacketsIn += 10; n < tt.answered {
+				c.PacketsOut += 10
+			}
+			j.update(round{now: time.Unix(int64(2*n), 0), services: []Service{{key, tt.answers}}, have: table.Have{
+				State: table.State{key: {Reals: map[netip.AddrPort]table.Real{pair.Real: {Forward: tt.forward, Weight: 1}}}},
+				Reals: map[table.Pair]table.Counters{pair: c}, Services: map[table.ServiceKey]table.Counters{key: c},
+			}})
+		}
+		if _, got := j.failures()[key]; got != tt.want {
+			t.Errorf("%s: failure %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// BenchmarkRound is the decision for 1,000 real servers that all serve.
+func BenchmarkRound(b *testing.B) {
+	r := round{services: []Service{{Key: web}}, have: table.Have{State: table.State{web: {Reals: map[netip.AddrPort]table.Real{}}}}}
+	r.arrivals = sortArrivals([]segment{{to: vip, size: 60}}, true)
+	var j judge
+	for n := uint64(0); b.Loop(); n++ {
+		r.have.Reals = make(map[table.Pair]table.Counters, 1000)
+		for i := range 1000 {
+			r.have.State[web].Reals[realServer(i)] = table.Real{Weight: 1}
+			r.have.Reals[table.Pair{Service: web, Real: realServer(i)}] = table.Counters{Conns: n, PacketsIn: 6 * n, BytesIn: 600 * n}
+		}
+		j.needsTable(r)
+		j.update(r)
+	}
+}

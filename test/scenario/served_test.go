@@ -1,0 +1,317 @@
+package scenario
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// noticeWithin is the time after which a failure of clients must be a problem.
+const noticeWithin = 15 * time.Second
+
+// servedFarm is a farm with one virtual service "web" and two real servers, whose checks ask their own addresses.
+type servedFarm struct {
+	*farm
+	ipv6 bool
+	vip  string
+}
+
+// newServedFarm starts the director. selector has the keys that select the packets; "": the VIP and port 80.
+func newServedFarm(t *testing.T, method string, ipv6 bool, selector string) *servedFarm {
+	t.Helper()
+	f := &servedFarm{farm: newFarm(t, 2), ipv6: ipv6, vip: vip4}
+	if ipv6 {
+		f.vip = vip6
+	}
+	f.webs()
+	if method == "nat" {
+		f.behind()
+	} else {
+		f.setup(method, f.vip)
+	}
+	if selector == "" {
+		selector = fmt.Sprintf("[[virtual]]\naddress = %q", target(f.vip, 80))
+	}
+	address := func(i int) string { return netip.MustParseAddrPort(f.node(i, ipv6)).Addr().String() }
+	f.start(fmt.Sprintf("%s\nname = \"web\"\nscheduler = \"rr\"\nforward = %q\nreal = [{ address = %q }, { address = %q }]\n"+
+		"check = { type = \"connect\", port = 80, interval = \"5s\" }\n", selector, method, address(0), address(1)))
+	return f
+}
+
+func (f *servedFarm) url() string { return "http://" + target(f.vip, 80) + "/" }
+
+func (f *servedFarm) iptables(h *lab.Host, rule string) {
+	f.t.Helper()
+	program := "iptables"
+	if f.ipv6 {
+		program = "ip6tables"
+	}
+	h.Run(append([]string{program}, strings.Fields(rule)...)...)
+}
+
+// poll reports whether ok returns true within a time. It asks only twice a second, because a status is expensive in the lab.
+func poll(limit time.Duration, ok func() bool) bool {
+	for end := time.Now().Add(limit); !ok(); time.Sleep(500 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitClientFailure waits until the clients of the first virtual service fail on exactly these real servers.
+func (f *farm) awaitClientFailure(reason string, reals ...string) {
+	f.t.Helper()
+	began := time.Now()
+	var got *status.ClientFailure
+	if !poll(noticeWithin, func() bool {
+		got = f.status().Virtuals[0].ClientsFail
+		return got != nil && slices.Equal(got.Reals, reals) && strings.Contains(got.Reason, reason)
+	}) {
+		f.t.Fatalf("want clients to fail on %v because %q, got %+v", reals, reason, got)
+	}
+	f.t.Logf("noticed after %v: %s", time.Since(began).Round(100*time.Millisecond), got.Reason)
+}
+
+// awaitGreen waits until clients no longer fail, and checks that the status has no other problem.
+func (f *farm) awaitGreen() {
+	f.t.Helper()
+	if !poll(noticeWithin, func() bool { return f.status().Virtuals[0].ClientsFail == nil }) {
+		f.t.Fatalf("the clients are served again, but: %+v", f.status().Virtuals[0].ClientsFail)
+	}
+	if out, code := f.try("status", "--socket", f.socket()); code != 0 {
+		f.t.Errorf("status: exit %d\n%s", code, out)
+	}
+}
+
+// TestClientsFailByNAT has real servers whose answers bypass the director. Everything that an operator looks at says so.
+func TestClientsFailByNAT(t *testing.T) {
+	f := newServedFarm(t, "nat", false, "")
+	for _, h := range f.nodes {
+		h.Run("ip", "route", "flush", "table", "100")
+	}
+	load := f.client.Load(f.url(), lab.Every(200*time.Millisecond))
+	f.awaitClientFailure("no answers come back", f.node(0, false), f.node(1, false))
+	if r := load.Report(); r.OK > 0 {
+		t.Errorf("clients are served: %v", r)
+	}
+	for _, tt := range []struct {
+		args, want string
+		code       int
+	}{
+		{"status", "Problems:\n  web: clients fail: ", 2},
+		{"status", "make it the gateway of the real servers, or set snat", 2},
+		{"status --json", `"clients_fail"`, 2},
+		{"explain", "Clients of web have failed since", 0},
+		{"explain 192.168.0.101", "set snat", 0},
+	} {
+		if out, code := f.try(append(strings.Fields(tt.args), "--socket", f.socket())...); code != tt.code || !strings.Contains(out, tt.want) {
+			t.Errorf("%s: exit %d, want %d and %q:\n%s", tt.args, code, tt.code, tt.want, out)
+		}
+	}
+	if page, err := f.director.Get("http://127.0.0.1:9117/metrics", time.Second); !strings.Contains(page, `ipvsd_virtual_clients_failing{virtual="web"} 1`) {
+		t.Errorf("the metric is not 1: %v\n%s", err, page)
+	}
+	for _, h := range f.nodes {
+		h.Run("ip", "route", "add", "192.168.0.1/32", "via", "192.168.0.103", "table", "100")
+	}
+	f.awaitGreen()
+	if log := f.proc.Output(); strings.Count(log, `msg="clients fail"`) != 1 || strings.Count(log, `msg="clients no longer fail"`) != 1 {
+		t.Error("want one log line for the start and one for the end")
+	}
+}
+
+// TestClientsFail breaks the way of the clients, but not that of the checks, and repairs it.
+func TestClientsFail(t *testing.T) {
+	long(t)
+	const incomplete, unscheduled = "handshake doesn't complete", "IPVS gets none"
+	type fault func(f *servedFarm) (repair func())
+	// firewall adds a rule on the director (-1) or on a real server.
+	firewall := func(node int, rule string) fault {
+		return func(f *servedFarm) func() {
+			h := f.director
+			if node >= 0 {
+				h = f.nodes[node]
+			}
+			rule := strings.ReplaceAll(rule, "VIP", f.vip)
+			f.iptables(h, "-I "+rule)
+			return func() { f.iptables(h, "-D "+rule) }
+		}
+	}
+	noVIP := func(f *servedFarm) func() {
+		f.nodes[0].Run("ip", "address", "flush", "to", f.vip)
+		return func() { f.nodes[0].Run(os.Getenv(binaryVar), "realserver", "setup", "--vip", f.vip) }
+	}
+	noWayBack := func(f *servedFarm) func() {
+		client := f.client.Addr(map[bool]string{false: "4", true: "6"}[f.ipv6]).String()
+		f.nodes[1].Run("ip", "route", "add", "blackhole", client)
+		return func() { f.nodes[1].Run("ip", "route", "del", "blackhole", client) }
+	}
+	const mark = "[[vip]]\naddress = \"192.168.0.105\"\ninterface = \"eth0\"\n[[virtual]]\nfwmark = 7\nfamily = \"ipv4\""
+	for _, tt := range []struct {
+		name, method, selector string
+		ipv6                   bool
+		every, patience        time.Duration
+		hurt                   fault
+		reason                 string
+		reals                  []int
+	}{
+		{"one lacks the VIP, few impatient clients", "dr", "", false, time.Second, 300 * time.Millisecond, noVIP, incomplete, []int{0}},
+		{"one refuses on the VIP", "dr", "", true, 100 * time.Millisecond, time.Second, firewall(1, "INPUT -d VIP -p tcp -j REJECT --reject-with tcp-reset"), incomplete, []int{1}},
+		{"one has no way back, patient clients", "tun", "", true, time.Second, 5 * time.Second, noWayBack, incomplete, []int{1}},
+		{"firewall mark", "dr", mark, false, 500 * time.Millisecond, time.Second, noVIP, incomplete, []int{0}},
+		{"only the SYN passes", "dr", "", false, 500 * time.Millisecond, time.Second, firewall(-1, "INPUT -d VIP -p tcp ! --syn -j DROP"), incomplete, []int{0, 1}},
+		{"the port is closed", "dr", "", false, time.Second, time.Second, firewall(-1, "INPUT -d VIP -p tcp -j DROP"), unscheduled, nil},
+		{"answers are dropped", "nat", "", true, time.Second, time.Second, firewall(-1, "FORWARD -j DROP"), "no answers", []int{0, 1}},
+		{"one refuses clients", "nat", "", false, 200 * time.Millisecond, time.Second, firewall(0, "INPUT -s 192.168.0.1 -p tcp -j REJECT --reject-with tcp-reset"), "refused", []int{0}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f := newServedFarm(t, tt.method, tt.ipv6, tt.selector)
+			if tt.selector == mark {
+				f.iptables(f.director, "-t mangle -A PREROUTING -d "+vip4+" -j MARK --set-mark 7")
+			}
+			load := f.client.Load(f.url(), lab.Every(tt.every), lab.Deadline(tt.patience))
+			time.Sleep(3 * time.Second)
+			noneFailed(t, load.Report())
+			repair := tt.hurt(f)
+			var reals []string
+			for _, i := range tt.reals {
+				reals = append(reals, f.status().Virtuals[0].Reals[i].Address)
+			}
+			f.awaitClientFailure(tt.reason, reals...)
+			if r := load.Report(); len(r.Failed) == 0 {
+				t.Errorf("no client has failed: %v", r)
+			}
+			repair()
+			f.awaitGreen()
+		})
+	}
+}
+
+// TestClientsFailInLargeTable has more connections than the director reads.
+func TestClientsFailInLargeTable(t *testing.T) {
+	long(t)
+	f := newServedFarm(t, "dr", false, "")
+	f.director.Run("ipvsadm", "--start-daemon", "backup", "--syncid", "1", "--mcast-interface", "eth0")
+	f.client.FillTables(netip.MustParseAddrPort(vip4+":80"), netip.MustParseAddrPort(f.node(0, false)), func() bool {
+		return real(f.status(), "web", f.node(0, false)).Active > 100_000
+	})
+	f.client.Load(f.url(), lab.Every(100*time.Millisecond))
+	time.Sleep(3 * time.Second)
+	f.iptables(f.nodes[0], "-I INPUT -d "+vip4+" -j DROP")
+	f.awaitClientFailure("handshake", f.node(0, false))
+	f.iptables(f.nodes[0], "-F")
+	f.awaitGreen()
+}
+
+// TestUDPClientsFail has a service that has answered, and one that never does.
+func TestUDPClientsFail(t *testing.T) {
+	long(t)
+	f := newFarm(t, 1)
+	f.behind()
+	f.nodes[0].Echo("udp", "192.168.0.101:7", "web1")
+	syslog, err := f.nodes[0].ListenPacket("udp", ":514")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syslog.Close()
+	const service = "[[virtual]]\naddress = \"192.168.0.105:%d\"\nprotocol = \"udp\"\nforward = \"nat\"\nreal = [{ address = \"192.168.0.101\" }]\n"
+	f.start(fmt.Sprintf(service, 7) + fmt.Sprintf(service, 514))
+	load := f.client.Load("udp://192.168.0.105:7", lab.Every(200*time.Millisecond))
+	f.client.Load("udp://192.168.0.105:514", lab.Every(200*time.Millisecond))
+	time.Sleep(6 * time.Second)
+	noneFailed(t, load.Report())
+	f.director.Run("iptables", "-I", "FORWARD", "-j", "DROP")
+	f.awaitClientFailure("no answers", "192.168.0.101:7")
+	f.director.Run("iptables", "-F")
+	f.awaitGreen()
+	if strings.Count(f.proc.Output(), `msg="clients fail"`) != 1 {
+		t.Error("want only the service that answers in the log")
+	}
+}
+
+// sendSYNs sends bare SYN packets to the VIP, each from the next port, until stop is called. The client's kernel resets
+// the answers, unless its firewall drops them. With options, the packets look like those of Linux.
+func sendSYNs(t *testing.T, from *lab.Host, port uint16, every time.Duration, options bool) (stop func()) {
+	t.Helper()
+	conn, err := from.ListenPacket("ip4:tcp", "0.0.0.0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	be, to := binary.BigEndian, net.ParseIP(vip4).To4()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ; ; port++ {
+			syn := []byte{0, 0, 0, 80, 0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0xff, 0xff, 0, 0, 0, 0, 2, 4, 5, 0xb4}
+			if options {
+				syn = append(syn, 4, 2, 8, 10, 0, 0, 0, 1, 0, 0, 0, 0, 1, 3, 3, 7)
+			}
+			be.PutUint16(syn, port)
+			syn[12] = byte(len(syn) / 4 << 4)
+			var sum uint32
+			for word := range slices.Chunk(slices.Concat(from.Addr("4").AsSlice(), to, []byte{0, 6, 0, byte(len(syn))}, syn), 2) {
+				sum += uint32(be.Uint16(word))
+			}
+			be.PutUint16(syn[16:], 0xffff-uint16(sum%0xffff))
+			if _, err := conn.WriteTo(syn, &net.IPAddr{IP: to}); err != nil {
+				return
+			}
+			time.Sleep(every)
+		}
+	}()
+	return func() { conn.Close(); <-done }
+}
+
+// TestNoiseIsNoFailure sends what looks like failing clients in the kernel's counters. The log never says that they fail.
+func TestNoiseIsNoFailure(t *testing.T) {
+	long(t)
+	f := newServedFarm(t, "dr", false, "")
+	noise := f.net.Host("noise", "192.168.0.2/24")
+	during := func(what string, stop func()) {
+		t.Helper()
+		before := f.status().Virtuals[0].Counters.Connections
+		time.Sleep(noticeWithin)
+		stop()
+		if n := f.status().Virtuals[0].Counters.Connections - before; n < 10 || strings.Contains(f.proc.Output(), "clients fail") {
+			t.Fatalf("%s, %d connections: want 10 or more, and no failure in the log", what, n)
+		}
+	}
+	// dial connects every second, and closes the connections at once or at the end.
+	dial := func(keep bool) (stop func()) {
+		end := make(chan struct{})
+		go func() {
+			for {
+				if c, err := noise.Dial("tcp", vip4+":80", time.Second); err == nil && keep {
+					defer c.Close()
+				} else if err == nil {
+					c.Close()
+				}
+				select {
+				case <-end:
+					return
+				case <-time.After(time.Second):
+				}
+			}
+		}()
+		return func() { close(end) }
+	}
+	during("quiet connections", dial(true))
+	during("connect scan", dial(false))
+	during("SYN scan", sendSYNs(t, noise, 1000, 200*time.Millisecond, false))
+	during("SYN scan with options", sendSYNs(t, noise, 2000, 200*time.Millisecond, true))
+	noise.Run("iptables", "-I", "INPUT", "-p", "tcp", "-j", "DROP")
+	load := f.client.Load(f.url(), lab.Every(time.Second))
+	during("SYN flood", sendSYNs(t, noise, 3000, 50*time.Millisecond, false))
+	during("SYN flood with options", sendSYNs(t, noise, 4000, 50*time.Millisecond, true))
+	noneFailed(t, load.Stop())
+}
