@@ -23,6 +23,7 @@ var arrows = map[string][]string{
 	},
 	"director": {
 		"checker", "cluster", "cluster/core", "cluster/worker", "director/config", "director/discovery", "director/event", "director/member",
+		"director/internal/served",
 		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/api":                       {"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout", "director/status"},
@@ -37,6 +38,7 @@ var arrows = map[string][]string{
 		"director/table", "realserver", "realserver/host",
 	},
 	"director/event":                {"cluster/worker", "director/table"},
+	"director/internal/served":      {"cluster/vip", "cluster/worker", "director/table", "realserver/host"},
 	"director/ipvs":                 {"director/table", "realserver/host"},
 	"director/ipvs/ipvstest":        {"director/table"},
 	"director/ipvs/syncd":           {"cluster/worker", "director/table", "realserver/host"},
