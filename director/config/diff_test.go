@@ -266,7 +266,7 @@ func TestDiffMissesNothing(t *testing.T) {
 		silent := strings.HasSuffix(path, "Line") || path == ".File" || path == ".Hash" || path == ".IncludedHash" || strings.HasPrefix(path, ".Text[") || strings.HasSuffix(path, ".Check.Mark") ||
 			strings.HasPrefix(path, ".Note.") || strings.HasSuffix(path, ".QuiescentDefault") || strings.HasSuffix(path, ".HeldByAll") ||
 			strings.HasSuffix(path, ".Check.Capabilities") || // told as [director] inherit_capabilities
-			strings.HasSuffix(path, ".Check.Own") || strings.HasSuffix(path, ".Check.Near") || // set only for tracks, at run time
+			strings.HasPrefix(path, ".Virtuals") && (strings.HasSuffix(path, ".Own") || strings.HasSuffix(path, ".Near")) || // only tracks have them
 			strings.HasSuffix(path, ".Origin.Source") // never in a file
 		if told := len(Diff(before, after)) > 0; told == silent {
 			t.Errorf("%s changed: told %v", path, told)
