@@ -138,7 +138,7 @@ func (o *doctorOptions) ask(ctx context.Context) (a doctor.Request, unseen []str
 	a.Network = true
 	switch st, err := api.NewClient(o.socket).Status(ctx); {
 	case err == nil:
-		a.PID = st.PID
+		a.PID, a.Virtuals = st.PID, st.Virtuals
 		if !o.named {
 			o.file = st.Config.File
 		}

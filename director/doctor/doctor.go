@@ -14,7 +14,7 @@
 //     configuration file
 //   - interfaces_and_tunnels.go: interfaces, rp_filter, ICMP redirects, tunnel MTU, and the setup of a real server
 //   - routes.go: missing routes, and answers that bypass the director; ftp.go: passive FTP through nat;
-//     local_clients.go: programs on the director that connect to a VIP
+//     local_clients.go: programs on the director that connect to a VIP; clients.go: clients that fail
 //   - routing_daemon.go: addresses that all directors have: whether BIRD or FRR announces them, and their subnet
 //   - fix.go: what --fix changes, and how to make it last (cmd/ipvsd/doctor.go prints it); periodic.go: how often the
 //     daemon repeats the checks, and those that ask the network
@@ -64,6 +64,7 @@ type Check struct {
 func Checks() []Check {
 	return []Check{
 		{"file", Error, "the configuration has errors: a reload is refused, and with most of them a director doesn't start", false, fileMistakes},
+		{clientsCheck, Error, "the running director sees that the connections of clients arrive, but don't complete or get no answers", false, failingClients},
 		{"kernel", Error, "the kernel is older than 4.18: a director doesn't recognize its own addresses after a crash", false, oldKernel},
 		{"module", Error, "the module ip_vs is not loaded: nothing is balanced", true, missingModule},
 		{"scheduler", Error, "this kernel lacks a configured scheduler or persistence engine: the virtual services that use it can't be created", false, missingScheduler},

@@ -14,6 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver"
@@ -39,6 +40,14 @@ func TestDiagnose(t *testing.T) {
 			},
 			[]string{"file a.toml: edit the file; `ipvsd config check -c a.toml` checks it again", "file a.toml:3: edit the file; `ipvsd config check -c a.toml` checks it again"},
 			"empty",
+		},
+
+		{
+			"clients fail", func(f *Facts) {
+				f.running = []status.Virtual{{Name: "fine"}, {Name: "web", ClientsFail: &status.ClientFailure{Reason: "no answers", Cure: "set snat"}}}
+			},
+			[]string{"clients web: set snat"},
+			"no answers",
 		},
 
 		{"kernel 4.18", func(f *Facts) { f.Host.KernelMajor, f.Host.KernelMinor = 4, 18 }, nil, ""},

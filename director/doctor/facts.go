@@ -10,6 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/member"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/realserver"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -54,6 +55,7 @@ type Facts struct {
 	addresses []netip.Addr          // virtual addresses in the configuration file that one director has
 	places    map[netip.Addr]string // interface name of each virtual address
 
+	running    []status.Virtual // as the running director reports them
 	missing    routeFacts
 	localPaths []localPath
 	ftp        ftpFacts

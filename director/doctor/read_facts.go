@@ -19,6 +19,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver"
@@ -43,6 +44,7 @@ type Request struct {
 	Mistakes []config.Problem // mistakes in the configuration file
 	PID      int              // of the running director; 0: none was found
 	Network  bool             // probe the network for the virtual addresses and the clocks of the other directors
+	Virtuals []status.Virtual // from the status of the running director; nil: it was not asked
 }
 
 // SetsItself reports whether the director sets the sysctls of this check when it starts.
@@ -54,7 +56,10 @@ func (a Request) SetsItself(check string) bool {
 // Network it takes about 300 ms for each interface that has virtual addresses, without
 // it a few milliseconds. It also asks the real servers of FTP services with nat, if there are any.
 func (s Sources) Gather(ctx context.Context, a Request) Facts {
-	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID}
+	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID, running: a.Virtuals}
+	if a.Virtuals == nil {
+		f.Blind = append(f.Blind, clientsCheck)
+	}
 	f.discovered()
 	s.kernel(&f)
 	s.sysctls(&f)

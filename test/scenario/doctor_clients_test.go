@@ -161,3 +161,28 @@ func TestDoctorRoutes(t *testing.T) {
 	f.reload(file(vip4 + "/24"))
 	look().has("the VIP has a subnet")
 }
+
+// TestDoctorNATBypass: real servers with nat answer the client directly. Turning redirects off
+// doesn't help, and the doctor goes on saying what does until the client is served.
+func TestDoctorNATBypass(t *testing.T) {
+	long(t)
+	f := newFarm(t, 1)
+	f.webs()
+	f.start(quick(`forward = "nat"`, rs1))
+	look := func(more ...string) diagnosis {
+		return examine(t, f.director, append([]string{"-c", f.file(), "--socket", f.socket()}, more...)...)
+	}
+	if _, cure := look("--fix").finding("nat-bypass"); !strings.Contains(cure, "snat = true") {
+		t.Errorf("before the first client: cure %q", cure)
+	}
+	f.client.Load("http://"+vip4+"/", lab.Every(500*time.Millisecond))
+	f.eventually(15*time.Second, "clients fail", func(s status.Status) bool { return s.Virtuals[0].ClientsFail != nil })
+	d := look("--fix")
+	d.has("answers bypass the director", "clients web")
+	if reason, cure := d.finding("clients"); !strings.Contains(reason, "no answers") || !strings.Contains(cure, "gateway") {
+		t.Errorf("reason %q, cure %q", reason, cure)
+	}
+	f.behind()
+	f.eventually(15*time.Second, "clients are served", func(s status.Status) bool { return s.Virtuals[0].ClientsFail == nil })
+	look().has("answers pass the director")
+}

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,7 +81,7 @@ func (f *ftpFarm) fetches(want bool, mode, address string) {
 	f.t.Helper()
 	for range 2 {
 		out, err := f.client.Try("curl", "-gsS", "-m", "3", "--no-ftp-skip-pasv-ip", mode, "ftp://"+address+"/name")
-		if got := err == nil && strings.HasPrefix(out, "ftp"); got != want {
+		if got := err == nil && slices.ContainsFunc(f.nodes, func(h *lab.Host) bool { return h.Name == out }); got != want {
 			f.t.Fatalf("curl %s %s: %q, %v; want success: %v", mode, address, out, err, want)
 		}
 	}
@@ -144,4 +145,21 @@ func TestFTPOtherPort(t *testing.T) {
 	f.fetches(true, pasv, address)
 	f.fetches(true, epsv, address)
 	f.look().has("cured")
+}
+
+// TestFTPDirectRouting: passive FTP needs persistence, and `ipvsd config check` says so.
+func TestFTPDirectRouting(t *testing.T) {
+	long(t)
+	f := &ftpFarm{farm: newFarm(t, 2)}
+	f.setup("dr", vip4)
+	f.serve("listen=YES")
+	for _, persistence := range []string{"0s", "5m"} {
+		f.run(fmt.Sprintf("[[virtual]]\naddress = \"%s:21\"\npersistence = %q\nreal = [{ %s }, { %s }]\n", vip4, persistence, rs1, rs2))
+		works := persistence != "0s"
+		f.fetches(works, pasv, vip4)
+		if out, code := f.try("config", "check", "-c", f.file()); code != 0 || strings.Contains(out, "add persistence") == works {
+			t.Errorf("persistence %s: config check: exit %d\n%s", persistence, code, out)
+		}
+		f.proc.Kill()
+	}
 }
