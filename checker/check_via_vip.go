@@ -77,12 +77,16 @@ const portTries = 16
 
 // openMarked is like open, for a target that is an address of the virtual service.
 func (e *env) openMarked(ctx context.Context, protocol int, spec *Spec, target netip.AddrPort, until time.Time) (*socket, error) {
-	from, err := ownAddress(spec, target.Addr())
+	vrf, err := e.vrfs.of(spec, spec.Via.Addr())
+	if err != nil {
+		return nil, err
+	}
+	from, err := ownAddress(spec, vrf, target.Addr())
 	if err != nil {
 		return nil, err
 	}
 	for range portTries {
-		fd, err := dial(protocol, spec.Mark, from, target)
+		fd, err := dial(protocol, spec.Mark, vrf, from, target)
 		if err != nil {
 			return nil, connectError(target.Addr(), err)
 		}
@@ -113,12 +117,12 @@ func connectError(to netip.Addr, err error) error {
 // ownAddress returns the source address that the director uses for packets to the real
 // server. While the director holds the virtual address, the kernel would choose that
 // address as the source for connections to it, and no answer would arrive.
-func ownAddress(spec *Spec, virtual netip.Addr) (netip.Addr, error) {
+func ownAddress(spec *Spec, vrf string, virtual netip.Addr) (netip.Addr, error) {
 	if spec.Source.IsValid() {
 		return spec.Source, nil
 	}
 	real := spec.Via.Addr()
-	fd, err := dial(unix.IPPROTO_UDP, 0, netip.Addr{}, netip.AddrPortFrom(real, 9)) // sends no packet; the port does not matter
+	fd, err := dial(unix.IPPROTO_UDP, 0, vrf, netip.Addr{}, netip.AddrPortFrom(real, 9)) // sends no packet; the port does not matter
 	if err != nil {
 		return netip.Addr{}, err
 	}

@@ -11,7 +11,7 @@ var connectKind = kind{
 	fill: func(s *Spec) { s.Protocol = or(s.Protocol, "tcp") },
 	build: func(s *Spec, with buildContext) (probe, error) {
 		if s.Protocol == "udp" {
-			return newPingProbe(s, with.pings), nil
+			return newPingProbe(s, with.env), nil
 		}
 		return &connectProbe{s, with.env}, nil
 	},

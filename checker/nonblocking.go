@@ -116,7 +116,7 @@ func (s *schedule) connect(ctx context.Context, j *sharedCheck) error {
 		s.reactor = r
 		s.running.Go(func() { r.wait(ctx, s.ready) })
 	}
-	fd, err := dial(unix.IPPROTO_TCP, 0, j.spec.Source, j.target)
+	fd, err := s.env.dial(unix.IPPROTO_TCP, j.spec, j.target)
 	if err != nil {
 		return err
 	}

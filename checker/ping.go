@@ -14,25 +14,27 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 var pingKind = kind{
 	typ:    Ping,
 	target: portless,
-	build:  func(s *Spec, with buildContext) (probe, error) { return newPingProbe(s, with.pings), nil },
+	build:  func(s *Spec, with buildContext) (probe, error) { return newPingProbe(s, with.env), nil },
 }
 
 // pingProbe sends ICMP echo requests until it receives a reply or the timeout ends. One
 // lost packet does not make the check fail.
 type pingProbe struct {
 	spec  *Spec
-	pings *pinger
+	env   *env
 	every time.Duration // time between two requests
 	ok    string
 }
 
-func newPingProbe(spec *Spec, pings *pinger) *pingProbe {
-	p := &pingProbe{spec: spec, pings: pings, every: min(spec.Timeout/3, time.Second), ok: "echo reply"}
+func newPingProbe(spec *Spec, env *env) *pingProbe {
+	p := &pingProbe{spec: spec, env: env, every: min(spec.Timeout/3, time.Second), ok: "echo reply"}
 	if spec.Type == Connect {
 		p.ok = "echo reply (UDP has no handshake: a ping instead)"
 	}
@@ -42,7 +44,14 @@ func newPingProbe(spec *Spec, pings *pinger) *pingProbe {
 func (p *pingProbe) check(ctx context.Context, t *transcript) Result {
 	addr := p.spec.Target.Addr().Unmap()
 	t.note("ping %s every %s, timeout %s", addr, p.every, p.spec.Timeout)
-	socket, err := p.pings.socket(addr)
+	vrf, err := p.env.vrfs.of(p.spec, addr)
+	if err != nil {
+		return failed(err, connecting, p.spec.Timeout)
+	}
+	socket, err := p.env.pings.socket(pingKey{addr.Is6(), vrf})
+	if err == nil && vrf != "" {
+		err = host.BindToDevice(socket.conn, vrf) // each time: the VRF may have been created again
+	}
 	if err != nil {
 		return void(err.Error())
 	}
@@ -100,24 +109,29 @@ func unreachable(v6 bool, code byte, from netip.Addr) string {
 	return what
 }
 
-// pinger holds one ICMP socket per address family, which is opened on first use. All
+// pinger holds one ICMP socket per address family and VRF, opened on first use. All
 // checks share it, because each additional raw socket would receive a copy of every
 // reply. One goroutine per socket reads the replies and notifies the waiting checks.
 type pinger struct {
 	mu      sync.Mutex
-	sockets map[bool]*pingSocket // by whether it is for IPv6
+	sockets map[pingKey]*pingSocket
 	readers sync.WaitGroup
 }
 
-func (p *pinger) socket(addr netip.Addr) (*pingSocket, error) {
+type pingKey struct {
+	v6  bool
+	vrf string
+}
+
+func (p *pinger) socket(key pingKey) (*pingSocket, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s := p.sockets[addr.Is6()]; s != nil {
+	if s := p.sockets[key]; s != nil {
 		return s, nil
 	}
-	s, err := openPing(addr.Is6())
+	s, err := openPing(key.v6)
 	if err == nil {
-		p.sockets[addr.Is6()] = s
+		p.sockets[key] = s
 		p.readers.Go(s.read)
 	}
 	return s, err

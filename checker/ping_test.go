@@ -41,7 +41,7 @@ func TestPingLoopback(t *testing.T) {
 // TestPingMany shares one socket among many checks at once.
 func TestPingMany(t *testing.T) {
 	mayPing(t, false)
-	p := &pinger{sockets: map[bool]*pingSocket{}}
+	p := newEnv()
 	var wg sync.WaitGroup
 	for i := range 500 {
 		wg.Go(func() {

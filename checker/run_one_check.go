@@ -35,10 +35,11 @@ type env struct {
 	pings *pinger
 	path  PathCheck // may be nil
 	stale stalePorts
+	vrfs  vrfs
 }
 
 func newEnv() *env {
-	return &env{files: fileCache{kept: map[[2]string]cachedFile{}}, pings: &pinger{sockets: map[bool]*pingSocket{}}}
+	return &env{files: fileCache{kept: map[[2]string]cachedFile{}}, pings: &pinger{sockets: map[pingKey]*pingSocket{}}}
 }
 
 func (e *env) close() { e.pings.close() }

@@ -69,6 +69,9 @@ func (c *Checker) Run(ctx context.Context) error {
 	defer s.env.close()
 	defer s.running.Wait()
 	defer s.closeAll()
+	if c.opts.Probe == nil {
+		s.running.Go(func() { s.env.vrfs.watch(ctx) })
+	}
 
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

@@ -52,7 +52,8 @@ const (
 
 // dial creates a non-blocking socket and starts to connect it. mark is the firewall mark of
 // its packets; 0: none. from is the source address; zero: the kernel chooses.
-func dial(protocol int, mark uint32, from netip.Addr, target netip.AddrPort) (fd int, _ error) {
+// vrf is the result of vrfs.of.
+func dial(protocol int, mark uint32, vrf string, from netip.Addr, target netip.AddrPort) (fd int, _ error) {
 	zone, err := zoneID(target.Addr().Unmap())
 	if err != nil {
 		return -1, err
@@ -78,6 +79,9 @@ func dial(protocol int, mark uint32, from netip.Addr, target netip.AddrPort) (fd
 		if err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(mark)); err != nil {
 			err = localError(fmt.Sprintf("mark the check's packets: %v (path vip needs CAP_NET_ADMIN)", err))
 		}
+	}
+	if err == nil {
+		err = bindToVRF(fd, vrf)
 	}
 	if err == nil && from.IsValid() {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) // connect chooses the port from a larger set than bind
@@ -136,11 +140,20 @@ func (e *env) open(ctx context.Context, protocol int, spec *Spec, target netip.A
 	if spec.Mark != 0 {
 		return e.openMarked(ctx, protocol, spec, target, until)
 	}
-	fd, err := dial(protocol, 0, spec.Source, target)
+	fd, err := e.dial(protocol, spec, target)
 	if err != nil {
 		return nil, err
 	}
 	return adopt(ctx, fd, until)
+}
+
+// dial starts a connection to target that has no firewall mark.
+func (e *env) dial(protocol int, spec *Spec, target netip.AddrPort) (fd int, _ error) {
+	vrf, err := e.vrfs.of(spec, target.Addr())
+	if err != nil {
+		return -1, err
+	}
+	return dial(protocol, 0, vrf, spec.Source, target)
 }
 
 // adopt returns a socket for fd and takes ownership of fd.

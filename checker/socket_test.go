@@ -28,7 +28,7 @@ func fullListener(t *testing.T) netip.AddrPort {
 	}
 	target := addrPort(sa)
 	for range 4 {
-		s, err := dial(unix.IPPROTO_TCP, 0, netip.Addr{}, target)
+		s, err := dial(unix.IPPROTO_TCP, 0, "", netip.Addr{}, target)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func fullListener(t *testing.T) netip.AddrPort {
 }
 
 func TestSCTPUnavailableIsVoid(t *testing.T) {
-	s, err := dial(unix.IPPROTO_SCTP, 0, netip.Addr{}, netip.MustParseAddrPort("127.0.0.1:9"))
+	s, err := dial(unix.IPPROTO_SCTP, 0, "", netip.Addr{}, netip.MustParseAddrPort("127.0.0.1:9"))
 	if err == nil {
 		_ = unix.Close(s)
 		t.Skip("this kernel speaks SCTP")

@@ -28,6 +28,7 @@
 //     command starts and kills them; process_check.go: whether a program runs on this machine, for [[cluster.track]]
 //   - agent.go: the words and percentages with which a real server sets its own weight, also for file_check.go
 //   - check_via_vip.go: checks with path = "vip", whose packets have a firewall mark
+//   - vrf.go: in which VRF a check runs
 //   - probe_transcript.go: how `ipvsd probe` prints what a check sent and received
 //   - validate.go: refuses settings that a type doesn't have, invalid patterns, and programs and files that can't be
 //     used; read_secret.go: password files. director/config/health_check.go has the default interval and timeout
@@ -92,6 +93,11 @@ type Spec struct {
 	Source   netip.Addr     `json:"-"` // source address; zero: the kernel chooses. Not in JSON, because each director may have its own.
 	Interval time.Duration  // from the start of one check to the start of the next
 	Timeout  time.Duration  // limit for one complete check
+
+	// Own and Near are set for checks of something other than a real server, such as a gateway: the
+	// director's address, and interfaces joined by " ". They select the VRF, see host.Interfaces.Toward.
+	Own  netip.Addr `json:"-"`
+	Near string     `json:"-"`
 
 	// Used by several types; the keys in each type's kind say which.
 	Request  string // HTTP: path and query string; other types: a name, a file or a query

@@ -8,11 +8,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	linux "github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // witness is a machine whose answer shows that this director is not the one
@@ -21,6 +23,13 @@ type witness struct {
 	addr netip.Addr
 	link vip.Link   // on which it is asked by ARP or neighbor solicitation; zero: asked by ICMP echo
 	from netip.Addr // an address of this host on the link
+	via  device     // to which the socket for ICMP is bound; zero: none
+}
+
+// device is a VRF, or the link of a link-local address.
+type device struct {
+	name  string
+	index int // another index needs a new socket
 }
 
 const (
@@ -39,38 +48,46 @@ func findWitnesses(f vip.KernelState, o Options, wants map[string][]vip.Want) []
 			out = append(out, w)
 		}
 	}
-	for _, a := range o.Witnesses {
-		add(onLink(f, a.Unmap()))
-	}
-	if len(o.Witnesses) > 0 {
-		return out
-	}
 	var faces []string
 	for _, g := range o.Groups {
 		for _, w := range wants[g.Name] {
 			faces = append(faces, w.Interface)
 		}
 	}
+	faces = slices.Compact(faces)
+	for _, a := range o.Witnesses {
+		vrf := f.Interfaces().Toward(a.Unmap(), o.Gossip.Listen.Addr(), slices.Concat(faces, o.Gossip.Interfaces))
+		add(onLink(f, a.Unmap(), vrf.Name))
+	}
+	if len(o.Witnesses) > 0 {
+		return out
+	}
 	for _, d := range f.Defaults {
 		if link, ok := f.Link(d.Interface); ok && d.Gateway.IsValid() && link.Ethernet && slices.Contains(faces, d.Interface) {
-			add(witness{d.Gateway, link, source(f, link, d.Gateway)})
+			add(witness{addr: d.Gateway, link: link, from: source(f, link, d.Gateway)})
 		}
 	}
 	return out
 }
 
-// onLink returns how to ask a witness: on the link with its subnet, or by ICMP
-// echo.
-func onLink(f vip.KernelState, a netip.Addr) witness {
+// onLink returns how to ask a witness in a VRF: on the link with its subnet or
+// of its zone, or by ICMP echo.
+func onLink(f vip.KernelState, a netip.Addr, vrf string) witness {
+	if link, ok := f.Link(a.Zone()); ok && link.Ethernet {
+		a = a.WithZone("")
+		return witness{addr: a, link: link, from: source(f, link, a)}
+	}
 	for _, h := range f.Held {
 		if h.Managed || h.Loopback || !h.Addr.Contains(a) || h.Addr.Addr() == a || h.Addr.IsSingleIP() {
 			continue
 		}
-		if link, ok := f.Link(h.Interface); ok && link.Ethernet {
-			return witness{a, link, source(f, link, a)}
+		if link, ok := f.Link(h.Interface); ok && link.Ethernet && link.VRF.Name == vrf {
+			return witness{addr: a, link: link, from: source(f, link, a)}
 		}
 	}
-	return witness{addr: a}
+	name := cmp.Or(a.Zone(), vrf)
+	link, _ := f.Link(name)
+	return witness{addr: a, via: device{name, link.Index}}
 }
 
 // source returns the host's own address on a link, for requests to a neighbor.
@@ -104,10 +121,10 @@ func (w *witnesses) set(list []witness) {
 		return
 	}
 	w.list, w.at, w.answered = list, 0, nil
-	var far []netip.Addr
+	var far []witness
 	for _, o := range list {
 		if !o.link.Ethernet {
-			far = append(far, o.addr)
+			far = append(far, o)
 		}
 	}
 	w.echoes.set(far)
@@ -148,7 +165,7 @@ func (l *loop) askWitnesses(now time.Duration) {
 			continue
 		}
 		if !o.link.Ethernet {
-			w.echoes.ask(o.addr)
+			w.echoes.ask(o)
 			continue
 		}
 		if err := l.host.Query(o.link, o.addr, o.from); err != nil {
@@ -162,6 +179,9 @@ func (l *loop) askWitnesses(now time.Duration) {
 // rounds.
 func (l *loop) witnessed(from witness) {
 	w := &l.witnesses
+	if i := slices.IndexFunc(w.list, func(o witness) bool { return o.addr == from.addr && o.link == from.link }); i >= 0 {
+		from = w.list[i] // an echo reply comes with the address only
+	}
 	if w.answered == nil || w.answered[from] {
 		return
 	}
@@ -181,8 +201,8 @@ func (l *loop) witnessed(from witness) {
 type icmpProber struct {
 	heard chan netip.Addr
 	wake  worker.Signal
-	want  atomic.Pointer[[]netip.Addr]
-	conns sync.Map // netip.Addr -> *net.IPConn
+	want  atomic.Pointer[[]witness]
+	conns sync.Map // witness -> *net.IPConn
 }
 
 func newICMPProber() *icmpProber {
@@ -191,19 +211,19 @@ func newICMPProber() *icmpProber {
 	return e
 }
 
-func (e *icmpProber) set(far []netip.Addr) {
+func (e *icmpProber) set(far []witness) {
 	e.want.Store(&far)
 	e.wake.Set()
 }
 
 // ask sends one echo request. It ignores errors: the answer will be missing.
-func (e *icmpProber) ask(a netip.Addr) {
-	c, ok := e.conns.Load(a)
+func (e *icmpProber) ask(w witness) {
+	c, ok := e.conns.Load(w)
 	if !ok {
 		return
 	}
 	request := []byte{8, 0, 0x81, 0x95, 0x76, 0x69, 0, 1} // type, code, checksum, identifier, sequence
-	if a.Is6() {
+	if w.addr.Is6() {
 		request = []byte{128, 0, 0, 0, 0x76, 0x69, 0, 1} // the kernel adds the checksum
 	}
 	_ = c.(*net.IPConn).SetWriteDeadline(time.Now().Add(time.Millisecond)) // never wait for the network
@@ -213,24 +233,26 @@ func (e *icmpProber) ask(a netip.Addr) {
 // run keeps a socket open for each witness until ctx ends. After an error, such as a
 // missing route, it opens the socket again.
 func (e *icmpProber) run(ctx context.Context) {
-	worker.ForEach(ctx, e.wake, func() []netip.Addr { return *e.want.Load() }, func(ctx context.Context, a netip.Addr) {
-		worker.Retry(ctx, func(ctx context.Context) error { return e.read(ctx, a) }, func(error) {})
+	worker.ForEach(ctx, e.wake, func() []witness { return *e.want.Load() }, func(ctx context.Context, w witness) {
+		worker.Retry(ctx, func(ctx context.Context) error { return e.read(ctx, w) }, func(error) {})
 	})
 }
 
-func (e *icmpProber) read(ctx context.Context, a netip.Addr) error {
+func (e *icmpProber) read(ctx context.Context, w witness) error {
 	network, reply := "ip4:icmp", byte(0)
-	if a.Is6() {
+	if w.addr.Is6() {
 		network, reply = "ip6:ipv6-icmp", 129
 	}
-	c, err := net.DialIP(network, nil, &net.IPAddr{IP: a.AsSlice(), Zone: a.Zone()})
+	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error { return linux.BindToDevice(c, w.via.name) }}
+	conn, err := d.DialContext(ctx, network, w.addr.WithZone("").String())
 	if err != nil {
 		return err
 	}
+	c := conn.(*net.IPConn)
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	e.conns.Store(a, c)
-	defer e.conns.Delete(a)
+	e.conns.Store(w, c)
+	defer e.conns.Delete(w)
 	b := make([]byte, 256)
 	for {
 		n, _, err := c.ReadFromIP(b) // without the IP header, unlike Read
@@ -241,7 +263,7 @@ func (e *icmpProber) read(ctx context.Context, a netip.Addr) error {
 			continue // not a reply to one of our requests
 		}
 		select {
-		case e.heard <- a:
+		case e.heard <- w.addr:
 		case <-ctx.Done():
 			return nil
 		}

@@ -20,6 +20,7 @@
 //   - rotate_keys_member.go: what each director does then or refuses, and how the new key is encrypted on its way
 //   - memberlist_config.go: after how many seconds the list of directors calls one dead (takeovers: cluster/core)
 //   - memberlist_transport.go: sockets, buffers, the priority (DSCP) of the packets, limits for strangers
+//   - follow_vrf.go: the VRF of the sockets; the causes on this machine for which it can't listen or send
 //   - memberlist_callbacks.go: which directors are let in, and which received messages are dropped if too many wait
 //   - memberlist_log.go: which lines of the library are logged, and how often; the warning if a UDP port is closed
 //   - message_encoding.go, format_version.go: the bytes of a message; future_version_for_tests.go
@@ -54,6 +55,10 @@ type Options struct {
 	Insecure bool             // allow running without keys on an address that others can reach
 	BootID   uint64           // must be new at each start
 	Log      *slog.Logger     // must not block: memberlist writes log lines while it holds its lock
+
+	// Interfaces decide which VRF is used if several have the address of Listen: that of the first
+	// interface whose VRF has it.
+	Interfaces []string
 
 	// Answer answers a Request of another director; nil means no answer. One
 	// goroutine answers all requests, so a slow Answer delays the others.
@@ -161,7 +166,7 @@ func (g *Gossip) listen(ctx context.Context) (*memberlist.Memberlist, error) {
 		if !errors.As(err, &opErr) {
 			return nil, fmt.Errorf("cluster on %v: %v", g.opts.Listen, err)
 		}
-		g.problems.note("listen", "", fmt.Sprintf("cannot listen on %v: %v; check that this machine has the address and that no other program uses the port", g.opts.Listen, opErr.Err), 0)
+		g.problems.note("listen", "", fmt.Sprintf("cannot listen on %v: %s", g.opts.Listen, g.whyNoListener(opErr.Err)), 0)
 		if !worker.Sleep(ctx, listenAgain) {
 			return nil, nil
 		}
@@ -184,6 +189,9 @@ func (g *Gossip) Keyring() *Keyring { return g.keyring }
 // (State Absent, no name).
 func (g *Gossip) Members() []Member {
 	members := g.view.snapshot()
+	if !slices.ContainsFunc(members, func(m Member) bool { return m.Self }) { // it isn't listening yet
+		members = append(members, Member{Name: g.opts.Name, Addr: g.opts.Listen, State: Alive, Since: g.created, Self: true})
+	}
 	for i := range members {
 		members[i].Configured = members[i].Self
 	}

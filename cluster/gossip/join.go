@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -112,13 +113,14 @@ func (g *Gossip) nextSync() time.Time {
 // dial exchanges states with a peer and reports whether that succeeded.
 func (g *Gossip) dial(p *peer) bool {
 	_, err := g.list.Load().Join([]string{p.text})
-	text := ""
+	text, noRoute := "", ""
 	if err != nil {
 		text = err.Error()
 		if _, inner, ok := strings.Cut(text, "failed to join "+p.text+": "); ok { // the problems have the address already
 			text = inner
 		}
-		text = strings.TrimSpace(text)
+		noRoute = g.reportNoRoute(p.addr)
+		text = cmp.Or(noRoute, strings.TrimSpace(text))
 	}
 	p.mu.Lock()
 	changed := p.err != text
@@ -131,6 +133,8 @@ func (g *Gossip) dial(p *peer) bool {
 	switch {
 	case err == nil:
 		g.problems.clear("tcp", p.text)
+		g.problems.clear("route", p.text)
+	case noRoute != "":
 	case strings.Contains(text, "no installed keys"):
 		g.problems.note("key", p.text, otherKey(p.text), 0)
 	case strings.Contains(text, "not encrypted"), strings.Contains(text, "encryption is not configured"):

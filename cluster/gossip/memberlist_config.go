@@ -26,7 +26,7 @@ func (g *Gossip) create(ctx context.Context) (*memberlist.Memberlist, error) {
 	transport := g.opts.Transport
 	if transport == nil {
 		var err error
-		if transport, err = listenNet(ctx, g.opts.Listen); err != nil {
+		if transport, err = listenNet(ctx, g.opts.Listen, g.opts.Interfaces); err != nil {
 			return nil, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -37,6 +38,9 @@ const (
 // may block forever in a write, does not cancel streams and dials on shutdown,
 // and sends its packets as best effort (no DSCP).
 type network struct {
+	addr    netip.Addr
+	near    []string                 // see Options.Interfaces
+	vrf     atomic.Pointer[host.VRF] // of addr
 	udp     *net.UDPConn
 	raw     syscall.RawConn // of udp
 	tcp     *net.TCPListener
@@ -47,8 +51,14 @@ type network struct {
 	wg      sync.WaitGroup
 }
 
-func listenNet(ctx context.Context, at netip.AddrPort) (*network, error) {
-	lc := net.ListenConfig{Control: control}
+func listenNet(ctx context.Context, at netip.AddrPort, near []string) (*network, error) {
+	vrf, err := host.VRFWith(at.Addr(), near)
+	if err != nil {
+		return nil, &net.OpError{Op: "listen", Err: err}
+	}
+	n := &network{addr: at.Addr(), near: near, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+	n.vrf.Store(&vrf)
+	lc := net.ListenConfig{Control: n.control}
 	l, err := lc.Listen(ctx, "tcp", at.String())
 	if err != nil {
 		return nil, err
@@ -58,19 +68,23 @@ func listenNet(ctx context.Context, at netip.AddrPort) (*network, error) {
 		_ = l.Close()
 		return nil, err
 	}
-	n := &network{udp: c.(*net.UDPConn), tcp: l.(*net.TCPListener), packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+	n.udp, n.tcp = c.(*net.UDPConn), l.(*net.TCPListener)
 	n.raw, _ = n.udp.SyscallConn()        // it fails only without a socket
 	_ = n.udp.SetReadBuffer(socketBuffer) // the kernel may limit it
 	_ = n.udp.SetWriteBuffer(socketBuffer)
 	n.done, n.stop = context.WithCancel(context.Background())
 	n.wg.Go(n.readPackets)
 	n.wg.Go(n.accept)
+	n.wg.Go(n.followVRF)
 	return n, nil
 }
 
-// control sets the DSCP of a socket. If that fails, the packets are sent
-// without it.
-func control(network, _ string, c syscall.RawConn) error {
+// control sets the VRF and the DSCP of a socket. If the second fails, the packets
+// are sent without it.
+func (n *network) control(network, _ string, c syscall.RawConn) error {
+	if err := host.BindToDevice(c, n.vrf.Load().Name); err != nil {
+		return err
+	}
 	return c.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, classControl)
 		if network[len(network)-1] == '6' {
@@ -198,7 +212,7 @@ func (n *network) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 
 func (n *network) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	// The same source address as the packets, so that the peer can identify this director.
-	d := net.Dialer{Timeout: min(timeout, dialTimeout), Control: control, LocalAddr: &net.TCPAddr{IP: n.udp.LocalAddr().(*net.UDPAddr).IP}}
+	d := net.Dialer{Timeout: min(timeout, dialTimeout), Control: n.control, LocalAddr: &net.TCPAddr{IP: n.addr.AsSlice()}}
 	c, err := d.DialContext(n.done, "tcp", addr)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ import (
 // fix.
 type Problem struct {
 	// Kind is the kind of problem: key, name, address, tcp, udp, alien, stranger,
-	// listen.
+	// listen, route.
 	Kind  string
 	About string // the director's address or name
 	Text  string // a sentence that describes the problem and the fix

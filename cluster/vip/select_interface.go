@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // InterfaceFor returns the interface for addr: the one with the smallest
@@ -17,6 +19,9 @@ import (
 // subnet with addr, because the host doesn't answer ARP requests for it.
 // Addresses that ipvsd added are ignored, so that the result after a restart is
 // the same as at the first start.
+//
+// All this happens within one VRF: in f.Home, unless only another VRF has a
+// subnet with addr.
 func (f KernelState) InterfaceFor(addr netip.Addr) (string, error) { return f.interfaceFor(addr, "") }
 
 // interfaceFor is InterfaceFor for an address that ipvsd already has on the
@@ -29,7 +34,13 @@ func (f KernelState) interfaceFor(addr netip.Addr, current string) (string, erro
 	if addr.IsLoopback() || addr.IsUnspecified() || addr.IsMulticast() {
 		return "", nil
 	}
-	own := slices.DeleteFunc(slices.Clone(f.Held), func(h Held) bool { return h.Managed })
+	vrf, err := f.vrfFor(addr, current)
+	if err != nil {
+		return "", err
+	}
+	own := slices.DeleteFunc(slices.Clone(f.Held), func(h Held) bool {
+		return h.Managed || !h.Addr.Contains(addr) || f.vrfOf(h.Interface) != vrf
+	})
 	onLoopback := false
 	for _, h := range own {
 		if h.Addr.Addr() == addr && !h.Loopback {
@@ -50,10 +61,65 @@ func (f KernelState) interfaceFor(addr netip.Addr, current string) (string, erro
 	if onLoopback {
 		return "", nil
 	}
-	if name, ok := f.defaultRoute(addr.Is6(), current); ok {
+	if name, ok := f.defaultRoute(addr.Is6(), vrf, current); ok {
 		return name, nil
 	}
 	return "", fmt.Errorf("no interface has a subnet with %s, and there is no default route: set its interface in [[vip]]", addr)
+}
+
+// vrfFor returns the name of the VRF for an address. An address never moves to another VRF.
+func (f KernelState) vrfFor(addr netip.Addr, current string) (string, error) {
+	if current != "" {
+		return f.vrfOf(current), nil
+	}
+	var found []string
+	for _, h := range f.Held {
+		if !h.Managed && !h.Loopback && h.Addr.Contains(addr) && !addr.IsLinkLocalUnicast() {
+			found = append(found, f.vrfOf(h.Interface))
+		}
+	}
+	slices.Sort(found)
+	switch found = slices.Compact(found); {
+	case len(found) == 0 || slices.Contains(found, f.Home):
+		return f.Home, nil
+	case len(found) == 1:
+		return found[0], nil
+	}
+	return "", fmt.Errorf("the VRFs %s and %s both have a subnet with %s: set its interface in [[vip]]",
+		cmp.Or(found[0], "default"), found[1], addr)
+}
+
+// vrfOf returns the name of an interface's VRF.
+func (f KernelState) vrfOf(name string) string {
+	l, _ := f.Link(name)
+	return l.VRF.Name
+}
+
+// Interfaces returns the interfaces with the host's own addresses.
+func (f KernelState) Interfaces() host.Interfaces {
+	own := map[string][]netip.Prefix{}
+	for _, h := range f.Held {
+		if !h.Managed {
+			own[h.Interface] = append(own[h.Interface], h.Addr)
+		}
+	}
+	var out host.Interfaces
+	for _, l := range f.Links {
+		out = append(out, host.Interface{Name: l.Name, AltNames: strings.Fields(l.AltName), VRF: l.VRF, Addrs: own[l.Name]})
+	}
+	return out
+}
+
+// HomeOf returns the value of Home for a director with this listen address; near
+// is as in [host.Interfaces.With]. While the address is missing, it is the VRF of the VIPs that are held.
+func (f KernelState) HomeOf(listen netip.Addr, near []string) string {
+	if link, err := f.Interfaces().With(listen, near); err == nil {
+		return link.VRF.Name
+	}
+	if i := slices.IndexFunc(f.Held, func(h Held) bool { return h.Managed && !h.Loopback }); i >= 0 {
+		return f.vrfOf(f.Held[i].Interface)
+	}
+	return ""
 }
 
 // connected returns the interface with the smallest subnet that contains addr.
@@ -82,8 +148,8 @@ func (f KernelState) connected(own []Held, addr netip.Addr, current string) (str
 	return best.Interface, true
 }
 
-func (f KernelState) defaultRoute(ipv6 bool, current string) (string, bool) {
-	found := slices.DeleteFunc(slices.Clone(f.Defaults), func(d Default) bool { return d.IPv6 != ipv6 })
+func (f KernelState) defaultRoute(ipv6 bool, vrf, current string) (string, bool) {
+	found := slices.DeleteFunc(slices.Clone(f.Defaults), func(d Default) bool { return d.IPv6 != ipv6 || f.vrfOf(d.Interface) != vrf })
 	if len(found) == 0 {
 		return "", false
 	}
@@ -178,7 +244,8 @@ func (f KernelState) find(w Want, last int) placement {
 		w.Interface = current
 		return placement{w, "", err}
 	case name == "":
-		w.Interface = f.hostAddressOn(a)
+		vrf, _ := f.vrfFor(a, current) // interfaceFor had no error
+		w.Interface = f.hostAddressOn(a, vrf)
 		return placement{w, Own, nil}
 	}
 	w.Interface = name
@@ -196,11 +263,11 @@ func (f KernelState) current(addr netip.Addr) string {
 }
 
 // hostAddressOn returns the interface on which the host has the address as its
-// own, or "".
-func (f KernelState) hostAddressOn(addr netip.Addr) string {
+// own in a VRF, or "".
+func (f KernelState) hostAddressOn(addr netip.Addr, vrf string) string {
 	name := ""
 	for _, h := range f.Held {
-		if !h.Managed && h.Addr.Addr() == addr && (name == "" || !h.Loopback) {
+		if !h.Managed && h.Addr.Addr() == addr && f.vrfOf(h.Interface) == vrf && (name == "" || !h.Loopback) {
 			name = h.Interface
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Cluster is the section [cluster]: this director and its peers.
@@ -47,6 +49,27 @@ func (c *Cluster) Directors() int {
 		return max(len(c.Join), 1)
 	}
 	return len(c.Join) + 1
+}
+
+// Interfaces returns the interfaces that the file names for a cluster. They decide
+// which VRF is meant if several have an address.
+func (c *Config) Interfaces() []string { return namedInterfaces(c.Cluster, c.VIPs) }
+
+func namedInterfaces(c *Cluster, vips []VIP) []string {
+	var names []string
+	add := func(name string) {
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if c != nil {
+		add(c.Sync.Interface)
+		add(c.Interface)
+	}
+	for _, v := range vips {
+		add(v.Interface)
+	}
+	return names
 }
 
 // includes reports whether an address is that of a director. It ignores loopback
@@ -117,6 +140,7 @@ type clusterReader struct {
 	*diagnostics
 	table *position
 	vips  []netip.Addr
+	near  []string // see Config.Interfaces
 	*Cluster
 }
 
@@ -133,7 +157,7 @@ func readCluster(r *diagnostics, raw *rawFile, vips []netip.Addr) *Cluster {
 	if raw.Cluster == nil {
 		return nil
 	}
-	b := &clusterReader{r, raw.get("cluster"), vips, raw.Cluster}
+	b := &clusterReader{r, raw.get("cluster"), vips, namedInterfaces(raw.Cluster, raw.VIPs), raw.Cluster}
 	b.Name = b.name()
 	b.directors()
 	b.keyFile()
@@ -298,6 +322,9 @@ func (b *clusterReader) findSelf() {
 			mine = append(mine, a)
 		}
 	}
+	if len(mine) > 1 {
+		mine = b.inOwnVRF(mine)
+	}
 	switch len(mine) {
 	case 0:
 		b.fail("listen", "missing, and no address in join belongs to this machine; %s", cure)
@@ -307,6 +334,20 @@ func (b *clusterReader) findSelf() {
 	default:
 		b.fail("listen", "missing, and %s in join both belong to this machine; %s", words([]string{mine[0].String(), mine[1].String()}), cure)
 	}
+}
+
+// inOwnVRF leaves out the addresses that this machine has only in other VRFs than
+// those of the file's interfaces, unless none would remain.
+func (b *clusterReader) inOwnVRF(mine []netip.AddrPort) []netip.AddrPort {
+	links, _ := host.ReadInterfaces()
+	rest := slices.DeleteFunc(slices.Clone(mine), func(a netip.AddrPort) bool {
+		link, err := links.With(a.Addr(), b.near)
+		return err != nil || !slices.Contains(links.VRFs(b.near), link.VRF)
+	})
+	if len(rest) == 0 {
+		return mine
+	}
+	return rest
 }
 
 // loopback reports whether the whole cluster runs on this machine.
