@@ -229,6 +229,11 @@ func (t *Table) do(ctx context.Context, steps []table.Step, errs []error) {
 		}
 		if service {
 			t.services.do(ctx, steps[:n], errs[:n])
+			for _, s := range steps[:n] {
+				if s.Op == table.AddService {
+					t.reader.added.Store(s.Service.ServiceKey, nil)
+				}
+			}
 		} else {
 			t.reals.changeReals(ctx, steps[:n], errs[:n])
 			if slices.ContainsFunc(steps[:n], func(s table.Step) bool { return isMixed(s.Service.ServiceKey, s.Real.Addr) }) {

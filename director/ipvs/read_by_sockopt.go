@@ -29,7 +29,7 @@ const fullReadInterval = 60
 // IPv6 nor tunnels, so whole dumps services that may have those. Its counters of
 // connections and packets have 32 bits; see widen.
 func (r *reader) whole(ctx context.Context, have table.Have) (table.Have, error) {
-	if err := r.services(ctx, have); err != nil {
+	if err := r.allServices(ctx, have); err != nil {
 		return table.Have{}, err
 	}
 	r.dumpDue = r.dumpDue || r.mixedAdded.Swap(false) || r.wholes%fullReadInterval == 0 || have.Reals != nil && r.large == nil
@@ -63,7 +63,7 @@ func (r *reader) cheapRealsOf(have table.Have, k table.ServiceKey) bool {
 	if e.Reals, ok = convert(es, last.Reals); !ok {
 		return false
 	}
-	if e.Service.Scheduler == "mh" {
+	if e.Service.Hashes() {
 		e.Hashed = hashed(len(es), func(i int) table.Real { return es[i].real() }, last.Hashed)
 	}
 	have.State[k] = e

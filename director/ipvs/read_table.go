@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -26,6 +28,8 @@ type reader struct {
 	wholes  int                           // number of reads of the whole table
 	last    table.State                   // the result of the latest one
 	large   map[table.Pair]table.Counters // counters that may exceed 32 bits at the next read; nil: not known yet
+
+	added sync.Map // keys of the services that Do has added since the last read of the whole table
 
 	mixed      map[table.ServiceKey]bool // IPv4 services that have had a real server with an IPv6 address
 	mixedAdded atomic.Bool               // Do has added such a real server since the last read
@@ -73,6 +77,44 @@ func (r *reader) services(ctx context.Context, have table.Have) error {
 		clear(have.Services)
 		r.end(r.begin(r.family, cmdGetService, unix.NLM_F_DUMP))
 	}, func(body []byte) error { return r.service(have, body) })
+}
+
+// allServices is like services, but also asks for each service that should exist and is not
+// in the dump. The kernel continues a dump by position, which counts the services of all
+// network namespaces, and never marks it as interrupted (ip_vs_genl_dump_services). So a
+// dump skips services when another program deletes its own.
+func (r *reader) allServices(ctx context.Context, have table.Have) error {
+	known := r.last
+	if known == nil { // a second dump is unlikely to skip the same ones
+		if err := r.services(ctx, have); err != nil {
+			return err
+		}
+		known = maps.Clone(have.State)
+	}
+	if err := r.services(ctx, have); err != nil {
+		return err
+	}
+	return r.addSkipped(ctx, have, known)
+}
+
+// addSkipped adds the services to have that exist and are known or were added.
+func (r *reader) addSkipped(ctx context.Context, have table.Have, known table.State) (err error) {
+	confirm := func(k table.ServiceKey) {
+		if _, ok := have.State[k]; !ok && err == nil {
+			if err = r.oneService(ctx, k, func(body []byte) error { return r.service(have, body) }); errors.Is(err, errGone) {
+				err = nil
+			}
+		}
+	}
+	for k := range known {
+		confirm(k)
+	}
+	for k := range r.added.Range {
+		if confirm(k.(table.ServiceKey)); err == nil {
+			r.added.Delete(k)
+		}
+	}
+	return err
 }
 
 func (r *reader) named(ctx context.Context, only []table.ServiceKey) (table.Have, error) {
@@ -161,7 +203,7 @@ func (r *reader) realsOf(ctx context.Context, have table.Have, k table.ServiceKe
 			have.Reals[table.Pair{Service: k, Real: p.real.Addr}] = p.counters
 		}
 	}
-	if e.Service.Scheduler == "mh" {
+	if e.Service.Hashes() {
 		e.Hashed = hashed(len(r.pieces), func(i int) table.Real { return r.pieces[i].real }, nil)
 	}
 	have.State[k] = e
