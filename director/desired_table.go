@@ -1,7 +1,6 @@
 package director
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -35,6 +34,8 @@ type DesiredState struct {
 	// Decisions has the virtual services whose fallback serves, or in which the
 	// weight of a real server differs from what its verdict and the configuration say.
 	Decisions map[table.ServiceKey]pool.Decision
+
+	sameHashes bool // the hash tables must be those of the other directors
 }
 
 func newWanted(virtuals int) DesiredState {
@@ -68,6 +69,8 @@ func Desired(cfg *config.Config, verdicts Verdicts, adopted map[table.Pair]table
 
 func (s weightInputs) desired(cfg *config.Config) DesiredState {
 	want := newWanted(len(cfg.Virtuals) + len(cfg.CheckServices))
+	// Without the right to change expire_nodest_conn, a new order could cut connections.
+	want.sameHashes = cfg.Cluster != nil && cfg.Sysctl.Manage
 	for _, v := range cfg.Virtuals {
 		want.add(v, s)
 	}
@@ -111,7 +114,7 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 	if d.Fallback {
 		e.Reals[v.Fallback.Addr] = *v.Fallback
 	}
-	if v.HeldByAll {
+	if v.HeldByAll || w.sameHashes && v.Service.Hashes() {
 		e.Hashed = hashed(v, e, d)
 	}
 	w.State[v.Service.ServiceKey] = e
@@ -120,16 +123,20 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 	}
 }
 
-// hashed returns what mh computes its hash table from, so that it is the same on all
-// directors that have the same file: the real servers by address, whether they are
-// up or not, with the weights of the file.
+// hashed returns what the scheduler computes its hash table from, so that it is the same on
+// all directors that have the same file: the real servers by address, whether they are up
+// or not. For mh, they have the weights with which they serve. Without mh-fallback, those
+// that don't serve are left out, because the kernel would refuse the clients of their part.
 func hashed(v config.Virtual, e table.Entry, d pool.Decision) []table.Hashed {
 	list := make([]table.Hashed, 0, len(v.Reals))
+	mh := v.Service.Scheduler == "mh"
 	for i, r := range v.Reals {
 		real, ok := e.Reals[r.Addr]
-		// Until its first verdict, a real server keeps the weight that it had in the kernel.
-		if weight := cmp.Or(real.Weight, d.Assignments[i].Serving); ok && weight > 0 {
-			list = append(list, table.Hashed{Addr: r.Addr, Weight: weight})
+		if mh && real.Weight == 0 && (v.HeldByAll || !v.Service.RefusesClients()) {
+			real.Weight = d.Assignments[i].Serving
+		}
+		if ok && (real.Weight > 0 || !mh) {
+			list = append(list, table.Hashed{Addr: r.Addr, Weight: real.Weight})
 		}
 	}
 	slices.SortFunc(list, func(a, b table.Hashed) int { return a.Addr.Compare(b.Addr) })
@@ -182,6 +189,12 @@ func Retain(want DesiredState, have table.Have, ours func(table.ServiceKey) bool
 			}
 		}
 		entry.Reals = kept
+		if entry.Hashed != nil && entry.Service.Scheduler != "mh" { // those that stay keep their buckets
+			entry.Hashed = make([]table.Hashed, 0, len(kept))
+			for _, addr := range entry.Addrs() {
+				entry.Hashed = append(entry.Hashed, table.Hashed{Addr: addr, Weight: kept[addr].Weight})
+			}
+		}
 		out[key] = entry
 	}
 	return out, retained

@@ -14,6 +14,9 @@ import (
 // a real server that is down keeps its part of the hash table, and only the
 // clients of that part go to other ones. A real server that was added with weight
 // 0 has no part.
+//
+// sh and dh depend on the order, too, but have no last weights: Weight is the present one,
+// and a real server with weight 0 has a part like one with weight 1.
 type Hashed struct {
 	Addr   netip.AddrPort
 	Weight uint32 // 0 in a table that was read: the weight is 0, and the kernel doesn't report the last one
@@ -37,7 +40,7 @@ func RecallWeights(have, expected State) State {
 	var out State
 	for k, e := range expected {
 		h, ok := have[k]
-		if !ok || e.Hashed == nil {
+		if !ok || e.Hashed == nil || h.Service.Scheduler != "mh" {
 			continue
 		}
 		hashed := make([]Hashed, 0, len(h.Hashed))
@@ -112,7 +115,7 @@ func SumHashed(have, want State) (sum uint64) {
 //
 // A real server that shall have weight 0 gets its last weight first. One that only
 // finishes its connections, because it left the configuration, is deleted and added
-// again with weight 0: other directors may have deleted it already.
+// again with weight 0: other directors may have deleted it already. Both apply only to mh.
 func (p *phases) hashed(s Service, have, want Entry) map[netip.AddrPort]bool {
 	if want.Hashed == nil {
 		return nil
@@ -130,6 +133,7 @@ func (p *phases) hashed(s Service, have, want Entry) map[netip.AddrPort]bool {
 		}
 	}
 	done := map[netip.AddrPort]bool{}
+	hasLastWeights := want.Service.Scheduler == "mh"
 	for i, h := range want.Hashed {
 		w := normalAt(want.Reals[h.Addr], h.Addr)
 		_, exists := have.Reals[h.Addr]
@@ -141,7 +145,7 @@ func (p *phases) hashed(s Service, have, want Entry) map[netip.AddrPort]bool {
 		case exists && i < inOrder && w.Weight > 0: // PhaseServe sets its weight
 			serving[h.Addr] = true
 			continue
-		case exists && i < inOrder && lastWeight(have.Hashed, h.Addr) == h.Weight:
+		case exists && i < inOrder && (!hasLastWeights || lastWeight(have.Hashed, h.Addr) == h.Weight):
 			continue
 		case exists && i < inOrder:
 			op = EditReal
@@ -150,14 +154,21 @@ func (p *phases) hashed(s Service, have, want Entry) map[netip.AddrPort]bool {
 		}
 		done[h.Addr] = true
 		last := w
-		last.Weight = h.Weight
-		p.add(Step{Op: op, Service: s, Real: last, Ordered: true})
-		if w.Weight > 0 {
-			serving[h.Addr] = true
-			continue
+		if hasLastWeights {
+			last.Weight = h.Weight
+		} else if w.Weight == 0 && serving[h.Addr] {
+			last.Weight = have.Reals[h.Addr].Weight
 		}
-		// A real server that serves continues until PhaseQuiesce, like all others.
-		p.add(Step{Op: EditReal, Service: s, Real: w, Ordered: !serving[h.Addr]})
+		p.add(Step{Op: op, Service: s, Real: last, Ordered: true})
+		switch {
+		case w.Weight > 0:
+			serving[h.Addr] = true
+		case last.Weight > 0: // a real server that serves continues until PhaseQuiesce, like all others
+			p.add(Step{Op: EditReal, Service: s, Real: w, Ordered: !serving[h.Addr]})
+		}
+	}
+	if !hasLastWeights {
+		return done
 	}
 	for _, h := range have.Hashed {
 		w, wanted := want.Reals[h.Addr]

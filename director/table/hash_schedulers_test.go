@@ -16,9 +16,9 @@ var mhKey = table.ByAddr(table.TCP, netip.MustParseAddrPort("192.0.2.10:80"))
 
 // genHashed is a virtual service whose hash table matters. Some real servers are
 // down, and some may have left the configuration, which Hashed lacks.
-func genHashed() *rapid.Generator[table.State] {
+func genHashed(scheduler string) *rapid.Generator[table.State] {
 	return rapid.Custom(func(t *rapid.T) table.State {
-		e := table.Entry{Service: table.Service{ServiceKey: mhKey, Scheduler: "mh"}, Reals: map[netip.AddrPort]table.Real{}, Hashed: []table.Hashed{}}
+		e := table.Entry{Service: table.Service{ServiceKey: mhKey, Scheduler: scheduler}, Reals: map[netip.AddrPort]table.Real{}, Hashed: []table.Hashed{}}
 		for i := range 6 {
 			r := table.Real{Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 80), Forward: table.DR}
 			last := rapid.SampledFrom([]uint32{1, 1, 1, 5}).Draw(t, "weight")
@@ -31,7 +31,9 @@ func genHashed() *rapid.Generator[table.State] {
 				continue
 			}
 			e.Reals[r.Addr] = r
-			if last > 0 {
+			if scheduler != "mh" {
+				e.Hashed = append(e.Hashed, table.Hashed{Addr: r.Addr, Weight: r.Weight})
+			} else if last > 0 {
 				e.Hashed = append(e.Hashed, table.Hashed{Addr: r.Addr, Weight: last})
 			}
 		}
@@ -47,7 +49,8 @@ func TestHashTable(t *testing.T) {
 		k := ipvstest.New()
 		known := table.State{}
 		for range rapid.IntRange(1, 5).Draw(t, "changes") {
-			want := genHashed().Draw(t, "want")
+			scheduler := rapid.SampledFrom([]string{"mh", "mh", "sh", "sh", "dh"}).Draw(t, "scheduler")
+			want := genHashed(scheduler).Draw(t, "want")
 			if rapid.IntRange(0, 3).Draw(t, "restart") == 0 {
 				known = table.State{}
 			}
@@ -83,6 +86,10 @@ func TestHashTable(t *testing.T) {
 			}
 			e := want[mhKey]
 			got := slices.DeleteFunc(k.Hashed(mhKey), func(h table.Hashed) bool { return h.Weight == 0 })
+			if scheduler != "mh" {
+				have, _ := k.ReadState(context.Background())
+				got = have[mhKey].Hashed
+			}
 			if e.Live() == 1 { // it gets all clients, whatever the order is
 				slices.SortFunc(got, func(a, b table.Hashed) int { return a.Addr.Compare(b.Addr) })
 			}

@@ -20,9 +20,9 @@ type Phase uint8
 //     without an interruption. A real server with a changed port is a different
 //     server for the kernel: the new one is added here, the old one is deleted
 //     below.
-//   - Virtual services that all directors serve need the same hash table on all of
-//     them (Entry.Hashed). Their real servers are added in one order, also those that
-//     shall have weight 0: with their last weight, and with weight 0 a moment later.
+//   - The directors of a cluster need the same hash tables (Entry.Hashed). So real
+//     servers are added in one order, also those that shall have weight 0; for mh with
+//     their last weight, and with weight 0 a moment later.
 //   - Weight 0 stops new connections to the servers that should have none,
 //     including those that are deleted next. This way no connection is assigned
 //     to a server that is deleted a moment later.

@@ -191,7 +191,7 @@ type Entry struct {
 	Reals   map[netip.AddrPort]Real
 
 	// Hashed has the real servers in the order in which they were or shall be
-	// added. Only the scheduler mh has it. In a wanted state, nil means that the
+	// added. Only mh, sh and dh have it. In a wanted state, nil means that the
 	// order and the last weights don't matter.
 	Hashed []Hashed
 }

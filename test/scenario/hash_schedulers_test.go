@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -140,4 +141,74 @@ func TestSourceHashWeights(t *testing.T) {
 	if shares("after a restart", weights) != before || strings.Contains(f.proc.Output(), "kernel step") {
 		t.Error("the restart has changed the table")
 	}
+}
+
+// TestStandbyHasTheSameHashTables gives the two directors of an ordinary cluster different
+// histories. They choose the same real server for every client, and no connection breaks
+// while real servers are put into order.
+func TestStandbyHasTheSameHashTables(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	reals := c.nodes[0]
+	for n := 201; n <= 205; n++ {
+		reals.AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", n))
+	}
+	kinds := [][2]string{{"mh", mhFlags}, {"sh", shFlags}, {"dh", ""}, {"mh", `scheduler_flags = ["mh-port"]`}}
+	file := func(i int, servers ...string) string {
+		text := c.head(i) + "[cluster.sync]\nenabled = false\n" + shortUDP
+		for n, k := range kinds {
+			text += hashedService(k[0], 53+n, k[1], servers...)
+		}
+		echo := hashedService("sh", 7, shFlags, servers...)
+		return text + strings.NewReplacer(`"udp"`, `"tcp"`, "192.168.0.106", vip4).Replace(echo)
+	}
+	active, standby := c.lbs[0], c.lbs[1]
+	same := func(when string) {
+		t.Helper()
+		time.Sleep(5 * time.Second)
+		standby.host.AddAddr("lo", "192.168.0.106/32")
+		defer standby.host.DelAddr("lo", "192.168.0.106/32")
+		for n, k := range kinds {
+			here, there := chosenBy(t, active.host, c.client, 53+n), chosenBy(t, standby.host, c.client, 53+n)
+			if here != there || slices.Contains(here[:], 0) {
+				t.Errorf("%s: %s on port %d: the directors choose different real servers, or none", when, k[0], 53+n)
+			}
+		}
+	}
+	reboot := func(file string) {
+		standby.stop()
+		standby.host.Run("ipvsadm", "-C")
+		standby.start(file)
+	}
+	four := []string{"202", "203", "204=2", "205"}
+	c.startWith(func(i int) string { return file(i, four...) })
+	time.Sleep(2 * time.Second)
+	held := c.holdMany(10, vip4+":7")
+
+	reals.DelAddr("eth0", "192.168.0.204/24")
+	time.Sleep(5 * time.Second)
+	reboot(file(1, four...))
+	same("the standby was rebooted while a real server was down")
+	reals.AddAddr("eth0", "192.168.0.204/24")
+	same("the real server is back")
+
+	five := append(four, "201")
+	active.reload(file(0, five...))
+	reboot(file(1, five...))
+	same("a real server was added, and the standby rebooted")
+
+	// An earlier version leaves the real servers in any order.
+	standby.stop()
+	for _, port := range []string{"53", "54", "55"} {
+		standby.host.Run("ipvsadm", "-d", "-u", "192.168.0.106:"+port, "-r", "192.168.0.201")
+		standby.host.Run("ipvsadm", "-a", "-u", "192.168.0.106:"+port, "-r", "192.168.0.201", "-g")
+	}
+	standby.start(file(1, five...))
+	same("after an upgrade")
+	for _, l := range c.lbs {
+		if out, code := tryOn(t, l.host, "plan", "-c", l.config(), "--socket", l.socket()); code != 0 {
+			t.Errorf("plan on %s: exit %d\n%s", l.name, code, out)
+		}
+	}
+	noneBroken(t, "at the end", held)
 }

@@ -413,6 +413,9 @@ func testHashed(t *testing.T, k table.Kernel) {
 		mustHash(r2, r3, r1)
 		mustDo(t, k, step(table.DeleteReal, s, r2), step(table.AddReal, s, r2)) // the same real servers in another order
 		mustHash(r3, r1, r2)
+		s.Scheduler = "sh"
+		mustDo(t, k, step(table.EditService, s))
+		mustHash(r3, r1, r2)
 		s.Scheduler = "rr"
 		mustDo(t, k, step(table.EditService, s))
 		mustHash()

@@ -119,7 +119,7 @@ func (k *Fake) Read(ctx context.Context, only ...table.ServiceKey) (table.Have, 
 			continue
 		}
 		e.Reals = maps.Clone(e.Reals)
-		if e.Service.Scheduler == "mh" {
+		if e.Service.Hashes() {
 			for _, h := range k.hashed[key] {
 				e.Hashed = append(e.Hashed, table.Hashed{Addr: h.Addr, Weight: e.Reals[h.Addr].Weight})
 			}
