@@ -11,7 +11,7 @@ TOOL := $(GO) tool -modfile=test/tools/go.mod
 LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/...
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
-DEPS_TEST := $(DEPS_RUN) adduser kmod lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
+DEPS_TEST := $(DEPS_RUN) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
 	procps isc-dhcp-client dnsmasq-base vsftpd
 
 # Real servers for every check; test/servers starts them, and only on loopback.

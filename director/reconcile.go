@@ -79,7 +79,9 @@ func (rc *reconciler) reconcile(ctx context.Context, wanted DesiredState, keys [
 
 	recalled := table.RecallWeights(have.State, rc.hashed)
 	if keys == nil {
-		rc.hashTables = table.SumHashed(recalled, want)
+		shared := maps.Clone(want) // the sum must stay that of earlier versions
+		maps.DeleteFunc(shared, func(k table.ServiceKey, _ table.Entry) bool { return !rc.virtuals[k].HeldByAll })
+		rc.hashTables = table.SumHashed(recalled, shared)
 	}
 	steps := table.Plan(recalled, want, ours)
 	restore := rc.keepConnections(steps)

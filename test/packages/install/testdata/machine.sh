@@ -20,8 +20,8 @@ mount -t tmpfs tmpfs lib/systemd/system-generators
 # Of the packages, only those that ipvsd depends on or shares folders with: dpkg
 # reads the lists of all of them each time, and runs their triggers.
 mkdir run/dpkg run/dpkg/info run/dpkg/updates run/dpkg/triggers
-awk 'BEGIN { RS = ""; ORS = "\n\n" } /^Package: (adduser|kmod|systemd)\n/' var/lib/dpkg/status >run/dpkg/status
-for package in adduser kmod systemd; do cp var/lib/dpkg/info/$package.list run/dpkg/info/; done
+awk 'BEGIN { RS = ""; ORS = "\n\n" } /^Package: (adduser|kmod|procps|systemd)\n/' var/lib/dpkg/status >run/dpkg/status
+for package in adduser kmod procps systemd; do cp var/lib/dpkg/info/$package.list run/dpkg/info/; done
 mount --bind run/dpkg var/lib/dpkg
 cat >run/machine.target <<'END'
 [Unit]
