@@ -34,6 +34,7 @@ type probeTarget struct {
 const maxProbedAddresses = 2
 
 func newLocalNetwork(f vip.KernelState, o Options) localNetwork {
+	f.Home = f.HomeOf(o.Gossip.Listen.Addr(), o.Gossip.Interfaces)
 	p := localNetwork{
 		wants: make(map[string][]vip.Want), probes: make(map[string][]probeTarget),
 		faults: make(map[string][]core.Fault), groups: make(map[netip.Addr]string),

@@ -156,7 +156,7 @@ func New(cfg *config.Config, opts Options) *Director {
 		opts.SysctlRoot = "/proc/sys"
 	}
 	if opts.OwnAddresses == nil {
-		opts.OwnAddresses = host.Addresses
+		opts.OwnAddresses = host.ServerAddresses
 	}
 	if opts.Discovery == nil {
 		opts.Discovery = discovery.New("", opts.Log)

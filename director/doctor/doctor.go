@@ -76,6 +76,7 @@ func Checks() []Check {
 		{"expire", Warning, "connections to removed real servers hang, or persistent clients stay on quiescent ones", true, sysctls("expire")},
 		{"sync", Warning, "connections are synchronized late or incompletely, or a director refuses those of another one: a failover breaks more of them", true, sysctls("sync")},
 		{"interface", Error, "the interface of a virtual address is missing or down", false, interfaces},
+		{"vrf", Error, "a real server is in a VRF, whose routes IPVS ignores: it gets no packets", false, realsInVRFs},
 		{"ipv6-off", Error, "IPv6 is off on the interface of an IPv6 virtual address", false, ipv6Off},
 		{"subnet-route", Error, "an own address on the interface of a VIP or of the cluster lacks the route to its subnet", false, subnetRoutes},
 		{"client-route", Error, "the interface of a VIP has no route to any client", false, clientRoutes},

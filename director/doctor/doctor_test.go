@@ -18,6 +18,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // TestDiagnose has for each check what triggers it, and beside it what just
@@ -48,6 +49,11 @@ func TestDiagnose(t *testing.T) {
 			},
 			[]string{"clients web: set snat"},
 			"no answers",
+		},
+		{
+			"real server in a VRF", func(f *Facts) { f.Net.Links[1].VRF = host.VRF{Name: "blue", Table: 10} },
+			[]string{"vrf 192.0.2.0/24: ip rule add pref 2000 iif lo to 192.0.2.0/24 lookup 10"},
+			"in the VRF blue",
 		},
 
 		{"kernel 4.18", func(f *Facts) { f.Host.KernelMajor, f.Host.KernelMinor = 4, 18 }, nil, ""},

@@ -59,6 +59,7 @@ type Facts struct {
 	missing    routeFacts
 	localPaths []localPath
 	ftp        ftpFacts
+	ipvsRoutes map[netip.Addr]ipvsRoute // to the real servers that have one; only read if there are VRFs
 }
 
 // MAC is a 48-bit hardware address.
@@ -112,6 +113,7 @@ func (f *Facts) findInterfaces() {
 	forAll := ""
 	if c := f.config().Cluster; c != nil {
 		forAll = c.Interface
+		f.Net.Home = f.Net.HomeOf(c.Listen.Addr(), f.Config.Interfaces())
 	}
 	for _, w := range member.WantedAddresses(f.config()) {
 		addr := w.Addr.Addr()

@@ -72,6 +72,7 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f.readMissingRoutes()
 	f.readLocalPaths()
 	s.ftp(ctx, &f)
+	f.readIPVSRoutes()
 	s.processes(&f)
 	f.Listeners = s.listeners(&f)
 	f.clockAndKey()
@@ -184,7 +185,8 @@ func (f *Facts) routes() {
 		if !addr.Is4() {
 			continue // IPv6 has no rp_filter
 		}
-		o := &netlink.RouteGetOptions{}
+		link, _ := f.Net.Link(f.places[addr])
+		o := &netlink.RouteGetOptions{VrfName: link.VRF.Name}
 		if f.holds(addr) {
 			o.SrcAddr = addr.AsSlice() // policy routing may have a rule for this source address
 		}

@@ -127,7 +127,7 @@ func ClusterOptions(cfg *config.Config) cluster.Options {
 		},
 		Groups:    clusterGroups(cfg),
 		Shared:    sharedGroups(cfg),
-		Gossip:    gossip.Options{Listen: c.Listen, Join: c.Join, Insecure: c.Insecure},
+		Gossip:    gossip.Options{Listen: c.Listen, Join: c.Join, Insecure: c.Insecure, Interfaces: cfg.Interfaces()},
 		Witnesses: c.Witnesses,
 	}
 }

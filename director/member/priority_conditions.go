@@ -39,6 +39,7 @@ func TrackWatches(cfg *config.Config) []checker.Watch {
 		default:
 			continue
 		}
+		w.Spec.Own, w.Spec.Near = cfg.Cluster.Listen.Addr(), strings.Join(cfg.Interfaces(), " ")
 		out = append(out, w)
 	}
 	return out

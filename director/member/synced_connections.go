@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"log/slog"
-	"net"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // A director that was away has an empty connection table. With preempt = true,
@@ -272,21 +272,14 @@ func syncWant(cfg *config.Config) syncd.Want {
 		return syncd.Want{}
 	}
 	c := cfg.Cluster
-	name := cmp.Or(c.Sync.Interface, interfaceOf(c.Listen.Addr()))
+	name := cmp.Or(c.Sync.Interface, interfaceOf(c.Listen.Addr(), cfg.Interfaces()))
 	return syncd.Want{Interface: name, SyncID: uint8(c.Sync.ID), ManageSysctl: cfg.Sysctl.Manage}
 }
 
 // interfaceOf returns the name of the interface with an address, or "" if there
 // is none; syncd then reports a problem.
-func interfaceOf(addr netip.Addr) string {
-	links, _ := net.Interfaces()
-	for _, l := range links {
-		addrs, _ := l.Addrs()
-		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().Unmap() == addr {
-				return l.Name
-			}
-		}
-	}
-	return ""
+func interfaceOf(addr netip.Addr, near []string) string {
+	links, _ := host.ReadInterfaces()
+	link, _ := links.With(addr, near)
+	return link.Name
 }

@@ -38,6 +38,12 @@ const (
 
 const backupOnly host.Sysctl = "net/ipv4/vs/backup_only"
 
+// The kernel binds the socket of a master to the address of its interface, and looks for
+// that address only in the default VRF (bind_mcastif_addr). nonlocalBind skips the test.
+const nonlocalBind host.Sysctl = "net/ipv4/ip_nonlocal_bind"
+
+var errInVRF = errors.New("the kernel starts a master on an interface in a VRF only while net.ipv4.ip_nonlocal_bind is 1")
+
 // Linux is the real kernel. Each request uses its own socket, because requests
 // are rare, and looks up the netlink family again, so that it also works after
 // the module was reloaded.
@@ -72,20 +78,27 @@ func (Linux) Read(want Want) (have Have, err error) {
 }
 
 // Do performs one step.
-func (Linux) Do(s Step) error {
+func (Linux) Do(s Step) (err error) {
 	cmd := uint8(cmdNewDaemon)
 	switch s.Op {
 	case ClearBackupOnly:
 		return backupOnly.Set(host.ProcSys, "0")
 	case Stop:
 		cmd = cmdDelDaemon
+	case startInVRF:
+		if err := nonlocalBind.Set(host.ProcSys, "1"); err != nil {
+			return fmt.Errorf("%v: %w", errInVRF, err)
+		}
+		defer func() { err = errors.Join(err, nonlocalBind.Set(host.ProcSys, "0")) }() // errInVRF showed that it was 0
 	}
-	_, err := request(cmd, unix.NLM_F_ACK, encode(s.Daemon))
+	_, err = request(cmd, unix.NLM_F_ACK, encode(s.Daemon))
 	switch {
 	case errors.Is(err, unix.ESRCH) && s.Op == Stop:
 		return ErrNotRunning
 	case errors.Is(err, unix.EEXIST):
 		return ErrExist
+	case errors.Is(err, unix.EADDRNOTAVAIL):
+		return errInVRF
 	case errors.Is(err, unix.ENODEV):
 		return fmt.Errorf("there is no interface %s", s.Daemon.Interface)
 	case errors.Is(err, unix.EINVAL):

@@ -40,6 +40,7 @@ const (
 	Start Op = iota + 1
 	Stop
 	ClearBackupOnly
+	startInVRF // Start with ip_nonlocal_bind; only after errInVRF
 )
 
 // Step is one change, as data. The printed form is the ipvsadm command line

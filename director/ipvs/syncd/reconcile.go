@@ -106,6 +106,9 @@ func (k *Keeper) apply(steps []Step) error {
 			continue
 		}
 		err := k.sys.Do(s)
+		if errors.Is(err, errInVRF) && k.loop.want.ManageSysctl {
+			err = k.sys.Do(Step{startInVRF, s.Daemon, s.Reason})
+		}
 		if s.Op == Stop && errors.Is(err, ErrNotRunning) {
 			err = nil // the daemon has already stopped
 		}
