@@ -44,14 +44,6 @@ func newLocalNetwork(f vip.KernelState, o Options) localNetwork {
 			p.own = append(p.own, l.MAC)
 		}
 	}
-	listen := func(l vip.Link, a netip.Addr) {
-		i := slices.IndexFunc(p.watched, func(r vip.WatchedInterface) bool { return r.Link.Index == l.Index })
-		if i < 0 {
-			i = len(p.watched)
-			p.watched = append(p.watched, vip.WatchedInterface{Link: l})
-		}
-		p.watched[i].Addrs = append(p.watched[i].Addrs, a)
-	}
 	for _, g := range o.Groups {
 		var wants []vip.Want
 		for _, w := range g.Addresses {
@@ -75,7 +67,7 @@ func newLocalNetwork(f vip.KernelState, o Options) localNetwork {
 					p.macs = append(p.macs, mac)
 				}
 				p.ask(g.Name, probeTarget{link, w.Addr.Addr()})
-				listen(link, w.Addr.Addr())
+				p.listen(link, w.Addr.Addr())
 			}
 		}
 		if len(wants) == len(g.Addresses) {
@@ -84,11 +76,22 @@ func newLocalNetwork(f vip.KernelState, o Options) localNetwork {
 	}
 	p.witnesses = findWitnesses(f, o, p.wants)
 	for _, w := range p.witnesses {
-		if w.link.Ethernet {
-			listen(w.link, w.addr)
-		}
+		p.listen(w.link, w.addr)
 	}
 	return p
+}
+
+// listen watches for the announcements of an address, if the link has any.
+func (p *localNetwork) listen(l vip.Link, a netip.Addr) {
+	if !l.Ethernet {
+		return
+	}
+	i := slices.IndexFunc(p.watched, func(r vip.WatchedInterface) bool { return r.Link.Index == l.Index })
+	if i < 0 {
+		i = len(p.watched)
+		p.watched = append(p.watched, vip.WatchedInterface{Link: l})
+	}
+	p.watched[i].Addrs = append(p.watched[i].Addrs, a)
 }
 
 func (p *localNetwork) ask(group string, q probeTarget) {

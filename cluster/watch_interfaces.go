@@ -71,7 +71,7 @@ type hostSnapshot struct {
 const (
 	lookEvery = time.Minute           // without an event
 	lookPause = 20 * time.Millisecond // after an event, to handle several events at once
-	lookAgain = time.Second           // after an error
+	lookAgain = time.Second           // after an error or the loss of a route; it doubles
 )
 
 // watchHost reads the kernel when an interface, an address or a default route changes,
@@ -83,12 +83,14 @@ func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 	watch.Go(func() {
 		worker.Retry(ctx, func(ctx context.Context) error { return h.WatchKernel(ctx, event.Set) }, func(error) {})
 	})
+	every, paths := lookEvery, 0
 	for ctx.Err() == nil {
 		kernel, err := h.Read()
-		every := lookEvery
-		if err != nil {
+		every = min(2*every, lookEvery)
+		if err != nil || len(kernel.Paths) < paths { // there is no event when a subnet's route is added again
 			every = lookAgain
 		}
+		paths = len(kernel.Paths)
 		select {
 		case out <- hostSnapshot{kernel, err}:
 		case <-ctx.Done():

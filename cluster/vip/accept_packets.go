@@ -8,11 +8,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-)
 
-// localRoutes is the protocol number of the routes that AcceptPackets adds:
-// `ip route show table local proto 118` prints them.
-const localRoutes netlink.RouteProtocol = 'v'
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
 
 // AcceptPackets makes the kernel accept the packets for these addresses, and for
 // no others, while no interface has the address. Routers continue to send such
@@ -24,7 +22,7 @@ func AcceptPackets(addrs []netip.Addr) error {
 	const lo = 1 // the loopback interface has this index in every network namespace
 	var errs []error
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
-		ours := netlink.Route{Table: unix.RT_TABLE_LOCAL, Protocol: localRoutes}
+		ours := netlink.Route{Table: unix.RT_TABLE_LOCAL, Protocol: host.RouteProtocol}
 		have, err := dump(func() ([]netlink.Route, error) {
 			return netlink.RouteListFiltered(family, &ours, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
 		})

@@ -149,7 +149,7 @@ func TestWhatIsNotProbed(t *testing.T) {
 					if tc.name == "moved" {
 						on = "eth1"
 					}
-					if err := k.Do(Step{Add, netip.MustParsePrefix(tc.held), on, NoExpiry}); err != nil {
+					if err := k.Do(Step{Op: Add, Addr: netip.MustParsePrefix(tc.held), Interface: on, Seconds: NoExpiry}); err != nil {
 						t.Fatal(err)
 					}
 				}

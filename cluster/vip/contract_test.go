@@ -112,32 +112,32 @@ func contract(t *testing.T, k system) {
 	}
 
 	for _, a := range []string{"192.0.2.10/32", "2001:db8::10/128"} {
-		do(Step{Add, p(a), "lo", NoExpiry}, nil)
+		do(Step{Op: Add, Addr: p(a), Interface: "lo", Seconds: NoExpiry}, nil)
 		if _, fake := k.(*fakeKernel); !fake {
 			await(t, events)
 		}
 		want("added", ours(a, NoExpiry, false))
-		do(Step{Add, p(a), "lo", NoExpiry}, errExist)
-		do(Step{Change, p(a), "lo", 100}, nil)
+		do(Step{Op: Add, Addr: p(a), Interface: "lo", Seconds: NoExpiry}, errExist)
+		do(Step{Op: Change, Addr: p(a), Interface: "lo", Seconds: 100}, nil)
 		if got := held()[0]; got.Seconds < 98 || got.Seconds > 100 || !got.Managed {
 			t.Errorf("given a lifetime: %+v", got)
 		}
-		do(Step{Change, p(a), "lo", NoExpiry}, nil)
+		do(Step{Op: Change, Addr: p(a), Interface: "lo", Seconds: NoExpiry}, nil)
 		want("made to stay", ours(a, NoExpiry, false))
 		do(Step{Op: Delete, Addr: p(a), Interface: "lo"}, nil)
 		want("deleted")
 		do(Step{Op: Delete, Addr: p(a), Interface: "lo"}, errNotFound)
-		if err := k.Do(Step{Add, p(a), "eth9", NoExpiry}); err == nil || err.Error() != "there is no interface eth9" {
+		if err := k.Do(Step{Op: Add, Addr: p(a), Interface: "eth9", Seconds: NoExpiry}); err == nil || err.Error() != "there is no interface eth9" {
 			t.Errorf("add to a missing interface: %v", err)
 		}
 		do(Step{Op: Delete, Addr: p(a), Interface: "eth9"}, errNotFound)
 	}
 
 	// Two prefixes of one address: IPv4 has both, IPv6 one.
-	do(Step{Add, p("192.0.2.10/24"), "lo", NoExpiry}, nil)
-	do(Step{Add, p("192.0.2.10/32"), "lo", NoExpiry}, nil)
-	do(Step{Add, p("2001:db8::10/64"), "lo", NoExpiry}, nil)
-	do(Step{Add, p("2001:db8::10/128"), "lo", NoExpiry}, errExist)
+	do(Step{Op: Add, Addr: p("192.0.2.10/24"), Interface: "lo", Seconds: NoExpiry}, nil)
+	do(Step{Op: Add, Addr: p("192.0.2.10/32"), Interface: "lo", Seconds: NoExpiry}, nil)
+	do(Step{Op: Add, Addr: p("2001:db8::10/64"), Interface: "lo", Seconds: NoExpiry}, nil)
+	do(Step{Op: Add, Addr: p("2001:db8::10/128"), Interface: "lo", Seconds: NoExpiry}, errExist)
 	do(Step{Op: Delete, Addr: p("192.0.2.10/32"), Interface: "lo"}, nil)
 	do(Step{Op: Delete, Addr: p("2001:db8::10/64"), Interface: "lo"}, nil)
 	want("two prefixes", ours("192.0.2.10/24", NoExpiry, false))
@@ -151,20 +151,20 @@ func contract(t *testing.T, k system) {
 			t.Fatal(err)
 		}
 	}
-	do(Step{Add, p("192.0.2.11/24"), "lo", NoExpiry}, nil)
+	do(Step{Op: Add, Addr: p("192.0.2.11/24"), Interface: "lo", Seconds: NoExpiry}, nil)
 	want("secondary", ours("192.0.2.10/24", NoExpiry, false), ours("192.0.2.11/24", NoExpiry, true))
 	do(Step{Op: Delete, Addr: p("192.0.2.10/24"), Interface: "lo"}, nil)
 	want("all gone with the first")
-	do(Step{Add, p("192.0.2.10/24"), "lo", NoExpiry}, nil)
-	do(Step{Add, p("192.0.2.11/24"), "lo", NoExpiry}, nil)
+	do(Step{Op: Add, Addr: p("192.0.2.10/24"), Interface: "lo", Seconds: NoExpiry}, nil)
+	do(Step{Op: Add, Addr: p("192.0.2.11/24"), Interface: "lo", Seconds: NoExpiry}, nil)
 	do(Step{Op: Promote, Addr: p("192.0.2.10/24"), Interface: "lo"}, nil)
 	do(Step{Op: Delete, Addr: p("192.0.2.10/24"), Interface: "lo"}, nil)
 	want("promoted", ours("192.0.2.11/24", NoExpiry, false))
 	do(Step{Op: Delete, Addr: p("192.0.2.11/24"), Interface: "lo"}, nil)
 
 	// A lifetime ends by itself, about then.
-	do(Step{Add, p("192.0.2.10/32"), "lo", 1}, nil)
-	do(Step{Add, p("2001:db8::10/128"), "lo", 1}, nil)
+	do(Step{Op: Add, Addr: p("192.0.2.10/32"), Interface: "lo", Seconds: 1}, nil)
+	do(Step{Op: Add, Addr: p("2001:db8::10/128"), Interface: "lo", Seconds: 1}, nil)
 	deadline := time.Now().Add(5 * time.Second)
 	for len(held()) > 0 && time.Now().Before(deadline) {
 		time.Sleep(50 * time.Millisecond)
@@ -247,7 +247,7 @@ func renewalsAreNoEvents(t *testing.T, k system) {
 	go func() { _ = k.Watch(ctx, events.Set) }()
 	await(t, events)
 	for _, op := range []Op{Add, Change, Delete} {
-		if err := k.Do(Step{op, netip.MustParsePrefix("192.0.2.9/32"), "lo", 100}); err != nil {
+		if err := k.Do(Step{Op: op, Addr: netip.MustParsePrefix("192.0.2.9/32"), Interface: "lo", Seconds: 100}); err != nil {
 			t.Fatal(err)
 		}
 		if op != Change {

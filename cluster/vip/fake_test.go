@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
@@ -110,7 +111,10 @@ func (k *fakeKernel) Do(s Step) error {
 		}) {
 			return errExist
 		}
-		k.add(Held{Addr: s.Addr, Interface: link.Name, Loopback: link.Loopback, Managed: true, Seconds: s.Seconds})
+		k.add(Held{
+			Addr: s.Addr, Interface: link.Name, Loopback: link.Loopback, Managed: true, Seconds: s.Seconds,
+			CustomLabel: s.CustomLabel, PrefixRoute: s.PrefixRoute,
+		})
 	case Change:
 		if i < 0 {
 			return errors.New("the fake doesn't change what isn't there")
@@ -163,6 +167,11 @@ func (k *fakeKernel) Defaults([]Link) ([]Default, error) {
 	k.defaultReads++
 	return slices.Clone(k.defaults), nil
 }
+
+// The fake has no routes and no neighbors; the scenarios test those.
+func (k *fakeKernel) Route(routing) map[netip.Addr]error { return nil }
+func (k *fakeKernel) RetryNeighbors(Link) error          { return nil }
+func (k *fakeKernel) RemoveOrphans(*slog.Logger) error   { return nil }
 
 func (k *fakeKernel) Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announcement, error) {
 	k.mu.Lock()

@@ -2,14 +2,12 @@ package vip
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
-	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -24,6 +22,7 @@ import (
 // lifetime of 0, so those messages are built here.
 type linux struct {
 	packetSender
+	router
 	route *nl.SocketHandle // for Do; nil: not open
 }
 
@@ -107,7 +106,7 @@ func request(s Step, index int) *nl.NetlinkRequest {
 		return req
 	}
 	ifaFlags := uint32(0)
-	if !s.announced() {
+	if s.noPrefixRoute() {
 		ifaFlags |= unix.IFA_F_NOPREFIXROUTE
 	}
 	if s.Addr.Addr().Is6() {
@@ -142,9 +141,10 @@ func (k *linux) Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announ
 	return QueryNeighbors(ctx, l, addrs)
 }
 
-// Watch subscribes to changes of addresses and interfaces.
+// Watch subscribes to changes of addresses, interfaces, rules and some routes.
 func (k *linux) Watch(ctx context.Context, wake func()) error {
-	return host.WatchNetwork(ctx, wake, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR)
+	return host.WatchNetwork(ctx, wake, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
+		unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE)
 }
 
 // Watch calls wake once it is subscribed to events, and then whenever the result of Read
@@ -196,6 +196,7 @@ func (k *linux) Read() (KernelState, error) {
 		return KernelState{}, fmt.Errorf("read addresses: %w", err)
 	}
 	f.Held = heldOf(messages, byIndex)
+	f.Paths = f.readPaths(byIndex)
 	return f, nil
 }
 
@@ -213,7 +214,7 @@ func heldOf(messages [][]byte, links map[int]Link) (held []Held) {
 		if !ok || !known {
 			continue
 		}
-		h.Interface, h.Loopback = l.Name, l.Loopback
+		h.Interface, h.Loopback, h.CustomLabel = l.Name, l.Loopback, customLabel(l.Name, h.CustomLabel)
 		if i, again := at[place{index, h.Addr}]; again {
 			held[i] = h
 			continue
@@ -247,13 +248,15 @@ func parseAddr(m []byte) (h Held, index int, ok bool) {
 	}
 	h.Seconds = NoExpiry
 	flags := uint32(msg.Flags)
-	var local, address []byte
+	var local, address, label []byte
 	for _, a := range attrs {
 		switch {
 		case a.Attr.Type == unix.IFA_LOCAL:
 			local = a.Value
 		case a.Attr.Type == unix.IFA_ADDRESS:
 			address = a.Value
+		case a.Attr.Type == unix.IFA_LABEL:
+			label = a.Value
 		case a.Attr.Type == unix.IFA_FLAGS && len(a.Value) >= 4:
 			flags = binary.NativeEndian.Uint32(a.Value)
 		case a.Attr.Type == unix.IFA_RT_PRIORITY && len(a.Value) >= 4:
@@ -275,6 +278,9 @@ func parseAddr(m []byte) (h Held, index int, ok bool) {
 	}
 	h.Addr = netip.PrefixFrom(ip, bits)
 	h.Secondary = flags&unix.IFA_F_SECONDARY != 0 && ip.Is4()
+	if h.Managed && ip.Is4() {
+		h.CustomLabel, h.PrefixRoute = unix.ByteSliceToString(label), flags&unix.IFA_F_NOPREFIXROUTE == 0 && !h.Addr.IsSingleIP()
+	}
 	return h, int(msg.Index), h.Addr.IsValid()
 }
 
@@ -284,32 +290,21 @@ func (k *linux) Defaults(links []Link) ([]Default, error) {
 	for _, l := range links {
 		byIndex[l.Index] = l
 	}
+	routes, err := bothFamilies(func(family int) ([]netlink.Route, error) {
+		return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE) // all tables
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read routes: %w", err)
+	}
 	var out []Default
-	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		routes, err := dump(func() ([]netlink.Route, error) {
-			return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE) // all tables
-		})
-		if errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EOPNOTSUPP) {
-			continue // the kernel doesn't support this family
+	for _, r := range routes {
+		index, gw := r.LinkIndex, r.Gw
+		if index == 0 && len(r.MultiPath) > 0 {
+			index, gw = r.MultiPath[0].LinkIndex, r.MultiPath[0].Gw
 		}
-		if err != nil {
-			return nil, fmt.Errorf("read routes: %w", err)
-		}
-		for _, r := range routes {
-			index, gw := r.LinkIndex, r.Gw
-			if index == 0 && len(r.MultiPath) > 0 {
-				index, gw = r.MultiPath[0].LinkIndex, r.MultiPath[0].Gw
-			}
-			bits := 0
-			if r.Dst != nil {
-				bits, _ = r.Dst.Mask.Size()
-			}
-			if l := byIndex[index]; l.Name != "" && bits == 0 && r.Table == cmp.Or(l.VRF.Table, unix.RT_TABLE_MAIN) {
-				gateway, _ := netip.AddrFromSlice(gw) // zero if there is no gateway
-				out = append(out, Default{
-					IPv6: family == unix.AF_INET6, Interface: l.Name, Metric: r.Priority, Gateway: gateway.Unmap(),
-				})
-			}
+		// A route that moves with a VIP would give the directors different witnesses.
+		if l := byIndex[index]; l.Name != "" && prefixOf(r.Dst).Bits() <= 0 && r.Table == int(l.table()) && r.Protocol != host.RouteProtocol {
+			out = append(out, Default{IPv6: r.Family == unix.AF_INET6, Interface: l.Name, Metric: r.Priority, Gateway: addrOf(gw)})
 		}
 	}
 	return out, nil

@@ -29,6 +29,12 @@ type system interface {
 	Do(Step) error
 	// Defaults returns the default routes through the given links.
 	Defaults(links []Link) ([]Default, error)
+	// Route sets ipvsd's routes and rules, see router.Route.
+	Route(routing) map[netip.Addr]error
+	// RemoveOrphans removes the routes and rules whose addresses have expired.
+	RemoveOrphans(*slog.Logger) error
+	// RetryNeighbors makes the kernel ask at once for the neighbors on l that have not answered.
+	RetryNeighbors(l Link) error
 	// Probe asks the neighbors on l for addresses. It returns the claims that
 	// arrived until probeWait after the last of probeTimes, or until ctx ends.
 	Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announcement, error)
@@ -60,6 +66,7 @@ type Keeper struct {
 	mu       sync.Mutex
 	pending  requests
 	snapshot []Status
+	gap      gap
 
 	loop loop // only accessed by the owner of worker
 }
@@ -88,7 +95,7 @@ func New(log *slog.Logger) *Keeper {
 }
 
 // Set replaces the wanted addresses. Until the first call, the Keeper changes
-// nothing. On the first call, it adopts the addresses of an earlier process
+// no address. On the first call, it adopts the addresses of an earlier process
 // that are wanted, and removes the others.
 //
 // Each call renews the addresses that have a Lifetime: call Set again, with the

@@ -104,7 +104,7 @@ func TestNothingBeforeSet(t *testing.T) {
 		k := newFake(eth(1, "eth0"))
 		k.own("192.0.2.2/24", "eth0")
 		for _, a := range []string{"192.0.2.10/32", "192.0.2.11/32"} {
-			if err := k.Do(Step{Add, netip.MustParsePrefix(a), "eth0", NoExpiry}); err != nil {
+			if err := k.Do(Step{Op: Add, Addr: netip.MustParsePrefix(a), Interface: "eth0", Seconds: NoExpiry}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -330,7 +330,7 @@ func TestConvergesAfterFailures(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			k := newFake(eth(1, "eth0"), eth(2, "eth1"))
 			for _, a := range []string{"192.0.2.10/32", "192.0.2.11/32", "2001:db8::10/128"} {
-				if err := k.Do(Step{Add, netip.MustParsePrefix(a), "eth0", NoExpiry}); err != nil {
+				if err := k.Do(Step{Op: Add, Addr: netip.MustParsePrefix(a), Interface: "eth0", Seconds: NoExpiry}); err != nil {
 					t.Fatal(err)
 				}
 			}

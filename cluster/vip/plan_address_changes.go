@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -25,6 +26,9 @@ type Step struct {
 	Addr      netip.Prefix
 	Interface string
 	Seconds   uint32 // valid lifetime for Add and Change, or NoExpiry
+
+	CustomLabel string // replaces the usual one
+	PrefixRoute bool   // the kernel has a route to the subnet while this is its primary address
 }
 
 // String returns the step as an iproute2 command line, for example "ip addr add
@@ -48,7 +52,7 @@ func (s Step) String() string {
 	if s.Addr.Addr().Is6() {
 		b.WriteString(" nodad")
 	}
-	if !s.announced() {
+	if s.noPrefixRoute() {
 		b.WriteString(" noprefixroute")
 	}
 	return b.String()
@@ -61,6 +65,8 @@ const Loopback = "lo"
 // then lack the flag noprefixroute, because FRR ignores addresses with this flag
 // since version 10. A single address has no subnet whose route would do harm.
 func (s Step) announced() bool { return s.Interface == Loopback && s.Addr.IsSingleIP() }
+
+func (s Step) noPrefixRoute() bool { return !s.PrefixRoute && !s.announced() }
 
 // doing describes the step, for the beginning of an error message.
 func (s Step) doing() string {
@@ -78,7 +84,7 @@ func (s Step) doing() string {
 // Label returns the name that old tools such as ifconfig show for an IPv4
 // address. It is empty if it would exceed the kernel's limit of 15 characters.
 func (s Step) Label() string {
-	l := s.Interface + ":vip"
+	l := cmp.Or(s.CustomLabel, s.Interface+":vip")
 	if s.Addr.Addr().Is6() || len(l) > 15 {
 		return ""
 	}
@@ -148,7 +154,7 @@ func place(have []Held, want []Want, w Want) []Step {
 		}
 	}
 	if _, foreign := Foreign(have, w); !inPlace && !foreign {
-		before = append(before, Step{Add, w.Addr, w.Interface, w.seconds()})
+		before = append(before, add(ownAddresses(have, w.Interface, w.Addr.Addr().Is6()), w))
 	}
 	return append(before, after...)
 }
@@ -181,7 +187,9 @@ func holds(have []Held, w Want) bool {
 	return slices.ContainsFunc(have, func(h Held) bool { return h.Managed && h.Addr == w.Addr && h.Interface == w.Interface })
 }
 
-func change(w Want) Step { return Step{Change, w.Addr, w.Interface, w.seconds()} }
+func change(w Want) Step {
+	return Step{Op: Change, Addr: w.Addr, Interface: w.Interface, Seconds: w.seconds(), CustomLabel: w.Label}
+}
 
 // remove returns the steps that remove h. When the kernel removes the primary
 // IPv4 address of a subnet, it also removes all other addresses of that subnet,

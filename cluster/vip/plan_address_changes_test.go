@@ -123,7 +123,7 @@ func TestPlan(t *testing.T) {
 			have: []Held{ours("192.0.2.10/32", "eth0"), ours("2001:db8::10/128", "eth0")},
 			want: []Want{want("192.0.2.10/24", "eth0"), want("2001:db8::10/64", "eth0")},
 			plan: []string{
-				"ip addr add 192.0.2.10/24 dev eth0 label eth0:vip metric 7760240 noprefixroute",
+				"ip addr add 192.0.2.10/24 dev eth0 label eth0:vip metric 7760240",
 				"ip addr del 192.0.2.10/32 dev eth0",
 				"ip addr del 2001:db8::10/128 dev eth0",
 				"ip addr add 2001:db8::10/64 dev eth0 metric 7760240 valid_lft forever preferred_lft 0 nodad noprefixroute",
@@ -171,7 +171,7 @@ func TestRenewals(t *testing.T) {
 	leased, missing, stays := want("192.0.2.10/32", "eth0"), want("192.0.2.11/32", "eth0"), want("192.0.2.12/32", "eth0")
 	leased.Lifetime, missing.Lifetime = time.Second, time.Second
 	got := Renewals([]Held{ours("192.0.2.10/32", "eth0"), ours("192.0.2.12/32", "eth0")}, []Want{leased, missing, stays})
-	if diff := cmp.Diff([]Step{{Change, leased.Addr, "eth0", 1}}, got, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
+	if diff := cmp.Diff([]Step{{Op: Change, Addr: leased.Addr, Interface: "eth0", Seconds: 1}}, got, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
 		t.Errorf("renewals (-want +got):\n%s", diff)
 	}
 }
@@ -193,7 +193,7 @@ func TestPlanConverges(t *testing.T) {
 		own := map[string]bool{}
 		for range r.IntN(6) {
 			p, n := addr(), name()
-			if k.Do(Step{Add, p, n, NoExpiry}) == nil && r.IntN(3) == 0 {
+			if k.Do(Step{Op: Add, Addr: p, Interface: n, Seconds: NoExpiry}) == nil && r.IntN(3) == 0 {
 				k.held[len(k.held)-1].Managed = false
 				own[p.String()+" "+n] = true
 			}

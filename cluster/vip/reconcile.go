@@ -28,13 +28,17 @@ type loop struct {
 	links       []Link    // of this machine, when the kernel was last read
 	newProbes   []*probe  // to start after this turn
 	stable      *reading  // the last reading, if it needed no change and no event has followed
+	retained    int       // how many addresses of an earlier process are undecided
+	losses      Losses
+	lacking     []string // the interfaces that lacked their own address at the last reading
 }
 
 // reading is the kernel's state as it was read for some wanted addresses.
 type reading struct {
 	KernelState
-	wants []Want
-	at    time.Time
+	wants  []Want
+	at     time.Time
+	reused bool
 }
 
 // track is the loop's state for one wanted address.
@@ -91,6 +95,8 @@ func (k *Keeper) turn(now time.Time) {
 		l.reconciled, l.reconcileAt = now, now.Add(resync)
 		if m.grants != nil {
 			k.reconcile(m, now)
+		} else if err := k.sys.RemoveOrphans(k.log); err != nil {
+			k.log.Error("removing the routes of an earlier process failed, trying again", "err", err)
 		}
 	}
 	k.announce(now)
@@ -117,13 +123,20 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 	l.readErr, l.links = "", kernel.Links
 
 	placements := kernel.placements(live, l.last)
+	for i, w := range live {
+		last := l.tracks[w.Addr.Addr()].link.Name
+		if w.Interface == "" && placements[i].err == nil && l.losses.Stays(kernel, w.Addr.Addr(), last) {
+			w.Interface = last
+			placements[i] = placement{Want: w}
+		}
+	}
 	var wants []Want // those that have an interface
 	for _, s := range placements {
 		if s.state == "" {
 			wants = append(wants, s.Want)
 		}
 	}
-	kernel.Held = m.without(kernel.Held)
+	kernel.Held = kernel.withoutNamesakes(m.without(kernel.Held), wants)
 	steps := Plan(kernel.Held, wants)
 	inPlace := len(steps) == 0 && len(wants) == len(live)
 	if m.granted.After(l.renewed) {
@@ -132,6 +145,10 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 		l.renewed = m.granted
 	}
 	errs, added := k.apply(kernel, steps, now)
+	if !read.reused || len(m.retain) != l.retained {
+		l.retained = len(m.retain)
+		k.surround(kernel, placements, added, errs)
+	}
 
 	failing := false
 	for _, s := range placements {
@@ -158,6 +175,51 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 	}
 }
 
+// withoutNamesakes returns held without the host's addresses that only look like a wanted one: those in another VRF, and
+// link-local ones on another link.
+func (f KernelState) withoutNamesakes(held []Held, wants []Want) []Held {
+	on := make(map[netip.Addr]string, len(wants))
+	for _, w := range wants {
+		on[w.Addr.Addr()] = w.Interface
+	}
+	return slices.DeleteFunc(held, func(h Held) bool {
+		name, wanted := on[h.Addr.Addr()]
+		if !wanted || h.Managed || h.Interface == name {
+			return false
+		}
+		here, _ := f.Link(name)
+		there, _ := f.Link(h.Interface)
+		return here.VRF != there.VRF || h.Addr.Addr().IsLinkLocalUnicast()
+	})
+}
+
+// surround sets what belongs to the addresses that this machine has: their place among the own addresses, their routes
+// and their rules. It adds to errs what failed, and what the machine has lost.
+func (k *Keeper) surround(kernel KernelState, placements []placement, added map[netip.Addr]bool, errs map[netip.Addr]error) {
+	present := make(map[netip.Addr]bool, len(kernel.Held))
+	for _, h := range kernel.Held {
+		present[h.Addr.Addr()] = present[h.Addr.Addr()] || h.Managed
+	}
+	var all, held []Want
+	for _, s := range placements {
+		all = append(all, s.Want)
+		if a := s.Addr.Addr(); added[a] || present[a] || errs[a] == nil && s.state != Failed {
+			held = append(held, s.Want)
+		}
+	}
+	corrected := k.rearrange(kernel.Held, held, errs)
+	for a, err := range k.sys.Route(routing{kernel, k.log, held, added, k.loop.retained > 0}) {
+		errs[a] = cmp.Or(errs[a], err)
+	}
+	lost := k.loop.losses.Update(kernel, all)
+	for _, s := range placements {
+		if a := s.Addr.Addr(); lost[a] != "" {
+			errs[a] = cmp.Or(errs[a], s.err, errors.New(lost[a]))
+		}
+	}
+	k.trackGap(kernel, k.loop.losses.lacking, corrected)
+}
+
 // read reads the kernel's state, with the default routes only if a want needs them.
 //
 // That takes 10 ms on a machine with 500 interfaces, so renewals reuse the last reading.
@@ -167,6 +229,7 @@ func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
 	l := &k.loop
 	if r := l.stable; r != nil && len(k.event) == 0 && slices.Equal(r.wants, wants) &&
 		now.Sub(r.at) < resync && now.Sub(l.renewed) < time.Second {
+		r.reused = true
 		return *r, nil
 	}
 	kernel, err := k.sys.Read()
@@ -174,7 +237,7 @@ func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
 	if err == nil && slices.ContainsFunc(kernel.placements(wants, l.last), unfound) {
 		kernel.Defaults, err = k.sys.Defaults(kernel.Links)
 	}
-	return reading{kernel, wants, now}, err
+	return reading{KernelState: kernel, wants: wants, at: now}, err
 }
 
 // admit creates the state of newly wanted addresses and deletes that of
@@ -332,7 +395,9 @@ func (k *Keeper) hold(t *track, link Link, added bool, now time.Time) {
 		if now.Sub(t.repaired) > repairResetTime {
 			t.repairs = 0
 		}
-		t.repairs++
+		if k.Excuse(now.Add(-time.Second)) == "" { // otherwise a network manager has flushed the interface, which takes several rounds
+			t.repairs++
+		}
 		t.repaired = now
 		t.status.Repaired++
 		k.log.Warn("address removed by another program, restored",

@@ -14,6 +14,8 @@
 //     again (for an address that is already here: cluster/core/address_answers.go)
 //   - select_interface.go: which interface gets an address if the file names none, and when it moves to another one
 //   - plan_address_changes.go: the steps to add, move and remove addresses; their labels, flags and lifetimes
+//   - order.go: keeps IPv4 VIPs behind the machine's own addresses; routes.go: their routes and rules
+//   - losses.go: which own addresses and routes the machine has lost; address_gap.go: health checks and ARP meanwhile
 //   - reconcile.go: puts back addresses that another program removed, at once or after a pause, and logs it
 //   - keeper.go: how often the addresses are checked, and the pauses after errors
 //   - apply_and_wait.go: changes during a failover, which wait for the kernel
@@ -53,6 +55,10 @@ type Want struct {
 	// machine takes the address over: a later announcement from this machine
 	// would send clients back to it.
 	Muted bool
+
+	Label  string // of an IPv4 address; "": the interface's name and ":vip"
+	Routes string // one on each line, see host.ParseRoute; the machine has them while it has the address
+	Rules  string // the same for host.ParseRule
 }
 
 // seconds returns the lifetime in the kernel's unit.
@@ -72,6 +78,10 @@ type Held struct {
 	Loopback  bool   // its interface is the loopback interface
 	Secondary bool   // the kernel removes it with the primary address of its subnet, unless promoted
 	Seconds   uint32 // remaining lifetime, or NoExpiry
+
+	// Only for an IPv4 address that ipvsd added, see Step:
+	CustomLabel string
+	PrefixRoute bool
 }
 
 // Link is a network interface.
@@ -102,6 +112,7 @@ type KernelState struct {
 	Links    []Link
 	Held     []Held
 	Defaults []Default // only read if InterfaceFor needs them
+	Paths    []Path
 
 	// Home is the name of the VRF in which InterfaceFor looks first. Read leaves
 	// it "", which is the default VRF.

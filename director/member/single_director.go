@@ -16,18 +16,18 @@ import (
 func WantedAddresses(cfg *config.Config) []vip.Want {
 	var out []vip.Want
 	seen := map[netip.Addr]bool{}
-	want := func(p netip.Prefix, name string) {
-		if !seen[p.Addr()] {
-			seen[p.Addr()] = true
-			out = append(out, vip.Want{Addr: p, Interface: name, Probe: true})
+	want := func(w vip.Want) {
+		if !seen[w.Addr.Addr()] {
+			seen[w.Addr.Addr()], w.Probe = true, true
+			out = append(out, w)
 		}
 	}
 	for _, v := range cfg.VIPs {
-		want(v.Address, v.Interface)
+		want(vip.Want{Addr: v.Address, Interface: v.Interface, Label: v.Label, Routes: string(v.Routes), Rules: string(v.Rules)})
 	}
 	for _, v := range cfg.Virtuals {
 		if key := v.Service.ServiceKey; key.Protocol != 0 {
-			want(netip.PrefixFrom(key.Addr.Addr(), key.Addr.Addr().BitLen()), "")
+			want(vip.Want{Addr: netip.PrefixFrom(key.Addr.Addr(), key.Addr.Addr().BitLen())})
 		}
 	}
 	return out
