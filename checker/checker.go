@@ -19,6 +19,10 @@ type Options struct {
 	// not call methods of the Checker.
 	Observe func(ID, Result)
 
+	// Excuse is called for each failed check, like Observe. If it returns a reason, the
+	// result is void. Nil: every failure counts.
+	Excuse func(began time.Time) string
+
 	// Path verifies the path of checks that have a Mark; nil: no verification.
 	Path PathCheck
 

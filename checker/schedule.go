@@ -214,6 +214,11 @@ func (s *schedule) finish(o outcome) {
 	if o.stack != nil && o.result.Reason != j.last.Reason { // log a repeated panic only once
 		s.opts.Log.Error("check panicked", "type", j.spec.Type, "target", j.target, "err", o.result.Reason, "stack", string(o.stack))
 	}
+	if r := &o.result; !r.OK && !r.Void && s.opts.Excuse != nil {
+		if why := s.opts.Excuse(r.Start); why != "" {
+			r.Void, r.Reason = true, why+": "+r.Reason
+		}
+	}
 	if !o.result.Void {
 		j.last = o.result
 	}

@@ -24,6 +24,7 @@ type lease struct {
 	up        bool          // the core knows that the VIPs are up
 	renewedAt time.Time     // when the kernel last applied an order
 	claimedAt time.Duration // when the core last received an announcement of another machine; 0: never
+	repaired  int           // the sum of Status.Repaired of the VIPs
 	silent    bool          // not announced: the group is being handed over, and the successor is about to announce the VIPs
 }
 
@@ -223,6 +224,7 @@ func (l *loop) checkAddresses() {
 	l.shared.setUp(statuses)
 	for _, name := range sortedKeys(l.holding.leases) {
 		le := l.holding.leases[name]
+		l.afterRepair(name, statuses)
 		for _, w := range le.wants {
 			s := statusOf(statuses, w)
 			if le.up && (s.State == vip.Failed || s.State == vip.Expired || s.State == vip.Own) {
@@ -233,6 +235,31 @@ func (l *loop) checkAddresses() {
 		}
 	}
 	l.flush()
+}
+
+// afterRepair calls the hook of the active director again if a VIP of the group was restored. With the VIP, the kernel has
+// removed the routes that the hook may have added for it.
+func (l *loop) afterRepair(group string, statuses []vip.Status) {
+	le, repaired := l.holding.leases[group], 0
+	for _, s := range statuses {
+		if l.network.groups[s.Addr.Addr()] == group {
+			repaired += s.Repaired
+		}
+	}
+	before := le.repaired
+	if le.repaired = repaired; repaired <= before || le.silent || l.opts.OnRoleChange == nil {
+		return
+	}
+	e := RoleChange{
+		Group: group, From: Active, To: Active, Time: time.Now(), Holder: l.opts.Core.Name,
+		Reason: "another program removed an address, and it was restored",
+	}
+	for _, g := range l.core.Status().Groups {
+		if g.Name == group {
+			e.Term = g.Term
+		}
+	}
+	l.opts.OnRoleChange(e)
 }
 
 // relocateAddresses moves held VIPs if their interfaces have changed.

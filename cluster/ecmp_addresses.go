@@ -20,6 +20,7 @@ import (
 type SharedGroup struct {
 	Name      string
 	Addresses []netip.Addr
+	Details   map[netip.Addr]vip.Want // for their Label, Routes and Rules
 }
 
 // Serving is the state of this director that decides whether it holds the shared groups.
@@ -99,7 +100,7 @@ func (s *sharedAddresses) setGroups(groups []SharedGroup) {
 			s.groups = append(s.groups, &sharedGroup{SharedGroup: g, state: core.Init, changedAt: -announceDelay})
 			continue
 		}
-		old[i].Addresses = g.Addresses
+		old[i].SharedGroup = g
 		s.groups = append(s.groups, old[i])
 	}
 	s.renewAt, s.reportAt = 0, 0
@@ -112,7 +113,10 @@ func (s *sharedAddresses) wants() (out []vip.Want) {
 			continue
 		}
 		for _, a := range g.Addresses {
-			out = append(out, vip.Want{Addr: netip.PrefixFrom(a, a.BitLen()), Interface: vip.Loopback, Lifetime: sharedLifetime})
+			d := g.Details[a]
+			out = append(out, vip.Want{
+				Addr: netip.PrefixFrom(a, a.BitLen()), Interface: vip.Loopback, Lifetime: sharedLifetime, Label: d.Label, Routes: d.Routes, Rules: d.Rules,
+			})
 		}
 	}
 	return out

@@ -31,6 +31,7 @@ type loop struct {
 	witnesses witnesses
 	peers     map[string]netip.AddrPort // by the names that they use in messages
 	faults    faults
+	lost      lostNetwork
 	shared    sharedAddresses
 	stopped   context.Context // ends when the core has stopped
 	stopCore  context.CancelFunc
@@ -125,12 +126,13 @@ func (l *loop) turn(tick bool) time.Duration {
 	l.ask(l.stepAt)
 	l.askWitnesses(l.stepAt)
 	l.flush()
+	weighAt := l.weighLosses()
 	l.share()
 	if l.dirty {
 		l.dirty = false
 		l.publish(l.stepAt)
 	}
-	at := min(l.probes.next(), l.witnesses.at, l.shared.next(), l.stepAt+time.Hour)
+	at := min(l.probes.next(), l.witnesses.at, l.shared.next(), weighAt, l.stepAt+time.Hour)
 	if l.stopped.Err() == nil {
 		at = min(at, l.core.NextDeadline())
 	}
@@ -194,6 +196,7 @@ func (l *loop) received(g gossip.Message) {
 		err = l.receivedReport(g)
 	} else if m, err = core.Decode(g.Payload); err == nil && m.From == g.From && m.Boot == g.Boot {
 		l.peers[m.From] = g.Addr
+		l.lost.received(m.From, l.now())
 		l.push(core.Received{Message: m})
 		l.flush()
 	}
@@ -225,7 +228,7 @@ func (l *loop) applySnapshot(s hostSnapshot) {
 	case l.kernelState.Links != nil:
 		return // keep the last state
 	}
-	p := newLocalNetwork(l.kernelState, l.opts)
+	p := l.survey()
 	if s.err != nil {
 		for group := range p.faults { // no group has an interface
 			p.faults[group] = []core.Fault{{Name: "interface", Text: s.err.Error()}}
@@ -260,7 +263,7 @@ type faults struct {
 
 // health returns all faults of one group, or of the director itself if group is "".
 func (l *loop) health(group string) core.Input {
-	all := slices.Concat(l.faults.network[group], l.faults.given[group])
+	all := slices.Concat(l.faults.network[group], l.lost.faults(group), l.faults.given[group])
 	if group == "" {
 		all = slices.Concat(l.faults.own, all)
 	}

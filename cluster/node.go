@@ -332,7 +332,7 @@ func (n *Node) Reload(o Options) error {
 		if l.faults.own == nil {
 			l.acceptPackets(l.shared.addresses())
 		}
-		l.applyNetwork(newLocalNetwork(l.kernelState, o))
+		l.applyNetwork(l.survey())
 	})
 	return nil
 }

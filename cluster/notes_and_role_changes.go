@@ -202,7 +202,8 @@ func roleOf(s core.State) Role {
 }
 
 // RoleChange reports that this director has another role for a group. From and
-// To are Active if another director held the group, too, and has dropped it.
+// To are Active if another director held the group, too, and has dropped it, or if
+// a VIP was restored.
 type RoleChange struct {
 	Group    string
 	From, To Role

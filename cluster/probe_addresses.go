@@ -93,6 +93,7 @@ func (l *loop) handleAnnouncement(c vip.Announcement) {
 	if slices.Contains(l.network.own, c.MAC) {
 		return // this machine answers its own probe if it has two interfaces on one segment
 	}
+	l.lost.announced(c.Addr, l.now())
 	for _, w := range l.witnesses.list {
 		if w.addr == c.Addr && w.link.Ethernet && w.link.Name == c.Interface {
 			l.witnessed(w)

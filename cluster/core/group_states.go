@@ -203,12 +203,14 @@ func (g *group) hardFault() (Reason, bool) {
 			r, bad = g.broken, true
 		}
 	}
+	lasting := bad
 	for _, f := range slices.Concat(g.c.faults, g.faults) {
 		if f.Weight == 0 && !bad {
 			r, bad = Reason{Code: HardFault, Text: cmp.Or(f.Text, f.Name)}, true
 		}
+		lasting = lasting || f.Weight == 0 && !f.Brief
 	}
-	if bad {
+	if lasting {
 		g.faultAt = g.c.now
 	}
 	return r, bad
@@ -217,13 +219,17 @@ func (g *group) hardFault() (Reason, bool) {
 // effective returns the priority reduced by soft faults, the reduction, and the
 // first of these faults.
 func (g *group) effective() (priority, off int, worst string) {
+	least := 1
 	for _, f := range slices.Concat(g.c.faults, g.faults) {
 		off += max(f.Weight, 0)
+		if f.Weight == LastResort {
+			least = 0
+		}
 		if f.Weight > 0 && worst == "" {
 			worst = cmp.Or(f.Text, f.Name)
 		}
 	}
-	return max(g.priority-off, 1), off, worst
+	return max(g.priority-off, least), off, worst
 }
 
 // to changes the state and everything that depends on it.

@@ -46,7 +46,11 @@ type Fault struct {
 	Name   string // "interface", "gateway", "sync", …: suitable as a metric label
 	Text   string // "eth0 has no carrier"
 	Weight int    // reduces the priority by that much; 0: a hard fault, the director cannot serve
+	Brief  bool   // a hard fault that no RecoverDelay follows
 }
+
+// LastResort is the weight of a fault that reduces the priority to 0. No other weight takes it below 1.
+const LastResort = 1 << 16
 
 // Health has all faults of one group, or of the director itself if Group is "". The
 // director has a hard fault until its IPVS table is programmed for the first time.

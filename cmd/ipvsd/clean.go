@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +41,9 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 	if _, err := api.NewClient(socket).Status(ctx); !errors.Is(err, api.ErrNoDaemon) {
 		return errors.New("a director is running; stop it first")
 	}
-	return errors.Join(member.RemoveResetFilters(), e.cleanTable(ctx, stateDir))
+	// A killed director leaves its addresses with their routes and rules.
+	addresses := vip.New(slog.New(slog.NewTextHandler(e.stdout, nil)))
+	return errors.Join(addresses.Release(ctx), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir))
 }
 
 func (e *env) cleanTable(ctx context.Context, stateDir string) error {

@@ -92,11 +92,16 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	}
 	metrics := api.NewMetrics(version)
 	var d *director.Director
-	checks := checker.New(checker.Options{Log: log, Path: director.CheckPath(kernel), Observe: func(id checker.ID, r checker.Result) {
+	keeper := vip.New(log)
+	excuse := keeper.Excuse
+	observe := func(id checker.ID, r checker.Result) {
 		if virtual := d.VirtualOf(id); virtual != "" { // otherwise the check belongs to a [[cluster.track]]
 			metrics.ObserveCheck(virtual, r.Duration.Seconds())
 		}
-	}})
+	}
+	checks := checker.New(checker.Options{
+		Log: log, Path: director.CheckPath(kernel), Observe: observe, Excuse: func(began time.Time) string { return excuse(began) },
+	})
 	happened := event.New(event.Options{Dir: cfg.Director.StateDir, Log: log})
 	lists := discovery.New(cfg.Director.StateDir, log)
 	parts := director.Options{Kernel: kernel, Checks: checks, Log: log, Version: version, Journal: happened, Discovery: lists, SNAT: snat.Apply}
@@ -105,7 +110,6 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 		log.Error("starting in spite of these errors, because they concern only checks and notifications; a reload is refused until they are fixed")
 		parts.FileError = unusable.Error()
 	}
-	keeper := vip.New(log)
 	parts.Addresses = member.Single{Keeper: keeper}
 	release := keeper.Release
 	var m *member.Member // nil for a single director, which always holds the virtual addresses
@@ -113,7 +117,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 		if m, err = member.NewMember(cfg, kernel, happened, log); err != nil {
 			return err
 		}
-		parts.Addresses, parts.Cluster, release = m, m, m.Stop
+		parts.Addresses, parts.Cluster, release, excuse = m, m, m.Stop, m.Excuse
 	} else if err := member.RemoveResetFilters(); err != nil {
 		log.Warn("filters of an earlier standby may be left", "err", err)
 	}

@@ -4,19 +4,25 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"net/netip"
 	"slices"
 
 	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // sharedGroups returns the address groups that all directors hold.
 func sharedGroups(cfg *config.Config) []cluster.SharedGroup {
+	details := map[netip.Addr]vip.Want{}
+	for _, w := range WantedAddresses(cfg) {
+		details[w.Addr.Addr()] = w
+	}
 	var out []cluster.SharedGroup
 	for _, g := range cfg.Groups {
 		if g.Holders == config.AllHolders {
-			out = append(out, cluster.SharedGroup{Name: g.Name, Addresses: g.VIPs})
+			out = append(out, cluster.SharedGroup{Name: g.Name, Addresses: g.VIPs, Details: details})
 		}
 	}
 	return out

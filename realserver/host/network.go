@@ -78,8 +78,10 @@ func dropFrequentEvents(socket int) error {
 	)
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: 4}, // the type of the message
-		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWROUTE)), Jt: 5},
-		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_DELROUTE)), Jf: 6},
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWROUTE)), Jt: 7},
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_DELROUTE)), Jf: 8},
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 4}, // the table
+		{Code: equal | unix.BPF_K, K: unix.RT_TABLE_LOCAL, Jt: 18},                // it only repeats the addresses
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 5}, // who added the route
 		{Code: equal | unix.BPF_K, K: unix.RTPROT_KERNEL, Jt: 15},
 		{Code: equal | unix.BPF_K, K: unix.RTPROT_RA, Jt: 14},

@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/core"
+)
+
+func TestLossIsAFault(t *testing.T) {
+	const ms = time.Millisecond
+	type step struct {
+		at     time.Duration
+		view   lossView
+		faulty bool
+	}
+	peer, heir := lossView{holds: true, intactPeer: true}, lossView{holds: true, cutOff: true, heirAnswers: true}
+	alone, taken := lossView{cutOff: true}, lossView{cutOff: true, vipAnswers: true}
+	for name, steps := range map[string][]step{
+		"an intact director, after the grace": {{399 * ms, peer, false}, {400 * ms, peer, true}, {time.Second, alone, false}},
+		"all have the loss":                   {{time.Minute, lossView{holds: true, heirAnswers: true}, false}},
+		"all have lost their messages":        {{time.Minute, lossView{holds: true, cutOff: true}, false}},
+		"the heir takes over, and dies":       {{399 * ms, heir, false}, {400 * ms, heir, true}, {time.Minute, taken, true}, {time.Hour, alone, false}},
+		"the heir gets one chance":            {{400 * ms, heir, true}, {time.Second, alone, true}, {2 * time.Second, alone, false}, {time.Minute, heir, false}},
+	} {
+		var s loss
+		for _, step := range steps {
+			if got := s.update(step.view, step.at, core.Standard); got != step.faulty {
+				t.Errorf("%s: at %s faulty is %t", name, step.at, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package scenario
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// TestLostAddress takes from directors what they need to serve. The clients are served by the directors themselves,
+// so that no health check has a say.
+func TestLostAddress(t *testing.T) {
+	long(t)
+	for _, profile := range []string{"standard", "relaxed"} {
+		t.Run(profile, func(t *testing.T) {
+			lostAddress(t, profile)
+		})
+	}
+}
+
+func lostAddress(t *testing.T, profile string) {
+	c := clusterOf(newFarm(t, 0), 2)
+	one, two := c.lbs[0], c.lbs[1]
+	c.withOutside(one.host, two.host)
+	for _, l := range c.lbs {
+		l.host.Web(":80", l.name)
+	}
+	c.startWith(func(i int) string {
+		head, _, _ := strings.Cut(c.file(i, fmt.Sprintf("profile = %q", profile)), "[check]")
+		return head + prefixedVIPs
+	})
+	own := map[*lb]string{one: "192.168.0.111", two: "192.168.0.112"}
+	lose := func(l *lb) { l.host.DelAddr("eth0", own[l]+"/24") }
+	regain := func(l *lb) { ipBatch(l.host, "addr add "+own[l]+"/24 dev eth0; route replace default via "+gateway4) }
+	faulty := func(l *lb, why string) {
+		t.Helper()
+		within(t, map[string]time.Duration{"standard": time.Second, "relaxed": 4 * time.Second}[profile], l.name+" is faulty: "+why, func() bool {
+			s := l.status().Cluster
+			return s.Groups[0].State == "fault" && strings.Contains(fmt.Sprint(s.Notes), why) && !l.hasVIP()
+		})
+	}
+	// step runs f under load. Afterwards the cluster is whole, and holder has the VIPs.
+	step := func(what string, holder *lb, limit time.Duration, f func()) {
+		t.Helper()
+		load := impatient(c.client, vip4)
+		time.Sleep(200 * time.Millisecond)
+		f()
+		c.oneHolder(holder.name)
+		time.Sleep(time.Second)
+		briefOutage(t, what, load, limit)
+	}
+	time.Sleep(5 * time.Second) // the pause after a fault, which the start counts as
+	const none = time.Millisecond
+
+	step("the default route", two, none, func() {
+		ipBatch(one.host, "route del default")
+		faulty(one, "eth0 has lost its IPv4 default route")
+		ipBatch(one.host, "route add default via "+gateway4)
+	})
+	step("the IPv6 address", one, none, func() {
+		two.host.DelAddr("eth0", "fd00::112/64")
+		faulty(two, "eth0 has lost its own address fd00::112")
+		two.host.AddAddr("eth0", "fd00::112/64")
+	})
+	step("the default route of both", one, none, func() {
+		for _, l := range c.lbs {
+			l.host.Start("ip", "route", "del", "default")
+		}
+		time.Sleep(2 * time.Second)
+		if out, _ := tryOn(t, one.host, "status", "--socket", one.socket()); !strings.Contains(out, "lost its IPv4 default route") {
+			t.Errorf("status:\n%s", out)
+		}
+		for _, l := range c.lbs {
+			l.host.Route("0.0.0.0/0", gateway4)
+		}
+	})
+	step("the address of the cluster's messages", two, time.Second, func() {
+		lose(one)
+		faulty(one, "eth0 has lost its own address 192.168.0.111")
+		time.Sleep(5 * time.Second)
+		faulty(one, "eth0 has lost its own address 192.168.0.111")
+		regain(one)
+	})
+	step("this address on both", two, 200*time.Millisecond, func() {
+		lose(one)
+		lose(two)
+		time.Sleep(6 * time.Second)
+		if !two.hasVIP() {
+			t.Error("the active director gave up the VIP")
+		}
+		regain(two)
+		regain(one)
+	})
+	step("a faulty director is better than none", one, 5*time.Second, func() {
+		ipBatch(one.host, "route del default")
+		faulty(one, "default route")
+		two.host.Cut()
+		two.proc.Kill()
+		lab.Eventually(t, 5*time.Second, "it takes over", one.hasVIP)
+	})
+	step("no other director", one, 200*time.Millisecond, func() {
+		lose(one)
+		time.Sleep(5 * time.Second)
+	})
+}

@@ -1,0 +1,235 @@
+package scenario
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// The client's host is also the gateway, and the outside world has these addresses on it.
+const (
+	gateway4, gateway6 = "192.168.0.1", "fd00::1"
+	outside4, outside6 = "198.51.100.1", "2001:db8:f::1"
+
+	prefixedVIPs = `
+[[vip]]
+address = "192.168.0.105/24"
+interface = "eth0"
+[[vip]]
+address = "192.168.0.106/24"
+interface = "eth0"
+[[vip]]
+address = "fd00::105/64"
+interface = "eth0"
+`
+)
+
+// withOutside gives the hosts default routes, and the client's host the outside world.
+func (f *farm) withOutside(hosts ...*lab.Host) {
+	f.client.AddAddr("lo", outside4+"/32")
+	f.client.AddAddr("lo", outside6+"/128")
+	for _, h := range hosts {
+		h.Route("0.0.0.0/0", gateway4)
+		h.Route("::/0", gateway6)
+	}
+}
+
+// ipBatch runs commands of ip, separated by semicolons, without any pause between them. Each must succeed.
+func ipBatch(h *lab.Host, commands string) {
+	h.Run("sh", "-c", `echo "$0" | tr ';' '\n' | ip -batch -`, commands)
+}
+
+// sourceFor returns the address from which a host connects to another, or "" if it has no route.
+func sourceFor(h *lab.Host, to string) string {
+	c, err := h.Dial("udp", net.JoinHostPort(to, "9"), time.Second)
+	if err != nil {
+		return ""
+	}
+	defer c.Close()
+	return netip.MustParseAddrPort(c.LocalAddr().String()).Addr().String()
+}
+
+// within is lab.Eventually with a limit that counts.
+func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
+	t.Helper()
+	began := time.Now()
+	lab.Eventually(t, limit, what, ok)
+	if took := time.Since(began); took > limit {
+		t.Errorf("%s only after %s", what, took)
+	}
+}
+
+// awaitSource waits until a host connects from an address to all the others.
+func awaitSource(t *testing.T, h *lab.Host, from string, to ...string) {
+	t.Helper()
+	for _, a := range to {
+		within(t, time.Second, fmt.Sprintf("%s connects from %s to %s", h.Name, from, a), func() bool { return sourceFor(h, a) == from })
+	}
+}
+
+// briefOutage stops a load and fails the test if its clients had to wait for the limit or longer.
+func briefOutage(t *testing.T, what string, load *lab.Load, limit time.Duration) {
+	t.Helper()
+	r := load.Stop()
+	t.Logf("%s: %v", what, r)
+	if r.OK == 0 || r.Outage.Open || r.Outage.Duration() >= limit {
+		t.Errorf("%s: clients waited too long", what)
+	}
+}
+
+// impatient is a client that never waits for a retransmission, so that its outage is the time without service.
+func impatient(client *lab.Host, addr string) *lab.Load {
+	return client.Load("http://"+target(addr, 80)+"/", lab.Every(50*time.Millisecond), lab.Deadline(300*time.Millisecond))
+}
+
+func addressError(s status.Status, text string) bool {
+	return slices.ContainsFunc(s.Addresses, func(a status.Address) bool { return strings.Contains(a.Error, text) })
+}
+
+// TestOwnAddressInAnyOrder does to a single director what network managers do. Afterwards the machine has its routes
+// and connects from its own addresses, and the VIPs have their prefixes.
+func TestOwnAddressInAnyOrder(t *testing.T) {
+	long(t)
+	f, _ := drFarm(t, 1)
+	d := f.director
+	f.withOutside(d)
+	f.start(prefixedVIPs + "[[vip]]\naddress = \"192.168.0.107\"\ninterface = \"eth0\"\n" + quick("", rs1))
+	const (
+		del, flush = "addr del 192.168.0.103/24 dev eth0", "addr flush dev eth0 scope global"
+		add        = "addr add 192.168.0.103/24 dev eth0; route replace default via 192.168.0.1"
+		add6       = "addr replace fd00::103/64 dev eth0 nodad; route replace default via fd00::1"
+	)
+	for _, promote := range []string{"0", "1"} {
+		for _, tt := range []struct {
+			name, own string
+			batches   []string // with a pause after each
+		}{
+			{"delete and add at once", "192.168.0.103", []string{del + ";" + add}},
+			{"delete, add later", "192.168.0.103", []string{del, add}},
+			{"flush and add at once", "192.168.0.103", []string{flush + ";" + add + ";" + add6}},
+			{"flush, add later", "192.168.0.103", []string{flush, add, add6}},
+			{"ifdown and ifup", "192.168.0.103", []string{del + "; link set eth0 down; link set eth0 up;" + add, add6}},
+			{"NetworkManager", "192.168.0.103", []string{del, "addr add 192.168.0.103/24 dev eth0 noprefixroute;" +
+				"route add 192.168.0.0/24 dev eth0 src 192.168.0.103 metric 100; route replace default via 192.168.0.1"}},
+			{"a larger subnet", "192.168.0.103", []string{del, strings.Replace(add, "/24", "/16", 1)}},
+			{"a single address", "192.168.0.103", []string{
+				"addr del 192.168.0.103/16 dev eth0", "addr add 192.168.0.103/32 dev eth0; route replace default via 172.31.1.1 dev eth0 onlink",
+			}},
+			{"another lease", "192.168.0.99", []string{"addr del 192.168.0.103/32 dev eth0", strings.Replace(add, "103", "99", 1)}},
+			{"the first lease again", "192.168.0.103", []string{"addr del 192.168.0.99/24 dev eth0;" + add}},
+		} {
+			what := fmt.Sprintf("%s, promote_secondaries=%s", tt.name, promote)
+			d.SetSysctl("net.ipv4.conf.all.promote_secondaries", "0")
+			d.SetSysctl("net.ipv4.conf.eth0.promote_secondaries", promote)
+			load := impatient(f.client, vip4)
+			for _, batch := range tt.batches {
+				time.Sleep(150 * time.Millisecond)
+				ipBatch(d, batch)
+			}
+			time.Sleep(time.Second)
+			briefOutage(t, what, load, time.Second)
+			awaitSource(t, d, tt.own, "192.168.0.101", outside4)
+			awaitSource(t, d, "fd00::103", "fd00::101", outside6)
+			got := fmt.Sprint(d.Addrs("eth0"))
+			if !strings.HasPrefix(got, "["+tt.own+"/") || strings.Count(got, "192.168.0.") != 4 ||
+				!strings.Contains(got, "192.168.0.105/24") || !strings.Contains(got, "192.168.0.106/24") || !strings.Contains(got, "fd00::105/64") {
+				t.Fatalf("%s: eth0 has %s", what, got)
+			}
+			f.eventually(time.Second, "no address has an error", func(s status.Status) bool {
+				return !slices.ContainsFunc(s.Addresses, func(a status.Address) bool { return a.Error != "" })
+			})
+		}
+	}
+
+	load := impatient(f.client, vip4)
+	ipBatch(d, del)
+	time.Sleep(3 * time.Second) // the health checks fail meanwhile
+	ipBatch(d, add)
+	time.Sleep(time.Second)
+	noneFailed(t, load.Stop())
+
+	ipBatch(d, "route del default")
+	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "eth0 has lost its IPv4 default route") })
+	ipBatch(d, "link del eth0")
+	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "no interface eth0") })
+	d.Attach("lan", "eth0")
+	f.eventually(3*time.Second, "the VIPs come first", func(s status.Status) bool { return addressError(s, "has lost its own address 192.168.0.103") })
+	ipBatch(d, add)
+	awaitSource(t, d, "192.168.0.103", "192.168.0.101", outside4)
+	lab.Eventually(t, 3*time.Second, "clients are served", func() bool {
+		body, _ := f.client.Get("http://"+vip4+"/", 300*time.Millisecond)
+		return body != ""
+	})
+}
+
+// TestDHCPRestart restarts the real dhclient on the active director, and then the real systemd-networkd on the other.
+func TestDHCPRestart(t *testing.T) {
+	c := newCluster(t, 2)
+	one, two := c.lbs[0], c.lbs[1]
+	c.withOutside()
+	c.client.Start("dnsmasq", "-k", "-C", "/dev/null", "-p0", "-u", "root", "-x", filepath.Join(c.dir, "dnsmasq.pid"), "--no-ping",
+		"-l", filepath.Join(c.dir, "leases"), "-F", "192.168.0.110,192.168.0.120,1h", "--dhcp-authoritative",
+		"-G", one.host.MAC().String()+",192.168.0.111", "-G", two.host.MAC().String()+",192.168.0.112")
+	dhclient := func(args ...string) *lab.Proc {
+		files := []string{"dhclient", "-4", "-d", "-pf", filepath.Join(c.dir, "dhclient.pid"), "-lf", filepath.Join(c.dir, "lease"), "eth0"}
+		return one.host.Start(append(files, args...)...)
+	}
+	networkd := func() *lab.Proc { return two.host.Start("/lib/systemd/systemd-networkd") }
+	leased := func(l *lb, own string) {
+		t.Helper()
+		lab.Eventually(t, 20*time.Second, l.name+" has its lease", func() bool { return sourceFor(l.host, outside4) == own })
+		awaitSource(t, l.host, own, "192.168.0.101")
+	}
+	one.host.Own("/etc")
+	two.host.Private("/run/systemd", "/sys") // without /sys, networkd doesn't wait for udev
+	if err := two.host.Do(func() error {
+		if err := os.Mkdir("/run/systemd/network", 0o755); err != nil {
+			return err
+		}
+		return os.WriteFile("/run/systemd/network/eth0.network", []byte("[Match]\nName=eth0\n[Network]\nDHCP=ipv4\n"), 0o644)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	two.host.Run("mount", "-o", "remount,ro", "/sys")
+	for _, l := range c.lbs {
+		ipBatch(l.host, "addr flush dev eth0 scope global")
+	}
+	client, manager := dhclient(), networkd()
+	t.Cleanup(func() { t.Logf("%s%s", client.Output(), manager.Output()) })
+	leased(one, "192.168.0.111")
+	leased(two, "192.168.0.112")
+	c.startWith(func(i int) string { return c.file(i, "") + prefixedVIPs })
+
+	load := impatient(c.client, vip4)
+	time.Sleep(time.Second)
+	client.Kill()
+	if err := dhclient("-r").Wait(10 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	client = dhclient()
+	leased(one, "192.168.0.111")
+	time.Sleep(3 * time.Second)
+	briefOutage(t, "dhclient", load, time.Second)
+
+	tryOn(t, two.host, "failover", "--to", two.name, "--socket", two.socket()) // it may be active already
+	c.oneHolder(two.name)
+	load = impatient(c.client, vip4)
+	time.Sleep(time.Second)
+	manager.Signal(os.Interrupt)
+	if err := manager.Wait(10 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	manager = networkd()
+	time.Sleep(3 * time.Second)
+	leased(two, "192.168.0.112")
+	briefOutage(t, "systemd-networkd", load, time.Second)
+}

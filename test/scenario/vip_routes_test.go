@@ -1,0 +1,180 @@
+package scenario
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// routedVIPs are on an interface that has no address of its own. All answers to the outside need their routes and rules.
+const routedVIPs = `
+[[vip]]
+address = "203.0.113.10/24"
+interface = "eth1"
+label = "eth1:web"
+routes = ["default via 203.0.113.1 table 7", "10.7.0.0/24 via 203.0.113.1 src 203.0.113.10", "blackhole 10.8.0.0/24 metric 5"]
+rules = ["from 203.0.113.10 table 7", "fwmark 0x10/0xf0 iif eth1 priority 100 table 1000"]
+[[vip]]
+address = "2001:db8:1::10/64"
+interface = "eth1"
+routes = ["default via 2001:db8:1::1 table 7", "2001:db8:7::/64 via 2001:db8:1::1 src 2001:db8:1::10", "unreachable 2001:db8:8::/64"]
+rules = ["from 2001:db8:1::10 table 7"]
+`
+
+// routesOfIPVSD returns the routes and rules that ipvsd has added on a host.
+func routesOfIPVSD(h *lab.Host) string {
+	return h.Run("sh", "-c", "for v in 4 6; do ip -$v route show table all; ip -$v rule; done | grep 'proto 118' | grep -v '^local' || true")
+}
+
+// TestRoutesMoveWithTheVIP serves clients behind a router through an interface that has nothing but VIPs.
+func TestRoutesMoveWithTheVIP(t *testing.T) {
+	c := clusterOf(newFarm(t, 0), 2)
+	one, two := c.lbs[0], c.lbs[1]
+	c.net.Bridge("public")
+	c.net.Bridge("outside")
+	router := c.net.Bare("router").Attach("public", "eth0", "203.0.113.1/24", "2001:db8:1::1/64").
+		Attach("outside", "eth1", "198.51.100.254/24", "2001:db8:f::fe/64")
+	router.SetSysctl("net.ipv4.ip_forward", "1")
+	router.SetSysctl("net.ipv6.conf.all.forwarding", "1")
+	far := c.net.Bare("far").Attach("outside", "eth0", outside4+"/24", outside6+"/64")
+	far.Route("0.0.0.0/0", "198.51.100.254")
+	far.Route("::/0", "2001:db8:f::fe")
+	for _, l := range c.lbs {
+		l.host.Attach("public", "eth1").Web(":80", l.name)
+		ipBatch(l.host, "route add 10.7.0.0/24 via 192.168.0.1; rule add from 203.0.113.10 table 7 priority 30000") // not ipvsd's
+	}
+	file := func(i int) string { return c.addressOnly(i) + routedVIPs }
+	served := func(what string, by *lb) {
+		t.Helper()
+		for _, vip := range []string{"203.0.113.10", "2001:db8:1::10"} {
+			for _, client := range []*lab.Host{router, far} {
+				lab.Eventually(t, 3*time.Second, fmt.Sprintf("%s: %s serves %s at %s", what, by.name, client.Name, vip), func() bool {
+					body, _ := client.Get("http://"+target(vip, 80)+"/", 300*time.Millisecond)
+					return strings.Contains(body, by.name)
+				})
+			}
+		}
+		awaitSource(t, by.host, "203.0.113.10", "10.7.0.1")
+	}
+	clean := func(what string, l *lb) {
+		t.Helper()
+		within(t, time.Second, what+": nothing is left", func() bool { return routesOfIPVSD(l.host) == "" })
+		if sourceFor(l.host, "10.7.0.1") == "" || !strings.Contains(l.host.Run("ip", "rule"), "30000:") {
+			t.Errorf("%s: the route or the rule of another program is gone", what)
+		}
+	}
+	c.startWith(file)
+	served("start", one)
+	clean("standby", two)
+	all := routesOfIPVSD(one.host)
+	if n := strings.Count(all, "proto 118"); n != 10 { // with the IPv6 subnet's route
+		t.Errorf("%d routes and rules:\n%s", n, all)
+	}
+	one.host.Run("sh", "-c", "ip addr show label eth1:web | grep 203.0.113.10/24")
+
+	for _, harm := range []string{
+		"route flush table 7", "route del 10.7.0.0/24 proto 118", "rule del priority 100", "route del 2001:db8:1::/64",
+		"addr del 2001:db8:1::10/64 dev eth1", "addr flush dev eth1 scope global",
+	} {
+		ipBatch(one.host, harm)
+		within(t, time.Second, "repaired after "+harm, func() bool { return routesOfIPVSD(one.host) == all })
+	}
+	ipBatch(one.host, "route del 203.0.113.0/24")
+	served("repairs", one)
+
+	loads := []*lab.Load{impatient(far, "203.0.113.10"), impatient(far, "2001:db8:1::10")}
+	one.reload(strings.Replace(file(0), "eth1:web", "eth1:www", 1))
+	within(t, time.Second, "the label changes", func() bool { return strings.Contains(one.host.Run("ip", "addr"), "eth1:www") })
+	one.proc.Signal(syscall.SIGUSR2)
+	if err := one.proc.Wait(10 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	one.start(file(0))
+	time.Sleep(3 * time.Second)
+	if log := one.proc.Output(); strings.Contains(log, "route removed") || strings.Contains(log, "rule removed") {
+		t.Error("the restart removed routes or rules")
+	}
+	for _, load := range loads {
+		noneFailed(t, load.Stop())
+	}
+
+	one.reload(strings.Replace(file(0), "blackhole 10.8.0.0/24", "10.9.0.0/24 via 10.99.0.1", 1))
+	within(t, time.Second, "a route that can't be added is an error", func() bool {
+		return addressError(one.status(), `add the route "10.9.0.0/24 via 10.99.0.1 metric 5"`) && !strings.Contains(routesOfIPVSD(one.host), "10.8.0.0")
+	})
+	served("a wrong route", one)
+
+	tryOn(t, one.host, "failover", "--socket", one.socket())
+	served("failover", two)
+	clean("failover", one)
+
+	two.proc.Kill()
+	c.oneHolder(one.name)
+	served("kill", one)
+	two.start(file(1))
+	clean("start after kill", two)
+
+	one.proc.Kill()
+	one.host.Run(os.Getenv(binaryVar), "clean", "--state-dir", filepath.Join(one.dir, "state"), "--socket", one.socket())
+	clean("ipvsd clean", one)
+	c.oneHolder(two.name)
+	two.stop()
+	clean("stop", two)
+}
+
+// TestRoutesOfSharedVIPs: with holders = "all", a director has the routes while it has the address.
+func TestRoutesOfSharedVIPs(t *testing.T) {
+	long(t)
+	c := clusterOf(newFarm(t, 0), 1)
+	l := c.lbs[0]
+	head, _, _ := strings.Cut(c.file(0, ""), "[check]")
+	l.start(head + `
+[[group]]
+name = "edge"
+vips = ["203.0.113.10"]
+holders = "all"
+[[vip]]
+address = "203.0.113.10"
+label = "lo:edge"
+routes = ["10.7.0.0/24 via 192.168.0.1 src 203.0.113.10"]
+rules = ["from 203.0.113.10 table 7"]
+`)
+	lab.Eventually(t, 15*time.Second, "the route and the rule are there", func() bool { return strings.Count(routesOfIPVSD(l.host), "proto 118") == 2 })
+	awaitSource(t, l.host, "203.0.113.10", "10.7.0.1")
+	l.host.Run("sh", "-c", "ip addr show label lo:edge | grep 203.0.113.10")
+	l.stop()
+	if left := routesOfIPVSD(l.host); left != "" {
+		t.Errorf("left after the stop:\n%s", left)
+	}
+}
+
+// TestHookAfterRepair: the kernel removes a route with its source address, so the hook that added it runs again.
+func TestHookAfterRepair(t *testing.T) {
+	long(t)
+	c := newCluster(t, 1)
+	l := c.lbs[0]
+	l.start(strings.Replace(c.file(0, `[cluster.hooks]
+active = ["/bin/ip", "route", "replace", "10.7.0.0/24", "via", "192.168.0.1", "src", "192.168.0.105"]`),
+		"[director]", "[director]\ninherit_capabilities = true", 1))
+	lab.Eventually(t, 15*time.Second, "the hook has run", func() bool { return sourceFor(l.host, "10.7.0.1") == vip4 })
+	l.host.DelAddr("eth0", vip4+"/32")
+	awaitSource(t, l.host, vip4, "10.7.0.1")
+}
+
+// TestLinkLocalVIP: the same link-local address on another link is not the VIP.
+func TestLinkLocalVIP(t *testing.T) {
+	long(t)
+	f := newFarm(t, 0)
+	f.net.Bridge("other")
+	f.director.Attach("other", "eth1", "fe80::1/64").Web(":80", "director")
+	f.start("[[vip]]\naddress = \"fe80::1/64\"\ninterface = \"eth0\"\n")
+	f.eventually(time.Second, "the VIP is added", func(s status.Status) bool { return s.Addresses[0].State == status.AddressAdded })
+	f.client.Run("curl", "-gsSf", "-m", "3", "http://[fe80::1%25eth0]/")
+}
