@@ -15,6 +15,7 @@
 //     (core/witness_answers.go: how long an answer counts)
 //   - probe_addresses.go: ARP requests for the addresses of a silent director; probed_interfaces.go: on which
 //     interfaces, and for how many addresses
+//   - holder_queries.go: asks the process of a silent director whether it holds the addresses, and answers that
 //   - add_and_remove_addresses.go: carries out the election's decisions, also after a restart; reports lost addresses
 //   - balancing_directors.go: which directors may balance packets, if directors are also real servers
 //   - watch_interfaces.go: how often interfaces and routes are read

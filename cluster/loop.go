@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -24,6 +25,8 @@ type loop struct {
 	stepAt      time.Duration // when the last input was processed
 	snapshots   <-chan hostSnapshot
 	kernelState vip.KernelState
+	frames      chan vip.HolderFrame
+	tasks       sync.WaitGroup // they end with ctx
 
 	holding   heldGroups
 	network   localNetwork
@@ -46,6 +49,7 @@ func newLoop(ctx context.Context, n *Node, e *icmpProber, snapshots <-chan hostS
 	return &loop{
 		Node: n, ctx: ctx, opts: n.opts, core: core.New(n.opts.core(localNetwork{})), snapshots: snapshots,
 		start: time.Now(), startUptime: n.host.Uptime(),
+		frames:    make(chan vip.HolderFrame),
 		holding:   newHeldGroups(),
 		probes:    make(neighborProbes),
 		witnesses: witnesses{echoes: e, every: witnessEvery},
@@ -70,6 +74,11 @@ func (l *loop) at(t time.Time) time.Duration {
 
 // run processes events until l.ctx ends.
 func (l *loop) run() {
+	defer l.tasks.Wait()
+	if l.holders != nil {
+		defer l.holders.Close()
+		l.tasks.Go(func() { l.holders.Receive(l.ctx, l.log, l.frames) })
+	}
 	l.push(l.health(""))
 	kernel, err := l.host.Read()
 	l.adopt(kernel)
@@ -85,6 +94,8 @@ func (l *loop) run() {
 			l.received(m)
 		case c := <-l.host.Announcements():
 			l.handleAnnouncement(c)
+		case f := <-l.frames:
+			l.handleHolderFrame(f)
 		case e := <-l.witnesses.echoes.heard:
 			l.witnessed(witness{addr: e})
 		case <-l.wake:
@@ -113,6 +124,8 @@ func (l *loop) turn(tick bool) time.Duration {
 			l.received(m)
 		case c := <-l.host.Announcements():
 			l.handleAnnouncement(c)
+		case f := <-l.frames:
+			l.handleHolderFrame(f)
 		case e := <-l.witnesses.echoes.heard:
 			l.witnessed(witness{addr: e})
 		default:
@@ -169,6 +182,10 @@ func (l *loop) carryOut(actions []core.Action) {
 			l.host.AnnounceThese(l.holding.addrs(a.Group), a.Kind == core.AfterConflict)
 		case core.Probe:
 			l.probes.probe(a.Group, a.Every, l.stepAt)
+		case core.AskHolder:
+			l.askHolder(a)
+		case core.Examine:
+			l.examine(a)
 		case core.AskWitnesses:
 			l.witnesses.pace(a.Every, l.stepAt)
 		case core.Transition:

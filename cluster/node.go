@@ -23,6 +23,7 @@ type Node struct {
 	asyncLog *asyncLog
 	gossip   *gossip.Gossip
 	host     host
+	holders  *vip.HolderSocket // nil if a test replaces the host
 	boot     uint64
 	wake     worker.Signal // there are new commands
 	changed  worker.Signal
@@ -63,6 +64,7 @@ func New(o Options) (*Node, error) {
 			return nil, err
 		}
 		n.host = machine{vip.New(n.log), vip.NewNeighborWatcher(n.log), c}
+		n.holders = new(vip.HolderSocket)
 	}
 	n.opts = o
 	n.view.Store(newView(o))

@@ -21,6 +21,9 @@ type probe struct {
 	every  time.Duration
 	at     time.Duration      // when the next probes are due
 	silent map[netip.Addr]int // consecutive probes without an answer
+
+	answered  netip.Addr // the VIP of the last answer
+	examining bool
 }
 
 // maxUnanswered is how many consecutive probes of one VIP may remain unanswered
@@ -41,7 +44,7 @@ func (w neighborProbes) probe(group string, every, now time.Duration) {
 	case every <= 0:
 		delete(w, group)
 	case p == nil:
-		w[group] = &probe{every, now, make(map[netip.Addr]int)}
+		w[group] = &probe{every: every, at: now, silent: make(map[netip.Addr]int)}
 	default:
 		p.at = min(p.at, now+every)
 		p.every = every
@@ -110,7 +113,7 @@ func (l *loop) handleAnnouncement(c vip.Announcement) {
 		}
 	case l.probes[group] != nil:
 		p := l.probes[group]
-		p.silent[c.Addr] = 0
+		p.silent[c.Addr], p.answered = 0, c.Addr
 		partial := false
 		for _, n := range p.silent {
 			partial = partial || n > maxUnanswered

@@ -49,6 +49,21 @@ type Probe struct {
 	Every time.Duration
 }
 
+// AskHolder sends one holder query for the VIPs of a group: a question to the process of
+// another director, in an Ethernet frame. Each answer is a HolderAnswered.
+type AskHolder struct {
+	Group, Interface string
+	MAC              MAC  // of the other director, or the broadcast address
+	Probe            bool // also send a probe to this MAC address; its answer is an Answered
+}
+
+// Examine starts to find out whether the answers from a MAC address come from a machine
+// that has the VIPs of a group, or only from a switch. The result is an Examined.
+type Examine struct {
+	Group, Interface string
+	MAC              MAC
+}
+
 // AskWitnesses starts frequent requests to the witnesses, or stops them if Every is 0.
 type AskWitnesses struct{ Every time.Duration }
 
@@ -122,6 +137,8 @@ func (Hold) urgency() int         { return 1 }
 func (Send) urgency() int         { return 2 }
 func (Announce) urgency() int     { return 3 }
 func (Probe) urgency() int        { return 3 }
+func (AskHolder) urgency() int    { return 3 }
+func (Examine) urgency() int      { return 3 }
 func (AskWitnesses) urgency() int { return 3 }
 func (Transition) urgency() int   { return 3 }
 func (Decision) urgency() int     { return 3 }

@@ -6,8 +6,9 @@ import (
 )
 
 type neighborProbe struct {
-	on    bool
-	faces []probedInterface
+	on     bool
+	faces  []probedInterface
+	proofs proofs
 }
 
 type probedInterface struct {
@@ -40,7 +41,7 @@ func (w *neighborProbe) configure(names []string) {
 }
 
 func (w *neighborProbe) begin() {
-	w.on = true
+	w.on, w.proofs = true, proofs{}
 	for i := range w.faces {
 		w.faces[i] = probedInterface{name: w.faces[i].name}
 	}
@@ -65,6 +66,7 @@ func (w *neighborProbe) asked(name string) {
 	}
 }
 
+// unanswered reports whether enough probes remained without an answer, on all interfaces.
 func (g *group) unanswered() bool {
 	expiring := g.expiring()
 	for _, f := range g.probe.faces {
@@ -85,12 +87,17 @@ func (w *neighborProbe) undecided(needed int) bool {
 
 // answer returns the last answer that counts, on any interface.
 func (w *neighborProbe) answer() (mac MAC, at time.Duration) {
+	f := w.lastAnswered()
+	return f.mac, f.at
+}
+
+func (w *neighborProbe) lastAnswered() (last probedInterface) {
 	for _, f := range w.faces {
-		if f.at > at {
-			mac, at = f.mac, f.at
+		if f.at > last.at {
+			last = f
 		}
 	}
-	return mac, at
+	return last
 }
 
 // answered handles an answer to a probe. The answer counts if it comes from the
@@ -117,12 +124,21 @@ func (g *group) answered(in Answered) {
 		g.foreign(mac)
 		return
 	}
-	for i := range g.probe.faces {
-		if f := &g.probe.faces[i]; f.name == in.Interface {
-			if f.streak++; f.silent > 0 {
+	g.probe.proofs.neighbor = true
+	g.probe.record(in.Interface, mac, c.now)
+}
+
+// record records an answer that counts. A probe may get several, but extends the streak once.
+func (w *neighborProbe) record(face string, mac MAC, now time.Duration) {
+	for i := range w.faces {
+		if f := &w.faces[i]; f.name == face {
+			if f.silent > 0 {
 				f.streak = 0
+				w.proofs.loss.add(now)
+			} else if f.pending {
+				f.streak++
 			}
-			f.pending, f.silent, f.at, f.mac = false, 0, c.now, mac
+			f.pending, f.silent, f.at, f.mac = false, 0, now, mac
 		}
 	}
 }

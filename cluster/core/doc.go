@@ -5,8 +5,8 @@
 // that of the caller, owns a Core.
 //
 // The protocol extends VRRP (RFC 9568). Every director sends adverts. Terms, as in Raft, decide which of two holders
-// keeps a group. ARP and neighbor discovery show whether a silent director still serves its VIPs. VIPs have a
-// lifetime in the kernel, so a process that hangs loses them automatically.
+// keeps a group. ARP, neighbor discovery and holder queries show whether a silent director still serves its VIPs.
+// VIPs have a lifetime in the kernel, so a process that hangs loses them automatically.
 //
 // Call Step for each event and carry out its actions in order; Drop must complete before the next one. At
 // NextDeadline, call Step with Tick, but deliver everything that was received before: after a stall, the core must
@@ -20,6 +20,7 @@
 //     happens to a director that sends but receives nothing
 //   - address_answers.go: how many ARP requests must stay unanswered before a takeover; how many other machines that
 //     answer for an address are reported, and how often
+//   - proof_of_life.go: for how long ARP answers prevent a takeover, although a switch may have sent them
 //   - loss_and_delays.go: longer times while packets are lost or answers are late, and when they end
 //   - active_director.go: how the holder renews and defends the addresses, for how long they last without it, how long
 //     they may take to come up, and when it drops them because it is cut off

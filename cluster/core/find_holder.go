@@ -18,6 +18,9 @@ type holder struct {
 	goneAt          time.Duration
 }
 
+// silent reports whether there was a holder that has not given up the group.
+func (h *holder) silent() bool { return h.name != "" && h.gone == "" }
+
 // findHolder updates g.otherHolder and g.lastHolder from the adverts of the other directors.
 func (g *group) findHolder() {
 	c := g.c

@@ -328,6 +328,9 @@ func (g *group) stalled(gap time.Duration) {
 		g.lastHolder.heard = min(g.lastHolder.heard+credit, c.now)
 	}
 	g.probe.forget()
+	if p := &g.probe.proofs; p.confirmedAt > 0 {
+		p.confirmedAt = min(p.confirmedAt+gap, c.now)
+	}
 	if g.state.Holds() && c.now-g.renewed >= g.lifetime {
 		g.lapsed = gap
 	}

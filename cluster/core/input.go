@@ -27,6 +27,20 @@ type Answered struct {
 	Partial          bool // another VIP of the group has not answered several probes
 }
 
+// HolderAnswered reports that the process of another director answered an AskHolder.
+type HolderAnswered struct {
+	Group, Interface string
+	MAC              MAC
+	Lifetime         time.Duration // of the VIPs that it holds; 0: it doesn't hold them
+}
+
+// Examined is the result of an Examine. If both fields are false, only a switch answers.
+type Examined struct {
+	Group   string
+	Ping    bool // the VIP answers a ping
+	Machine bool // the probes are answered as only a machine with that MAC address does
+}
+
 // Claimed reports that another machine announced a VIP, or answered for it, while
 // this director holds it.
 type Claimed struct {
@@ -106,7 +120,18 @@ func (Stop) apply(c *Core)              { c.stopping, c.advertNow = true, true }
 func (in Reload) apply(c *Core)         { c.reload(in.Config) }
 
 func (in Asked) apply(c *Core) {
-	c.withGroup(ID(in.Group), func(g *group) { g.probe.asked(in.Interface) })
+	c.withGroup(ID(in.Group), func(g *group) {
+		g.probe.asked(in.Interface)
+		g.askHolder(in.Interface)
+	})
+}
+
+func (in HolderAnswered) apply(c *Core) {
+	c.withGroup(ID(in.Group), func(g *group) { g.holderAnswered(in) })
+}
+
+func (in Examined) apply(c *Core) {
+	c.withGroup(ID(in.Group), func(g *group) { g.examined(in) })
 }
 
 func (in Answered) apply(c *Core) {

@@ -58,6 +58,7 @@ const (
 	Leaving         Flags = 1  // the process is about to end
 	WitnessesSilent Flags = 4  // no witness answers
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
+	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder
 )
 
 // Advert is the state that a director sends to the others.

@@ -26,6 +26,7 @@ type peer struct {
 	count      bool   // reported: its number of directors differs
 	dup        time.Duration
 	released   map[GroupID]uint64 // sequence number of the message by which it dropped the group
+	verified   map[GroupID]verification
 }
 
 func (c *Core) peer(name string) *peer {

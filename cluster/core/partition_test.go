@@ -77,7 +77,7 @@ type outcome struct {
 }
 
 func (o *outcome) watch(w *world, until time.Duration) {
-	for w.now < until {
+	for w.now < until && w.check.failed == "" {
 		w.run(w.now + ms(1))
 		var names []string
 		answering := 0

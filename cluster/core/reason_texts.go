@@ -60,13 +60,16 @@ var (
 	GroupRemoved    = newCode("group-removed", "no longer configured")
 	VoteFailed      = newCode("vote-failed", "only %n of %o directors voted for this one")
 
+	HolderUnconfirmed = newCode("holder-unconfirmed",
+		"no advert from %s for %a, and it doesn't confirm that it holds the address; a switch may be answering for it from %m")
+
 	// Why a group does not act.
 	Listening     = newCode("listening", "just started, waiting for adverts from other directors")
 	HolderActive  = newCode("holder-active", "%s is active")
 	PeerHears     = newCode("peer-hears-holder", "%s still receives adverts from the holder")
 	NotYetDead    = newCode("not-yet-dead", "no advert from %s, but not yet for long enough to take over")
 	WireAnswers   = newCode("wire-answers", "no advert from %s, but its address still answers from %m")
-	HeldRemote    = newCode("held-remote", "no advert from %s, but its address answers for longer than its lifetime, so %s still renews it: only the network between the two directors is broken")
+	HeldRemote    = newCode("held-remote", "no advert from %s, but %t")
 	UnknownHolder = newCode("held-by-unknown", "the address answers from %m, possibly a director whose adverts don't arrive here")
 	WireAsked     = newCode("wire-asked", "checking whether the address still answers")
 	NoWitness     = newCode("no-witness", "none of %o witnesses answers")

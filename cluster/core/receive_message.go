@@ -81,7 +81,7 @@ func (c *Core) fresh(p *peer, m *Message) bool {
 	}
 	*p = peer{
 		name: p.name, old: p.old, dup: p.dup, boot: m.Boot, since: c.now, heard: c.now,
-		adv: new(Advert), released: make(map[GroupID]uint64),
+		adv: new(Advert), released: make(map[GroupID]uint64), verified: make(map[GroupID]verification),
 	}
 	return true
 }
@@ -129,7 +129,10 @@ func (c *Core) applyAdvert(p *peer, m *Message) {
 		Reason{Code: DirectorCount, Node: p.name, N: int(p.adv.Directors), Of: c.cfg.Directors})
 	for i := range p.adv.Groups {
 		s := &p.adv.Groups[i]
-		c.withGroup(s.ID, func(g *group) { g.heard(s) })
+		c.withGroup(s.ID, func(g *group) {
+			g.heard(s)
+			g.verify(p)
+		})
 	}
 }
 
@@ -164,6 +167,7 @@ func (c *Core) state() *Advert {
 		Suspect:     toMs(t.Suspect),
 		Dead:        toMs(c.ownDead()),
 		Fence:       toMs(c.lifetime() + fenceMargin),
+		Flags:       AnswersQueries,
 		Directors:   uint8(c.cfg.Directors),
 		Reach:       uint8(c.witnessReplies.best()),
 		Witnesses:   uint8(c.cfg.Witnesses),

@@ -22,10 +22,12 @@ type world struct {
 	cut    [][]bool // messages from i to j are lost
 	cutARP [][]bool // i and j can't resolve each other
 	gwDown []bool   // node i can't reach the gateway
+	proxy  proxy
 	log    *strings.Builder
 	check  check
 	steps  int
-	busy   int // events of late
+	busy   int           // events of late
+	busyAt time.Duration // of the first of them
 	thaw   func()
 }
 
@@ -44,6 +46,7 @@ type plan struct {
 	prio      [][]int       // by group and node
 	tickFirst bool          // after a freeze the timer comes before the messages
 	isolated  bool          // DropIsolated
+	old       []bool        // by node: it runs a release without holder queries
 	slow      time.Duration // a step may wait that long for a CPU
 }
 
@@ -98,8 +101,8 @@ func (w *world) pop() event {
 func (w *world) run(until time.Duration) {
 	for len(w.heap) > 0 && w.heap[0].at <= until && w.check.failed == "" {
 		e := w.pop()
-		if e.at/ms(100) != w.now/ms(100) {
-			w.busy = 0
+		if e.at/ms(100) != w.busyAt/ms(100) {
+			w.busy, w.busyAt = 0, e.at
 		} else if w.busy++; w.busy > 5_000 {
 			w.check.fail(w, "5000 events in 100 ms")
 		}

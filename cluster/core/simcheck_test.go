@@ -247,6 +247,9 @@ func (k *check) seeFree(w *world, g int) {
 		if w.plan.loss > 0 {
 			limit += 4 * time.Second
 		}
+		if w.proxy.on {
+			limit += confirmTimeout
+		}
 		if since := max(s.at, k.touched); w.now-since > limit {
 			k.fail(w, "nobody holds %s for %s", w.groups[g], w.now-since)
 		}
@@ -320,7 +323,7 @@ func (k *check) transition(n *node, t Transition) {
 // still serves.
 func (k *check) needless(n *node, g int, t Transition) {
 	w := n.w
-	if t.Reason.Code != HolderDead && t.Reason.Code != NoHolder {
+	if t.Reason.Code != HolderDead && t.Reason.Code != HolderUnconfirmed && t.Reason.Code != NoHolder {
 		return
 	}
 	if w.now < n.woke+w.plan.timers.Dead {
@@ -336,6 +339,9 @@ func (k *check) needless(n *node, g int, t Transition) {
 		}
 		// The kernel of a dead or frozen process keeps the addresses after another director took the group.
 		if o.terms[g] < n.core.groups[g].lastHolder.term {
+			continue
+		}
+		if w.hidden(n, o, g) {
 			continue
 		}
 		if w.plan.loss == 0 && k.goneAt[g][j] < since && k.arpAt[n.i][j] < since {

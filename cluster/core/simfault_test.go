@@ -166,6 +166,20 @@ var faults = []fault{
 		w.cut[a.i][b.i], w.cut[b.i][a.i] = true, true
 		return w.heal, a.name + "-" + b.name
 	}},
+	{"answering switch", 4, func(w *world) (func(), string) {
+		// It stays, and the holder fails behind it.
+		w.answerFromTable(w.rng.IntN(2) == 0, w.rng.IntN(3) == 0)
+		what := fmt.Sprintf("(traps %v, own MAC %v)", w.proxy.traps, w.proxy.ownMAC)
+		n := w.holder()
+		if w.rng.IntN(2) == 0 {
+			n.off()
+			return func() { n.powered = true; n.start() }, what + ", power off " + n.name
+		}
+		for j := range w.nodes {
+			w.cut[n.i][j], w.cut[j][n.i] = true, true
+		}
+		return w.heal, what + ", messages cut " + n.name
+	}},
 	{"clean stop", 3, func(w *world) (func(), string) {
 		n := w.holder()
 		if n.core != nil && !n.frozen && !n.vm {

@@ -232,6 +232,10 @@ func (n *node) do(a Action) {
 			turn := n.turn[g]
 			n.later(ms(1)/5, func() { n.probe(g, turn) })
 		}
+	case AskHolder:
+		n.askHolder(a)
+	case Examine:
+		n.examine(a)
 	case AskWitnesses:
 		n.asking = a.Every
 		n.witnessTurn++
@@ -290,6 +294,7 @@ func (n *node) hold(g int, h Hold) {
 			return
 		}
 		a.present = true
+		n.w.proxy.learn(n, g)
 		lease()
 		n.w.logf("%s holds %s", n.name, h.Group)
 		n.step(AddressResult{Group: h.Group, Result: Up})
@@ -300,6 +305,9 @@ func (n *node) send(s Send) {
 	w := n.w
 	w.check.sent(n, s.Message)
 	m := s.Message
+	if n.old() && m.Advert != nil {
+		m.Advert.Flags &^= AnswersQueries
+	}
 	if w.plan.codec {
 		b, err := m.Encode()
 		if err != nil {
@@ -344,14 +352,18 @@ func (n *node) probe(g, turn int) {
 	}
 	name := w.groups[g]
 	n.step(Asked{name, "eth0"})
-	for _, to := range w.nodes {
-		if to == n || !to.powered || to.vm || w.cutARP[n.i][to.i] {
-			continue
-		}
-		to.expire(g)
-		if to.addrs[g].present && !w.lost() && !w.lost() {
-			mac := to.mac
+	answer := func(mac MAC) {
+		if !w.lost() && !w.lost() {
 			n.later(ms(1)/2, func() { n.step(Answered{name, "eth0", mac, false}) })
+		}
+	}
+	mac, proxied := w.proxy.answer(n, g)
+	if proxied {
+		answer(mac)
+	}
+	for _, to := range w.nodes {
+		if n.reachesKernel(to, g) && !(proxied && w.proxy.traps) {
+			answer(to.mac)
 		}
 	}
 	if n.core != nil && n.probing[g] > 0 {

@@ -19,6 +19,7 @@ func (g *group) elect() bool {
 	want, why := g.assess()
 	if g.state == Suspect && want == Suspect {
 		g.askPace()
+		g.examine()
 	}
 	if want != g.state {
 		if g.state == Suspect && want == Standby && why.Code == HolderActive {
@@ -47,7 +48,7 @@ func (g *group) assess() (State, Reason) {
 		return Candidate, Reason{Code: ByOperator}
 	}
 	who, holder := g.seenByOthers()
-	silent := h.name != "" && h.gone == ""
+	silent := h.silent()
 	age := c.now - h.heard
 	switch {
 	case silent && !c.after(h.heard+h.suspect):
@@ -78,7 +79,9 @@ func (g *group) assess() (State, Reason) {
 	if n := c.living(); c.cfg.Quorum == Majority && n < c.majority() {
 		return g.waiting(silent), Reason{Code: NoMajority, N: n, Of: c.directors()}
 	}
-	switch {
+	switch mac, _ := g.probe.answer(); {
+	case silent && g.disproved() && !g.unanswered():
+		return Candidate, Reason{Code: HolderUnconfirmed, Node: h.name, Age: age, MAC: mac}
 	case silent:
 		return Candidate, Reason{Code: HolderDead, Node: h.name, Age: age}
 	case h.gone != "" && h.name != c.cfg.Name:
@@ -153,6 +156,9 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 	if !silent && c.complete() {
 		return Reason{}, true // all directors are heard, and none holds the group
 	}
+	if g.disproved() {
+		return Reason{}, true
+	}
 	mac, at := g.probe.answer()
 	who := h.name
 	if p := c.peerAt(mac); p != nil {
@@ -161,14 +167,14 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 	if silent && at > h.heard+h.fence && g.probe.on && !c.after(at+h.dead) {
 		// The holder's process is alive: nothing else renews its VIPs. A short
 		// time without answers proves as little as a short time without adverts.
-		return Reason{Code: HeldRemote, Node: who}, false
+		return g.heldRemote(who), false
 	}
-	if at > 0 && at >= g.suspectAt && g.probe.on && !g.unanswered() {
+	if at > 0 && at >= g.suspectAt && g.probe.on && (!g.unanswered() || g.reliesOnConfirmations()) {
 		if !silent {
 			return Reason{Code: UnknownHolder, MAC: mac}, false
 		}
 		if c.after(h.heard + h.fence) {
-			return Reason{Code: HeldRemote, Node: who}, false
+			return g.heldRemote(who), false
 		}
 		return Reason{Code: WireAnswers, Node: who, MAC: mac}, false
 	}

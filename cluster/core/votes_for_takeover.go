@@ -176,7 +176,7 @@ func (g *group) boundToHolder(candidate string) bool {
 func (g *group) stillServed(candidate string) bool {
 	_, at := g.probe.answer()
 	return g.state == Suspect && g.lastHolder.name != "" && g.lastHolder.gone == "" && g.lastHolder.name != candidate &&
-		at >= g.suspectAt && !g.unanswered()
+		at >= g.suspectAt && !g.unanswered() && !g.disproved()
 }
 
 func (g *group) aborted(p *peer, m *Message) {

@@ -45,21 +45,35 @@ func (w *packetSender) Announce(l Link, addr netip.Addr) error {
 	return w.send(l, ethARP, broadcast, arp(arpReply, l.MAC, addr, l.MAC, addr))
 }
 
-// query asks the neighbors for addr. A query that doesn't fit into the buffer counts
-// as lost on the network.
+// query asks all neighbors for addr.
 func (w *packetSender) query(l Link, addr, from netip.Addr) error {
-	var err error
-	if addr.Is4() {
-		if !from.IsValid() {
-			from = netip.IPv4Unspecified() // so that it changes no neighbor cache (RFC 5227 section 2.1.1)
-		}
-		err = w.send(l, ethARP, broadcast, arp(arpRequest, l.MAC, from, [6]byte{}, addr))
-	} else {
+	to := broadcast
+	if addr.Is6() {
 		group := solicitedNode(addr)
-		to := [8]byte{0x33, 0x33} // RFC 2464 section 7
+		to = [8]byte{0x33, 0x33} // RFC 2464 section 7
 		copy(to[2:], group[12:])
-		err = w.send(l, ethIPv6, to, solicitation(from, l.MAC, addr))
 	}
+	return w.queryAt(l, addr, from, to)
+}
+
+// queryAt sends the query for addr to a link-layer address.
+func (w *packetSender) queryAt(l Link, addr, from netip.Addr, to [8]byte) error {
+	if addr.Is6() {
+		return ignoreFullBuffer(w.send(l, ethIPv6, to, solicitation(from, l.MAC, addr)))
+	}
+	if !from.IsValid() {
+		from = netip.IPv4Unspecified() // so that it changes no neighbor cache (RFC 5227 section 2.1.1)
+	}
+	return ignoreFullBuffer(w.send(l, ethARP, to, arp(arpRequest, l.MAC, from, [6]byte{}, addr)))
+}
+
+func linkAddress(mac [6]byte) (to [8]byte) {
+	copy(to[:], mac[:])
+	return to
+}
+
+// ignoreFullBuffer lets a frame that doesn't fit into the buffer count as lost on the network.
+func ignoreFullBuffer(err error) error {
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ENOBUFS) {
 		return nil
 	}

@@ -1,0 +1,201 @@
+package core
+
+import (
+	"slices"
+	"time"
+)
+
+// An ARP answer doesn't prove that a silent director serves: a switch may answer from its
+// table, with the MAC address of a dead machine. So the holder's process is asked, too,
+// by Ethernet frames that no switch answers and no firewall for IP sees (AskHolder).
+// How long ARP answers prevent a takeover without its confirmation depends on what is known:
+//
+//   - The director answered these queries when it was last heard: for confirmTimeout, and
+//     until its VIPs must have expired if they answer a ping.
+//   - It runs a release without them: without a limit, because nothing else shows that it lives.
+//   - It was never heard, or the network doesn't carry the frames: until the answers are shown
+//     to be those of a switch (Examine).
+const (
+	confirmTimeout = 2 * time.Second // at least Dead; a process may be absent this long for a restart
+
+	verifyEvery = 10 * time.Second // between queries to a director whose adverts arrive
+	verifyTries = 30               // unanswered ones that follow each other after Interval
+	verifiedFor = time.Minute      // an answer shows for this long that the network carries the frames
+
+	examineAfter   = time.Second            // without a confirmation
+	examineEvery   = 500 * time.Millisecond // more than an examination takes
+	examineMachine = 5 * time.Second        // replaces examineEvery while a machine is known to answer
+	pingMemory     = 3 * examineEvery
+	switchVerdicts = 3 // consecutive examinations that must find no machine: packets may be lost
+)
+
+// verification records whether a director answers the holder queries for a group.
+type verification struct {
+	answeredAt time.Duration // 0: never
+	due        time.Duration
+	tries      int // since the last answer
+}
+
+// proofs is what is known about the source of the answers since the probes began.
+type proofs struct {
+	neighbor    bool          // an ARP answer that counts has arrived
+	loss        symptom       // answers that followed a probe without one
+	confirmedAt time.Duration // when a process last confirmed that it holds the VIPs, plus our stalls since then; 0: never
+	fence       time.Duration // of this process
+	pingAt      time.Duration // when the VIP last answered a ping; 0: never
+	examineAt   time.Duration // when the next examination is due
+	noMachine   int           // consecutive examinations that found no machine
+}
+
+// everyone is the broadcast address.
+var everyone = MAC{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+
+// verify sends holder queries to a director whose advert has just arrived. If it becomes
+// silent later, their answers show whether the lack of one means anything.
+func (g *group) verify(p *peer) {
+	c, v := g.c, p.verified[g.id]
+	if p.adv.Flags&AnswersQueries == 0 || len(p.adv.MACs) == 0 || c.now < v.due {
+		return
+	}
+	v.due = c.now + c.cfg.Timers.Interval/2
+	if v.tries++; v.tries >= verifyTries {
+		v.due = c.now + verifyEvery
+	}
+	p.verified[g.id] = v
+	for _, f := range g.probe.faces {
+		for _, mac := range p.adv.MACs {
+			c.do(AskHolder{Group: g.name, Interface: f.name, MAC: mac})
+		}
+	}
+}
+
+func (g *group) isVerified(p *peer) bool {
+	at := p.verified[g.id].answeredAt
+	return at > 0 && p.heard < at+verifiedFor
+}
+
+// askHolder accompanies each probe. Some switches keep broadcasts from a port, so the
+// last holder is also asked directly.
+func (g *group) askHolder(face string) {
+	if !g.probe.on {
+		return
+	}
+	g.c.do(AskHolder{Group: g.name, Interface: face, MAC: everyone})
+	for _, mac := range g.lastHolder.macs {
+		g.c.do(AskHolder{Group: g.name, Interface: face, MAC: mac, Probe: true})
+	}
+}
+
+func (g *group) holderAnswered(in HolderAnswered) {
+	c := g.c
+	if p := c.peerAt(in.MAC); p != nil {
+		p.verified[g.id] = verification{answeredAt: c.now, due: c.now + verifyEvery}
+	}
+	if in.Lifetime > 0 && g.probe.on {
+		g.probe.record(in.Interface, in.MAC, c.now)
+		p := &g.probe.proofs
+		p.confirmedAt, p.fence, p.noMachine = c.now, in.Lifetime+fenceMargin, 0
+	}
+}
+
+// lastSign returns when the process of a holder last showed that it runs, and how long
+// after that its VIPs have certainly expired.
+func (g *group) lastSign() (at, fence time.Duration) {
+	at, fence = g.suspectAt, g.c.cfg.Timers.Lifetime+fenceMargin
+	if h := &g.lastHolder; h.silent() {
+		at, fence = h.heard, h.fence
+	}
+	if p := &g.probe.proofs; p.confirmedAt > at {
+		return p.confirmedAt, p.fence
+	}
+	return at, fence
+}
+
+func (g *group) confirmTimeout() time.Duration {
+	return max(confirmTimeout, g.c.cfg.Timers.Dead, g.lastHolder.dead)
+}
+
+// confirmed reports whether a process has recently confirmed that it holds the VIPs.
+func (g *group) confirmed() bool {
+	at := g.probe.proofs.confirmedAt
+	return at > 0 && !g.c.after(at+g.confirmTimeout())
+}
+
+// reliesOnConfirmations reports whether a process has confirmed that it holds the VIPs without
+// being heard, and unanswered probes don't show that this is over: packets are lost, or a switch
+// keeps the probes from its kernel, which would answer them during a restart.
+func (g *group) reliesOnConfirmations() bool {
+	p, h := &g.probe.proofs, &g.lastHolder
+	return (g.c.now < p.loss.until || !p.neighbor) && p.confirmedAt > h.heard+h.dead && g.confirmed()
+}
+
+// possibleHolders describes the directors that may hold the group without being heard:
+// whether all of them are verified, and whether one can't answer holder queries.
+func (g *group) possibleHolders() (verified, old bool) {
+	c := g.c
+	mac, _ := g.probe.answer()
+	known := c.peer(g.lastHolder.name) != nil && g.lastHolder.silent()
+	verified = known || len(c.peers)+1 >= c.cfg.Directors
+	for _, p := range c.peers {
+		if c.isCurrent(p) || known && p.name != g.lastHolder.name && !slices.Contains(p.adv.MACs, mac) {
+			continue
+		}
+		verified = verified && g.isVerified(p)
+		old = old || p.advSeq > 0 && p.adv.Flags&AnswersQueries == 0
+	}
+	return verified, old
+}
+
+// disproved reports whether the answers to the probes are not those of a director that serves.
+func (g *group) disproved() bool {
+	c, p := g.c, &g.probe.proofs
+	at, fence := g.lastSign()
+	if _, answered := g.probe.answer(); !g.probe.on || answered == 0 || !c.after(at+g.confirmTimeout()) {
+		return false
+	}
+	verified, old := g.possibleHolders()
+	if verified {
+		return p.pingAt == 0 || c.after(min(p.pingAt+pingMemory, at+fence))
+	}
+	return !old && p.noMachine >= switchVerdicts
+}
+
+// examine requests an examination of the ARP answers if no process confirms them.
+func (g *group) examine() {
+	c, p := g.c, &g.probe.proofs
+	at, _ := g.lastSign()
+	if !p.neighbor || g.unanswered() || !c.after(max(at+examineAfter, p.examineAt)) {
+		return
+	}
+	if _, old := g.possibleHolders(); old {
+		return
+	}
+	p.examineAt = c.now + examineEvery
+	f := g.probe.lastAnswered()
+	c.do(Examine{Group: g.name, Interface: f.name, MAC: f.mac})
+}
+
+func (g *group) examined(in Examined) {
+	c, p := g.c, &g.probe.proofs
+	if in.Ping {
+		p.pingAt = c.now
+	}
+	if p.noMachine++; in.Ping || in.Machine {
+		p.noMachine = 0
+		if verified, _ := g.possibleHolders(); !verified {
+			p.examineAt = c.now + examineMachine
+		}
+	}
+}
+
+// heldRemote returns the reason to wait for a holder that has been silent for longer than
+// the lifetime of its VIPs.
+func (g *group) heldRemote(who string) Reason {
+	if g.confirmed() {
+		return Reason{Code: HeldRemote, Node: who, Text: "it confirms on the network of the addresses that it holds them: " + onlyMessages}
+	}
+	return Reason{Code: HeldRemote, Node: who, Text: "its address answers for longer than its lifetime. Either " + onlyMessages +
+		", or a switch answers for a dead machine: then run `ipvsd failover` here"}
+}
+
+const onlyMessages = "only the network between the two directors is broken"

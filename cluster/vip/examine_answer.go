@@ -1,0 +1,106 @@
+package vip
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// An examination has three parts. Each sends examineRounds of requests, examinePause apart,
+// and then waits for late answers.
+const (
+	examineRounds = 4
+	examineProbes = 8 // in each round
+	examinePause  = 15 * time.Millisecond
+	examineWait   = 50 * time.Millisecond
+)
+
+// Examine finds out whether an answer for addr from mac is that of a machine with this
+// address, or only that of a switch, which answers from its table. It takes about 0.3 s.
+//
+// ping says that the address answers an ICMP echo request. A firewall may prevent that, so
+// Examine then sends probes to mac, and as many to a MAC address that nobody has. A machine
+// answers only the first kind, a switch both or neither: machine says that the first kind got
+// clearly more answers. A machine stays hidden if it drops pings and its switch passes it no probes.
+func Examine(ctx context.Context, l Link, addr netip.Addr, mac [6]byte) (ping, machine bool, err error) {
+	if answersPing(ctx, l, addr) {
+		return true, true, nil
+	}
+	b := &listenSocket{link: l.Index, name: l.Name, addrs: []netip.Addr{addr}}
+	direct, err := b.countAnswers(l, mac, mac)
+	if err != nil || direct == 0 || ctx.Err() != nil {
+		return false, false, err
+	}
+	nobody := [6]byte{0x02, 'i', 'p', 'v', 's', 'd'} // locally administered
+	control, err := b.countAnswers(l, nobody, mac)
+	return false, direct-control >= examineRounds*examineProbes/4, err
+}
+
+// countAnswers sends probes to one MAC address and counts the answers from another.
+func (b *listenSocket) countAnswers(l Link, to, from [6]byte) (n int, err error) {
+	fd, err := b.open()
+	if err != nil {
+		return 0, err
+	}
+	defer func() { go unix.Close(fd) }() // that takes long, see packetSender
+	out := packetSender{fd: fd, open: true}
+	for range examineRounds {
+		for range examineProbes {
+			if err := out.queryAt(l, b.addrs[0], netip.Addr{}, linkAddress(to)); err != nil {
+				return 0, err
+			}
+		}
+		time.Sleep(examinePause)
+	}
+	time.Sleep(examineWait)
+	buf := make([]byte, 2048)
+	for range pendingMax {
+		c, ok, err := b.next(uintptr(fd), buf)
+		if err == unix.EAGAIN {
+			break
+		} else if err != nil {
+			return 0, err
+		}
+		if ok && c.MAC == from {
+			n++
+		}
+	}
+	return n, nil
+}
+
+// answersPing reports whether addr answers an ICMP echo request on l. Without a way to
+// send one, it doesn't.
+func answersPing(ctx context.Context, l Link, addr netip.Addr) bool {
+	network, request, reply := "ip4:icmp", []byte{8, 0, 0x81, 0x94, 0x76, 0x69, 0, 2}, byte(0) // type, code, checksum, identifier, sequence
+	if addr.Is6() {
+		network, request, reply = "ip6:ipv6-icmp", []byte{128, 0, 0, 0, 0x76, 0x69, 0, 2}, 129 // the kernel adds the checksum
+	}
+	// Bound to the interface, the request leaves this machine even if it has addr on lo, as a real server does.
+	d := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) (err error) {
+		if failed := raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), l.Name) }); failed != nil {
+			return failed
+		}
+		return os.NewSyscallError("setsockopt", err)
+	}}
+	conn, err := d.DialContext(ctx, network, addr.String())
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	buf := make([]byte, 256)
+	for range examineRounds {
+		_ = conn.SetDeadline(time.Now().Add(examinePause + examineWait/examineRounds))
+		for _, err = conn.Write(request); err == nil; {
+			var n int
+			if n, _, err = conn.(*net.IPConn).ReadFromIP(buf); n >= len(request) && buf[0] == reply {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,135 @@
+package vip
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// HolderFrame is a holder query, which asks the process of another director whether it holds
+// an address, or the answer to one. These are Ethernet frames of their own type: unlike with
+// ARP, no switch answers in the place of a dead machine, and a firewall for IP doesn't see them.
+type HolderFrame struct {
+	Link     int     // index of the interface
+	MAC      [6]byte // of the other machine
+	Addr     netip.Addr
+	Answer   bool
+	Lifetime time.Duration // in an answer: of the address; 0: the director doesn't hold it
+}
+
+// holderType is the EtherType "Local Experimental 1" of IEEE 802. Other programs may use it,
+// too, so each frame begins with holderMagic.
+const (
+	holderType  = 0x88b5
+	holderMagic = "ipvsd"
+)
+
+// holderFormat follows holderMagic, big endian. Later versions may append fields and add kinds.
+type holderFormat struct {
+	Kind    uint8
+	Addr    [16]byte // IPv4 as ::ffff:a.b.c.d
+	Seconds uint16
+}
+
+const (
+	holderQuery  = 1
+	holderAnswer = 2
+)
+
+func (f HolderFrame) encode() []byte {
+	w := holderFormat{holderQuery, f.Addr.As16(), uint16(min((f.Lifetime+time.Second-1)/time.Second, 0xffff))}
+	if f.Answer {
+		w.Kind = holderAnswer
+	}
+	b, _ := binary.Append([]byte(holderMagic), binary.BigEndian, w) // it fails only for types without a fixed size
+	return b
+}
+
+func decodeHolderFrame(b []byte) (f HolderFrame, ok bool) {
+	var w holderFormat
+	b, ok = bytes.CutPrefix(b, []byte(holderMagic))
+	_, err := binary.Decode(b, binary.BigEndian, &w)
+	f = HolderFrame{Addr: netip.AddrFrom16(w.Addr).Unmap(), Answer: w.Kind == holderAnswer, Lifetime: time.Duration(w.Seconds) * time.Second}
+	return f, ok && err == nil && (f.Answer || w.Kind == holderQuery)
+}
+
+// HolderSocket sends and receives holder frames on all interfaces. Send and Probe don't
+// block, and must be called from one goroutine only.
+type HolderSocket struct{ out packetSender }
+
+// Send sends a frame. One that doesn't fit into the buffer counts as lost on the network.
+func (s *HolderSocket) Send(f HolderFrame) error {
+	return ignoreFullBuffer(s.out.send(Link{Index: f.Link}, host.NetworkOrder(holderType), linkAddress(f.MAC), f.encode()))
+}
+
+// Probe sends an ARP probe or a neighbor solicitation to one machine. A NeighborWatcher
+// receives the answer.
+func (s *HolderSocket) Probe(l Link, addr netip.Addr, to [6]byte) error {
+	return s.out.queryAt(l, addr, netip.Addr{}, linkAddress(to))
+}
+
+// Close closes the socket of Send and Probe.
+func (s *HolderSocket) Close() { s.out.Close() }
+
+// Receive writes the frames for this machine to a channel until ctx ends.
+func (s *HolderSocket) Receive(ctx context.Context, log *slog.Logger, frames chan<- HolderFrame) {
+	logged := ""
+	worker.Retry(ctx, func(ctx context.Context) error { return receiveHolderFrames(ctx, frames) }, func(err error) {
+		if err.Error() != logged {
+			logged = err.Error()
+			log.Warn("reading the holder queries of other directors failed, retrying", "err", err)
+		}
+	})
+}
+
+func receiveHolderFrames(ctx context.Context, frames chan<- HolderFrame) error {
+	fd, err := packetSocket()
+	if err != nil {
+		return err
+	}
+	err = errors.Join(unix.SetNonblock(fd, true), unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: host.NetworkOrder(holderType)}))
+	file := os.NewFile(uintptr(fd), "packet socket")
+	defer file.Close()
+	if err != nil {
+		return fmt.Errorf("set up a packet socket: %w", err)
+	}
+	defer context.AfterFunc(ctx, func() { file.Close() })()
+	raw, err := file.SyscallConn()
+	if err != nil {
+		return err
+	}
+	buf := make([]byte, 64)
+	for {
+		var n int
+		var from unix.RawSockaddrLinklayer
+		closed := raw.Read(func(fd uintptr) bool {
+			n, err = host.ReceiveFrom(fd, buf, &from)
+			return err != unix.EAGAIN
+		})
+		if err := cmp.Or(closed, err); err != nil {
+			return err
+		}
+		f, ok := decodeHolderFrame(buf[:n])
+		if !ok || from.Pkttype != unix.PACKET_HOST && from.Pkttype != unix.PACKET_BROADCAST {
+			continue
+		}
+		f.Link, f.MAC = int(from.Ifindex), [6]byte(from.Addr[:6])
+		select {
+		case frames <- f:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package scenario
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// rack is two directors that serve their VIPs themselves. The first one is behind a
+// switch, a Linux bridge.
+type rack struct {
+	*cluster
+	sw *lab.Host
+}
+
+func newRack(t *testing.T) *rack {
+	t.Helper()
+	f := newFarm(t, 0)
+	r := &rack{cluster: &cluster{farm: f, key: filepath.Join(f.dir, "cluster.key")}}
+	f.director.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", r.key)
+	r.sw = f.net.Host("switch").Attach("rack", "eth1")
+	r.sw.Run("sh", "-ec", `ip link add br0 type bridge mcast_snooping 0; ip link set br0 up
+		ip link set eth0 master br0; ip link set eth1 master br0`)
+	for i, segment := range []string{"rack", "lan"} {
+		l := &lb{t: t, name: fmt.Sprintf("loadb%d", i+1), dir: t.TempDir()}
+		l.host = f.net.Bare(l.name).Attach(segment, "eth0", fmt.Sprintf("192.168.0.%d/24", 111+i), fmt.Sprintf("fd00::%d/64", 111+i))
+		l.host.Web(":80", l.name)
+		r.lbs = append(r.lbs, l)
+	}
+	return r
+}
+
+// withVIPs returns the file of director i with these VIPs and no virtual service.
+func (c *cluster) withVIPs(i int, more string, vips ...string) string {
+	var b strings.Builder
+	head, _, _ := strings.Cut(c.file(i, witnessed+"\n"+more), "[check]")
+	b.WriteString(head)
+	for _, a := range vips {
+		fmt.Fprintf(&b, "\n[[vip]]\naddress = %q\ninterface = \"eth0\"\n", a)
+	}
+	return b.String()
+}
+
+// start starts both directors, and returns when the first one holds vip.
+func (r *rack) start(profile, vip string) {
+	r.t.Helper()
+	at := place{addr: vip, ifname: "eth0"}
+	r.lbs[0].start(r.withVIPs(0, fmt.Sprintf("profile = %q", profile), vip))
+	lab.Eventually(r.t, settleLimit, "loadb1 holds the address", func() bool { return r.lbs[0].holds(at) })
+	r.lbs[1].start(r.withVIPs(1, fmt.Sprintf("profile = %q", profile), vip))
+	lab.Eventually(r.t, settleLimit, "loadb2 is a standby", func() bool { return r.lbs[1].group("default").Holder == "loadb1" })
+	time.Sleep(time.Second)
+}
+
+// answerFor makes the switch answer for vip with mac. The bridge itself does that for IPv4 and the
+// director's MAC address; that of the lab's kernel answers no probes for IPv6.
+func (r *rack) answerFor(vip string, mac net.HardwareAddr) {
+	r.t.Helper()
+	addr := netip.MustParseAddr(vip)
+	if addr.Is4() && slices.Equal(mac, r.lbs[0].host.MAC()) {
+		r.sw.Run("sh", "-ec", fmt.Sprintf(`ip link set dev eth1 type bridge_slave proxy_arp_wifi on
+			ip neigh replace %s lladdr %s dev br0 nud noarp`, vip, mac))
+		return
+	}
+	var fd int
+	var link *net.Interface
+	if err := r.sw.Do(func() (err error) {
+		if link, err = net.InterfaceByName("eth0"); err == nil {
+			fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
+		}
+		return err
+	}); err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(func() { unix.Close(fd) })
+	r.sw.Capture(func(frame []byte) bool {
+		if answer := answerToProbe(frame, addr, mac); answer != nil {
+			_ = unix.Sendto(fd, answer, 0, &unix.SockaddrLinklayer{Ifindex: link.Index})
+		}
+		return false
+	})
+}
+
+// answerToProbe returns the answer to an ARP probe or a neighbor solicitation from the
+// unspecified address, or nil for any other frame.
+func answerToProbe(f []byte, addr netip.Addr, mac net.HardwareAddr) []byte {
+	ip, asker := addr.AsSlice(), f[6:12]
+	switch kind := binary.BigEndian.Uint16(f[12:]); {
+	case kind == unix.ETH_P_ARP && len(f) >= 42 && f[21] == 1 && [4]byte(f[28:32]) == [4]byte{} && slices.Equal(f[38:42], ip):
+		return slices.Concat[[]byte](asker, mac, f[12:21], []byte{2}, mac, ip, asker, f[28:32])
+	case kind == unix.ETH_P_IPV6 && len(f) >= 78 && f[54] == 135 && [16]byte(f[22:38]) == [16]byte{} && slices.Equal(f[62:78], ip):
+		// To the asker only, and without a checksum: no kernel is to believe it.
+		return slices.Concat[[]byte](asker, mac, f[12:18], []byte{0, 32, 58, 255}, ip, net.IPv6linklocalallnodes,
+			[]byte{136, 0, 0, 0, 0, 0, 0, 0}, ip, []byte{2, 1}, mac)
+	}
+	return nil
+}
+
+// die ends the first director's machine. Its port on the switch stays up.
+func (r *rack) die() {
+	r.lbs[0].proc.Kill()
+	r.lbs[0].host.Cut()
+}
+
+func urlOf(vip string) string { return "http://" + target(vip, 80) + "/" }
+
+// TestSwitchAnswersForDeadDirector: the standby takes over within 3 s, and keeps the address.
+func TestSwitchAnswersForDeadDirector(t *testing.T) {
+	for _, tt := range []struct {
+		profile, vip string
+		ownMAC       bool
+	}{{"relaxed", vip4, false}, {"standard", vip6, false}, {"fast", vip4, false}, {"standard", vip4, true}} {
+		t.Run(fmt.Sprint(tt), func(t *testing.T) {
+			r := newRack(t)
+			r.start(tt.profile, tt.vip)
+			mac, code := r.lbs[0].host.MAC(), core.HolderUnconfirmed
+			if tt.ownMAC {
+				mac, code = r.sw.MAC(), core.HolderDead
+			}
+			r.answerFor(tt.vip, mac)
+			load := r.client.Load(urlOf(tt.vip), lab.Every(50*time.Millisecond))
+			time.Sleep(300 * time.Millisecond)
+			two, at := r.lbs[1], place{addr: tt.vip, ifname: "eth0"}
+			r.die()
+			lab.Eventually(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			time.Sleep(4 * time.Second)
+			served := load.Stop()
+			t.Logf("%v", served)
+			if served.Outage.Open || served.Outage.Duration() > 3*time.Second {
+				t.Errorf("want an outage of at most 3 s: %v", served)
+			}
+			if g := two.group("default"); !two.holds(at) || g.Term != 2 || g.Code != string(code) {
+				t.Errorf("loadb2: %+v\n%v", g, served)
+			}
+		})
+	}
+}
+
+// TestSwitchAnswersAtStart: a director that has never heard the other one leaves the address to a
+// machine that has it, even one that drops pings, but not to a switch that answers for a dead one.
+func TestSwitchAnswersAtStart(t *testing.T) {
+	long(t)
+	for _, vip := range []string{vip4, vip6} {
+		t.Run(vip, func(t *testing.T) {
+			r := newRack(t)
+			one, two, at := r.lbs[0], r.lbs[1], place{addr: vip, ifname: "eth0"}
+			addr := netip.MustParseAddr(vip)
+			one.host.AddAddr("eth0", netip.PrefixFrom(addr, addr.BitLen()).String())
+			one.host.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
+			one.host.SetSysctl("net.ipv6.icmp.echo_ignore_all", "1")
+			r.answerFor(vip, one.host.MAC())
+			two.start(r.withVIPs(1, "", vip))
+			time.Sleep(12 * time.Second)
+			if g := two.group("default"); two.holds(at) || !strings.Contains(g.Waits+g.Reason, one.host.MAC().String()) {
+				t.Fatalf("loadb2 beside a machine that has the address: %+v", g)
+			}
+			one.host.Cut()
+			lab.Eventually(t, 8*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			if got, err := r.client.Get(urlOf(vip), 2*time.Second); !strings.Contains(got, "loadb2") {
+				t.Errorf("got %q, %v", got, err)
+			}
+		})
+	}
+}
+
+// TestSwitchAnswersAndDirectorsAreCut drops all IP packets between the directors: nothing moves,
+// not even during a restart, until the active one dies.
+func TestSwitchAnswersAndDirectorsAreCut(t *testing.T) {
+	long(t)
+	for _, vip := range []string{vip4, vip6} {
+		t.Run(vip, func(t *testing.T) {
+			r := newRack(t)
+			r.start("standard", vip)
+			one, two, at := r.lbs[0], r.lbs[1], place{addr: vip, ifname: "eth0"}
+			r.answerFor(vip, one.host.MAC())
+			load := r.client.Load(urlOf(vip), lab.Every(100*time.Millisecond))
+			stays := func(what string) {
+				t.Helper()
+				time.Sleep(6 * time.Second)
+				g := two.group("default")
+				if !one.holds(at) || g.Term != 1 || !strings.Contains(g.Waits, "it confirms") {
+					t.Fatalf("%s: loadb1 holds the address: %v; loadb2: %+v", what, one.holds(at), g)
+				}
+			}
+			one.host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP")
+			one.host.Run("ip6tables", "-I", "OUTPUT", "-d", "fd00::112", "-j", "DROP")
+			stays("one direction")
+			one.host.Run("iptables", "-I", "INPUT", "-s", "192.168.0.112", "-j", "DROP")
+			two.host.LossIn(20)
+			stays("both directions, with packet loss")
+			two.host.LossIn(0)
+			one.proc.Signal(syscall.SIGUSR2)
+			if err := one.proc.Wait(10 * time.Second); err != nil {
+				t.Fatalf("restart: %v", err)
+			}
+			one.start(mustRead(t, one.config()))
+			stays("restart")
+			noneFailed(t, load.Stop())
+
+			r.die()
+			lab.Eventually(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			if got, err := r.client.Get(urlOf(vip), time.Second); !strings.Contains(got, "loadb2") {
+				t.Errorf("got %q, %v", got, err)
+			}
+		})
+	}
+}
