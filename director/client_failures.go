@@ -61,18 +61,22 @@ func udpWithNAT(cfg *config.Config) (keys []table.ServiceKey) {
 
 // servicesHere returns the virtual services, without those whose address is not on this director.
 func (d *Director) servicesHere(cfg *config.Config) (list []served.Service) {
-	absent := map[netip.Addr]bool{}
+	absent, shared := map[netip.Addr]bool{}, map[netip.Addr]bool{}
+	for _, g := range cfg.Groups {
+		for _, addr := range g.VIPs {
+			shared[addr] = g.Holders == config.AllHolders
+		}
+	}
 	if d.opts.Addresses != nil {
 		for _, a := range d.opts.Addresses.Status() {
-			if p, err := netip.ParsePrefix(a.Address); err == nil {
-				absent[p.Addr()] = a.State == status.AddressElsewhere || a.State == status.AddressMissing
-			}
+			absent[addrOf(a)] = !isHere(a)
 		}
 	}
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
 		if key := v.Service.ServiceKey; !absent[key.Addr.Addr()] {
-			list = append(list, served.Service{Key: key, Answers: key.Protocol == table.UDP && slices.ContainsFunc(v.Reals, answersCheck)})
+			answers := key.Protocol == table.UDP && slices.ContainsFunc(v.Reals, answersCheck)
+			list = append(list, served.Service{Key: key, Shared: shared[key.Addr.Addr()], Answers: answers})
 		}
 	}
 	return list

@@ -121,6 +121,7 @@ func (d *Director) Status(ctx context.Context) status.Status {
 	case d.opts.Addresses != nil:
 		s.Addresses = d.opts.Addresses.Status()
 	}
+	s.Addresses = d.withConflicts(s.Addresses)
 	if d.opts.Doctor != nil {
 		s.Doctor = d.opts.Doctor()
 	}

@@ -28,7 +28,8 @@
 //   - apply_discovered_servers.go: lists from package discovery; the warning when most of a list vanishes
 //   - director_as_real_server.go: weights on a standby that is a web server, too
 //   - check_via_vip.go: whether the kernel forwards a check with path = "vip" to the right server
-//   - client_failures.go: the texts about clients that fail although the checks pass (package served finds them)
+//   - client_failures.go: the texts about clients that fail although the checks pass; address_conflicts.go: about
+//     other machines that answer for a VIP (package served finds both)
 //   - plan_preview.go: the steps in `ipvsd plan`, and the connections that each one cuts (cmd/ipvsd: totals)
 //   - collect_status.go: the data for `ipvsd status`, when this director is ready, and after which delay a check is
 //     overdue
@@ -119,7 +120,8 @@ type Options struct {
 	SysctlRoot string // "": /proc/sys
 	FileError  string // why a reload would refuse the configuration that New gets; "": it would not
 
-	// WatchNetwork lets the director use packet sockets to find out whether clients are served. It needs CAP_NET_RAW.
+	// WatchNetwork lets the director use packet sockets to find out whether clients are served, and whether
+	// other machines answer for its VIPs. It needs CAP_NET_RAW.
 	WatchNetwork bool
 
 	OwnAddresses func() (map[netip.Addr]bool, error) // of this machine; nil: the kernel's
@@ -132,7 +134,9 @@ type Director struct {
 	programmedOnce chan struct{} // closed after the first programming, even if steps failed
 	snapshot       atomic.Pointer[view]
 	fileNotes      atomic.Pointer[[]string]
-	clientFailures atomic.Pointer[clientFailures]
+
+	clientFailures   atomic.Pointer[clientFailures]
+	addressConflicts atomic.Pointer[addressConflicts]
 
 	commands   chan command
 	overrides  *override.Manager    // operators' requests, which take precedence over the checks
@@ -183,6 +187,7 @@ func New(cfg *config.Config, opts Options) *Director {
 	d.snapshot.Store(v)
 	d.fileNotes.Store(new([]string))
 	d.clientFailures.Store(new(clientFailures))
+	d.addressConflicts.Store(new(addressConflicts))
 	return d
 }
 
@@ -269,6 +274,9 @@ func (d *Director) Run(ctx context.Context) error {
 	}
 	if d.opts.WatchNetwork {
 		beside.Go(func() { d.watchClients(ctx) })
+	}
+	if d.opts.WatchNetwork && d.opts.Addresses != nil {
+		beside.Go(func() { d.watchAddresses(ctx) })
 	}
 	l := newLoop(d)
 	if err := l.start(ctx); err != nil {

@@ -89,6 +89,11 @@ func (s *explainer) everything() {
 		for i := range s.status.Virtuals {
 			s.virtualNow(&s.status.Virtuals[i])
 		}
+		for _, a := range s.status.Addresses {
+			if a.Conflict != "" {
+				s.quote([]string{conflictCure}, "Now, at %s, another machine answers for %s, too: %s.", s.clock(s.now), a.Address, a.Conflict)
+			}
+		}
 	}
 	s.clusterNow()
 }

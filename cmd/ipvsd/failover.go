@@ -17,6 +17,7 @@ func newFailoverCommand(e *env) *cobra.Command {
 		Short: "Move the virtual addresses to another director",
 		Long: `Moves the virtual addresses to another director by a planned failover: the new
 director adds them before the old one removes them. Can be run on any director.
+It warns if the new director lacks the connections of the old one.
 Exit status: 0 moved, 1 not moved, with the reason.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -28,6 +29,9 @@ Exit status: 0 moved, 1 not moved, with the reason.`,
 				return fmt.Errorf("failover: %s", a.Reason)
 			}
 			_, err := fmt.Fprintf(e.stdout, "%s; no director held the addresses for %.0f ms\n", a.Reason, 1000*a.Downtime)
+			if a.Warning != "" {
+				fmt.Fprintln(e.stderr, "warning:", a.Warning)
+			}
 			return err
 		},
 	}

@@ -232,6 +232,9 @@ func (r *renderer) list(title string, entries []cell) {
 // cureMark separates a problem from its cure, which begins a new line.
 const cureMark = "\n\t"
 
+const conflictCure = "clients may bypass this director; if that is a real server, run \"ipvsd realserver setup\" there, " +
+	"otherwise remove the address there"
+
 // problems prints the problems that cause exit status 2.
 func (r *renderer) problems(st *status.Status) {
 	var list []cell
@@ -259,7 +262,13 @@ func problems(st *status.Status) []string {
 		list = append(list, "kernel: "+st.Kernel.ReadError)
 	}
 	list = append(list, clusterProblems(st.Cluster)...)
+	if d := st.Doctor; d != nil && d.Error != "" {
+		list = append(list, "doctor: "+d.Error+cureMark+strings.ReplaceAll(d.Cure, "\n", "; "))
+	}
 	for _, a := range st.Addresses {
+		if a.Conflict != "" {
+			list = append(list, fmt.Sprintf("address %s: another machine answers for it, too: %s", a.Address, a.Conflict+cureMark+conflictCure))
+		}
 		if a.State == status.AddressMissing || a.Error != "" {
 			list = append(list, strings.TrimSuffix(fmt.Sprintf("address %s is %s: %s", a.Address, a.State, a.Error), ": "))
 		}

@@ -95,6 +95,16 @@ groups:
           description: 'This director should hold the address and doesn''t: clients don''t reach it.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdaddressmissing
 
+      - alert: IpvsdAddressConflict
+        expr: 'ipvsd_address_conflict == 1'
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'another machine answers for {{ $labels.address }}, which {{ $labels.instance }} has'
+          description: 'Clients may bypass the director, and their connections break when a router changes between the two. ipvsd status names the machine.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdaddressconflict
+
       - alert: IpvsdAddressRemovedRepeatedly
         expr: 'changes(ipvsd_address_repaired_total[1h]) >= 3'
         labels:

@@ -67,6 +67,13 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdAddressMissing",alertstate="firing"}', eval_time: 2m30s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdAddressMissing",alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdAddressMissing",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1",address="192.0.2.105",interface="eth0"}', value: 1}]}
+  # IpvsdAddressConflict: for one scrape, then for long
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_address_conflict{job="ipvsd-web",instance="lb1",address="192.0.2.10/32",interface="eth0"}', values: '0x3 1 0x3 1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdAddressConflict",alertstate="firing"}', eval_time: 90s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdAddressConflict",alertstate="firing"}', eval_time: 3m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdAddressConflict",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1",address="192.0.2.10/32",interface="eth0"}', value: 1}]}
   # IpvsdAddressRemovedRepeatedly: twice, then a third time
   - interval: 15s
     input_series:

@@ -52,6 +52,10 @@ var addressFamilies = []struct {
 		func(a *status.Address) uint64 { return boolValue(a.State != status.AddressMissing) },
 	},
 	{
+		"ipvsd_address_conflict", gauge, "1 while another machine answers ARP or neighbor solicitations for a virtual address that this director has.",
+		func(a *status.Address) uint64 { return boolValue(a.Conflict != "") },
+	},
+	{
 		"ipvsd_address_repaired_total", counter, "How often the address was restored after another program had removed it.",
 		func(a *status.Address) uint64 { return a.Repaired },
 	},

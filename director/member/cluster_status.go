@@ -88,6 +88,7 @@ func (m *Member) complete(s *cluster.Status) {
 	if why := m.transfer.Problem(); why != "" {
 		s.Problems = append(slices.Clone(s.Problems), "a planned failover to this director may reset new connections: "+why)
 	}
+	s.Problems = append(slices.Clip(s.Problems), m.syncProgress.delivery.texts()...)
 	if waits := m.syncProgress.waitReason(); waits != "" {
 		s.Notes = append(slices.Clone(s.Notes), waits)
 	}

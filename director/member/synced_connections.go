@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,8 @@ type syncProgress struct {
 	updated            func()        // called when reason may have changed
 	wake               worker.Signal // the holders or the configuration may have changed
 
+	delivery *syncDelivery
+
 	reason     atomic.Pointer[string]            // why preempt still waits
 	knownShare atomic.Pointer[cluster.SyncShare] // latest measurement; nil: there is nothing to compare
 }
@@ -69,6 +72,8 @@ func (m *Member) newSyncProgress() *syncProgress {
 		done:    func() { m.Node.ConnectionsSynced() },
 		updated: m.updated.Set,
 		wake:    worker.NewSignal(),
+
+		delivery: m.newSyncDelivery(),
 	}
 }
 
@@ -83,6 +88,11 @@ func (m *Member) otherHolders() []string {
 }
 
 func (w *syncProgress) run(ctx context.Context) error {
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	if w.delivery != nil {
+		beside.Go(func() { w.delivery.run(ctx) })
+	}
 	began, synced, due := time.Now(), false, true
 	tick := time.NewTicker(statusInterval)
 	defer tick.Stop()
@@ -165,9 +175,9 @@ func (w *syncProgress) waitReason() string {
 
 // connections counts established connections in buckets. A hash, the same on
 // all directors, assigns each real server to a bucket. There are as many
-// buckets as fit into one message. Half-open connections are left out, because
-// they are never synchronized: during a SYN flood, every standby would seem to
-// know nothing.
+// buckets as fit into one message. The kernel counts half-open connections
+// as active, too, and never synchronizes them: during a SYN flood, a standby
+// seems to know less than it does.
 type connections [256]uint32
 
 func bucketOf(p table.Pair) uint32 {

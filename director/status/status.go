@@ -257,6 +257,7 @@ type Address struct {
 	Announced uint64    `json:"announced"`           // number of announcements sent (gratuitous ARP or neighbor advertisements), bursts and refreshes
 	Repaired  uint64    `json:"repaired,omitempty"`  // how often ipvsd restored the address after something else removed it
 	Error     string    `json:"error,omitempty"`     // why the address is not available
+	Conflict  string    `json:"conflict,omitempty"`  // other machines that answer for the address, although this director has it
 }
 
 // Doctor is the result of the latest `ipvsd doctor` run by the daemon
@@ -264,6 +265,9 @@ type Address struct {
 type Doctor struct {
 	Findings int       `json:"findings"` // number of findings, without notes
 	Checked  time.Time `json:"checked"`  // when the latest run ended
+
+	Error string `json:"error,omitempty"` // the first finding that means that clients fail, or will after a failover
+	Cure  string `json:"cure,omitempty"`  // what to do about it
 }
 
 // FailoverResult is the result of a failover that an operator requested.
@@ -272,6 +276,8 @@ type FailoverResult struct {
 	Reason   string  `json:"reason"` // reason for the result
 	Holder   string  `json:"holder"` // director that holds the addresses now
 	Downtime float64 `json:"nobody"` // seconds during which no director held the addresses
+
+	Warning string `json:"warning,omitempty"` // why established connections break although the addresses have moved
 }
 
 // ConnectionCounts has the number of connections of each real server, in the

@@ -315,3 +315,119 @@ func TestNoiseIsNoFailure(t *testing.T) {
 	during("SYN flood with options", sendSYNs(t, noise, 4000, 50*time.Millisecond, true))
 	noneFailed(t, load.Stop())
 }
+
+// awaitProblem waits until `ipvsd status` lists a problem with all these words; without words, until it lists none.
+func awaitProblem(t *testing.T, h *lab.Host, socket string, isRed func(status.Status) bool, words ...string) {
+	t.Helper()
+	began := time.Now()
+	poll(noticeWithin, func() bool { return isRed(statusOf(t, socket)) == (len(words) > 0) })
+	out, code := tryOn(t, h, "status", "--socket", socket)
+	_, problems, _ := strings.Cut(out, "Problems:")
+	if (code == 2) != (len(words) > 0) || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(problems, w) }) {
+		t.Fatalf("%s: exit %d, want problems with %q:\n%s", h.Name, code, words, out)
+	}
+	t.Logf("%s after %v: %q", h.Name, time.Since(began).Round(100*time.Millisecond), problems)
+}
+
+func hasConflict(s status.Status) bool {
+	return slices.ContainsFunc(s.Addresses, func(a status.Address) bool { return a.Conflict != "" })
+}
+
+// TestSecondMachineAnswers has a director with two interfaces in the network, which is no conflict. Then a real server
+// loses its ARP settings, and a foreign machine gets the IPv6 VIP.
+func TestSecondMachineAnswers(t *testing.T) {
+	long(t)
+	f := newServedFarm(t, "dr", false, "[[vip]]\naddress = \"fd00::105\"\ninterface = \"eth0\"\n[[virtual]]\naddress = \"192.168.0.105:80\"")
+	f.director.Attach("lan", "eth1", "192.168.7.1/24")
+	time.Sleep(noticeWithin)
+	if strings.Contains(f.proc.Output(), "another machine") {
+		t.Error("the director's second interface counts as another machine")
+	}
+	for _, key := range []string{"all", "eth0"} {
+		f.nodes[0].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
+	}
+	awaitProblem(t, f.director, f.socket(), hasConflict, "address 192.168.0.105/32: another machine", "192.168.0.101 ("+f.nodes[0].MAC().String())
+	f.nodes[0].SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
+	awaitProblem(t, f.director, f.socket(), hasConflict)
+
+	foreign := f.net.Host("foreign", vip6+"/64")
+	misled := f.client.Capture(func(frame []byte) bool {
+		return lab.UnsolicitedNA(netip.MustParseAddr(vip6))(frame) && slices.Equal(frame[6:12], foreign.MAC())
+	})
+	awaitProblem(t, f.director, f.socket(), hasConflict, "address fd00::105/128: another machine", foreign.MAC().String())
+	if n := len(misled.Stop()); n > 0 {
+		t.Errorf("the director's questions made the foreign machine announce the VIP %d times", n)
+	}
+	foreign.Cut()
+	awaitProblem(t, f.director, f.socket(), hasConflict)
+}
+
+// TestClusterProblems has a failover and a SYN flood, which are no problems, and then a foreign machine with the VIP and a
+// standby whose firewall drops the connection sync.
+func TestClusterProblems(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	c.startAll(witnessed)
+	failover := func(to *lb) string {
+		t.Helper()
+		out, code := tryOn(t, to.host, "failover", "--to", to.name, "--socket", to.socket())
+		if code != 0 {
+			t.Fatalf("failover: exit %d\n%s", code, out)
+		}
+		return out
+	}
+	one, two := c.lbs[0], c.lbs[1]
+	unsynced := func(s status.Status) bool { return len(s.Cluster.Problems) > 0 }
+
+	noise := c.net.Host("noise", "192.168.0.2/24")
+	noise.Run("iptables", "-I", "INPUT", "-p", "tcp", "-j", "DROP")
+	stop := sendSYNs(t, noise, 1000, 100*time.Millisecond, false)
+	time.Sleep(11 * time.Second)
+	stop()
+	if unsynced(one.status()) {
+		t.Errorf("half-open connections count as not synchronized: %q", one.status().Cluster.Problems)
+	}
+
+	noise.AddAddr("eth0", vip4+"/32")
+	awaitProblem(t, one.host, one.socket(), hasConflict, "another machine", noise.MAC().String())
+	noise.Cut()
+	awaitProblem(t, one.host, one.socket(), hasConflict)
+
+	for range 5 { // the standby knows these closed connections for two minutes
+		if _, err := c.client.Get("http://"+vip4+"/", 2*time.Second); err != nil {
+			t.Error(err)
+		}
+	}
+	time.Sleep(syncDelay)
+	two.host.Run("iptables", "-I", "INPUT", "-p", "udp", "--dport", "8848", "-j", "DROP")
+	hold := c.client.Hold("tcp", vip4+":7", 500*time.Millisecond)
+	for _, l := range c.lbs {
+		awaitProblem(t, l.host, l.socket(), unsynced, "loadb2 knows next to none of the connections of loadb1", "8848")
+	}
+	if out := failover(two); !strings.Contains(out, "warning: loadb2 knows next to none") {
+		t.Errorf("failover doesn't warn: %s", out)
+	}
+	hold.Stop()
+	two.host.Run("iptables", "-F")
+
+	load := c.client.Load("http://"+vip4+"/", lab.Every(500*time.Millisecond))
+	time.Sleep(time.Second)
+	if out := failover(one); strings.Contains(out, "warning") {
+		t.Errorf("failover warns although only the newest connections are missing: %s", out)
+	}
+	time.Sleep(6 * time.Second)
+	for _, l := range c.lbs {
+		awaitProblem(t, l.host, l.socket(), unsynced)
+	}
+	noneFailed(t, load.Stop())
+}
+
+// TestDoctorErrorIsProblem has a director that may not turn forwarding on. No client has come yet.
+func TestDoctorErrorIsProblem(t *testing.T) {
+	long(t)
+	f := newServedFarm(t, "nat", false, "[sysctl]\nmanage = false\n[[virtual]]\naddress = \"192.168.0.105:80\"")
+	hasError := func(s status.Status) bool { return s.Doctor != nil && s.Doctor.Error != "" }
+	awaitProblem(t, f.director, f.socket(), hasError, "doctor: net.ipv4.ip_forward", "sysctl -w")
+	f.director.SetSysctl("net.ipv4.ip_forward", "1")
+	awaitProblem(t, f.director, f.socket(), hasError)
+}

@@ -27,6 +27,7 @@ function ofDirector(st, now) {
   if (st.config.error) add("warn", "the configuration file has errors; until they are fixed, a reload is refused", st.config.error);
   const trial = st.config.trial;
   if (trial) add("warn", "the running configuration isn't confirmed", "applied by " + trial.by + "; without confirmation the previous one is restored", trial.deadline);
+  if (st.doctor?.error) add("bad", st.doctor.error, st.doctor.cure ?? "");
   if (st.doctor?.findings) add("warn", "ipvsd doctor has " + count(st.doctor.findings, "finding"), "run it on this machine for reasons and solutions", st.doctor.checked);
   return list;
 }
@@ -58,10 +59,13 @@ function ofCluster(st) {
 function ofAddresses(st) {
   // One message per group without a holder is enough.
   const orphans = new Set(st.cluster?.groups.filter((g) => !g.holder).flatMap((g) => g.addresses) ?? []);
-  return st.addresses.filter((a) => a.state === "missing" && !orphans.has(a.address)).map((a) => ({
-    key: "address " + a.address, level: "bad", where: a.address, what: "clients don't reach this address", why: a.error ?? "",
-    since: a.since, weight: 7, target: "addresses",
-  }));
+  const problem = (a, what, why, since) => ({ key: "address " + a.address, level: "bad", where: a.address, what, why, since, weight: 7, target: "addresses" });
+  const missing = st.addresses.filter((a) => a.state === "missing" && !orphans.has(a.address));
+  const cure = "if that is a real server, run ipvsd realserver setup there, otherwise remove the address there";
+  return [
+    ...missing.map((a) => problem(a, "clients don't reach this address", a.error ?? "", a.since)),
+    ...st.addresses.filter((a) => a.conflict).map((a) => problem(a, "another machine answers for it, too: " + a.conflict, cure)),
+  ];
 }
 
 function ofVirtual(v, now) {

@@ -19,14 +19,14 @@ TCP 2001:0db8:0000:0000:0000:0000:0000:0001 0004 2001:0db8:0000:0000:0000:0000:0
 func TestFindConnections(t *testing.T) {
 	at := netip.MustParseAddrPort
 	a := arrivals{clients: map[netip.AddrPort][]netip.AddrPort{
-		vip:                     {at("198.51.100.1:1"), at("198.51.100.1:2"), at("198.51.100.1:3")},
+		webAddr:                 {at("198.51.100.1:1"), at("198.51.100.1:2"), at("198.51.100.1:3")},
 		at("[2001:db8::10]:80"): {at("[2001:db8::1]:4")},
 	}}
 	find := func(text string, late bool) lookup {
 		return findConnections(strings.NewReader(text), a, table.Timeouts{TCP: 900, TCPFin: 120}, 2*time.Second, func() bool { return late })
 	}
 	got := find(exampleTable, false)
-	if !got.whole || len(got.found) != 2 || got.found[flow{at("198.51.100.1:1"), vip}] != (connection{realServer(1), "SYN_RECV", 59}) ||
+	if !got.whole || len(got.found) != 2 || got.found[flow{at("198.51.100.1:1"), webAddr}] != (connection{realServer(1), "SYN_RECV", 59}) ||
 		got.found[flow{at("[2001:db8::1]:4"), at("[2001:db8::10]:80")}].real != realServer(2) {
 		t.Errorf("want the first and the last connection, but not the old one and UDP: %+v", got)
 	}

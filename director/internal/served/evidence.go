@@ -72,9 +72,9 @@ func (j *judge) change(r round, p table.Pair) change {
 }
 
 // accepts reports whether IPVS has made a new connection for the service.
-func (j *judge) accepts(r round, key table.ServiceKey) bool {
-	for addr := range r.have.State[key].Reals {
-		if c := j.change(r, table.Pair{Service: key, Real: addr}); c.conns > 0 || c.active+c.inactive > 0 {
+func (j *judge) accepts(r round, s Service) bool {
+	for addr := range r.have.State[s.Key].Reals {
+		if c := j.change(r, table.Pair{Service: s.Key, Real: addr}); c.conns > 0 || c.active+c.inactive > 0 && !s.Shared {
 			return true
 		}
 	}
@@ -108,7 +108,7 @@ func (j *judge) needsTable(r round) bool {
 		if !r.hasClients(s.Key) {
 			continue
 		}
-		accepts := j.accepts(r, s.Key)
+		accepts := j.accepts(r, s)
 		if !accepts && s.Key.Addr.Port() != 0 {
 			return true
 		}
@@ -184,10 +184,12 @@ func (j *judge) collect(r round) map[path]evidence {
 		case s.Key.Protocol == table.UDP:
 			j.collectUDP(r, s, all)
 		case s.Key.Addr.Port() != 0 && r.hasClients(s.Key) && r.table.found != nil:
-			j.collectUnscheduled(r, s.Key, all)
+			j.collectUnscheduled(r, s, all)
 			if sampled {
 				j.collectFromCounters(r, s.Key, all)
 			}
+		case s.Key.Protocol == table.TCP && j.streaks[path{to: s.Key.Addr}] != nil && j.accepts(r, s): // the counters have lagged
+			all[path{to: s.Key.Addr}] = evidence{served: 1}
 		}
 	}
 	return all
@@ -206,13 +208,15 @@ func (j *judge) cause(r round, p table.Pair) Cause {
 
 // collectUnscheduled finds out whether the clients get as far as IPVS. A firewall may be meant to keep some of them out,
 // so this counts as a failure only while it lets none in.
-func (j *judge) collectUnscheduled(r round, key table.ServiceKey, all map[path]evidence) {
-	clients := r.arrivals.clients[key.Addr]
-	e := evidence{service: key, cause: NotScheduled, failed: clients}
-	if j.accepts(r, key) || slices.ContainsFunc(clients, func(from netip.AddrPort) bool { return r.table.found[flow{from, key.Addr}].state != "" }) {
+func (j *judge) collectUnscheduled(r round, s Service, all map[path]evidence) {
+	to := s.Key.Addr
+	clients := r.arrivals.clients[to]
+	e := evidence{service: s.Key, cause: NotScheduled, failed: clients}
+	inTable := func(from netip.AddrPort) bool { return r.table.found[flow{from, to}].state != "" }
+	if j.accepts(r, s) || slices.ContainsFunc(clients, inTable) {
 		e.served, e.failed = len(clients), nil
 	}
-	all[path{to: key.Addr}] = e
+	all[path{to: to}] = e
 }
 
 // collectFromCounters judges the real servers that are not in a sample of the connections. A sample is only needed on a

@@ -121,7 +121,7 @@ func (j *judge) addFailures(r round, p path, e evidence) {
 	}
 	s.add(r.now, e.failed)
 	s.service, s.forward = e.service, r.have.State[e.service].Reals[p.real].Forward
-	if e.counted {
+	if e.counted && !s.reported {
 		s.cause = e.cause
 	}
 	if p.real.IsValid() {

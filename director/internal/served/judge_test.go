@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	vip = netip.MustParseAddrPort("192.0.2.10:80")
-	web = table.ByAddr(table.TCP, vip)
+	webAddr = netip.MustParseAddrPort("192.0.2.10:80")
+	web     = table.ByAddr(table.TCP, webAddr)
 )
 
 func realServer(i int) netip.AddrPort {
@@ -43,9 +43,9 @@ type simulation struct {
 // connect adds a connection to the counters, and returns its packets and its state in the table.
 func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, state string) {
 	s.n++
-	syn := segment{from: netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), s.n), to: vip, size: 60}
+	syn := segment{from: netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), s.n), to: webAddr, size: 60}
 	if s.scanning {
-		syn.to = netip.AddrPortFrom(vip.Addr(), s.n)
+		syn.to = netip.AddrPortFrom(webAddr.Addr(), s.n)
 	}
 	if s.spread {
 		syn.from = netip.AddrPortFrom(netip.AddrFrom4([4]byte{198, 51, byte(s.n >> 8), byte(s.n)}), 1)
@@ -187,7 +187,7 @@ func TestServedClientsNeedNoTable(t *testing.T) {
 }
 
 func TestJudgeUDP(t *testing.T) {
-	key := table.ByAddr(table.UDP, vip)
+	key := table.ByAddr(table.UDP, webAddr)
 	pair := table.Pair{Service: key, Real: realServer(0)}
 	for _, tt := range []struct {
 		name     string
@@ -208,7 +208,7 @@ func TestJudgeUDP(t *testing.T) {
 			if c.PacketsIn += 10; n < tt.answered {
 				c.PacketsOut += 10
 			}
-			j.update(round{now: time.Unix(int64(2*n), 0), services: []Service{{key, tt.answers}}, have: table.Have{
+			j.update(round{now: time.Unix(int64(2*n), 0), services: []Service{{Key: key, Answers: tt.answers}}, have: table.Have{
 				State: table.State{key: {Reals: map[netip.AddrPort]table.Real{pair.Real: {Forward: tt.forward, Weight: 1}}}},
 				Reals: map[table.Pair]table.Counters{pair: c}, Services: map[table.ServiceKey]table.Counters{key: c},
 			}})
@@ -222,7 +222,7 @@ func TestJudgeUDP(t *testing.T) {
 // BenchmarkRound is the decision for 1,000 real servers that all serve.
 func BenchmarkRound(b *testing.B) {
 	r := round{services: []Service{{Key: web}}, have: table.Have{State: table.State{web: {Reals: map[netip.AddrPort]table.Real{}}}}}
-	r.arrivals = sortArrivals([]segment{{to: vip, size: 60}}, true)
+	r.arrivals = sortArrivals([]segment{{to: webAddr, size: 60}}, true)
 	var j judge
 	for n := uint64(0); b.Loop(); n++ {
 		r.have.Reals = make(map[table.Pair]table.Counters, 1000)

@@ -1,6 +1,7 @@
-// Package served finds virtual services whose clients fail although the health checks pass.
+// Package served finds virtual services whose clients fail although the health checks pass, and VIPs for which
+// another machine answers.
 //
-// It combines three things that the kernel knows, and reads each only if the one before gives a reason:
+// For the clients, it combines three things that the kernel knows, and reads each only if the one before gives a reason:
 //
 //	SYN packets of clients ─▶ counters of the real servers ─▶ state of these connections in the kernel's table
 //
@@ -25,6 +26,7 @@ const Interval = 2 * time.Second
 // Service is a virtual service whose clients come to this director.
 type Service struct {
 	Key     table.ServiceKey
+	Shared  bool // other directors serve it at the same time, and synchronize their connections to this one
 	Answers bool // for UDP: its protocol is known to answer each request
 }
 

@@ -1,0 +1,71 @@
+package director
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/served"
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// addressConflicts are the other machines that answer for each VIP of this director.
+type addressConflicts map[netip.Addr][]string
+
+// watchAddresses publishes and records the VIPs for which another machine answers, until ctx ends.
+func (d *Director) watchAddresses(ctx context.Context) {
+	held := func() map[netip.Addr]string {
+		out := map[netip.Addr]string{}
+		for _, a := range d.opts.Addresses.Status() {
+			if isHere(a) {
+				out[addrOf(a)] = a.Interface
+			}
+		}
+		return out
+	}
+	served.WatchAddresses(ctx, d.opts.Log, held, func(now map[netip.Addr][]string) {
+		before := *d.addressConflicts.Swap((*addressConflicts)(&now))
+		for _, addr := range slices.SortedFunc(maps.Keys(now), netip.Addr.Compare) {
+			if who := strings.Join(now[addr], " and "); before[addr] == nil {
+				d.opts.Log.Error("another machine answers for an address", "address", addr, "machine", who)
+				d.opts.Journal.Record(event.Event{
+					Kind: event.Address, After: "conflict", Cause: who, Text: fmt.Sprintf("another machine answers for %s, too: %s.", addr, who),
+				})
+			}
+		}
+		for _, addr := range slices.SortedFunc(maps.Keys(before), netip.Addr.Compare) {
+			if now[addr] == nil {
+				d.opts.Log.Info("address conflict has ended", "address", addr)
+				d.opts.Journal.Record(event.Event{Kind: event.Address, Before: "conflict", Text: fmt.Sprintf("the conflict about %s has ended.", addr)})
+			}
+		}
+	})
+}
+
+// withConflicts returns a copy of list that names the other machines.
+func (d *Director) withConflicts(list []status.Address) []status.Address {
+	conflicts := *d.addressConflicts.Load()
+	if len(conflicts) == 0 {
+		return list
+	}
+	list = slices.Clone(list)
+	for i, a := range list {
+		if isHere(a) {
+			list[i].Conflict = strings.Join(conflicts[addrOf(a)], " and ")
+		}
+	}
+	return list
+}
+
+func isHere(a status.Address) bool {
+	return a.State == status.AddressAdded || a.State == status.AddressOwn
+}
+
+func addrOf(a status.Address) netip.Addr {
+	p, _ := netip.ParsePrefix(a.Address) // it was printed from a prefix
+	return p.Addr()
+}
