@@ -79,7 +79,7 @@ func MayExist(root string) bool {
 // Outdated reports whether the kernel has other rules than these.
 func Outdated(rules []Rule) (bool, error) {
 	for _, family := range []table.Family{table.IPv4, table.IPv6} {
-		if outdated, err := outdated(family, ofFamily(rules, family)); outdated || err != nil {
+		if outdated, err := tableOf(family, rules).Outdated(); outdated || err != nil {
 			return outdated, err
 		}
 	}
@@ -91,19 +91,11 @@ func Outdated(rules []Rule) (bool, error) {
 // no connection is forwarded without them.
 func Apply(rules []Rule) (changed bool, err error) {
 	for _, family := range []table.Family{table.IPv4, table.IPv6} {
-		own := ofFamily(rules, family)
-		outdated, err := outdated(family, own)
-		if err == nil && outdated {
-			err = replace(family, own)
-			changed = changed || err == nil
-		}
+		replaced, err := tableOf(family, rules).Apply()
+		changed = changed || replaced
 		if err != nil {
 			return changed, err
 		}
 	}
 	return changed, nil
-}
-
-func ofFamily(rules []Rule, family table.Family) []Rule {
-	return slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.Service.Family != family })
 }

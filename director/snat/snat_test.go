@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/nft"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -129,24 +129,21 @@ func testKernel(t *testing.T) {
 			t.Errorf("%s: changed %t, %v; want %t", what, changed, err, want)
 		}
 	}
-	foreign := message(table.IPv4, unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE, text(unix.NFTA_TABLE_NAME, "foreign"))
-	if err := send([]*nl.NetlinkRequest{foreign}); err != nil {
+	foreign := tableOf(table.IPv4, rules)
+	foreign.Name = "foreign"
+	if _, err := foreign.Apply(); err != nil {
 		t.Fatal(err)
 	}
 	tables := func(want ...string) {
 		t.Helper()
 		var names []string
 		for _, family := range []table.Family{table.IPv4, table.IPv6} {
-			list, err := message(family, unix.NFT_MSG_GETTABLE, unix.NLM_F_DUMP).Execute(unix.NETLINK_NETFILTER, 0)
+			list, err := nft.Get(nft.Family(family), unix.NFT_MSG_GETTABLE, unix.NLM_F_DUMP)
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, b := range list {
-				attrs, err := nl.ParseRouteAttrAsMap(b[nl.SizeofNfgenmsg:])
-				if err != nil {
-					t.Fatal(err)
-				}
-				names = append(names, nl.BytesToString(attrs[unix.NFTA_TABLE_NAME].Value))
+			for _, m := range list {
+				names = append(names, m.Text(unix.NFTA_TABLE_NAME))
 			}
 		}
 		if diff := cmp.Diff(want, names); diff != "" {
@@ -161,7 +158,7 @@ func testKernel(t *testing.T) {
 	apply("another source", other, true)
 	apply("fewer", rules[:1], true)
 	tables("foreign", "ipvsd")
-	if err := replace(table.IPv4, nil); err != nil { // as another program might
+	if _, err := tableOf(table.IPv4, nil).Apply(); err != nil { // as another program might
 		t.Fatal(err)
 	}
 	apply("repair", rules, true)
