@@ -105,6 +105,7 @@ func newRootCommand(e *env) *cobra.Command {
 		newRealCommand(e),
 		newProbeCommand(e),
 		newDoctorCommand(e),
+		newFirewallCommand(e),
 		newFailoverCommand(e),
 		newWithdrawCommand(e),
 		newAnnounceCommand(e),

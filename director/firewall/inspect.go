@@ -1,0 +1,187 @@
+package firewall
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// Kind says what a problem means for clients.
+type Kind int
+
+// The kinds of problems.
+const (
+	Closed     Kind = iota // packets that clients or other directors need are dropped
+	LostCloses             // connections work, but never end
+	Limited                // it works, but not for all clients or not after a failover
+)
+
+// Problem is something that the firewall certainly drops.
+type Problem struct {
+	Kind   Kind
+	Object string // the virtual service, or the port of the cluster
+	Reason string
+	Fix    string // shell commands, one per line
+}
+
+// Report is the result of Inspect.
+type Report struct {
+	Problems       []Problem
+	NeedsConntrack bool // net.ipv4.vs.conntrack should be 1; Problems assumes that it is
+}
+
+// Inspect reads the firewall and returns what it drops of the traffic of a configuration.
+// Unless a director is running, it leaves out what a director mends when it starts.
+func Inspect(cfg *config.Config, running bool) (Report, error) {
+	rs, err := readRuleset(true)
+	if err != nil || len(rs.chains) == 0 {
+		return Report{}, err
+	}
+	rs.helped = rs.helped || !running
+	return inspect(cfg, rs, readNetwork(), conntrackIsOn(cfg)), nil
+}
+
+// inspector collects the problems.
+type inspector struct {
+	analysis
+	conntrack bool
+	problems  []Problem
+}
+
+func inspect(cfg *config.Config, rs *ruleset, n *network, conntrack bool) Report {
+	in := inspector{analysis: analyze(cfg, rs, n)}
+	safe := in.conntrackIsSafe(rs.helped)
+	needed := safe && in.wantsConntrack()
+	in.conntrack = conntrack || needed
+	for _, s := range in.services {
+		in.requests(s)
+		in.answers(s, safe || conntrack, synchronizes(cfg))
+	}
+	for _, o := range clusterOpenings(cfg) {
+		in.cluster(cfg.Cluster, o, n)
+	}
+	return Report{in.problems, needed}
+}
+
+// drops reports whether the firewall certainly drops p. It then records the problem,
+// which the rule o solves. what names the packets and the effect.
+func (in *inspector) drops(p packet, kind Kind, object, what string, o opening) bool {
+	r := in.try(p)
+	if r.mayPass() || r.base == nil {
+		return false
+	}
+	fix := strings.Split(o.fix(r), "\n")
+	i := slices.IndexFunc(in.problems, func(x Problem) bool { return x.Kind == kind && x.Object == object })
+	if i < 0 {
+		in.problems = append(in.problems, Problem{kind, object, r.base.String() + " drops " + what, strings.Join(fix, "\n")})
+		return true
+	}
+	lines := slices.DeleteFunc(strings.Split(in.problems[i].Fix, "\n"), func(line string) bool { return line == reloadFirewalld })
+	fix = slices.DeleteFunc(fix, func(line string) bool { return slices.Contains(lines, line) })
+	in.problems[i].Fix = strings.Join(append(lines, fix...), "\n")
+	return true
+}
+
+func (in *inspector) requests(s service) {
+	o := serviceOpening(s.Virtual)
+	if in.drops(s.request, Closed, s.Name, "new connections to "+s.Service.ServiceKey.String()+": no client is served", o) {
+		return
+	}
+	stranger := s.request
+	stranger.src = strangers[stranger.family]
+	in.drops(stranger, Limited, s.Name, "new connections to "+s.Service.ServiceKey.String()+", except those of some clients", o)
+	if !in.tracks || s.request.protocol != table.TCP {
+		return
+	}
+	if !s.direct && in.conntrack {
+		in.drops(s.request.with(flagACK, stateEstablished), Closed, s.Name, "all but the first packet of a connection", trackedOpening(s.request))
+		return
+	}
+	const why = ", because connection tracking doesn't see the answers: "
+	o.protocol, o.notSYN = table.TCP, true
+	ack, fin := s.laterStates(in.conntrack, in.helped)
+	if !in.drops(s.request.with(flagACK, ack), Closed, s.Name, "all but the first packet of a connection"+why+"clients hang", o) {
+		in.drops(s.request.with(flagFIN|flagACK, fin), LostCloses, s.Name,
+			"the clients' FIN and RST"+why+"closed connections stay open on the real servers, and a drain doesn't end", o)
+	}
+}
+
+// answers tries the packets of real servers. trackable says whether the sysctl is or may become 1.
+func (in *inspector) answers(s service, trackable, synchronized bool) {
+	for _, p := range s.answers {
+		o, what := answerOpening(p), "the answers of real servers with nat: clients hang"
+		if trackable {
+			o = trackedOpening(p)
+		}
+		if !p.forward {
+			what = `the answers to checks with path = "vip": real servers count as down`
+		}
+		if !in.drops(firstAnswer(p, in.conntrack), Closed, s.Name, what, o) && p.forward && synchronized && !s.SNAT.Enabled {
+			in.drops(p.with(flagACK, stateNew), Limited, s.Name,
+				"the answers of real servers with nat after a failover, until the client sends again: downloads hang", answerOpening(p))
+		}
+	}
+}
+
+// cluster tries the packets of each other director.
+func (in *inspector) cluster(c *config.Cluster, o opening, n *network) {
+	if c.Listen.Addr().IsLoopback() {
+		return
+	}
+	peers := slices.DeleteFunc(slices.Clone(c.Join), func(a netip.AddrPort) bool { return a == c.Listen || n.own[a.Addr()] })
+	if len(peers) == 0 {
+		peers = []netip.AddrPort{{}} // any address
+	}
+	for _, peer := range peers {
+		p := packet{
+			family: o.family, protocol: o.protocol, dst: o.dst, dstPort: o.dstPort, flags: flagSYN, state: stateNew,
+			srcPort: clientPort, in: n.linksTo(peer.Addr()),
+		}
+		effect := "the directors can't agree on who holds the addresses"
+		if o.dst == syncGroup.Addr() {
+			effect = "a failover to this director breaks the connections"
+		} else if o.protocol == table.UDP && peer.IsValid() {
+			p.srcPort = peer.Port()
+		}
+		if o.device != "" {
+			p.in = n.named(o.device) // where the other director has another address
+		} else if table.FamilyOf(peer.Addr()) == o.family {
+			p.src = peer.Addr().WithZone("")
+		}
+		object := fmt.Sprintf("%s %d/%s", o.about, o.dstPort, o.protocol)
+		in.drops(p, Closed, object, "what other directors send to this port: "+effect, o)
+	}
+}
+
+// fix returns the commands that add the rule where a packet was dropped.
+func (o opening) fix(r result) string {
+	f := r.base.format()
+	if o.notSYN || o.established || o.src.IsValid() && !o.forward {
+		// ufw and firewalld have no command for a rule that comes before their test of the state.
+		if f == UFW {
+			f = Iptables
+		} else if f == Firewalld {
+			f = Nftables
+		}
+	}
+	lines := o.commands(f, r.base, r.last)
+	switch f {
+	case Nftables:
+		lines[0] = "nft " + shellQuote(lines[0])
+	case Firewalld:
+		lines = append(lines, reloadFirewalld)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// String names a base chain for the operator.
+func (c *chain) String() string {
+	if f := c.format(); f == UFW || f == Firewalld {
+		return string(f)
+	}
+	return fmt.Sprintf("the chain %s in the table %s of %s", c.name, c.table.name, c.format())
+}

@@ -1,0 +1,131 @@
+package firewall
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
+)
+
+const (
+	reviewInterval = 30 * time.Second      // for changes of routes, and of policies in iptables-legacy
+	settleTime     = 50 * time.Millisecond // a firewall loads its rules in many steps
+)
+
+// Keeper keeps the nftables rules that IPVS needs behind a stateful firewall. Without
+// such a firewall it has no rules. One goroutine calls Keep, another one Watch.
+type Keeper struct {
+	log      *slog.Logger
+	nftables worker.Signal // the kernel has it, so watching loads no module
+	changed  worker.Signal
+	took     atomic.Int64 // the time.Duration of the last review
+
+	seen      inputs
+	review    time.Time
+	conntrack bool
+	failure   string // as last logged
+}
+
+// inputs changes when a review may have another result.
+type inputs struct {
+	cfg        *config.Config
+	generation uint32
+	legacy     string
+	conntrack  bool
+}
+
+// NewKeeper returns a Keeper.
+func NewKeeper(log *slog.Logger) *Keeper {
+	return &Keeper{log: log, nftables: worker.NewSignal(), changed: worker.NewSignal()}
+}
+
+// Keep compares our rules with those that cfg needs behind the present firewall and
+// repairs them. It reports whether net.ipv4.vs.conntrack should now be 1. Errors are
+// logged once; `ipvsd doctor` says what they mean for clients.
+func (k *Keeper) Keep(cfg *config.Config) (conntrack bool) {
+	start := time.Now()
+	now := inputs{cfg, nftablesGeneration(), legacySizes(), conntrackIsOn(cfg)}
+	if now == k.seen && start.Before(k.review) {
+		return k.conntrack
+	}
+	if now.generation != 0 {
+		k.nftables.Set()
+	}
+	k.review = start.Add(reviewInterval)
+	if now.legacy != k.seen.legacy {
+		k.review = start // policies may follow the rules, and change no size
+	}
+	k.seen = now
+	switch err := k.update(cfg, now.conntrack); {
+	case err == nil:
+		k.failure = ""
+	case err.Error() != k.failure:
+		k.failure = err.Error()
+		k.log.Warn("no rules for connection tracking behind the firewall; ipvsd doctor says whether clients notice", "err", err)
+	}
+	k.took.Store(int64(time.Since(start)))
+	return k.conntrack
+}
+
+func (k *Keeper) update(cfg *config.Config, conntrackOn bool) error {
+	rs := &ruleset{}
+	if len(cfg.Virtuals) > 0 {
+		var err error
+		if rs, err = readRuleset(false); err != nil {
+			k.review = time.Time{}
+			return err
+		}
+	}
+	var a analysis
+	k.conntrack = false
+	if rs.tracks {
+		a = analyze(cfg, rs, readNetwork())
+		k.conntrack = a.wantsConntrack() && a.conntrackIsSafe(true)
+	}
+	changed, err := applyTables(a.services, conntrackOn || k.conntrack && cfg.Sysctl.Manage)
+	switch {
+	case err != nil:
+		k.conntrack = k.conntrack && a.conntrackIsSafe(false)
+	case changed && rs.tracks:
+		k.log.Info("nftables rules for connection tracking written, because the firewall is stateful", "table", ownTable)
+	case changed:
+		k.log.Info("nftables rules for connection tracking removed, because nothing needs them", "table", ownTable)
+	}
+	return err
+}
+
+// Changed receives a value soon after a program has changed nftables.
+func (k *Keeper) Changed() <-chan struct{} { return k.changed }
+
+// Watch feeds Changed until ctx ends. If it can't, repairs wait for the next call of Keep.
+func (k *Keeper) Watch(ctx context.Context) {
+	select {
+	case <-k.nftables:
+	case <-ctx.Done():
+		return
+	}
+	s, err := nl.Subscribe(unix.NETLINK_NETFILTER, unix.NFNLGRP_NFTABLES)
+	if err == nil {
+		defer context.AfterFunc(ctx, s.Close)() // a closed socket ends Receive
+		defer s.Close()
+	}
+	var due time.Time
+	for err == nil || errors.Is(err, unix.ENOBUFS) || errors.Is(err, unix.EINTR) {
+		if now := time.Now(); now.After(due) {
+			pause := max(settleTime, 10*time.Duration(k.took.Load())) // a large rule set that changes often stays cheap
+			due = now.Add(pause)
+			time.AfterFunc(pause, k.changed.Set)
+		}
+		_, _, err = s.Receive()
+	}
+	if ctx.Err() == nil {
+		k.log.Warn("watching nftables failed, repairs after a reload of the firewall take longer", "err", err)
+	}
+}
