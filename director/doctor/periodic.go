@@ -20,6 +20,7 @@ const (
 	firstRound      = 5 * time.Second  // after the table is programmed: the first health checks are more urgent
 	interval        = 10 * time.Minute // plus or minus 10 percent
 	networkInterval = 6                // in rounds
+	repairInterval  = 10 * time.Second // while the status shows a finding as a problem, so that it ends soon after the repair
 )
 
 // PeriodicCheck runs the checks in the daemon every ten minutes. It exports the number
@@ -39,6 +40,10 @@ type PeriodicCheck struct {
 
 // networkChecks are the checks that send requests to other machines.
 var networkChecks = []string{arpCheck, skewCheck}
+
+// outageChecks are the checks whose findings are problems in the status: clients fail, or will
+// after a failover, and the status has no other line that says so.
+var outageChecks = []string{"forwarding", "snat", "firewall", "backup-only", "subnet-route", "client-route", "ftp"}
 
 // findingKey identifies a finding across rounds.
 type findingKey struct{ check, object string }
@@ -65,15 +70,22 @@ func (r *PeriodicCheck) Run(ctx context.Context, programmed <-chan struct{}) err
 	case <-ctx.Done():
 		return nil
 	}
-	pause := firstRound
-	for n := 0; ; n++ {
+	next := time.After(firstRound)
+	for n := 0; ; {
+		var again <-chan time.Time
+		if s := r.Status(); s != nil && s.Error != "" {
+			again = time.After(repairInterval)
+		}
 		select {
-		case <-time.After(pause):
+		case <-again:
+			r.round(ctx, false)
+			continue
+		case <-next:
 		case <-ctx.Done():
 			return nil
 		}
 		r.round(ctx, n%networkInterval == 1)
-		pause = interval*9/10 + rand.N(interval/5)
+		n, next = n+1, time.After(interval*9/10+rand.N(interval/5))
 	}
 }
 
@@ -113,5 +125,9 @@ func (r *PeriodicCheck) round(ctx context.Context, wire bool) {
 		}
 		r.gauge.WithLabelValues(c.Name, string(c.Severity)).Set(float64(counts[c.Name]))
 	}
-	r.status.Store(&status.Doctor{Findings: Count(findings), Checked: time.Now()})
+	result := &status.Doctor{Findings: Count(findings), Checked: time.Now()}
+	if i := slices.IndexFunc(findings, func(f Finding) bool { return slices.Contains(outageChecks, f.Check) }); i >= 0 {
+		result.Error, result.Cure = findings[i].Object+": "+findings[i].Reason, findings[i].Fix
+	}
+	r.status.Store(result)
 }

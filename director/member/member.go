@@ -214,11 +214,15 @@ func (m *Member) Failover(ctx context.Context, group, to string) (status.Failove
 	if err := m.checkFailover(group); err != nil {
 		return status.FailoverResult{}, err
 	}
+	holders := m.holdersOf(group)
 	a, err := m.Node.Failover(ctx, group, to)
 	answer := status.FailoverResult{OK: a.OK, Reason: a.Reason.String(), Holder: a.Reason.Node, Downtime: a.Downtime.Seconds()}
 	m.journal.Record(operatorFailover(group, to, answer, err))
 	if err != nil {
 		return status.FailoverResult{}, err
+	}
+	if a.OK {
+		answer.Warning = m.syncProgress.delivery.warning(ctx, holders, answer.Holder)
 	}
 	return answer, nil
 }
