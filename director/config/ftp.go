@@ -79,7 +79,8 @@ func (v Virtual) mayLeaveDataTo(other Virtual) bool {
 		return false
 	}
 	return v.Discover != nil && other.Discover != nil || slices.ContainsFunc(other.Reals, func(o Real) bool {
-		web := o.AnyCheck(func(s checker.Spec) bool { return s.Uses("method") })
-		return !web && slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Addr() == o.Addr.Addr() })
+		// Nothing listens on a data port, so a check of that port shows another service.
+		unrelated := o.AnyCheck(func(s checker.Spec) bool { return s.Uses("method") || port != 0 && s.Target.Port() == o.Addr.Port() })
+		return !unrelated && slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Addr() == o.Addr.Addr() })
 	})
 }
