@@ -49,6 +49,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/notify"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -115,6 +116,7 @@ type Options struct {
 	Doctor     func() *status.Doctor                       // returns the result of the daemon's latest doctor run; nil: the daemon runs none
 	Discovery  *discovery.Watcher                          // nil: all real servers are in the file
 	SNAT       func([]snat.Rule) (changed bool, err error) // replaces the kernel's rules for source NAT; nil: there are none
+	Firewall   *firewall.Keeper                            // nil: the director ignores the firewall
 	Log        *slog.Logger
 	Version    string
 	SysctlRoot string // "": /proc/sys
@@ -278,6 +280,11 @@ func (d *Director) Run(ctx context.Context) error {
 	if d.opts.WatchNetwork && d.opts.Addresses != nil {
 		beside.Go(func() { d.watchAddresses(ctx) })
 	}
+	var firewallChanged <-chan struct{}
+	if d.opts.Firewall != nil {
+		firewallChanged = d.opts.Firewall.Changed()
+		beside.Go(func() { d.opts.Firewall.Watch(ctx) })
+	}
 	l := newLoop(d)
 	if err := l.start(ctx); err != nil {
 		return err
@@ -302,6 +309,9 @@ func (d *Director) Run(ctx context.Context) error {
 			if !l.reconciler.dependsOnRole() {
 				continue
 			}
+		case <-firewallChanged:
+			l.followFirewall()
+			continue
 		case <-d.opts.Discovery.Changed():
 			l.applyLists()
 		case c = <-d.commands:

@@ -15,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/notify"
 	"github.com/ipvsd/ipvsd/director/pool"
@@ -154,7 +155,7 @@ func (l *loop) start(ctx context.Context) error {
 // keeper and the other parts.
 func (l *loop) configureParts() {
 	l.opts.Checks.Set(l.allChecks()) // first, so that the next round already has verdicts
-	l.sysctls.Keep(l.cfg, false)
+	l.keepSettings()
 	loadFTPModule(l.cfg, l.opts.Log)
 	if l.opts.Addresses != nil {
 		l.opts.Addresses.Set(l.cfg)
@@ -238,7 +239,7 @@ func (l *loop) round(ctx context.Context, full bool) error {
 	var keys []table.ServiceKey
 	var snatErr error
 	if full {
-		l.sysctls.Keep(l.cfg, false)
+		l.keepSettings()
 		l.overrides.Save()
 		l.updateOverrides()
 		l.weights.updateAllHistory()
@@ -377,6 +378,11 @@ func (l *loop) stop(ctx context.Context) (err error) {
 	if err := l.reconciler.applySNAT(nil); err != nil {
 		return fmt.Errorf("clean stop: %v", err)
 	}
+	if l.opts.Firewall != nil {
+		if _, err := firewall.Remove(); err != nil {
+			return fmt.Errorf("clean stop: %v", err)
+		}
+	}
 	if len(failed) > 0 {
 		return fmt.Errorf("clean stop: %s", failureText(failed))
 	}
@@ -388,4 +394,16 @@ func (l *loop) updateOverrides() {
 	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.verdicts[p].String() })...)
 	l.kernel.Draining = l.overrides.Draining()
 	l.sharing.updateDirectors()
+}
+
+// keepSettings repairs the sysctls, after the rules that IPVS needs behind the firewall:
+// without those, net.ipv4.vs.conntrack can break direct routing.
+func (l *loop) keepSettings() {
+	l.sysctls.Keep(l.cfg, l.opts.Firewall != nil && l.opts.Firewall.Keep(l.cfg))
+}
+
+// followFirewall restores our rules after a change of nftables, such as "flush ruleset".
+func (l *loop) followFirewall() {
+	l.keepSettings()
+	_ = l.reconciler.applySNAT(snat.Rules(l.cfg)) // the next full round reports an error
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/snat"
@@ -78,6 +79,11 @@ func (e *env) cleanTable(ctx context.Context, stateDir string) error {
 		}
 		errs = append(errs, err)
 	}
+	removed, err := firewall.Remove()
+	if removed {
+		fmt.Fprintln(e.stdout, "removed the nftables rules for connection tracking")
+	}
+	errs = append(errs, err)
 	errs = append(errs, vip.AcceptPackets(nil)) // a killed director of many active ones leaves routes
 	for _, f := range failed {
 		errs = append(errs, fmt.Errorf("%s: %w", f.Step, f.Err))

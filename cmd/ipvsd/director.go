@@ -25,6 +25,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/reload"
@@ -106,6 +107,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	lists := discovery.New(cfg.Director.StateDir, log)
 	parts := director.Options{Kernel: kernel, Checks: checks, Log: log, Version: version, Journal: happened, Discovery: lists, SNAT: snat.Apply}
 	parts.WatchNetwork = true
+	parts.Firewall = firewall.NewKeeper(log)
 	if unusable != nil {
 		log.Error("starting in spite of these errors, because they concern only checks and notifications; a reload is refused until they are fixed")
 		parts.FileError = unusable.Error()

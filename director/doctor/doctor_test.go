@@ -14,6 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -370,6 +371,14 @@ func TestDiagnose(t *testing.T) {
 		{"conntrack table", func(f *Facts) { f.set("net/netfilter/nf_conntrack_count", "901") }, []string{
 			"conntrack-full net.netfilter.nf_conntrack_max: sysctl -w net.netfilter.nf_conntrack_max=2000",
 		}, "901 of 1000"},
+
+		{"the firewall drops packets", func(f *Facts) {
+			f.Firewall = []firewall.Problem{
+				{Kind: firewall.Limited, Object: "web", Fix: "third"},
+				{Kind: firewall.LostCloses, Object: "web", Fix: "second"},
+				{Kind: firewall.Closed, Object: "mail", Reason: "ufw drops", Fix: "first"},
+			}
+		}, []string{"firewall mail: first", "firewall-close web: second", "firewall-note web: third"}, "ufw drops"},
 
 		{"no routing daemon", func(f *Facts) { f.Routing = &RoutingDaemon{} }, []string{
 			"routing bird, frr: install and start one of them; docs/many-directors.md has examples",

@@ -9,6 +9,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
@@ -35,6 +36,8 @@ type Facts struct {
 
 	Processes []Process  // programs that manage an IPVS table in this network namespace
 	Listeners []Listener // sockets on ports that the configuration file uses
+
+	Firewall []firewall.Problem // what the firewall drops
 
 	Lists discovery.Lists // the discovered real servers, as the director last saved them
 

@@ -63,6 +63,7 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f.discovered()
 	s.kernel(&f)
 	s.sysctls(&f)
+	f.readFirewall()
 	var err error
 	if f.Net, err = vip.Read(); err != nil {
 		f.unknown("interfaces and routes", err, "interface", "rp-filter", "redirects", "tunnel-mtu")

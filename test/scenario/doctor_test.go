@@ -129,6 +129,7 @@ func TestDoctor(t *testing.T) {
 	look("--fix").has("mended twice")
 
 	// nat on one arm, without forwarding, and what the running director sets.
+	f.reload("[sysctl]\nmanage = false\n" + file) // or it would repair the settings before the doctor sees them
 	f.write(quick(`scheduler = "rr"`, rs1+"\n  forward = \"nat\"", rs2))
 	f.director.SetSysctl("net.ipv4.ip_forward", "0")
 	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "1")
