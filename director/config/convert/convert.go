@@ -10,6 +10,7 @@
 //   - cluster_section.go: which profile replaces the old times, names of groups, addresses of directors, also examples;
 //     port_names.go: the ports of names such as www, without /etc/services
 //   - recognize_process_checks.go: scripts that only look for a running program, such as killall -0
+//   - vip_keys.go: label, routes and rules of an address
 //   - disable_invalid.go: what is still invalid becomes a comment
 package convert
 

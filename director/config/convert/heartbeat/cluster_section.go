@@ -62,6 +62,11 @@ func (im *importer) vips() []netip.Addr {
 			}
 			t.Set("address", a.ip.String())
 			list = append(list, a.ip.Addr())
+			if a.label != "" {
+				if problem := convert.AddToVIP(t, "label", a.label); problem != "" {
+					im.Dropped(m.l.Position, "label %s: %s", a.label, problem)
+				}
+			}
 			if a.iface == "" {
 				im.Dropped(m.l.Position, "an address has no interface, and heartbeat chose it by the routes; check that %s in the output is right", usual)
 			}

@@ -3,6 +3,7 @@ package heartbeat
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
@@ -21,6 +22,7 @@ type address struct {
 	text  string
 	ip    netip.Prefix
 	iface string
+	label string
 	bad   string
 }
 
@@ -60,10 +62,20 @@ func (im *importer) resource(m *resourceGroup, word string) bool {
 		m.sync = true
 	case "MailTo":
 		im.Dropped(m.l.Position, "MailTo: %s", convert.NoRoleMail)
-	case "SendArp", "Delay":
+	case "SendArp":
+		if host, _, _ := strings.Cut(arg, "/"); !slices.ContainsFunc(m.vips, func(a address) bool { return a.ip.Addr().String() == host }) {
+			im.Dropped(m.l.Position, "%s: ipvsd announces only the addresses that it moves; write a [[vip]] for this one", word)
+			break
+		}
+		fallthrough
+	case "Delay":
 		im.Unneeded(m.l.Position, script)
+	case "Route":
+		im.Dropped(m.l.Position, `%s: write it to the [[vip]], such as routes = ["198.51.100.0/24 via 192.0.2.1"]`, word)
 	case "IPsrcaddr":
-		im.Dropped(m.l.Position, "IPsrcaddr: ipvsd sets no source address; run a program from [cluster.hooks], which needs [director] inherit_capabilities = true")
+		host, _, _ := strings.Cut(arg, "/")
+		im.Dropped(m.l.Position,
+			`IPsrcaddr: the file doesn't have the gateway; write routes = ["default via GATEWAY src %s"] to the [[vip]]`, host)
 	default:
 		return false
 	}
@@ -89,7 +101,10 @@ func (im *importer) address(l line, text string) address {
 			mask = p
 		case isAddr(p): // not needed: the broadcast address follows from the mask
 		case a.iface == "" && strings.Trim(p, digits) != "":
-			a.iface = im.InterfaceName(l.Position, "", p)
+			name, _, alias := strings.Cut(p, ":")
+			if a.iface = im.InterfaceName(l.Position, "", name); alias {
+				a.label = p
+			}
 		default:
 			im.Dropped(l.Position, "%s: the parameter %q is unknown", text, p)
 		}

@@ -9,6 +9,7 @@
 //   - read_checkers.go: what is in each checker, such as HTTP_GET or MISC_CHECK; check_section.go: their times, retries
 //     and ports, servers without a checker, and which check becomes the common one in [virtual.check]
 //   - vrrp_instances.go: priorities, preemption, profile, virtual addresses, interfaces; director_addresses.go: join
+//   - routes_and_rules.go: virtual_routes and virtual_rules, and the address that gets them
 //   - track_and_role_hooks.go: tracked scripts, processes and interfaces, and the notify programs of VRRP
 //   - mail_and_hooks.go: [email], and the notify programs of virtual and real servers
 //   - connection_sync.go: lvs_sync_daemon, lvs_timeouts and lvs_flush_on_stop

@@ -124,7 +124,7 @@ func (ns *notes) pattern(n, options *node) string {
 func (p *probe) smtp(r *real) {
 	p.typ = "smtp"
 	if n := p.n.last("helo_name"); n != nil {
-		p.unneeded(n, n.key())
+		p.note(n, "ipvsd sends its own address in the greeting; a server that refuses this counts as down")
 	}
 	for _, h := range p.n.all("host") {
 		p.dropRest(h, "connect_ip connect_port", checkWords)

@@ -42,10 +42,13 @@ func (ns *notes) drop(n *node, list []unsupported) {
 			if n.key() != w && !(open && strings.HasPrefix(n.key(), begin)) {
 				continue
 			}
-			if u.text != "" && (ns.mail || u.text != convert.NoRoleMail) {
-				ns.noteDropped(n, "%s", u.text)
-			} else {
+			switch difference, onlyNote := strings.CutPrefix(u.text, differs); {
+			case u.text == "", u.text == convert.NoRoleMail && !ns.mail, u.text == fixedARP && n.arg(0) == "0":
 				ns.unneeded(n, n.key())
+			case onlyNote:
+				ns.note(n, "%s", difference)
+			default:
+				ns.noteDropped(n, "%s", u.text)
 			}
 			return
 		}

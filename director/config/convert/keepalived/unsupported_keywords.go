@@ -9,6 +9,21 @@ type unsupported struct {
 	text  string // what the operator can do instead, or "" if ipvsd does not need the setting
 }
 
+// differs begins a text about a difference that needs no action on most machines.
+const differs = "note: "
+
+// Texts about settings whose loss can cause an outage.
+const (
+	noVirtualMAC = "ipvsd creates no interface: an address gets the MAC address of the active director, so neighbors that ignore " +
+		"gratuitous ARP or have a static entry lose it in a failover; check those, and whatever names keepalived's interface " +
+		"(dev, firewall rules, sysctls, scripts)"
+	fixedARP = differs + "ipvsd announces an address several times in the first 4 s and then every 60 s; " +
+		"try a failover if a switch or router needs it later, more often or more slowly"
+	silentLonger = "ipvsd replaces a silent director after 0.28 s; if machines or network pause for longer, " +
+		"write profile = \"relaxed\" in [cluster]"
+	noPolling = "ipvsd relies on the kernel's carrier; if the driver reports none, write a [[cluster.track]] with gateway"
+)
+
 const (
 	noScripts = "ipvsd runs programs as its own user"
 	oneHook   = "ipvsd runs one program for each role, and the file has several; this one isn't in the output"
@@ -21,7 +36,7 @@ const (
 	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker"
 	instanceKept = "interface priority advert_int nopreempt preempt preempt_delay unicast_src_ip mcast_src_ip unicast_peer virtual_ipaddress " +
 		"virtual_ipaddress_excluded track_interface track_script track_process notify notify_master notify_backup notify_fault " +
-		"authentication lvs_sync_daemon_interface"
+		"authentication lvs_sync_daemon_interface virtual_routes virtual_rules"
 	syncKept    = "group track_interface track_script track_process notify notify_master notify_backup notify_fault"
 	scriptKept  = "script interval timeout weight rise fall user"
 	processKept = "process weight full_command"
@@ -35,12 +50,17 @@ const (
 )
 
 var topWords = []unsupported{
-	{"static_ipaddress static_routes static_rules track_group", "ipvsd manages virtual addresses only; write this to the machine's network configuration"},
+	{"static_ipaddress static_routes static_rules track_group", "keepalived removes these when it stops, and ipvsd doesn't add them; " +
+		"move them to the machine's network configuration first"},
 	{"track_file vrrp_track_file", "write a [[cluster.track]] with file"},
 	{"bfd_instance", "ipvsd has no BFD; it detects a failed director within 0.28 s by its own messages; for a gateway write a [[cluster.track]]"},
 	{"SSL", "keepalived verifies no certificate with it; to verify them write ca_file and verify in [virtual.check]"},
 	{"net_namespace net_namespace_ipvs namespace_with_ipsets", "start ipvsd in the network namespace: NetworkNamespacePath= in its systemd unit"},
-	{"garp_group linkbeat_interfaces linkbeat_use_polling interface_up_down_delays instance use_pid_dir child_wait_time", ""},
+	{"garp_group", fixedARP},
+	{"linkbeat_interfaces linkbeat_use_polling", noPolling},
+	{"interface_up_down_delays", differs + "ipvsd doesn't wait when an interface loses its carrier, so a short loss causes a failover"},
+	{"instance", differs + "if several keepalived run on this machine, import all their files together; one ipvsd serves them all"},
+	{"use_pid_dir child_wait_time", ""},
 }
 
 var globalWords = []unsupported{
@@ -52,31 +72,47 @@ var globalWords = []unsupported{
 	{"rs_init_notifies", "at its start ipvsd runs the programs in [virtual.hooks] for real servers that are down, not for those that are up"},
 	{"reload_time_file reload_repeat reload_file", "ipvsd reloads on SIGHUP, or by itself with autoreload = true in [director]"},
 	{"net_namespace* namespace_with_ipsets", "start ipvsd in the network namespace: NetworkNamespacePath= in its systemd unit"},
-	{"router_id smtp_helo_name smtp_connect_timeout no_email_faults no_checker_emails script_user enable_script_security lvs_flush " +
-		"lvs_netlink_* process_monitor_* checker_log_all_failures nftables nftables_priority nftables_counters nftables_ifindex nftables_ipvs* " +
+	{"vmac_*", noVirtualMAC},
+	{"vrrp_garp_* vrrp_gna_*", fixedARP},
+	{"vrrp_down_timer_adverts", silentLonger},
+	{"linkbeat_use_polling", noPolling},
+	{"vrrp_startup_delay", "ipvsd has no delay; if the network needs time after a boot, " +
+		"write ExecStartPre=/bin/sleep SECONDS to a drop-in of its systemd unit"},
+	{"vrrp_priority vrrp_rt_priority vrrp_no_swap", differs + "ipvsd runs with the usual priority; on a busy machine write Nice= and " +
+		"MemorySwapMax=0 to a drop-in of its systemd unit, or profile = \"relaxed\" in [cluster]"},
+	{"nftables_ipvs*", "each address and port of a group becomes a [[virtual]] with its own persistence; " +
+		"if clients must stay on one real server across them, mark the packets in your firewall and write a [[virtual]] with fwmark"},
+	{"script_user", differs + noScripts + ", which must be able to run them and to read their files"},
+	{"router_id smtp_helo_name smtp_connect_timeout no_email_faults no_checker_emails enable_script_security lvs_flush " +
+		"lvs_netlink_* process_monitor_* checker_log_all_failures nftables nftables_priority nftables_counters nftables_ifindex " +
 		"dynamic_interfaces reload_check_config checker_priority bfd_* max_auto_priority min_auto_priority_delay checker_no_swap " +
 		"checker_cpu_affinity checker_rt_priority checker_rlimit_* process_name* checker_process_name use_symlink_paths tmp_config_directory " +
-		"config_save_dir umask data_use_instance random_seed json_version include_check vmac_* vrrp_* log_unknown_vrids disable_local_igmp " +
-		"linkbeat_use_polling", ""},
+		"config_save_dir umask data_use_instance random_seed json_version include_check vrrp_* log_unknown_vrids disable_local_igmp", ""},
 }
 
 var instanceWords = []unsupported{
 	{"no_accept", "ipvsd can't block packets to the virtual addresses; the active director accepts them"},
 	{"track_file", "write a [[cluster.track]] with file"},
 	{"track_bfd", "ipvsd has no BFD; write a [[cluster.track]] with gateway"},
-	{"virtual_routes virtual_rules", "ipvsd moves addresses only; set this on both directors, or with a program in [cluster.hooks], which needs [director] inherit_capabilities = true"},
+	{"use_vmac* vmac_xmit_base use_ipvlan", noVirtualMAC},
+	{"vrf", differs + "ipvsd uses the VRF in which this director has its address of join, and for a virtual address that of its interface; " +
+		"real servers in a VRF need a rule, see docs/vrf.md"},
+	{"garp_*", fixedARP},
+	{"down_timer_adverts", silentLonger},
+	{"linkbeat_use_polling", noPolling},
+	{"dont_track_primary", "a director gives up an address whose interface has no carrier; " +
+		"if that is a direct cable between the directors, put the address on another interface"},
 	{"notify_stop notify_deleted", "ipvsd runs no hook when it stops; write it as ExecStopPost=+PROGRAM to a drop-in of its systemd unit"},
 	{"notify_master_rx_lower_pri", "[cluster.hooks] has active, standby and fault only"},
 	{"notify_priority_changes", "ipvsd has no notify FIFO"},
 	{"smtp_alert", convert.NoRoleMail},
 	{"state virtual_router_id version strict_mode native_ipv6 accept mcast_dst_ip unicast_ttl check_unicast_src unicast_fault_no_peer " +
-		"old_unicast_checksum skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size debug down_timer_adverts vrf " +
-		"garp_* use_vmac* vmac_xmit_base use_ipvlan dont_track_primary track_src_ip promote_secondaries linkbeat_use_polling global_tracking " +
-		"sync_group_tracking_weight", ""},
+		"old_unicast_checksum skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size debug " +
+		"track_src_ip promote_secondaries global_tracking sync_group_tracking_weight", ""},
 }
 
 var scriptWords = []unsupported{
-	{"init_fail", ""},
+	{"init_fail", differs + "a track counts only from its first result, so a starting director may be active until the script has failed"},
 }
 
 var processWords = []unsupported{

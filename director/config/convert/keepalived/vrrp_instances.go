@@ -21,6 +21,8 @@ type cluster struct {
 	iface string // default interface for addresses
 	vips  []netip.Addr
 	units []*failoverUnit
+
+	written []writtenVIP
 }
 
 // failoverUnit is a set of VRRP instances that move together: those of a sync
@@ -59,6 +61,7 @@ func (c *cluster) write() {
 		}
 	}
 	c.electionVIP()
+	c.routesAndRules()
 	c.directors()
 	c.t.Set("key_file", "/etc/ipvsd/cluster.key").Note("the same on all directors; \"ipvsd cluster keygen\" writes it")
 	c.authentication()
@@ -236,6 +239,7 @@ func (c *cluster) electionVIP() {
 	t := c.doc.Array("vip")
 	t.Set("address", a.String()+"/32").Note("any unused address; the election needs one, and clients never see it")
 	t.Set("interface", "lo")
+	c.written = append(c.written, writtenVIP{addr: a, table: t})
 }
 
 // writeVIPs writes the [[vip]] tables.
@@ -262,21 +266,39 @@ func (c *cluster) writeVIPs() {
 // vip writes one address, such as "192.0.2.10/24 brd 192.0.2.255 dev eth1 label
 // eth1:1".
 func (c *cluster) vip(u *failoverUnit, e *node, iface string, seen map[netip.Addr]int) {
+	label := ""
 	for i := 0; i+1 < len(e.words); i++ {
 		switch w, value := e.arg(i), e.arg(i+1); w {
-		case "-nodad", "nodad", "home", "noprefixroute", "no_track", "autojoin", "mngtmpaddr", "use_vmac":
+		case "-nodad", "nodad", "home", "no_track", "autojoin", "mngtmpaddr":
+			continue
+		case "use_vmac":
+			c.Dropped(e.Position, "%s: %s", w, noVirtualMAC)
+			continue
+		case "noprefixroute":
+			if _, bits, _ := strings.Cut(e.key(), "/"); bits != "" && bits != "32" && bits != "128" {
+				c.noteDropped(e, "noprefixroute: ipvsd adds the route to the subnet if there is none; "+
+					"to avoid that, write the address without /%s", bits)
+			}
 			continue
 		case "dev":
-			iface = cmp.Or(c.interfaceName(e, value), iface)
+			name, _, alias := strings.Cut(value, ":")
+			if iface = cmp.Or(c.interfaceName(e, name), iface); alias {
+				label = cmp.Or(label, value)
+			}
 		case "label":
-			c.unneeded(e, w)
+			label = value
+		case "preferred_lft":
+			if value != "0" && strings.Contains(e.key(), ":") {
+				c.noteDropped(e, "preferred_lft %s: the director's own connections don't use an IPv6 VIP as their source; "+
+					"write a route with src to routes", value)
+			}
 		case "peer":
 			c.noteDropped(e, "peer %s: ipvsd sets no peer addresses", value)
 		case "scope":
 			if value != "global" {
 				c.noteDropped(e, "scope %s: ipvsd always uses scope global", value)
 			}
-		case "brd", "broadcast", "preferred_lft", "track_group": // ipvsd derives it from the address or its lifetime
+		case "brd", "broadcast", "track_group": // the broadcast address follows from the prefix
 		default:
 			c.noteDropped(e, "unknown parameter %q", w)
 			continue
@@ -301,6 +323,13 @@ func (c *cluster) vip(u *failoverUnit, e *node, iface string, seen map[netip.Add
 	seen[a] = e.Line
 	c.vips = append(c.vips, a)
 	u.vips = append(u.vips, a)
+	c.written = append(c.written, writtenVIP{a, t, u})
+	if label == "" {
+		return
+	}
+	if problem := convert.AddToVIP(t, "label", label); problem != "" {
+		c.noteDropped(e, "label %s: %s", label, problem)
+	}
 }
 
 // defaultInterface returns keepalived's default interface: the one of global_defs, or eth0.

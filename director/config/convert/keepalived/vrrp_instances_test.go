@@ -24,7 +24,20 @@ func TestInstance(t *testing.T) {
 		{name: "authentication", conf: peers + "authentication {\nauth_type PASS\nauth_pass secret\n}", not: "secret", told: "not needed in ipvsd: authentication"},
 		{name: "old passwords", conf: peers + "# auth_pass secret\n" + `authentication {` + "\n# secret\nauth_pass secret # secret\n}", not: "# secret", told: "authentication"},
 		{name: "address", conf: peers + "virtual_ipaddress {\n192.0.2.20 # one\n192.0.2.21/26 dev eth1 scope global brd + \n}", want: "address = \"192.0.2.20/32\"        # one\naddress = \"192.0.2.21/26\"\ninterface = \"eth1\""},
-		{name: "label", conf: peers + "virtual_ipaddress {\n192.0.2.20/24 label eth0:1 peer 192.0.2.9 scope link odd\n}", lost: []string{"peer 192.0.2.9", "scope link", `"odd"`}, told: "not needed in ipvsd: label"},
+		{
+			name: "label", conf: peers + "virtual_ipaddress {\n192.0.2.20/24 label eth0:1 peer 192.0.2.9 scope link odd\n}",
+			want: `label = "eth0:1"`, lost: []string{"peer 192.0.2.9", "scope link", `"odd"`},
+		},
+		{
+			name: "long label", conf: peers + "virtual_ipaddress {\n192.0.2.20 label eth0:much-too-long\n}",
+			not: "label", lost: []string{"15 bytes"},
+		},
+		{name: "alias as dev", conf: peers + "virtual_ipaddress {\n192.0.2.20 dev eth1:2\n}", want: "interface = \"eth1\"\nlabel = \"eth1:2\""},
+		{
+			name: "options of addresses",
+			conf: peers + "virtual_ipaddress {\n192.0.2.20/24 use_vmac noprefixroute\n2001:db8::9 preferred_lft forever\n}",
+			lost: []string{"use_vmac", "noprefixroute", "preferred_lft"},
+		},
 		{name: "twice", conf: peers + address + "\nvirtual_ipaddress_excluded {\n192.0.2.10\n}", want: "# [[vip]]", lost: []string{"the same address as in line"}},
 		{name: "of the network", conf: peers + "virtual_ipaddress {\n192.0.2.255/24\n}", want: "# [[vip]]", lost: []string{"broadcast address"}},
 		{name: "track_interface", conf: peers + "track_interface {\neth0\neth1\neth2 weight -30\n}", want: "interface = \"eth1\"\nweight = 0\ninterface = \"eth2\"\nweight = 30"},
@@ -36,8 +49,10 @@ func TestInstance(t *testing.T) {
 		{name: "notify", conf: peers + "notify_fault /bin/fault\nnotify /bin/moved\npriority 9", want: "active = [\"/bin/moved\", \"INSTANCE\", \"VI\", \"MASTER\", \"9\"]\nfault = [\"/bin/fault\"]", lost: []string{"one program for each role"}},
 		{name: "notify by a shell", conf: peers + `notify "/bin/bash /bin/moved"`, want: `active = ["/bin/bash", "/bin/moved", "INSTANCE", "VI", "MASTER", "100"]`, lost: []string{"need root"}},
 		{name: "notify_stop", conf: peers + "notify_stop /bin/stop", lost: []string{"notify_stop"}},
-		{name: "virtual_routes", conf: peers + "virtual_routes {\ndefault via 192.0.2.1\n}", lost: []string{"virtual_routes"}},
-		{name: "use_vmac", conf: peers + "use_vmac", told: "use_vmac"},
+		{name: "use_vmac", conf: peers + "use_vmac\nuse_ipvlan", lost: []string{"use_vmac: ", "use_ipvlan: "}},
+		{name: "vrf", conf: peers + "vrf blue", told: "note: vrf: ipvsd uses the VRF"},
+		{name: "garp", conf: peers + "garp_master_delay 10", told: "note: garp_master_delay: "},
+		{name: "garp off", conf: peers + "garp_master_refresh 0", told: "not needed in ipvsd: garp_master_refresh"},
 		{name: "alias", conf: peers + "track_interface {\neth1:0\n}", want: `interface = "eth1"`, told: "label"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
