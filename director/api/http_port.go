@@ -9,12 +9,14 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // httpServer serves [http] listen, or the control socket. setAddress opens the port, run
@@ -87,6 +89,10 @@ func (w *httpServer) open(addr string) (endpoint, error) {
 		hint = "; is another ipvsd running? Otherwise set [http] listen"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		hint = "; no interface has this address, set [http] listen"
+		at, _ := netip.ParseAddrPort(addr)
+		if vrf, _ := host.VRFWith(at.Addr(), nil); vrf.Name != "" {
+			hint = "; this address is in the VRF " + vrf.Name + ", set [http] listen to all addresses and net.ipv4.tcp_l3mdev_accept to 1"
+		}
 	case errors.Is(err, syscall.EACCES):
 		hint = "; ports below 1024 need CAP_NET_BIND_SERVICE, set [http] listen"
 	}

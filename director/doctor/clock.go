@@ -7,7 +7,10 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"syscall"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // ClockOffset is how far another machine's clock is ahead of the local clock. The
@@ -118,7 +121,8 @@ func (f *Facts) measureClocks(ctx context.Context) {
 	if f.Config == nil || f.Config.Cluster == nil {
 		return
 	}
-	conn, err := net.ListenPacket("ip4:icmp", "0.0.0.0")
+	inVRF := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error { return host.BindToDevice(c, f.Net.Home) }}
+	conn, err := inVRF.ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
 	if err != nil {
 		f.unknown("the other directors' clocks", withPermissionHint(err), skewCheck)
 		return
