@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -22,7 +21,7 @@ type lease struct {
 	wants     []vip.Want
 	lifetime  time.Duration
 	up        bool          // the core knows that the VIPs are up
-	renewedAt time.Time     // when the kernel last applied an order
+	renewedAt time.Time     // when the kernel last applied an order, or when the lease began
 	claimedAt time.Duration // when the core last received an announcement of another machine; 0: never
 	repaired  int           // the sum of Status.Repaired of the VIPs
 	silent    bool          // not announced: the group is being handed over, and the successor is about to announce the VIPs
@@ -79,14 +78,19 @@ func (l *loop) adopt(f vip.KernelState) {
 	l.shared.adopt(f)
 	l.holding.shared = l.shared.wants()
 	if slices.ContainsFunc(f.Held, func(h vip.Held) bool { return h.Managed }) {
-		_, _ = l.apply(l.holding.order(), kernelLimit)
+		_, _ = l.apply(l.holding.order(), l.opts.changeLimit())
 	}
 }
 
 func (l *loop) removeAddresses(actions []core.Action) {
 	var gone []netip.Addr
+	handed := true // successors have all of them
 	for _, a := range actions {
 		if d, ok := a.(core.Drop); ok {
+			handed = handed && slices.ContainsFunc(actions, func(a core.Action) bool {
+				t, ok := a.(core.Transition)
+				return ok && t.Group == d.Group && t.Reason.Code == core.SuccessorHas
+			})
 			gone = slices.Concat(gone, l.holding.addrs(d.Group), l.holding.leftovers[d.Group])
 			delete(l.holding.leases, d.Group)
 			delete(l.holding.leftovers, d.Group)
@@ -97,17 +101,19 @@ func (l *loop) removeAddresses(actions []core.Action) {
 	}
 	o := l.holding.order()
 	o.Drop = gone
-	if _, err := l.apply(o, kernelLimit); err != nil {
+	if handed {
+		_, _ = l.apply(o, handedLimit)
+	} else if _, err := l.apply(o, l.opts.changeLimit()); err != nil {
 		l.log.Error("removing addresses failed", "addresses", gone, "err", err)
 	}
 }
 
 // addAddresses adds or renews the VIPs of all groups that the core holds, in
-// one batch, and reports the result to the core.
+// one batch. finishChange reports the result to the core.
 func (l *loop) addAddresses(actions []core.Action) {
 	var granted []netip.Addr
 	var groups []string
-	limit := renewLimit
+	busy := l.change.done != nil // with the same VIPs
 	for _, a := range actions {
 		h, ok := a.(core.Hold)
 		if !ok {
@@ -115,13 +121,12 @@ func (l *loop) addAddresses(actions []core.Action) {
 		}
 		le := l.holding.leases[h.Group]
 		if le == nil {
-			le = &lease{}
+			le = &lease{renewedAt: time.Now()}
 			l.holding.leases[h.Group] = le
 			delete(l.holding.leftovers, h.Group)
 		}
-		if !le.up {
-			limit = kernelLimit
-		}
+		busy = busy && slices.Contains(l.change.groups, h.Group) && le.lifetime == h.Lifetime &&
+			slices.Equal(le.wants, l.network.wants[h.Group])
 		le.wants, le.lifetime = l.network.wants[h.Group], h.Lifetime
 		granted = append(granted, addrsOf(le.wants)...)
 		groups = append(groups, h.Group)
@@ -131,9 +136,27 @@ func (l *loop) addAddresses(actions []core.Action) {
 	}
 	o := l.holding.order()
 	o.Granted = granted
-	statuses, err := l.apply(o, limit)
+	if !busy {
+		l.startChange(o, groups...)
+		return
+	}
+	l.extendChange(o)
 	for _, name := range groups {
-		l.report(name, statuses, err)
+		l.reportSlow(name)
+	}
+}
+
+// reportSlow handles a renewal that is due before the last change of a group's VIPs is finished.
+func (l *loop) reportSlow(group string) {
+	le := l.holding.leases[group]
+	limit, waited := l.opts.changeLimit(), time.Since(le.renewedAt)
+	if le.up {
+		limit = le.lifetime * 3 / 4 // a handover needs the rest of the lifetime
+	}
+	if waited >= limit {
+		l.push(core.AddressResult{Group: group, Result: core.Failed, Text: tooSlow(limit).Error()})
+	} else if le.up && waited >= le.lifetime/4 {
+		l.warnOnce("renewing addresses is slow", "group", group)
 	}
 }
 
@@ -144,38 +167,19 @@ func (l *loop) muteAnnouncements(group string, silent bool) {
 		return
 	}
 	le.silent = silent
-	if _, err := l.apply(l.holding.order(), renewLimit); err != nil {
-		l.log.Warn("updating address announcements failed", "group", group, "err", err)
-	}
-}
-
-// apply applies an order to the kernel and waits for limit at most. The only error is
-// that the kernel takes longer; the keeper continues to try.
-func (l *loop) apply(o vip.Order, limit time.Duration) ([]vip.Status, error) {
-	ctx, cancel := context.WithCancel(l.ctx)
-	defer time.AfterFunc(limit, cancel).Reset(0) // a stopped timer would still wake the process at its time
-	s, err := l.host.Apply(ctx, o)
-	if err != nil {
-		err = fmt.Errorf("the kernel did not respond in time (%s)", limit)
-	}
-	return s, err
+	l.startChange(l.holding.order())
 }
 
 // report reports the result of a Hold to the core. It does not report
 // successful renewals.
-func (l *loop) report(group string, statuses []vip.Status, err error) {
+func (l *loop) report(group string, statuses []vip.Status) {
 	le := l.holding.leases[group]
-	now := time.Now()
-	switch {
-	case err == nil:
-		le.renewedAt = now
-	case le.up && now.Sub(le.renewedAt) < le.lifetime*3/4: // a handover needs the rest of the lifetime
-		l.log.Warn("renewing addresses is slow", "group", group, "err", err)
-		return
-	}
+	le.renewedAt = time.Now()
 	var up, told time.Time
+	var err error
+	byAddr := statusesByAddr(statuses)
 	for _, w := range le.wants {
-		s := statusOf(statuses, w)
+		s := byAddr[w.Addr]
 		switch {
 		case err != nil:
 		case s.State == "":
@@ -208,12 +212,12 @@ func (l *loop) report(group string, statuses []vip.Status, err error) {
 	}
 }
 
-// statusOf returns the status of a VIP, or the zero Status if there is none.
-func statusOf(statuses []vip.Status, w vip.Want) (s vip.Status) {
-	if i := slices.IndexFunc(statuses, func(s vip.Status) bool { return s.Addr == w.Addr }); i >= 0 {
-		s = statuses[i]
+func statusesByAddr(statuses []vip.Status) map[netip.Prefix]vip.Status {
+	m := make(map[netip.Prefix]vip.Status, len(statuses))
+	for _, s := range statuses {
+		m[s.Addr] = s
 	}
-	return s
+	return m
 }
 
 // checkAddresses checks whether a VIP that was up is gone and could not be
@@ -222,11 +226,12 @@ func (l *loop) checkAddresses() {
 	l.dirty = true
 	statuses := l.host.Snapshot()
 	l.shared.setUp(statuses)
+	byAddr := statusesByAddr(statuses)
 	for _, name := range sortedKeys(l.holding.leases) {
 		le := l.holding.leases[name]
 		l.afterRepair(name, statuses)
 		for _, w := range le.wants {
-			s := statusOf(statuses, w)
+			s := byAddr[w.Addr]
 			if le.up && (s.State == vip.Failed || s.State == vip.Expired || s.State == vip.Own) {
 				l.log.Error("virtual address lost", "group", name, "address", w.Addr, "state", s.State, "err", s.Err)
 				l.push(core.AddressResult{Group: name, Result: core.Lost, Text: s.Err})
@@ -275,8 +280,5 @@ func (l *loop) relocateAddresses() {
 	}
 	o := l.holding.order()
 	o.Granted = addrsOf(o.Wants)
-	statuses, err := l.apply(o, kernelLimit)
-	for _, name := range sortedKeys(l.holding.leases) {
-		l.report(name, statuses, err)
-	}
+	l.startChange(o, sortedKeys(l.holding.leases)...)
 }

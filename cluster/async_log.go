@@ -14,8 +14,9 @@ type asyncLog struct {
 	dropped atomic.Int64 // lines that did not fit and were not reported yet
 }
 
-// maxLines is how many lines may wait. Further lines are counted and dropped.
-const maxLines = 1000
+// maxLines is how many lines may wait: a failover logs two for each VIP. Further lines are
+// counted and dropped.
+const maxLines = 10_000
 
 func newAsyncLog(h slog.Handler) *asyncLog {
 	return &asyncLog{last: h, lines: make(chan func(), maxLines)}

@@ -4,10 +4,10 @@
 // routers can spread the clients (ECMP), need no election.
 //
 // The goroutine of Node.Run owns the core, the held VIPs and the probes. Other goroutines pass it functions to call.
-// Only changes of VIPs block it, while it waits for the kernel. If only the context of Run ends, as for a restart,
+// Only the removal of VIPs, and changes of those that all directors have, block it.
+// If only the context of Run ends, as for a restart,
 // the VIPs stay until their lifetime is over, and the next process adopts them.
-//   - node.go: the order of a stop, how long the kernel may take to change addresses, and which settings need a
-//     restart; loop.go: the goroutine of Run
+//   - node.go: the order of a stop, and which settings need a restart; loop.go: the goroutine of Run
 //   - clock.go: the clock and the timer of that goroutine
 //   - notes_and_role_changes.go: how long the election's warnings (notes) stay in the status, and how often the same
 //     one is logged; the log lines and the hooks for a new role
@@ -17,6 +17,7 @@
 //     interfaces, and for how many addresses
 //   - holder_queries.go: asks the process of a silent director whether it holds the addresses, and answers that
 //   - add_and_remove_addresses.go: carries out the election's decisions, also after a restart; reports lost addresses
+//   - address_changes.go: how long the kernel may take for that, and when the loop waits for it
 //   - balancing_directors.go: which directors may balance packets, if directors are also real servers
 //   - watch_interfaces.go: how often interfaces and routes are read
 //   - async_log.go: how many log lines wait in memory while the disk is slow

@@ -140,10 +140,12 @@ func (h *fakeHost) Release(ctx context.Context) error {
 
 func (h *fakeHost) Apply(ctx context.Context, o vip.Order) ([]vip.Status, error) {
 	h.lan.mu.Lock()
-	if h.frozen {
+	for h.frozen {
 		h.lan.mu.Unlock()
-		<-ctx.Done()
-		return nil, ctx.Err()
+		if !worker.Sleep(ctx, 10*time.Millisecond) {
+			return nil, ctx.Err()
+		}
+		h.lan.mu.Lock()
 	}
 	defer h.lan.mu.Unlock()
 	if h.fail != nil && len(o.Wants) > 0 {

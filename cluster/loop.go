@@ -29,6 +29,7 @@ type loop struct {
 	tasks       sync.WaitGroup // they end with ctx
 
 	holding   heldGroups
+	change    change
 	network   localNetwork
 	probes    neighborProbes
 	witnesses witnesses
@@ -104,6 +105,8 @@ func (l *loop) run() {
 			}
 		case s := <-l.snapshots:
 			l.applySnapshot(s)
+		case statuses := <-l.change.done:
+			l.finishChange(statuses)
 		case <-l.host.Changed():
 			l.checkAddresses()
 			l.opts.OnChange()
@@ -128,6 +131,8 @@ func (l *loop) turn(tick bool) time.Duration {
 			l.handleHolderFrame(f)
 		case e := <-l.witnesses.echoes.heard:
 			l.witnessed(witness{addr: e})
+		case statuses := <-l.change.done:
+			l.finishChange(statuses)
 		default:
 			more = false
 		}

@@ -170,15 +170,6 @@ func (n *Node) Ping(ctx context.Context) error {
 	return n.host.Ping(ctx)
 }
 
-// kernelLimit is how long the kernel may take to add or remove VIPs. renewLimit
-// is the limit for renewals, during which the loop does nothing else: the
-// keeper continues to try, and the next renewal is due before the lifetime
-// ends.
-const (
-	kernelLimit = time.Second
-	renewLimit  = 250 * time.Millisecond
-)
-
 // Programmed reports that the IPVS table was programmed for the first time.
 // Before that, this director holds no VIPs.
 func (n *Node) Programmed() {
@@ -288,12 +279,15 @@ func (n *Node) Stop(ctx context.Context) error {
 		}
 	}
 	// Remove all VIPs, even after an error.
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), kernelLimit+leaveLimit)
+	n.mu.Lock()
+	limit := n.opts.changeLimit()
+	n.mu.Unlock()
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit+leaveLimit)
 	defer cancel()
 	clear := n.do(last, func(l *loop) {
 		l.stopCore()
 		l.holding = newHeldGroups()
-		if _, failed := l.apply(l.holding.order(), kernelLimit); failed != nil {
+		if _, failed := l.apply(l.holding.order(), limit); failed != nil {
 			l.log.Error("removing the addresses failed, the kernel removes them when their lifetime ends", "err", failed)
 		}
 	})

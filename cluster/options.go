@@ -19,7 +19,7 @@ type Group struct {
 
 // Options are the options of a director.
 type Options struct {
-	Core      core.Config    // Node sets Groups, Boot, Witnesses and MACs
+	Core      core.Config    // Node sets Groups, Addresses, Boot, Witnesses and MACs
 	Groups    []Group        // each is held by the director that the election selects
 	Shared    []SharedGroup  // each is held by every director that can serve it
 	Gossip    gossip.Options // Node sets Name, BootID and Log
@@ -59,9 +59,17 @@ func (o Options) check() error {
 // witnesses of this machine.
 func (o Options) core(p localNetwork) core.Config {
 	c := o.Core
-	c.Groups, c.MACs, c.Witnesses = nil, p.macs, len(p.witnesses)
+	c.Groups, c.MACs, c.Witnesses, c.Addresses = nil, p.macs, len(p.witnesses), o.addresses()
 	for _, g := range o.Groups {
 		c.Groups = append(c.Groups, core.Group{Name: g.Name, Priority: g.Priority, Interfaces: p.interfaces(g.Name)})
 	}
 	return c
+}
+
+// addresses returns the number of VIPs in the groups that move.
+func (o Options) addresses() (n int) {
+	for _, g := range o.Groups {
+		n += len(g.Addresses)
+	}
+	return n
 }

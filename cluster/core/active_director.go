@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// upLimit is how long the VIPs may take to come up.
+// upLimit is how long the VIPs may take to come up, plus addressTime.
 const upLimit = 5 * time.Second
 
 // serve handles the Active state.
@@ -42,8 +42,8 @@ func (g *group) dropIfUnsafe() bool {
 		g.loseTo(Standby, Reason{Code: LeaseLapsed, Age: g.lapsed}, c.cfg.Timers.Dead)
 		return true
 	}
-	if !g.up && c.after(g.claimed+upLimit) {
-		g.fail("not up after " + upLimit.String())
+	if limit := upLimit + c.addressTime(); !g.up && c.after(g.claimed+limit) {
+		g.fail("not up after " + limit.String())
 		return true
 	}
 	if c.cfg.Quorum == Majority {

@@ -94,7 +94,15 @@ type Config struct {
 	DropIsolated bool          // drop the VIPs if no other director and no witness answers
 	Fingerprint  uint64        // of the settings that must be the same on all directors
 	MACs         []MAC         // of the interfaces with VIPs
+	Addresses    int           // number of VIPs in all groups
 }
+
+// AddressTime is how much longer each limit for adding or removing VIPs is for each VIP. It is
+// meant for a busy machine.
+const AddressTime = 5 * time.Millisecond
+
+// addressTime returns the time for the VIPs of all groups, which may move at the same time.
+func (c *Core) addressTime() time.Duration { return time.Duration(c.cfg.Addresses) * AddressTime }
 
 // hysteresis is how much better the priority of another director must be than that
 // of a degraded holder.

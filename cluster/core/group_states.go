@@ -45,6 +45,7 @@ type group struct {
 	up             bool
 	planned        bool   // received the group by a handover
 	from           string // the director that handed it over
+	longOverlap    bool   // that director still has the VIPs, and will for long
 	pinned         bool   // an operator moved the group here
 	pinnedOff      int    // how much faults reduced the priority then
 	pinnedAt       int    // how many witnesses answered then
@@ -248,9 +249,6 @@ func (g *group) to(s State, r Reason) bool {
 		g.up, g.planned, g.pinned, g.rival, g.wanted = false, false, false, "", nil
 		g.outranked, g.fewerWitnesses, g.isolation, g.lapsed = condition{}, condition{}, condition{}, 0
 		g.phases = Phases{}
-		if g.operation != nil && g.operation.dropped == 0 && g.handover != nil && !g.handover.taken {
-			g.operation.dropped = c.now
-		}
 	}
 	if s != Releasing {
 		g.handover = nil

@@ -8,14 +8,19 @@ import (
 const (
 	takeTimeout      = 500 * time.Millisecond // until the successor accepts the group
 	unhealthyTimeout = 150 * time.Millisecond // the same if this director cannot serve meanwhile
-	announceTimeout  = 2 * time.Second        // until the VIPs of the successor are up
+	announceTimeout  = 2 * time.Second        // until the VIPs of the successor are up, plus addressTime
 	repeatInterval   = 20 * time.Millisecond  // between repetitions of a message, which may be lost
 
 	// overlap is how long the old holder keeps its VIPs after those of the
 	// successor are up: for packets in flight, and for neighbors that missed the
-	// first announcement of the successor.
-	overlap = 30 * time.Millisecond
+	// first announcement of the successor. The second one takes longer with more VIPs.
+	overlap           = 30 * time.Millisecond
+	overlapPerAddress = 250 * time.Microsecond
 )
+
+func (c *Core) overlap() time.Duration {
+	return overlap + time.Duration(c.cfg.Addresses)*overlapPerAddress
+}
 
 // handoverRequest is a handover that an operator or another director requested.
 type handoverRequest struct {
@@ -83,7 +88,7 @@ func (g *group) release() bool {
 		return true
 	}
 	if h.shownAt > 0 {
-		if !c.after(h.shownAt + overlap) {
+		if !c.after(h.shownAt + c.overlap()) {
 			g.decide(Reason{Code: SuccessorHas, Node: h.to.name})
 			return false
 		}
@@ -114,7 +119,7 @@ func (g *group) release() bool {
 	}
 	switch {
 	case h.taken:
-		limit = h.at + announceTimeout
+		limit = h.at + announceTimeout + c.addressTime()
 	case h.target == Faulty:
 		limit = h.at + unhealthyTimeout
 	}
@@ -138,7 +143,7 @@ func (g *group) successorIsUp() bool {
 		return g.to(h.target, Reason{Code: SuccessorHas, Node: h.to.name})
 	}
 	h.shownAt = g.c.now
-	g.c.after(h.shownAt + overlap)
+	g.c.after(h.shownAt + g.c.overlap())
 	return false
 }
 

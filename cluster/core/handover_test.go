@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +96,71 @@ func TestStallDuringHandover(t *testing.T) {
 		r.run(limit)
 		if got := briefly(r.since()); !strings.Contains(got, want) || strings.Count(got, ">") != 1 {
 			t.Errorf("the successor answers: %t: %s, want %s", answers, got, want)
+		}
+	}
+}
+
+// The old holder keeps the group for as long as the successor needs for its VIPs, but not for ever.
+func TestHandoverOfManyAddresses(t *testing.T) {
+	for _, tt := range []struct {
+		needs    time.Duration
+		want     State // after that time
+		downtime time.Duration
+	}{{6 * time.Second, Releasing, 0}, {8 * time.Second, Standby, time.Second}} {
+		r := newRig(t, Config{Directors: 2, Quorum: None, Priority: 200, Addresses: 1000})
+		next := r.peer("lb2")
+		r.run(time.Second)
+		r.step(AddressResult{Group: "web", Result: Up})
+		r.step(Failover{})
+		next.holds(r.c.groups[0].handed).state.Flags &^= IsUp
+		if r.run(tt.needs); r.state() != tt.want {
+			t.Fatalf("after %v: %s, want %s", tt.needs, r.state(), tt.want)
+		}
+		next.state.Flags |= IsUp
+		next.says()
+		if r.run(ms(250)); r.state() != tt.want {
+			t.Errorf("during the overlap: %s, want %s", r.state(), tt.want)
+		}
+		if r.run(ms(50)); r.state() != Standby {
+			t.Errorf("after the overlap: %s", r.state())
+		}
+		i := slices.IndexFunc(r.all, func(a Action) bool { _, ok := a.(Answer); return ok })
+		if a := r.all[i].(Answer); !a.OK || a.Downtime != tt.downtime {
+			t.Errorf("the successor needs %v: %+v", tt.needs, a)
+		}
+	}
+}
+
+// The director that takes over knows the downtime, too.
+func TestDowntimeOnSuccessor(t *testing.T) {
+	r := newRig(t, Config{Directors: 2, Quorum: None})
+	old := r.peer("lb2").holds(1)
+	r.run(time.Second)
+	r.step(Failover{})
+	old.send(&Message{Kind: KindHandover, Term: 2, Node: "lb1"})
+	old.stands().says()
+	r.run(ms(400))
+	r.step(AddressResult{Group: "web", Result: Up})
+	want := Answer{Group: "web", OK: true, Reason: Reason{Code: HolderKnown, Node: "lb1"}, Downtime: ms(400)}
+	if !slices.Contains(r.all, Action(want)) {
+		t.Errorf("no %+v", want)
+	}
+}
+
+func TestAnnouncementAfterLongOverlap(t *testing.T) {
+	for addresses, want := range map[int]string{1: "", 1000: "announce"} {
+		r := newRig(t, Config{Directors: 2, Quorum: None, Addresses: addresses})
+		old := r.peer("lb2").holds(1)
+		r.run(time.Second)
+		old.state.State = Releasing
+		old.send(&Message{Kind: KindHandover, Term: 2, Node: "lb1"})
+		r.step(AddressResult{Group: "web", Result: Up})
+		r.run(ms(300))
+		r.since()
+		old.stands()
+		r.run(time.Second)
+		if got := briefly(r.since()); got != want {
+			t.Errorf("%d addresses: got %q, want %q", addresses, got, want)
 		}
 	}
 }

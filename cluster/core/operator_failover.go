@@ -14,7 +14,7 @@ type operation struct {
 	from    string // the holder at the start
 	until   time.Duration
 	retry   time.Duration
-	dropped time.Duration // when this director dropped the group before the successor held it; 0: it did not
+	dropped time.Duration // since when no director is known to have the VIPs; 0: one has had them all the time
 }
 
 const operationLimit = 5 * time.Second
@@ -24,7 +24,7 @@ func (c *Core) failover(in Failover) {
 	for _, g := range c.groups {
 		if in.Group == "" || in.Group == g.name {
 			found = true
-			g.operation = &operation{id: in.ID, to: in.To, until: c.now + operationLimit}
+			g.operation = &operation{id: in.ID, to: in.To, until: c.now + operationLimit + c.addressTime()}
 		}
 	}
 	if !found {
@@ -110,6 +110,9 @@ func (g *group) operate() {
 	if g.otherHolder != nil && !g.state.Holds() {
 		up = g.otherHolder.holds(g.id).Flags&IsUp != 0
 	}
+	if o.dropped == 0 && o.from != "" && !g.served() {
+		o.dropped = c.now
+	}
 	switch {
 	case holder != "" && holder != o.from && up && (o.to == "" || o.to == holder):
 		g.endOperation(true, Reason{Code: HolderKnown, Node: holder})
@@ -121,6 +124,14 @@ func (g *group) operate() {
 		m := c.send(g.otherHolder.name, KindRequest, g, g.lastHolder.term)
 		m.Node, m.Operator = o.to, true
 	}
+}
+
+// served reports whether a director has all VIPs of the group, and has announced them.
+func (g *group) served() bool {
+	return g.up || slices.ContainsFunc(g.c.peers, func(p *peer) bool {
+		s := p.holds(g.id)
+		return s != nil && s.Flags&IsUp != 0 && g.c.alive(p)
+	})
 }
 
 func (g *group) endOperation(ok bool, r Reason) {

@@ -13,13 +13,17 @@ func (g *group) yieldToRival() bool {
 			g.announce(AfterConflict)
 			c.do(ConflictOver{Group: g.name, At: c.now, Term: g.term, Reason: r})
 			g.rival = ""
+		} else if g.longOverlap && g.up {
+			g.announce(AfterConflict) // a neighbor that asked meanwhile may have taken the old holder's answer
 		}
+		g.longOverlap = false
 		return g.yieldToUnseen()
 	}
 	s := p.holds(g.id)
 	own, other := g.standing(), p.standing(s)
 	if g.planned && p.name == g.from && s.Term < g.term && (s.State == Releasing || !c.after(g.claimed+c.cfg.Timers.Suspect)) {
-		return false // p is handing the group over to us
+		g.longOverlap = c.overlap() > 2*overlap // the first repetitions follow a short one anyway
+		return false                            // p is handing the group over to us
 	}
 	wins, why := beats(own, other)
 	if wins {

@@ -1,8 +1,10 @@
 package vip
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -31,29 +33,57 @@ type schedule struct {
 	pauses []time.Duration // after the next announcements; the later ones are refresh apart
 }
 
-// announce sends the announcements that are due, in batches.
+// firstTries is how often Apply waits for the first announcement of an address to be sent.
+const firstTries = 3
+
+// announces reports whether the address is announced at all.
+func (t *track) announces() bool {
+	return !t.want.Muted && t.status.State == Holding && t.link.Ethernet && t.link.Carrier
+}
+
+// unannounced reports whether the neighbors have not been told about the address yet, but soon will be.
+func (t *track) unannounced() bool {
+	return t.announces() && t.status.Announced == 0 && (t.sendErr == "" || len(t.schedule.pauses) > len(burstPauses)-firstTries)
+}
+
+// announce sends the announcements that are due, in batches: first those of addresses
+// that had none yet, then those that have waited longest.
 func (k *Keeper) announce(now time.Time) {
 	l := &k.loop
-	l.announceAt = time.Time{}
 	if now.Sub(l.burstAt) >= pause {
 		l.burstAt, l.burstCount = now, 0
 	}
+	var due []*track
 	for _, a := range l.order {
-		t := l.tracks[a]
-		if t.want.Muted || t.status.State != Holding || !t.link.Ethernet || !t.link.Carrier {
-			continue
+		if t := l.tracks[a]; t.announces() && !t.schedule.next.After(now) {
+			due = append(due, t)
 		}
-		if !t.schedule.next.After(now) && l.burstCount < announceBatch {
-			l.burstCount++
-			k.send(t, a, now)
+	}
+	slices.SortStableFunc(due, func(a, b *track) int {
+		return cmp.Or(cmp.Compare(min(a.status.Announced, 1), min(b.status.Announced, 1)), a.schedule.next.Compare(b.schedule.next))
+	})
+	for _, t := range due[:min(len(due), announceBatch-l.burstCount)] {
+		l.burstCount++
+		k.send(t, t.want.Addr.Addr(), time.Now()) // adding many addresses has taken time since now
+	}
+	l.announceAt = time.Time{}
+	for _, t := range l.tracks {
+		at := t.schedule.next
+		if !at.After(now) {
+			at = l.burstAt.Add(pause)
 		}
-		due := t.schedule.next
-		if !due.After(now) {
-			due = l.burstAt.Add(pause)
+		if t.announces() && (l.announceAt.IsZero() || at.Before(l.announceAt)) {
+			l.announceAt = at
 		}
-		if l.announceAt.IsZero() || due.Before(l.announceAt) {
-			l.announceAt = due
-		}
+	}
+}
+
+// announceNew returns when each address has been announced once.
+func (k *Keeper) announceNew() {
+	l := &k.loop
+	for slices.ContainsFunc(l.order, func(a netip.Addr) bool { return l.tracks[a].unannounced() }) {
+		time.Sleep(time.Until(l.announceAt))
+		k.announce(time.Now())
 	}
 }
 

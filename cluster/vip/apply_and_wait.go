@@ -58,12 +58,13 @@ func (k *Keeper) AnnounceThese(addrs []netip.Addr, often bool) {
 // post stores an order for the loop.
 func (k *Keeper) post(o Order, now time.Time) {
 	grants := make(map[netip.Addr]time.Time, len(o.Wants))
+	granted := setOf(o.Granted)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, w := range o.Wants {
 		a := w.Addr.Addr()
 		grants[a] = now
-		if since, ok := k.pending.grants[a]; ok && o.Granted != nil && !slices.Contains(o.Granted, a) {
+		if since, ok := k.pending.grants[a]; ok && o.Granted != nil && !granted[a] {
 			grants[a] = since
 		}
 	}
@@ -89,12 +90,23 @@ func (k *Keeper) applyOrder(drop []netip.Addr) []Status {
 	now := time.Now()
 	k.loop.reconcileAt = now
 	k.turn(now)
+	k.announceNew()
+	k.publish(k.statuses())
 	return k.Snapshot()
 }
 
 // without returns held without the addresses to retain.
 func (m requests) without(held []Held) []Held {
-	return slices.DeleteFunc(slices.Clone(held), func(h Held) bool { return h.Managed && slices.Contains(m.retain, h.Addr.Addr()) })
+	retain := setOf(m.retain)
+	return slices.DeleteFunc(slices.Clone(held), func(h Held) bool { return h.Managed && retain[h.Addr.Addr()] })
+}
+
+func setOf(addrs []netip.Addr) map[netip.Addr]bool {
+	set := make(map[netip.Addr]bool, len(addrs))
+	for _, a := range addrs {
+		set[a] = true
+	}
+	return set
 }
 
 // restart restarts the announcements that were requested.

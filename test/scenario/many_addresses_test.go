@@ -1,0 +1,154 @@
+package scenario
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// announced returns the address of a gratuitous ARP request or an unsolicited neighbor advertisement.
+func announced(f []byte) (a netip.Addr) {
+	switch {
+	case len(f) >= 42 && f[12] == 8 && f[13] == 6 && f[21] == 1 && slices.Equal(f[28:32], f[38:42]):
+		a, _ = netip.AddrFromSlice(f[28:32])
+	case len(f) >= 78 && f[12] == 0x86 && f[54] == 136 && f[38] == 0xff:
+		a, _ = netip.AddrFromSlice(f[62:78])
+	}
+	return a
+}
+
+// captureAnnouncements records the announcements from mac until the result is called. Its
+// buffer has room for all of them, unlike that of a lab.Capture.
+func captureAnnouncements(t *testing.T, h *lab.Host, mac net.HardwareAddr) (stop func() []lab.Frame) {
+	t.Helper()
+	var fd int
+	if err := h.Do(func() (err error) {
+		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, int(host.NetworkOrder(unix.ETH_P_ALL)))
+		return cmp.Or(err, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 1<<24))
+	}); err != nil {
+		t.Fatal(err)
+	}
+	socket, result := os.NewFile(uintptr(fd), "packet socket"), make(chan []lab.Frame, 1)
+	go func() {
+		var frames []lab.Frame
+		for {
+			f := make([]byte, 100)
+			n, err := socket.Read(f)
+			if err != nil {
+				result <- frames
+				return
+			}
+			if slices.Equal(f[6:12], mac) && announced(f[:n]).IsValid() {
+				frames = append(frames, lab.Frame{Time: time.Now(), Data: f})
+			}
+		}
+	}()
+	return func() []lab.Frame { socket.Close(); return <-result }
+}
+
+// firstRemoval returns a channel that receives when the host's kernel next removes an address.
+func firstRemoval(t *testing.T, h *lab.Host) <-chan time.Time {
+	t.Helper()
+	updates, removed, done := make(chan netlink.AddrUpdate, 100), make(chan time.Time, 1), make(chan struct{})
+	options := netlink.AddrSubscribeOptions{ReceiveBufferSize: 1 << 24, ReceiveBufferForceSize: true}
+	if err := h.Do(func() error { return netlink.AddrSubscribeWithOptions(updates, done, options) }); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		for u := range updates {
+			if !u.NewAddr {
+				removed <- time.Now()
+				break
+			}
+		}
+		close(done)
+		for range updates {
+		}
+	}()
+	return removed
+}
+
+// TestManyAddresses moves 1,000 VIPs in each planned way. The new director announces all of them
+// before it repeats one, and before the old director removes one. No request fails.
+func TestManyAddresses(t *testing.T) {
+	var vips []string
+	for i := range 500 {
+		vips = append(vips, fmt.Sprintf("10.20.%d.%d", i/250, i%250+1), fmt.Sprintf("fd00:20::%x", i+1))
+	}
+	r := newRack(t)
+	one, two := r.lbs[0], r.lbs[1]
+	r.client.Run("sh", "-ec", "ip route add 10.20.0.0/16 dev eth0; ip route add fd00:20::/64 dev eth0")
+	track := filepath.Join(t.TempDir(), "track")
+	setTrack := func(value string) {
+		if err := os.WriteFile(track, []byte(value), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setTrack("0")
+	const noSync = "[cluster.sync]\nenabled = false\n"
+	first := r.withVIPs(0, "preempt = true\npreempt_delay = \"1s\"\n"+noSync, vips...)
+	one.start(first)
+	lab.Eventually(t, settleLimit, "loadb1 is active", func() bool { return strings.Contains(one.proc.Output(), "addresses up") })
+	two.start(r.withVIPs(1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", noSync, track), vips...))
+	lab.Eventually(t, settleLimit, "loadb2 is a standby", func() bool { return strings.Contains(two.proc.Output(), "to=standby") })
+
+	move := func(what string, from, to *lb, do func()) {
+		t.Helper()
+		var loads []*lab.Load
+		for _, i := range []int{0, 1, len(vips) - 2, len(vips) - 1} {
+			loads = append(loads, r.client.Load(urlOf(vips[i]), lab.Every(40*time.Millisecond)))
+		}
+		time.Sleep(200 * time.Millisecond)
+		capture := captureAnnouncements(t, r.client, to.host.MAC())
+		removal, began := firstRemoval(t, from.host), time.Now()
+		do()
+		var removed time.Time
+		select {
+		case removed = <-removal:
+		case <-time.After(settleLimit):
+			t.Fatalf("%s: %s keeps its addresses", what, from.name)
+		}
+		time.Sleep(time.Second)
+		for _, l := range loads {
+			served := l.Stop()
+			noneFailed(t, served)
+			if served.Servers[from.name].Count == 0 || served.Servers[to.name].Count == 0 {
+				t.Errorf("%s: want answers from both directors: %v", what, served)
+			}
+		}
+		frames, seen := capture(), make(map[netip.Addr]bool)
+		frames = frames[:min(len(frames), len(vips))]
+		for _, f := range frames {
+			seen[announced(f.Data)] = true
+		}
+		if len(seen) != len(vips) {
+			t.Fatalf("%s: the first %d announcements are for %d addresses", what, len(frames), len(seen))
+		}
+		last := frames[len(frames)-1].Time
+		t.Logf("%s: announced from %v to %v, first removal after %v", what, frames[0].Time.Sub(began), last.Sub(began), removed.Sub(began))
+		if !last.Before(removed) {
+			t.Errorf("%s: an address was removed %v before the last one was announced", what, last.Sub(removed))
+		}
+	}
+	move("SIGTERM", one, two, one.stop)
+	move("preempt", two, one, func() { one.start(first) })
+	move("failover", one, two, func() {
+		if out, code := tryOn(t, two.host, "failover", "--socket", two.socket()); code != 0 || !strings.Contains(out, "for 0 ms") {
+			t.Errorf("failover: exit %d\n%s", code, out)
+		}
+	})
+	move("hard fault", two, one, func() { setTrack("254") })
+}
