@@ -79,7 +79,10 @@ func (s weightInputs) desired(cfg *config.Config) DesiredState {
 }
 
 func (w DesiredState) add(v config.Virtual, s weightInputs) {
-	rules := pool.Rules{Policy: v.Pool, Fallback: v.Fallback != nil, FineWeights: v.FineWeights(), Scheduler: v.Service.Scheduler}
+	rules := pool.Rules{
+		Policy: v.Pool, Fallback: v.Fallback != nil, FineWeights: v.FineWeights(),
+		Scheduler: v.Service.Scheduler, Quiescent: v.Quiescent,
+	}
 	d := pool.Decide(rules, s.servers(v, nil), s.memory[v.Service.ServiceKey], s.now)
 	delete(w.Decisions, v.Service.ServiceKey)
 	if d.Fallback || d.Notable() {

@@ -21,7 +21,6 @@ func Decide(r Rules, servers []Server, m History, now time.Time) Decision {
 		}
 		d.Assignments[i] = a
 	}
-	r.fit(d.Assignments, servers, scale)
 	r.restoreDamped(d.Assignments, serving)
 	r.tiers(d.Assignments, servers)
 	for _, a := range d.Assignments {
@@ -40,6 +39,7 @@ func Decide(r Rules, servers []Server, m History, now time.Time) Decision {
 			}
 		}
 	}
+	r.fit(d.Assignments, servers, scale)
 	return d
 }
 

@@ -1,8 +1,8 @@
 package pool
 
 import (
+	"cmp"
 	"fmt"
-	"math"
 	"math/bits"
 	"slices"
 )
@@ -26,45 +26,73 @@ func Buckets(scheduler string) int {
 	return 0
 }
 
+// exactEnough is the error of the shares up to which smaller weights are better.
+const exactEnough = 0.05
+
 // fitToBuckets returns the weights with which the scheduler divides its hash table
 // in the proportions of wanted, or nil if wanted itself does.
 //
 // sh and mh go through the real servers again and again, and give each as many
 // buckets as its weight, until none is left (ip_vs_sh.c, ip_vs_mh.c). The last pass is
-// incomplete, so the shares are right only if the weights are small. dh ignores them.
-// Other weights move clients, so weights that work stay as they are.
-func fitToBuckets(scheduler string, wanted []uint32) []uint32 {
-	if scheduler != "sh" && scheduler != "mh" || len(wanted) == 0 {
+// incomplete, so the shares are right only if the weights are small or fill the table
+// exactly. dh ignores them. Other weights move clients, so weights that work stay as they are.
+func (r Rules) fitToBuckets(wanted []uint32, list []Assignment, servers []Server) []uint32 {
+	if r.Scheduler != "sh" && r.Scheduler != "mh" || len(wanted) == 0 || slices.Max(wanted) <= 1 {
 		return nil
 	}
-	buckets, used, heaviest := Buckets(scheduler), wanted, slices.Max(wanted)
-	limit := min(heaviest, uint32(buckets))
-	if scheduler == "mh" {
-		used, limit = reducedByMH(wanted), min(heaviest, 1<<mhBits-1)
+	buckets, used := Buckets(r.Scheduler), wanted
+	if r.Scheduler == "mh" {
+		used = reducedByMH(wanted)
 	}
-	if heaviest <= 1 || bucketsPerPass(used) <= buckets/4 && shareError(used, used, buckets) <= 1.0/8 {
+	if bucketsPerPass(used) <= buckets/4 && shareError(used, used, buckets) <= 1.0/8 {
 		return nil
 	}
-	// Prefer small weights: the shares then stay right while a real server is down.
-	const goodEnough = 0.05
-	var best []uint32
-	least := math.Inf(1)
-	for top := uint32(1); top <= limit && least > goodEnough; top++ {
-		try := make([]uint32, len(wanted))
-		for i, w := range wanted {
-			try[i] = uint32(fraction(uint64(w), uint64(top), uint64(heaviest)))
-		}
-		if top > 1 && bucketsPerPass(try) > buckets {
-			break
-		}
-		if e := shareError(try, wanted, buckets); e < least {
+	// With weight 1, a real server of sh can fail without moving the clients of others.
+	best := scaledTo(1, wanted)
+	least := shareError(best, wanted, buckets)
+	heaviest := slices.Max(wanted)
+	unequal := slices.ContainsFunc(wanted, func(w uint32) bool { return w > 0 && w < heaviest })
+	if r.Scheduler == "sh" && unequal && least > exactEnough {
+		return r.onePass(wanted, list, servers)
+	}
+	for top := uint32(2); r.Scheduler == "mh" && top < 1<<mhBits && least > exactEnough; top++ {
+		try := scaledTo(top, wanted)
+		if e := shareError(try, wanted, buckets); e < least && bucketsPerPass(try) <= buckets {
 			best, least = try, e
 		}
 	}
-	if slices.Equal(best, wanted) {
-		return nil
-	}
 	return best
+}
+
+// scaledTo returns weights with nearly the same proportions, of which the largest is top.
+func scaledTo(top uint32, weights []uint32) []uint32 {
+	out, heaviest := make([]uint32, len(weights)), slices.Max(weights)
+	for i, w := range weights {
+		out[i] = uint32(fraction(uint64(w), uint64(top), uint64(heaviest)))
+	}
+	return out
+}
+
+// onePass divides the buckets of sh among the real servers that serve, by the method of
+// Sainte-Laguë. Each has one range of buckets, so a failure only shifts the borders.
+func (r Rules) onePass(wanted []uint32, list []Assignment, servers []Server) []uint32 {
+	out, left := make([]uint32, len(wanted)), shBuckets
+	var serving []int
+	for i, a := range list {
+		if a.Weight > 0 {
+			out[i], serving = 1, append(serving, i)
+		}
+		if !a.Down || r.Quiescent {
+			left--
+		}
+	}
+	claim := func(i int) float64 { return float64(wanted[i]) / (float64(out[i]) + 0.5) }
+	for ; left > 0 && len(serving) > 0; left-- {
+		out[slices.MaxFunc(serving, func(i, j int) int {
+			return cmp.Or(cmp.Compare(claim(i), claim(j)), servers[i].Addr.Compare(servers[j].Addr))
+		})]++
+	}
+	return out
 }
 
 // reducedByMH returns the weights that mh uses: divided by their greatest common
@@ -111,9 +139,7 @@ func shareError(weights, wanted []uint32, buckets int) (worst float64) {
 	return worst
 }
 
-// fit sets the weights for a scheduler with a hash table. They depend on the
-// configuration and the agents but not on health, so a real server that fails or
-// drains doesn't change the weights of the others.
+// fit sets the weights for a scheduler with a hash table, after all other rules.
 func (r Rules) fit(list []Assignment, servers []Server, scale uint32) {
 	buckets := Buckets(r.Scheduler)
 	if buckets == 0 {
@@ -128,14 +154,14 @@ func (r Rules) fit(list []Assignment, servers []Server, scale uint32) {
 		}
 		wanted[i] = uint32(min(w, maxWeight))
 	}
-	fitted := fitToBuckets(r.Scheduler, wanted)
+	fitted := r.fitToBuckets(wanted, list, servers)
 	for i, s := range servers {
 		a := &list[i]
 		a.Serving = wanted[i]
 		if fitted != nil {
 			a.Serving = fitted[i]
 		}
-		// Before its first verdict, a weight changes only if an earlier version left it unreduced.
+		// Before its first verdict, a weight changes only if an earlier version left it unscaled.
 		if a.Weight == 0 || s.waits() && a.Weight != wanted[i] {
 			continue
 		}
@@ -144,7 +170,7 @@ func (r Rules) fit(list []Assignment, servers []Server, scale uint32) {
 		case len(servers) > buckets:
 			why = fmt.Sprintf("may get no clients: %s has only %d buckets for %d real servers", r.Scheduler, buckets, len(servers))
 		case fitted != nil:
-			why = fmt.Sprintf("weights are reduced in proportion, to fit the %d buckets of %s", buckets, r.Scheduler)
+			why = fmt.Sprintf("weights are scaled to fit the %d buckets of %s", buckets, r.Scheduler)
 		default:
 			continue
 		}

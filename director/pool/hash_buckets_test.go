@@ -14,7 +14,8 @@ import (
 )
 
 func kernelWeights(scheduler string, servers []pool.Server) (list []uint32) {
-	for _, a := range pool.Decide(pool.Rules{Scheduler: scheduler}, servers, pool.History{}, time.Time{}).Assignments {
+	rules := pool.Rules{Scheduler: scheduler, Quiescent: true}
+	for _, a := range pool.Decide(rules, servers, pool.History{}, time.Time{}).Assignments {
 		list = append(list, a.Weight)
 	}
 	return list
@@ -26,13 +27,14 @@ func TestHashWeights(t *testing.T) {
 		want                     []uint32
 	}{
 		{"weights that work stay", "sh", "up 10, up 10, up 10", []uint32{10, 10, 10}},
-		{"too large", "sh", "up 100, up 200, up 300", []uint32{1, 2, 3}},
+		{"too large", "sh", "up 100, up 200, up 300", []uint32{43, 85, 128}},
 		{"the second pass is incomplete", "sh", "up 100, up 100", []uint32{1, 1}},
-		{"no common divisor", "sh", "up 997, up 1009, up 2003", []uint32{1, 1, 2}},
-		{"health doesn't count", "sh", "down 100, up 200, up 200 barred, up 200", []uint32{0, 2, 0, 2}},
+		{"nearly equal", "sh", "up 997, up 1009, up 1003", []uint32{1, 1, 1}},
+		{"equal, and one is down", "sh", "down 200, up 200, up 200 barred, up 200", []uint32{0, 1, 0, 1}},
+		{"unequal, and one is down", "sh", "down 100, up 200, up 400", []uint32{0, 85, 170}},
 		{"weight 0 stays", "sh", "up 0, up 300, up 300", []uint32{0, 1, 1}},
-		{"an agent", "sh", "up 200 50%, up 200", []uint32{1, 2}},
-		{"an agent drains", "sh", "up 100 0%, up 200, up 200", []uint32{0, 2, 2}},
+		{"an agent", "sh", "up 200 50%, up 200", []uint32{85, 171}},
+		{"an agent drains", "sh", "up 200 0%, up 200, up 200", []uint32{0, 1, 1}},
 		{"restart", "sh", "held1 200, held2 200", []uint32{1, 2}},
 		{"upgrade", "sh", "up 100, held100 100, held0 100", []uint32{1, 1, 0}},
 		{"dh ignores weights", "dh", "up 100, up 300", []uint32{100, 300}},
@@ -66,7 +68,7 @@ func TestEveryServerGetsBuckets(t *testing.T) {
 		}
 		for i, s := range servers {
 			share := 256 * float64(s.Weight) / total
-			if weights[i] == 0 || got[i] == 0 || len(servers) <= 8 && math.Abs(float64(got[i])-share) > max(share/4, 5) {
+			if weights[i] == 0 || got[i] == 0 || len(servers) <= 8 && math.Abs(float64(got[i])-share) > max(share/6, 7) {
 				t.Fatalf("weights %v: server %d has %d buckets, want %.1f", weights, i, got[i], share)
 			}
 		}

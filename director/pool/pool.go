@@ -8,13 +8,13 @@
 //  2. Damping: a server that fails repeatedly stays out until it is stable (damping.go).
 //  3. Weight: the configured weight, multiplied by the percentage that the server's
 //     agent asks for (weight.go) and by the progress of its slow start (slow_start.go: in which steps).
-//     For sh and mh, all are reduced in proportion if the kernel's hash table needs that (hash_buckets.go).
 //  4. Tiers: backups serve only while too few servers of the tiers before them do (decide.go).
 //  5. min_up: the fallback takes over if too few servers serve in total (decide.go).
 //  6. Fail-open: if too many servers fail at once, those that were good stay in (fail_open.go). Rule 4 doesn't count
 //     them, so the next tier serves beside a failed one. Rule 5 does, so the fallback stays out.
 //  7. Overrides: a server that an operator takes out has no weight, whatever the other rules
 //     say. It counts as absent from the first rule on, so that a backup replaces a drained server.
+//  8. Hash tables: for sh and mh, the weights are scaled if the kernel's table needs that (hash_buckets.go).
 package pool
 
 import (
@@ -41,7 +41,8 @@ type Rules struct {
 	Fallback    bool // a fallback is configured
 	FineWeights bool // multiply the weights so that 1 % of the smallest one can be expressed
 
-	Scheduler string // the weights are reduced if its hash table needs that
+	Scheduler string // the weights are scaled if its hash table needs that
+	Quiescent bool   // a server that is down stays in the table
 }
 
 // FailOpen keeps failing servers in service if many fail at once: the likely
@@ -111,7 +112,7 @@ type Assignment struct {
 	Damped   bool
 	FailOpen bool // down, and in service only because of fail-open
 
-	Serving uint32 // with a scheduler that has a hash table: the weight while it serves, also if it doesn't now
+	Serving uint32 // with the scheduler mh: the weight while it serves, also if it doesn't now
 
 	Until time.Time // latest end of slow start, damping or fail-open, if nothing changes; zero: none
 }

@@ -46,7 +46,8 @@ func TestForSync(t *testing.T) {
 // TestByRole: no setting may be in both lists, or two parts would change it in turn.
 func TestByRole(t *testing.T) {
 	tcp := func(scheduler string, persistence uint32) config.Virtual {
-		return config.Virtual{Service: table.Service{ServiceKey: table.ServiceKey{Protocol: table.TCP}, Scheduler: scheduler, Timeout: persistence}}
+		key := table.ServiceKey{Protocol: table.TCP}
+		return config.Virtual{Service: table.Service{ServiceKey: key, Scheduler: scheduler, Timeout: persistence}}
 	}
 	shared := tcp("mh", 0)
 	shared.HeldByAll = true

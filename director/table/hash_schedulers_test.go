@@ -18,7 +18,8 @@ var mhKey = table.ByAddr(table.TCP, netip.MustParseAddrPort("192.0.2.10:80"))
 // down, and some may have left the configuration, which Hashed lacks.
 func genHashed(scheduler string) *rapid.Generator[table.State] {
 	return rapid.Custom(func(t *rapid.T) table.State {
-		e := table.Entry{Service: table.Service{ServiceKey: mhKey, Scheduler: scheduler}, Reals: map[netip.AddrPort]table.Real{}, Hashed: []table.Hashed{}}
+		s := table.Service{ServiceKey: mhKey, Scheduler: scheduler}
+		e := table.Entry{Service: s, Reals: map[netip.AddrPort]table.Real{}, Hashed: []table.Hashed{}}
 		for i := range 6 {
 			r := table.Real{Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 80), Forward: table.DR}
 			last := rapid.SampledFrom([]uint32{1, 1, 1, 5}).Draw(t, "weight")

@@ -131,7 +131,12 @@ func TestSourceHashWeights(t *testing.T) {
 
 	f.must("real", "add", "port53", "192.168.0.206", "--weight", "301")
 	weights[206] = 301
-	before = shares("one more at run time", weights)
+	shares("one more at run time", weights)
+
+	f.nodes[0].DelAddr("eth0", "192.168.0.204/24")
+	f.awaitTable(5*time.Second, "-a -u 192.168.0.106:53 -r 192.168.0.204:53 -g -w 0")
+	delete(weights, 204)
+	before = shares("unequal weights, and one is down", weights)
 
 	f.proc.Signal(syscall.SIGUSR2)
 	if err := f.proc.Wait(10 * time.Second); err != nil {

@@ -40,7 +40,8 @@ const (
 // mark lets the directors mark the packets to a TCP port.
 func (c *cluster) mark(iptables string, port, mark int) {
 	for _, l := range c.lbs {
-		l.host.Run(iptables, "-t", "mangle", "-A", "PREROUTING", "-p", "tcp", "--dport", fmt.Sprint(port), "-j", "MARK", "--set-mark", fmt.Sprint(mark))
+		l.host.Run(iptables, "-t", "mangle", "-A", "PREROUTING", "-p", "tcp", "--dport", fmt.Sprint(port),
+			"-j", "MARK", "--set-mark", fmt.Sprint(mark))
 	}
 }
 
@@ -158,7 +159,8 @@ func TestPersistenceBesideOtherServices(t *testing.T) {
 	for _, h := range c.nodes {
 		h.Echo("tcp", ":8", h.Name)
 	}
-	c.startServices(onBothNodes("echo", echoService) + onBothNodes("hashed", "address = \"192.168.0.105:8\"\nscheduler = \"mh\"\n"+mhFlags) +
+	c.startServices(onBothNodes("echo", echoService) +
+		onBothNodes("hashed", "address = \"192.168.0.105:8\"\nscheduler = \"mh\"\n"+mhFlags) +
 		onBothNodes("web", "address = \"192.168.0.105:80\"\npersistence = \"5m\""))
 	c.lbs[1].host.SetSysctl("net.ipv4.vs.sloppy_tcp", "1") // as an earlier version left it
 	time.Sleep(3 * time.Second)

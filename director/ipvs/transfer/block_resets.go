@@ -86,7 +86,7 @@ func (l *Linux) silence(link int, qdisc string, addrs []netip.Addr) error {
 		if err := setFilters(link, nil); err != nil || len(addrs) == 0 {
 			return err
 		}
-		return fmt.Errorf("it has the qdisc %s, which can't filter outgoing packets; use clsact instead, which takes the same filters", qdisc)
+		return fmt.Errorf("it has the qdisc %s, which can't filter outgoing packets; use clsact for your filters instead", qdisc)
 	}
 	if err := setFilters(link, addrs); err != nil {
 		return err
@@ -136,7 +136,8 @@ func setFilters(link int, addrs []netip.Addr) error {
 			continue
 		}
 		drop := &netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}
-		if err := netlink.FilterAdd(&netlink.U32{FilterAttrs: filterFor(link, a), Sel: resets(a), Actions: []netlink.Action{drop}}); err != nil {
+		f := &netlink.U32{FilterAttrs: filterFor(link, a), Sel: resets(a), Actions: []netlink.Action{drop}}
+		if err := netlink.FilterAdd(f); err != nil {
 			return fmt.Errorf("add a filter for %s: %v", a, err)
 		}
 	}

@@ -250,7 +250,7 @@ func (k *Keeper) setSloppy(s Settings, on bool) {
 	case err != nil && !k.sloppyFailed:
 		k.log.Warn("sysctl not set", "key", sloppyKey.String(), "err", err)
 	case changed:
-		k.log.Info("sysctl set", "key", sloppyKey.String(), "on", on, "reason", "sync: it is off on a standby and just after a planned takeover")
+		k.log.Info("sysctl set", "key", sloppyKey.String(), "on", on, "reason", "sync: off on a standby and during a planned takeover")
 	}
 	k.sloppyFailed = err != nil
 }
