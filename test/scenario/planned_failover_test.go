@@ -134,6 +134,14 @@ func TestFailoverKeepsPersistence(t *testing.T) {
 	}
 }
 
+// failoverAndWait is failover for connections that arrive late: the command waits for them.
+func (c *cluster) failoverAndWait(to string) {
+	c.t.Helper()
+	if out, code := tryOn(c.t, c.lbs[0].host, "failover", "--to", to, "--socket", c.lbs[0].socket()); code != 0 {
+		c.t.Errorf("failover to %s: exit %d: %s", to, code, out)
+	}
+}
+
 // lateFailover moves the address under new connections, which the successor receives only
 // from the kernel, as with a large table. None may break.
 func (c *cluster) lateFailover(when string, to *lb) {
@@ -145,7 +153,7 @@ func (c *cluster) lateFailover(when string, to *lb) {
 	}
 	drop("-I")
 	held := c.holdMany(20, "192.168.0.105:7")
-	c.failover(to.name)
+	c.failoverAndWait(to.name)
 	time.Sleep(8 * time.Second)
 	noneBroken(c.t, when, held)
 	drop("-D")
@@ -186,7 +194,7 @@ func TestFailoverOfMarksAndFTP(t *testing.T) {
 	c.startServices(listedVIP + onBothNodes("five", "fwmark = 5\nfamily = \"ipv4\"") + onBothNodes("six", "fwmark = 6\nfamily = \"ipv4\""))
 	time.Sleep(time.Second)
 	held := append(c.holdMany(4, vip4+":7"), c.holdMany(6, vip4+":8")...)
-	c.failover("loadb2")
+	c.failoverAndWait("loadb2")
 	time.Sleep(8 * time.Second)
 	five, _ := c.lbs[1].counts("five")
 	six, _ := c.lbs[1].counts("six")
