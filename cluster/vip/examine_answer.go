@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -39,6 +40,33 @@ func Examine(ctx context.Context, l Link, addr netip.Addr, mac [6]byte) (ping, m
 	nobody := [6]byte{0x02, 'i', 'p', 'v', 's', 'd'} // locally administered
 	control, err := b.countAnswers(l, nobody, mac)
 	return false, direct-control >= examineRounds*examineProbes/4, err
+}
+
+// A claim is a switch's only after switchVerdicts examinations, because packets may be lost.
+// With more than maxExamined claimants, that would take too long.
+const (
+	switchVerdicts = 3
+	maxExamined    = 4
+)
+
+// withoutSwitches returns the claims without those that a switch makes for a machine that is gone.
+func withoutSwitches(ctx context.Context, l Link, claims []Announcement) []Announcement {
+	byMAC := make(map[[6]byte][]netip.Addr)
+	for _, c := range claims {
+		byMAC[c.MAC] = append(byMAC[c.MAC], c.Addr)
+	}
+	if len(byMAC) > maxExamined {
+		return claims
+	}
+	for mac, addrs := range byMAC {
+		gone := true
+		for i := 0; i < switchVerdicts && gone; i++ {
+			_, machine, err := Examine(ctx, l, addrs[i*(len(addrs)-1)/(switchVerdicts-1)], mac) // the first to the last
+			gone = !machine && err == nil && ctx.Err() == nil
+		}
+		claims = slices.DeleteFunc(claims, func(c Announcement) bool { return gone && c.MAC == mac })
+	}
+	return claims
 }
 
 // countAnswers sends probes to one MAC address and counts the answers from another.

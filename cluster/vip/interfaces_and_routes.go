@@ -138,7 +138,8 @@ func explain(s Step, err error) error {
 }
 
 func (k *linux) Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announcement, error) {
-	return QueryNeighbors(ctx, l, addrs)
+	claims, err := QueryNeighbors(ctx, l, addrs)
+	return withoutSwitches(ctx, l, claims), err
 }
 
 // Watch subscribes to changes of addresses, interfaces, rules and some routes.

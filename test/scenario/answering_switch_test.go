@@ -149,12 +149,16 @@ func TestSwitchAnswersForDeadDirector(t *testing.T) {
 	}
 }
 
-// TestSwitchAnswersAtStart: a director that has never heard the other one leaves the address to a
-// machine that has it, even one that drops pings, but not to a switch that answers for a dead one.
+// TestSwitchAnswersAtStart: a single director, or one that has never heard the other one, leaves the address
+// to a machine that has it, even one that drops pings, but not to a switch that answers for a dead one.
 func TestSwitchAnswersAtStart(t *testing.T) {
 	long(t)
-	for _, vip := range []string{vip4, vip6} {
-		t.Run(vip, func(t *testing.T) {
+	for _, tt := range []struct {
+		vip    string
+		single bool
+	}{{vip4, false}, {vip6, false}, {vip4, true}} {
+		t.Run(fmt.Sprint(tt), func(t *testing.T) {
+			vip := tt.vip
 			r := newRack(t)
 			one, two, at := r.lbs[0], r.lbs[1], place{addr: vip, ifname: "eth0"}
 			addr := netip.MustParseAddr(vip)
@@ -162,10 +166,15 @@ func TestSwitchAnswersAtStart(t *testing.T) {
 			one.host.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
 			one.host.SetSysctl("net.ipv6.icmp.echo_ignore_all", "1")
 			r.answerFor(vip, one.host.MAC())
-			two.start(r.withVIPs(1, "", vip))
+			file := r.withVIPs(1, "", vip)
+			if tt.single {
+				file = file[:strings.Index(file, "[cluster]")] + file[strings.Index(file, "[[vip]]"):]
+			}
+			two.start(file)
 			time.Sleep(12 * time.Second)
-			if g := two.group("default"); two.holds(at) || !strings.Contains(g.Waits+g.Reason, one.host.MAC().String()) {
-				t.Fatalf("loadb2 beside a machine that has the address: %+v", g)
+			out, _ := tryOn(t, two.host, "status", "--socket", two.socket())
+			if two.holds(at) || !strings.Contains(out, one.host.MAC().String()) {
+				t.Fatalf("loadb2 beside a machine that has the address:\n%s", out)
 			}
 			one.host.Cut()
 			lab.Eventually(t, 8*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
