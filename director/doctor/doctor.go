@@ -92,6 +92,7 @@ func Checks() []Check {
 		{"redirects", Warning, "nat with clients and real servers on one interface: because of ICMP redirects, answers bypass the director", true, sendRedirects},
 		{"nat-bypass", Note, "real servers with nat are in the subnet of the VIP: their answers may bypass the director", false, natBypass},
 		{"ftp-address", Note, "passive FTP through nat depends on the address that the real servers announce", false, ftpAddress},
+		{"ftp-ports", Note, "the firewall closes high ports of a VIP with FTP, perhaps also those of the data connections", false, ftpDataPorts},
 		{"local-clients", Note, "programs on the active director itself can't connect to a VIP with dr or tun", false, localClients},
 		{"tunnel-mtu", Note, "a client's largest packet doesn't fit into the tunnel: uploads hang where ICMP is filtered on the way to the client", false, tunnelMTU},
 		{"owner", Error, "another program manages the kernel's IPVS table: it and ipvsd undo each other's changes", false, ipvsPrograms},

@@ -100,6 +100,12 @@ func TestDiagnose(t *testing.T) {
 		},
 
 		{"ftp without the module", func(f *Facts) { f.withFTP(0, announcesUnknown) }, []string{"ftp web: " + loadFTP}, "reach no real server"},
+		{
+			"ftp behind a firewall", func(f *Facts) { f.withFTP(0, announcesUnknown, 21); f.ftp.closed = f.ftp.services },
+			[]string{"ftp-ports web: give the FTP servers a range (vsftpd: pasv_min_port, pasv_max_port) and open it, " +
+				"as with `ufw allow proto tcp to 192.0.2.105 port 50000:50999`"},
+			"closes high ports",
+		},
 		{"ftp with the module", func(f *Facts) { f.withFTP(0, announcesUnknown, 21) }, nil, ""},
 		{"ftp with persistence and pasv_address", func(f *Facts) { f.withFTP(300, announcesOther) }, nil, ""},
 		{"ftp with persistence", func(f *Facts) { f.withFTP(300, announcesItself) }, []string{"ftp web: " + loadFTP}, "PASV fails"},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -40,11 +41,14 @@ type ftpFacts struct {
 	services  []config.FTPService // those with nat
 	ports     []uint16            // on which ftpModule works; none: it is not loaded
 	announces map[table.ServiceKey]announced
+	closed    []config.FTPService // those, with any method, on whose VIP the firewall closes high ports
 }
 
 // ftp reads the ports of the module, and asks the real servers what they announce.
 func (s Sources) ftp(ctx context.Context, f *Facts) {
-	services := slices.DeleteFunc(f.config().FTPServices(), func(v config.FTPService) bool { return !v.NAT })
+	all := f.config().FTPServices()
+	f.ftp.closed = slices.DeleteFunc(slices.Clone(all), highPortIsOpen)
+	services := slices.DeleteFunc(all, func(v config.FTPService) bool { return !v.NAT })
 	if len(services) == 0 {
 		return
 	}
@@ -53,7 +57,7 @@ func (s Sources) ftp(ctx context.Context, f *Facts) {
 		f.unknown("the ports of "+ftpModule, err, "ftp", "ftp-address")
 		return
 	}
-	f.ftp = ftpFacts{services, ftpPorts(string(apps)), map[table.ServiceKey]announced{}}
+	f.ftp.services, f.ftp.ports, f.ftp.announces = services, ftpPorts(string(apps)), map[table.ServiceKey]announced{}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	for _, v := range services {
@@ -63,6 +67,27 @@ func (s Sources) ftp(ctx context.Context, f *Facts) {
 			}
 		}
 	}
+}
+
+// highPortIsOpen reports whether the firewall accepts an arbitrary high port of the VIP, or can't be read.
+func highPortIsOpen(s config.FTPService) bool {
+	data := s.Virtual
+	data.Service.Addr = netip.AddrPortFrom(data.Service.Addr.Addr(), 65000)
+	report, _ := firewall.Inspect(&config.Config{Virtuals: []config.Virtual{data}}, false) // readFirewall reports the error
+	return !slices.ContainsFunc(report.Problems, func(p firewall.Problem) bool { return p.Kind == firewall.Closed })
+}
+
+// ftpDataPorts notes a firewall that may drop data connections. Only the real servers know their ports.
+func ftpDataPorts(f *Facts) (out []Finding) {
+	for _, s := range f.ftp.closed {
+		out = append(out, Finding{
+			Object: s.Name,
+			Reason: "the firewall closes high ports of the VIP: passive FTP works only if those of its data connections are open",
+			Fix: fmt.Sprintf("give the FTP servers a range (vsftpd: pasv_min_port, pasv_max_port) and open it, "+
+				"as with `ufw allow proto tcp to %s port 50000:50999`", s.Service.Addr.Addr()),
+		})
+	}
+	return out
 }
 
 // ftpPorts parses /proc/net/ip_vs_app.

@@ -19,7 +19,7 @@ func (f *Facts) withFTP(persistence uint32, a announced, ports ...uint16) {
 	v := &f.Config.Virtuals[0]
 	v.Service.Addr, v.Service.Timeout = netip.AddrPortFrom(vip4, 21), persistence
 	v.Reals[0].Check = &checker.Spec{Type: checker.FTP}
-	f.ftp = ftpFacts{f.Config.FTPServices(), ports, map[table.ServiceKey]announced{v.Service.ServiceKey: a}}
+	f.ftp = ftpFacts{f.Config.FTPServices(), ports, map[table.ServiceKey]announced{v.Service.ServiceKey: a}, nil}
 }
 
 // TestFixSparesOtherFTP: --fix doesn't load the module while another service may work only without it.
