@@ -25,7 +25,7 @@ func (d *Director) watchClients(ctx context.Context) {
 	w := served.Watcher{Kernel: d.opts.Kernel}
 	defer w.Close()
 	logged := ""
-	for ok := true; ok; ok = worker.Sleep(ctx, served.Interval) {
+	for ok := true; ok; ok = worker.Sleep(ctx, w.Pause()) {
 		cfg := d.Config()
 		var found map[table.ServiceKey]served.Failure
 		var err error
@@ -40,8 +40,9 @@ func (d *Director) watchClients(ctx context.Context) {
 		}
 		before, now := *d.clientFailures.Load(), clientFailures{}
 		for i := 0; len(found) > 0 && i < len(cfg.Virtuals); i++ {
-			if f, ok := found[cfg.Virtuals[i].Service.ServiceKey]; ok {
-				now[cfg.Virtuals[i].Name] = describeFailure(f)
+			v := &cfg.Virtuals[i]
+			if f, ok := found[v.Service.ServiceKey]; ok {
+				now[v.Name] = describeFailure(v.Service.ServiceKey, f)
 			}
 		}
 		d.clientFailures.Store(&now)
@@ -89,7 +90,7 @@ func answersCheck(r config.Real) bool {
 }
 
 // describeFailure returns a failure with its likely causes and their cures.
-func describeFailure(f served.Failure) *status.ClientFailure {
+func describeFailure(key table.ServiceKey, f served.Failure) *status.ClientFailure {
 	const firewall = "\"ipvsd doctor\" checks this director's firewall"
 	out := &status.ClientFailure{Since: f.Since}
 	for _, r := range f.Reals {
@@ -105,6 +106,9 @@ func describeFailure(f served.Failure) *status.ClientFailure {
 		out.Reason = fmt.Sprintf("their connections to %s reach this director, but IPVS gets none of them", f.To)
 		out.Cure = "most likely this director's firewall drops them: open the port. " +
 			"Otherwise rp_filter drops them, or all real servers are at their limit of connections; run \"ipvsd doctor\""
+		if key.Protocol == 0 {
+			out.Cure = fmt.Sprintf("most likely the rule that gives them the firewall mark %d is gone, or the port is closed; %s", key.FWMark, firewall)
+		}
 	case f.Cause == served.NoAnswer:
 		out.Reason = fmt.Sprintf("their packets go to %s by nat, but no answers come back through this director", reals)
 		out.Cure = "most likely the answers bypass it: make it the gateway of the real servers, or set snat. " +

@@ -86,6 +86,16 @@ const cases = [
     "an address is missing", status([up()], { addresses: [{ address: "192.0.2.1/24", state: "missing", error: "no interface", since: at }] }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
     ["bad|192.0.2.1/24|clients don't reach this address|no interface"],
   ],
+  [
+    "clients fail", status([{ ...up(), clients_fail: { since: at, reason: "no answers", cure: "set snat" } }]),
+    "Clients of web fail.", "1 virtual service", ["bad|web|clients fail: no answers|set snat"],
+  ],
+  [
+    "another machine answers, and the doctor has an error",
+    status([up()], { addresses: [{ address: "192.0.2.1/24", state: "added", conflict: "10.0.0.1" }], doctor: { error: "closed", cure: "open" } }),
+    "No real server is down, but 2 things need attention.", "1 virtual service",
+    [/^bad\|192\.0\.2\.1\/24\|another machine answers for it, too: 10\.0\.0\.1\|/, "bad|this director|closed|open"],
+  ],
   ["a standby", status([up()], { active: false, cluster: clusterOf({}) }), "All 2 real servers are up.", "1 virtual service", []],
   [
     "no director is active", status([up()], { active: false, cluster: clusterOf({ groups: [{ ...clusterOf({}).groups[0], holder: "", reason: "only 1 of 3 directors are connected" }] }), addresses: [{ address: "192.0.2.1/24", state: "missing", since: at }] }),

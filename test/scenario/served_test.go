@@ -151,6 +151,10 @@ func TestClientsFail(t *testing.T) {
 		f.nodes[0].Run("ip", "address", "flush", "to", f.vip)
 		return func() { f.nodes[0].Run(os.Getenv(binaryVar), "realserver", "setup", "--vip", f.vip) }
 	}
+	frozen := func(f *servedFarm) func() {
+		f.director.SetSysctl("net.ipv4.vs.run_estimation", "0")
+		return noVIP(f)
+	}
 	noWayBack := func(f *servedFarm) func() {
 		client := f.client.Addr(map[bool]string{false: "4", true: "6"}[f.ipv6]).String()
 		f.nodes[1].Run("ip", "route", "add", "blackhole", client)
@@ -166,9 +170,11 @@ func TestClientsFail(t *testing.T) {
 		reals                  []int
 	}{
 		{"one lacks the VIP, few impatient clients", "dr", "", false, time.Second, 300 * time.Millisecond, noVIP, incomplete, []int{0}},
+		{"frozen counters", "dr", "", false, 500 * time.Millisecond, time.Second, frozen, incomplete, []int{0}},
 		{"one refuses on the VIP", "dr", "", true, 100 * time.Millisecond, time.Second, firewall(1, "INPUT -d VIP -p tcp -j REJECT --reject-with tcp-reset"), incomplete, []int{1}},
 		{"one has no way back, patient clients", "tun", "", true, time.Second, 5 * time.Second, noWayBack, incomplete, []int{1}},
 		{"firewall mark", "dr", mark, false, 500 * time.Millisecond, time.Second, noVIP, incomplete, []int{0}},
+		{"the mark is lost", "dr", mark, false, 500 * time.Millisecond, time.Second, firewall(-1, "PREROUTING -t mangle -j ACCEPT"), unscheduled, nil},
 		{"only the SYN passes", "dr", "", false, 500 * time.Millisecond, time.Second, firewall(-1, "INPUT -d VIP -p tcp ! --syn -j DROP"), incomplete, []int{0, 1}},
 		{"the port is closed", "dr", "", false, time.Second, time.Second, firewall(-1, "INPUT -d VIP -p tcp -j DROP"), unscheduled, nil},
 		{"answers are dropped", "nat", "", true, time.Second, time.Second, firewall(-1, "FORWARD -j DROP"), "no answers", []int{0, 1}},
@@ -251,7 +257,7 @@ func sendSYNs(t *testing.T, from *lab.Host, port uint16, every time.Duration, op
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for ; ; port++ {
+		for next := time.Now(); ; port++ {
 			syn := []byte{0, 0, 0, 80, 0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0xff, 0xff, 0, 0, 0, 0, 2, 4, 5, 0xb4}
 			if options {
 				syn = append(syn, 4, 2, 8, 10, 0, 0, 0, 1, 0, 0, 0, 0, 1, 3, 3, 7)
@@ -266,7 +272,8 @@ func sendSYNs(t *testing.T, from *lab.Host, port uint16, every time.Duration, op
 			if _, err := conn.WriteTo(syn, &net.IPAddr{IP: to}); err != nil {
 				return
 			}
-			time.Sleep(every)
+			next = next.Add(every) // a sleep in the lab takes at least 10 ms
+			time.Sleep(time.Until(next))
 		}
 	}()
 	return func() { conn.Close(); <-done }
@@ -313,6 +320,7 @@ func TestNoiseIsNoFailure(t *testing.T) {
 	load := f.client.Load(f.url(), lab.Every(time.Second))
 	during("SYN flood", sendSYNs(t, noise, 3000, 50*time.Millisecond, false))
 	during("SYN flood with options", sendSYNs(t, noise, 4000, 50*time.Millisecond, true))
+	during("SYN flood beyond the socket's buffer", sendSYNs(t, noise, 5000, 2*time.Millisecond, true))
 	noneFailed(t, load.Stop())
 }
 

@@ -146,6 +146,7 @@ export function tally(v) {
 export function standing(v, t = tally(v)) {
   if (v.fallback) return { word: "fallback", icon: "fallback", level: "bad", rank: 3 };
   if (t.all > 0 && t.up === 0 && t.unknown === 0 && !stillServes(v)) return { word: "no active server", icon: "down", level: "bad", rank: 4 };
+  if (v.clients_fail) return { word: "clients fail", icon: "warn", level: "bad", rank: 2 };
   if (t.down > 0) return { word: t.down + " down", icon: "warn", level: "bad", rank: 2 };
   if (v.fail_open) return { word: "fail open", icon: "warn", level: "warn", rank: 2 };
   if (t.unknown > 0) return { word: t.unknown === t.all ? "not yet known" : t.unknown + " not yet known", icon: "unknown", level: "warn", rank: 1 };

@@ -29,6 +29,7 @@ type evidence struct {
 	served  int
 	failed  []netip.AddrPort // the clients
 	cause   Cause
+	flooded bool // only the counters show that some were served
 	counted bool // the counters, from which the cause follows, have some of these packets
 }
 
@@ -60,8 +61,8 @@ func (c change) small(f table.Family) bool {
 func (c change) onePacketEach() bool { return c.conns > 0 && c.in <= c.conns }
 
 // flooded reports whether a few connections with more packets are among many that have only one. If clients repeat their
-// SYN, there are more.
-func (c change) flooded() bool { return c.in > c.conns && 2*c.in < 3*c.conns }
+// SYN, there are more packets, or all have the same size.
+func (c change) flooded() bool { return c.in > c.conns && 2*c.in < 3*c.conns && c.bytesIn%c.in != 0 }
 
 func (j *judge) change(r round, p table.Pair) change {
 	before, ok := j.counters[p]
@@ -95,6 +96,19 @@ func (r round) hasClients(key table.ServiceKey) bool {
 	return len(r.arrivals.clients) > 0
 }
 
+// destinations returns where the clients of a service are known to connect to by TCP.
+func (j *judge) destinations(key table.ServiceKey) (list []netip.AddrPort) {
+	if key.Protocol == table.TCP && key.Addr.Port() != 0 {
+		return []netip.AddrPort{key.Addr}
+	}
+	for to, service := range j.learned {
+		if service == key {
+			list = append(list, to)
+		}
+	}
+	return list
+}
+
 // needsTable reports whether the counters leave a doubt that new connections are served. The kernel counts a half-open
 // connection as active, for a minute. So a real server whose new connections fail has at least as many active ones, and
 // either their number grows, or it gets nothing but SYNs.
@@ -109,7 +123,11 @@ func (j *judge) needsTable(r round) bool {
 			continue
 		}
 		accepts := j.accepts(r, s)
-		if !accepts && s.Key.Addr.Port() != 0 {
+		hasClients := func(to netip.AddrPort) bool { return len(r.arrivals.clients[to]) > 0 }
+		if !accepts && slices.ContainsFunc(j.destinations(s.Key), hasClients) {
+			return true
+		}
+		if accepts && s.Key.Addr.Port() == 0 && r.now.Sub(j.tableRead) > learnInterval {
 			return true
 		}
 		for addr := range r.have.State[s.Key].Reals {
@@ -172,7 +190,9 @@ func (j *judge) collect(r round) map[path]evidence {
 			continue
 		case closed && c.onePacketEach():
 			e.failed, e.cause = append(e.failed, f.from), Refused
-		case conn.state == "SYN_RECV" && !(sampled && c.flooded()):
+		case conn.state == "SYN_RECV" && sampled && c.flooded():
+			e.served, e.flooded = 1, true
+		case conn.state == "SYN_RECV":
 			e.failed = append(e.failed, f.from)
 		default:
 			e.served++
@@ -180,16 +200,14 @@ func (j *judge) collect(r round) map[path]evidence {
 		all[p] = e
 	}
 	for _, s := range r.services {
+		for _, to := range j.destinations(s.Key) {
+			j.collectUnscheduled(r, s, to, all)
+		}
 		switch {
 		case s.Key.Protocol == table.UDP:
 			j.collectUDP(r, s, all)
-		case s.Key.Addr.Port() != 0 && r.hasClients(s.Key) && r.table.found != nil:
-			j.collectUnscheduled(r, s, all)
-			if sampled {
-				j.collectFromCounters(r, s.Key, all)
-			}
-		case s.Key.Protocol == table.TCP && j.streaks[path{to: s.Key.Addr}] != nil && j.accepts(r, s): // the counters have lagged
-			all[path{to: s.Key.Addr}] = evidence{served: 1}
+		case sampled && r.table.found != nil && s.Key.Addr.Port() != 0 && r.hasClients(s.Key):
+			j.collectFromCounters(r, s.Key, all)
 		}
 	}
 	return all
@@ -208,15 +226,16 @@ func (j *judge) cause(r round, p table.Pair) Cause {
 
 // collectUnscheduled finds out whether the clients get as far as IPVS. A firewall may be meant to keep some of them out,
 // so this counts as a failure only while it lets none in.
-func (j *judge) collectUnscheduled(r round, s Service, all map[path]evidence) {
-	to := s.Key.Addr
-	clients := r.arrivals.clients[to]
-	e := evidence{service: s.Key, cause: NotScheduled, failed: clients}
+func (j *judge) collectUnscheduled(r round, s Service, to netip.AddrPort, all map[path]evidence) {
+	p, clients := path{to: to}, r.arrivals.clients[to]
 	inTable := func(from netip.AddrPort) bool { return r.table.found[flow{from, to}].state != "" }
-	if j.accepts(r, s) || slices.ContainsFunc(clients, inTable) {
-		e.served, e.failed = len(clients), nil
+	switch looked := len(clients) > 0 && r.table.found != nil; {
+	case !looked && j.streaks[p] == nil:
+	case j.accepts(r, s) || slices.ContainsFunc(clients, inTable):
+		all[p] = evidence{served: 1}
+	case looked:
+		all[p] = evidence{service: s.Key, cause: NotScheduled, failed: clients}
 	}
-	all[path{to: to}] = e
 }
 
 // collectFromCounters judges the real servers that are not in a sample of the connections. A sample is only needed on a
@@ -233,10 +252,10 @@ func (j *judge) collectFromCounters(r round, key table.ServiceKey, all map[path]
 		if _, ok := all[p]; ok || c.conns == 0 {
 			continue
 		}
-		e := evidence{service: key, cause: j.cause(r, pair), counted: true, served: int(c.conns)}
+		e := evidence{service: key, cause: j.cause(r, pair), counted: true, flooded: c.flooded(), served: int(c.conns)}
 		noneClosed := uint64(r.have.Reals[pair].Active) >= c.conns && c.inactive <= 0
 		onlySYNs := c.small(key.Family) && c.bytesIn >= (synSize-2)*c.in // an ACK is at least 8 bytes smaller
-		if noneClosed && onlySYNs && !c.flooded() {
+		if noneClosed && onlySYNs && !e.flooded {
 			e.served, e.failed = 0, clients[:min(len(clients), int(c.conns))]
 		}
 		all[p] = e

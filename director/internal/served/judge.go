@@ -21,6 +21,9 @@ const (
 	maxPause    = 12 * time.Second // between failures that count together
 	forgetAfter = 30 * time.Second // a reported failure ends if no client tries any more
 	floodMemory = 7 * time.Second  // after the last sign of a SYN flood
+
+	learnInterval = time.Minute
+	maxLearned    = 256
 )
 
 // streak is a series of failed connections without a served one.
@@ -72,6 +75,11 @@ type judge struct {
 	// A real server that serves some connections while most fail has just broken, has just been repaired, or gets a SYN
 	// flood. If that is seen again soon, it is a flood. Both maps have the last time for each destination.
 	mixed, floods map[netip.AddrPort]time.Time
+
+	// The configuration doesn't say which packets get a firewall mark. To notice that they no longer do, the judge looks now
+	// and then at which destinations such a service, or one for all ports, has served.
+	learned   map[netip.AddrPort]table.ServiceKey
+	tableRead time.Time
 }
 
 // hasWork reports whether a round without clients can change the result.
@@ -81,12 +89,16 @@ func (j *judge) hasWork() bool { return len(j.streaks) > 0 }
 func (j *judge) update(r round) {
 	if j.streaks == nil {
 		j.streaks, j.together = map[path]*pathStreak{}, map[netip.AddrPort]*streak{}
+		j.learned = map[netip.AddrPort]table.ServiceKey{}
 		j.mixed, j.floods = map[netip.AddrPort]time.Time{}, map[netip.AddrPort]time.Time{}
 	}
 	all := j.collect(r)
 	j.counters = r.have.Reals
+	if r.table.found != nil {
+		j.tableRead = r.now
+	}
 	for p, e := range all {
-		if e.served > 0 && len(e.failed) > e.served {
+		if e.flooded || e.served > 0 && len(e.failed) > e.served {
 			if before := j.mixed[p.to]; r.now.After(before) && r.now.Sub(before) < floodMemory {
 				j.floods[p.to] = r.now
 			}
@@ -102,6 +114,9 @@ func (j *judge) update(r round) {
 	for p, e := range all {
 		if e.served > 0 && p.real.IsValid() {
 			delete(j.together, p.to)
+			if e.service.Addr.Port() == 0 && len(j.learned) < maxLearned {
+				j.learned[p.to] = e.service
+			}
 		}
 	}
 	j.forget(r)

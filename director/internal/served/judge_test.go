@@ -104,7 +104,7 @@ func (s *simulation) play(script string) (result string, last Failure) {
 			s.counters[pair] = c
 		}
 		r := round{
-			now: time.Unix(0, 0).Add(time.Duration(n) * Interval), services: []Service{{Key: s.key}}, arrivals: sortArrivals(packets, false),
+			now: time.Unix(0, 0).Add(time.Duration(n) * interval), services: []Service{{Key: s.key}}, arrivals: sortArrivals(packets, false),
 			have: table.Have{State: table.State{s.key: {Reals: reals}}, Reals: maps.Clone(s.counters)},
 		}
 		if s.judge.needsTable(r) {
@@ -148,9 +148,11 @@ func TestJudge(t *testing.T) {
 		{"frozen counters", frozen, "o/x o/x o/x o/x o/o", "- - - 1 -", Incomplete},
 		{"large table", large, "O/X O/X O/X O/X O/O", "- - - 1 -", Incomplete},
 		{"large table, repeated SYNs", large, "oo/yy oo/yy oo/yy oo/yy", "- - - 1", Incomplete},
+		{"large table, a few repeated SYNs", large, "O/Xy O/Xy O/Xy O/Xy", "- - - 1", Incomplete},
 		{"nat without answers", nat, "x x x x o", "- - - 0 -", NoAnswer},
 		{"nat refuses", nat, "o/r o/r o/r o/r o/o", "- - - 1 -", Refused},
 		{"closed port", dr, "o d d d d o", "- - - - ! -", NotScheduled},
+		{"the packets lose their mark", mark, "o o d d d d o", "- - - - - ! -", NotScheduled},
 		{"a failure during a flood", dr, "Xo Xo Xo X X X X", "- - - - - - 0", Incomplete},
 
 		{"idle", dr, "- - - - - -", never, 0},
@@ -164,7 +166,8 @@ func TestJudge(t *testing.T) {
 		{"flood without options", dr, "ff ff ff ff ff ff", never, 0},
 		{"flood beside few clients", dr, "Xo/X Xo/X Xo/X Xo/X X/X Xo/X Xo/X", never, 0},
 		{"flood beside one client in 4 s", dr, "X Xo X Xo X Xo X Xo", never, 0},
-		{"flood beside clients, large table", large, "Xo Xo Xo Xo Xo Xo", never, 0},
+		{"flood beside clients, large table", large, "Xo/X Xo/X Xo/X Xo/X Xo/X Xo/X", never, 0},
+		{"another program has a port of the VIP", mark, "d d d d d d", never, 0},
 		{"a firewall keeps some out", dr, "do do do do do do", never, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

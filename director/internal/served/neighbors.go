@@ -18,10 +18,11 @@ import (
 
 const (
 	askInterval  = 5 * time.Second
-	askAgain     = 1500 * time.Millisecond // while another machine answers
-	answerWait   = 500 * time.Millisecond
-	maxQuestions = 64 // in one round, besides those that were answered before; more addresses take turns
-	maxMachines  = 4  // named for one address
+	askAgain     = 2 * time.Second        // while another machine answers
+	answerWait   = 500 * time.Millisecond // for more answers, after the first
+	readInterval = time.Minute            // for the interfaces, if nothing suggests a change
+	maxQuestions = 64                     // in one round, besides those that were answered before; more addresses take turns
+	maxMachines  = 4                      // named for one address
 
 	answersToReport = 3 // during a failover, two directors have the address for a moment
 	silencesToEnd   = 3 // packets get lost
@@ -77,12 +78,11 @@ func WatchAddresses(ctx context.Context, log *slog.Logger, held func() map[netip
 	watching, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	running.Go(func() { n.watcher.Run(watching) })
-	for pause := askInterval; worker.Sleep(ctx, pause); {
-		n.round(ctx, held())
+	for next := time.Now().Add(askAgain); worker.Sleep(ctx, time.Until(next)); {
+		began := time.Now()
+		n.round(ctx, held(), began.Add(n.pause()))
 		report(n.machines())
-		if pause = askInterval; len(n.conflicts) > 0 {
-			pause = askAgain
-		}
+		next = began.Add(n.pause())
 	}
 }
 
@@ -90,13 +90,27 @@ type neighbors struct {
 	watcher   *vip.NeighborWatcher
 	conflicts conflicts
 	turn      int // of the address that is asked for next
+
+	held   map[netip.Addr]string // when kernel was read
+	kernel vip.KernelState
+	read   time.Time
 }
 
-func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string) {
-	var kernel vip.KernelState
-	if len(held) > 0 {
-		kernel, _ = vip.Read() // the keeper of the addresses reports this error
+func (n *neighbors) pause() time.Duration {
+	if len(n.conflicts) > 0 {
+		return askAgain
 	}
+	return askInterval
+}
+
+// round asks for the addresses. If nobody answers, it returns at end, so that an idle director wakes up only once for it.
+func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end time.Time) {
+	if len(held) > 0 && (!maps.Equal(held, n.held) || len(n.conflicts) > 0 || time.Since(n.read) > readInterval) {
+		n.kernel, _ = vip.Read() // the keeper of the addresses reports this error
+		n.read = time.Now()
+	}
+	n.held = held
+	kernel := n.kernel
 	all := slices.SortedFunc(maps.Keys(held), netip.Addr.Compare)
 	var asked, own []netip.Addr
 	for i, addr := range all {
@@ -110,7 +124,7 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string) {
 	var questions []func() error
 	for _, l := range kernel.Links {
 		addrs := slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return held[a] != l.Name })
-		if !l.Ethernet || !l.Carrier || len(addrs) == 0 {
+		if !l.Ethernet || len(addrs) == 0 {
 			continue
 		}
 		controls, linkLocal := ownAddresses(kernel, l, held)
@@ -127,16 +141,20 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string) {
 	}
 	n.watcher.Watch(watched)
 	for _, ask := range questions {
-		_ = ask() // the same as a lost packet
+		if ask() != nil { // the interface may have been created again
+			n.read = time.Time{}
+		}
 	}
 	var answers []vip.Announcement
-	wait, cancel := context.WithTimeout(ctx, answerWait)
+	wait, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	for len(questions) > 0 && wait.Err() == nil && len(answers) < 100*len(questions) {
 		select {
 		case a := <-n.watcher.Announcements():
 			if name, ok := held[a.Addr]; !ok || name == a.Interface {
-				answers = append(answers, a)
+				if answers = append(answers, a); len(answers) == 1 {
+					defer time.AfterFunc(answerWait, cancel).Stop()
+				}
 			}
 		case <-wait.Done():
 		}

@@ -199,5 +199,5 @@ func (w *Watcher) Close() {
 	for _, fd := range w.sockets {
 		go unix.Close(fd) // the kernel takes up to 100 ms for it
 	}
-	w.sockets, w.judge = nil, judge{}
+	*w = Watcher{Kernel: w.Kernel}
 }

@@ -20,8 +20,10 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Interval is the time between two calls of Watcher.Round. The kernel updates its counters as often.
-const Interval = 2 * time.Second
+const (
+	interval     = 2 * time.Second // between two rounds; the kernel updates its counters as often
+	idleInterval = 4 * time.Second // after a round with nothing to examine
+)
 
 // Service is a virtual service whose clients come to this director.
 type Service struct {
@@ -56,7 +58,16 @@ type Watcher struct {
 
 	sockets []int     // nil: not open
 	last    time.Time // of the last round
+	busy    bool      // the last round had something to examine
 	judge   judge
+}
+
+// Pause returns the time until the next round.
+func (w *Watcher) Pause() time.Duration {
+	if w.busy {
+		return interval
+	}
+	return idleInterval
 }
 
 // Round examines what has happened since the last round, and returns the virtual services whose clients fail. udp are
@@ -66,8 +77,10 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 	w.last = r.now
 	var errPackets, err error
 	r.arrivals, errPackets = w.receive()
+	tcp := len(r.arrivals.clients) > 0 || w.judge.hasWork()
+	w.busy = tcp || len(udp) > 0
 	switch {
-	case len(r.arrivals.clients) > 0 || w.judge.hasWork():
+	case tcp:
 		r.have, err = w.Kernel.Read(ctx)
 	case len(udp) > 0:
 		r.have, err = w.Kernel.Read(ctx, udp...)
