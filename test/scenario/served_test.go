@@ -85,8 +85,8 @@ func (f *farm) awaitClientFailure(reason string, reals ...string) {
 // awaitGreen waits until clients no longer fail, and checks that the status has no other problem.
 func (f *farm) awaitGreen() {
 	f.t.Helper()
-	if !poll(noticeWithin, func() bool { return f.status().Virtuals[0].ClientsFail == nil }) {
-		f.t.Fatalf("the clients are served again, but: %+v", f.status().Virtuals[0].ClientsFail)
+	if !poll(noticeWithin, func() bool { s := f.status(); return s.Virtuals[0].ClientsFail == nil && !hasDoctorError(s) }) {
+		f.t.Fatalf("the clients are served again, but: %+v, %+v", f.status().Virtuals[0].ClientsFail, f.status().Doctor)
 	}
 	if out, code := f.try("status", "--socket", f.socket()); code != 0 {
 		f.t.Errorf("status: exit %d\n%s", code, out)
@@ -337,6 +337,8 @@ func awaitProblem(t *testing.T, h *lab.Host, socket string, isRed func(status.St
 	t.Logf("%s after %v: %q", h.Name, time.Since(began).Round(100*time.Millisecond), problems)
 }
 
+func hasDoctorError(s status.Status) bool { return s.Doctor != nil && s.Doctor.Error != "" }
+
 func hasConflict(s status.Status) bool {
 	return slices.ContainsFunc(s.Addresses, func(a status.Address) bool { return a.Conflict != "" })
 }
@@ -434,8 +436,7 @@ func TestClusterProblems(t *testing.T) {
 func TestDoctorErrorIsProblem(t *testing.T) {
 	long(t)
 	f := newServedFarm(t, "nat", false, "[sysctl]\nmanage = false\n[[virtual]]\naddress = \"192.168.0.105:80\"")
-	hasError := func(s status.Status) bool { return s.Doctor != nil && s.Doctor.Error != "" }
-	awaitProblem(t, f.director, f.socket(), hasError, "doctor: net.ipv4.ip_forward", "sysctl -w")
+	awaitProblem(t, f.director, f.socket(), hasDoctorError, "doctor: net.ipv4.ip_forward", "sysctl -w")
 	f.director.SetSysctl("net.ipv4.ip_forward", "1")
-	awaitProblem(t, f.director, f.socket(), hasError)
+	awaitProblem(t, f.director, f.socket(), hasDoctorError)
 }

@@ -127,7 +127,7 @@ func (j *judge) needsTable(r round) bool {
 		if !accepts && slices.ContainsFunc(j.destinations(s.Key), hasClients) {
 			return true
 		}
-		if accepts && s.Key.Addr.Port() == 0 && r.now.Sub(j.tableRead) > learnInterval {
+		if (accepts || j.counters == nil) && s.Key.Addr.Port() == 0 && r.now.Sub(j.tableRead) > learnInterval {
 			return true
 		}
 		for addr := range r.have.State[s.Key].Reals {

@@ -93,10 +93,10 @@ func (j *judge) update(r round) {
 		j.mixed, j.floods = map[netip.AddrPort]time.Time{}, map[netip.AddrPort]time.Time{}
 	}
 	all := j.collect(r)
-	j.counters = r.have.Reals
-	if r.table.found != nil {
+	if r.table.found != nil && j.counters != nil { // the first reading may have been for another program's clients
 		j.tableRead = r.now
 	}
+	j.counters = r.have.Reals
 	for p, e := range all {
 		if e.flooded || e.served > 0 && len(e.failed) > e.served {
 			if before := j.mixed[p.to]; r.now.After(before) && r.now.Sub(before) < floodMemory {
