@@ -40,7 +40,9 @@ func (d *Director) watchAddresses(ctx context.Context) {
 		for _, addr := range slices.SortedFunc(maps.Keys(before), netip.Addr.Compare) {
 			if now[addr] == nil {
 				d.opts.Log.Info("address conflict has ended", "address", addr)
-				d.opts.Journal.Record(event.Event{Kind: event.Address, Before: "conflict", Text: fmt.Sprintf("the conflict about %s has ended.", addr)})
+				d.opts.Journal.Record(event.Event{
+					Kind: event.Address, Before: "conflict", Text: fmt.Sprintf("the conflict about %s has ended.", addr),
+				})
 			}
 		}
 	})

@@ -107,7 +107,8 @@ func describeFailure(key table.ServiceKey, f served.Failure) *status.ClientFailu
 		out.Cure = "most likely this director's firewall drops them: open the port. " +
 			"Otherwise rp_filter drops them, or all real servers are at their limit of connections; run \"ipvsd doctor\""
 		if key.Protocol == 0 {
-			out.Cure = fmt.Sprintf("most likely the rule that gives them the firewall mark %d is gone, or the port is closed; %s", key.FWMark, firewall)
+			out.Cure = fmt.Sprintf("most likely the rule that gives them the firewall mark %d is gone, or the port is closed; %s",
+				key.FWMark, firewall)
 		}
 	case f.Cause == served.NoAnswer:
 		out.Reason = fmt.Sprintf("their packets go to %s by nat, but no answers come back through this director", reals)

@@ -228,7 +228,8 @@ func (s *syncDelivery) current() map[[2]string]time.Time {
 // texts returns the problems for the status.
 func (s *syncDelivery) texts() (list []string) {
 	for key := range s.current() {
-		list = append(list, fmt.Sprintf("%s knows next to none of the connections of %s, so a failover would break them: %s", key[1], key[0], syncCure))
+		list = append(list, fmt.Sprintf("%s knows next to none of the connections of %s, so a failover would break them: %s",
+			key[1], key[0], syncCure))
 	}
 	slices.Sort(list)
 	return list

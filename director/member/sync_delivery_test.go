@@ -38,7 +38,9 @@ func TestDelivery(t *testing.T) {
 		broken      bool
 	}
 	for name, steps := range map[string][]step{
-		"blocked, then opened":                 {{own: share{20, 0}}, {own: share{20, 20}, broken: true}, {share{21, 20}, share{1, 0}, 120, false}},
+		"blocked, then opened": {
+			{own: share{20, 0}}, {own: share{20, 20}, broken: true}, {share{21, 20}, share{1, 0}, 120, false},
+		},
 		"one connection":                       {{own: share{1, 0}}, {own: share{1, 1}, broken: true}},
 		"the first ones are on their way":      {{own: share{1, 0}}, {share{200, 1}, share{1, 1}, 900, false}},
 		"a new standby lacks only an idle one": {{share{50, 1}, share{49, 0}, 60, false}, {share{50, 1}, share{49, 0}, 60, false}},

@@ -118,7 +118,8 @@ func TestClientsFailByNAT(t *testing.T) {
 			t.Errorf("%s: exit %d, want %d and %q:\n%s", tt.args, code, tt.code, tt.want, out)
 		}
 	}
-	if page, err := f.director.Get("http://127.0.0.1:9117/metrics", time.Second); !strings.Contains(page, `ipvsd_virtual_clients_failing{virtual="web"} 1`) {
+	page, err := f.director.Get("http://127.0.0.1:9117/metrics", time.Second)
+	if !strings.Contains(page, `ipvsd_virtual_clients_failing{virtual="web"} 1`) {
 		t.Errorf("the metric is not 1: %v\n%s", err, page)
 	}
 	for _, h := range f.nodes {
@@ -171,14 +172,29 @@ func TestClientsFail(t *testing.T) {
 	}{
 		{"one lacks the VIP, few impatient clients", "dr", "", false, time.Second, 300 * time.Millisecond, noVIP, incomplete, []int{0}},
 		{"frozen counters", "dr", "", false, 500 * time.Millisecond, time.Second, frozen, incomplete, []int{0}},
-		{"one refuses on the VIP", "dr", "", true, 100 * time.Millisecond, time.Second, firewall(1, "INPUT -d VIP -p tcp -j REJECT --reject-with tcp-reset"), incomplete, []int{1}},
+		{
+			"one refuses on the VIP", "dr", "", true, 100 * time.Millisecond, time.Second,
+			firewall(1, "INPUT -d VIP -p tcp -j REJECT --reject-with tcp-reset"), incomplete,
+			[]int{1},
+		},
 		{"one has no way back, patient clients", "tun", "", true, time.Second, 5 * time.Second, noWayBack, incomplete, []int{1}},
 		{"firewall mark", "dr", mark, false, 500 * time.Millisecond, time.Second, noVIP, incomplete, []int{0}},
-		{"the mark is lost", "dr", mark, false, 500 * time.Millisecond, time.Second, firewall(-1, "PREROUTING -t mangle -j ACCEPT"), unscheduled, nil},
-		{"only the SYN passes", "dr", "", false, 500 * time.Millisecond, time.Second, firewall(-1, "INPUT -d VIP -p tcp ! --syn -j DROP"), incomplete, []int{0, 1}},
+		{
+			"the mark is lost", "dr", mark, false, 500 * time.Millisecond, time.Second,
+			firewall(-1, "PREROUTING -t mangle -j ACCEPT"), unscheduled, nil,
+		},
+		{
+			"only the SYN passes", "dr", "", false, 500 * time.Millisecond, time.Second,
+			firewall(-1, "INPUT -d VIP -p tcp ! --syn -j DROP"), incomplete,
+			[]int{0, 1},
+		},
 		{"the port is closed", "dr", "", false, time.Second, time.Second, firewall(-1, "INPUT -d VIP -p tcp -j DROP"), unscheduled, nil},
 		{"answers are dropped", "nat", "", true, time.Second, time.Second, firewall(-1, "FORWARD -j DROP"), "no answers", []int{0, 1}},
-		{"one refuses clients", "nat", "", false, 200 * time.Millisecond, time.Second, firewall(0, "INPUT -s 192.168.0.1 -p tcp -j REJECT --reject-with tcp-reset"), "refused", []int{0}},
+		{
+			"one refuses clients", "nat", "", false, 200 * time.Millisecond, time.Second,
+			firewall(0, "INPUT -s 192.168.0.1 -p tcp -j REJECT --reject-with tcp-reset"), "refused",
+			[]int{0},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newServedFarm(t, tt.method, tt.ipv6, tt.selector)
@@ -230,7 +246,8 @@ func TestUDPClientsFail(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syslog.Close()
-	const service = "[[virtual]]\naddress = \"192.168.0.105:%d\"\nprotocol = \"udp\"\nforward = \"nat\"\nreal = [{ address = \"192.168.0.101\" }]\n"
+	const service = "[[virtual]]\naddress = \"192.168.0.105:%d\"\nprotocol = \"udp\"\nforward = \"nat\"\n" +
+		"real = [{ address = \"192.168.0.101\" }]\n"
 	f.start(fmt.Sprintf(service, 7) + fmt.Sprintf(service, 514))
 	load := f.client.Load("udp://192.168.0.105:7", lab.Every(200*time.Millisecond))
 	f.client.Load("udp://192.168.0.105:514", lab.Every(200*time.Millisecond))
@@ -356,7 +373,8 @@ func TestSecondMachineAnswers(t *testing.T) {
 	for _, key := range []string{"all", "eth0"} {
 		f.nodes[0].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
 	}
-	awaitProblem(t, f.director, f.socket(), hasConflict, "address 192.168.0.105/32: another machine", "192.168.0.101 ("+f.nodes[0].MAC().String())
+	awaitProblem(t, f.director, f.socket(), hasConflict, "address 192.168.0.105/32: another machine",
+		"192.168.0.101 ("+f.nodes[0].MAC().String())
 	f.nodes[0].SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
 	awaitProblem(t, f.director, f.socket(), hasConflict)
 
