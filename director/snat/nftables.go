@@ -37,9 +37,8 @@ func tableOf(family table.Family, rules []Rule) nft.Table {
 func expressions(family table.Family, r Rule) []*nl.RtAttr {
 	const equal, differs = unix.NFT_CMP_EQ, unix.NFT_CMP_NEQ
 	var out []*nl.RtAttr
-	if r.Real.IsValid() {
-		out = append(out, nft.Meta(unix.NFT_META_MARK), nft.Compare(equal, nl.Uint32Attr(r.Service.FWMark)...),
-			nft.Destination(family), nft.Compare(equal, r.Real.AsSlice()...))
+	if r.Service.Protocol == 0 {
+		out = append(out, nft.Meta(unix.NFT_META_MARK), nft.Compare(equal, nl.Uint32Attr(r.Service.FWMark)...))
 	} else {
 		virtual, port := r.Service.Addr.Addr().AsSlice(), r.Service.Addr.Port()
 		out = append(out, nft.Meta(unix.NFT_META_L4PROTO), nft.Compare(equal, byte(r.Service.Protocol)),
@@ -47,6 +46,9 @@ func expressions(family table.Family, r Rule) []*nl.RtAttr {
 		if port != 0 { // 0: all ports
 			out = append(out, original(unix.NFT_CT_PROTO_DST), nft.Compare(equal, byte(port>>8), byte(port)))
 		}
+	}
+	if r.Real.IsValid() {
+		out = append(out, nft.Destination(family), nft.Compare(equal, r.Real.AsSlice()...))
 	}
 	out = append(out, nft.AddressType(unix.NFTA_FIB_F_SADDR), nft.Compare(differs, nl.Uint32Attr(unix.RTN_LOCAL)...))
 	if !r.SNAT.Enabled {

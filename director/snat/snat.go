@@ -19,7 +19,7 @@ import (
 // Rule replaces the source address for one virtual service.
 type Rule struct {
 	Service table.ServiceKey
-	Real    netip.Addr // only with a firewall mark: the real server or the fallback
+	Real    netip.Addr // the real server or the fallback; only with a firewall mark, and for FTP's data connections
 	SNAT    config.SNAT
 }
 
@@ -43,8 +43,9 @@ func (r Rule) String() string {
 // so its rule comes last, and virtual services without snat then need rules, too.
 func Rules(cfg *config.Config) []Rule {
 	allPorts := func(v config.Virtual) bool { return v.Service.Protocol != 0 && v.Service.Addr.Port() == 0 }
-	needed := slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.SNAT.Enabled && allPorts(v) })
-	var rules, last []Rule
+	var rules []Rule
+	last := ftpDataRules(cfg)
+	needed := len(last) > 0 || slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.SNAT.Enabled && allPorts(v) })
 	for _, v := range cfg.Virtuals {
 		switch key := v.Service.ServiceKey; {
 		case !v.SNAT.Enabled && !needed:
@@ -66,6 +67,20 @@ func Rules(cfg *config.Config) []Rule {
 		}
 	}
 	return append(rules, last...)
+}
+
+// ftpDataRules returns the rules for the data connections of passive FTP. These go from any
+// port of the VIP to a real server, which expects the source of the control connection.
+func ftpDataRules(cfg *config.Config) (rules []Rule) {
+	for _, s := range cfg.FTPServices() {
+		key := table.ByAddr(table.TCP, netip.AddrPortFrom(s.Service.Addr.Addr(), 0))
+		for _, real := range s.Reals {
+			if s.SNAT.Enabled && real.Forward == table.NAT {
+				rules = append(rules, Rule{key, real.Addr.Addr(), s.SNAT})
+			}
+		}
+	}
+	return rules
 }
 
 // MayExist reports whether an earlier process may have left rules in the
