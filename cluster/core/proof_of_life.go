@@ -103,7 +103,7 @@ func (g *group) holderAnswered(in HolderAnswered) {
 func (g *group) lastSign() (at, fence time.Duration) {
 	at, fence = g.suspectAt, g.c.cfg.Timers.Lifetime+fenceMargin
 	if h := &g.lastHolder; h.silent() {
-		at, fence = h.heard, h.fence
+		at, fence = max(h.heard, g.suspectAt-h.suspect), h.fence // after a fault of this director, the queries begin late
 	}
 	if p := &g.probe.proofs; p.confirmedAt > at {
 		return p.confirmedAt, p.fence
