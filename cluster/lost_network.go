@@ -17,6 +17,7 @@ import (
 
 const (
 	lossGrace  = 400 * time.Millisecond // for a network manager to put things back, and for the others to report the same loss
+	lossHeard  = 300 * time.Millisecond // messages that arrive again may be the first sign that the loss is over
 	lossProbe  = 50 * time.Millisecond  // between two ARP requests
 	lossAnswer = 6 * lossProbe          // how long an answer counts
 )
@@ -37,6 +38,7 @@ type loss struct {
 	since   time.Duration
 	heirs   []witness     // the intact directors when the loss began, if this one held the group; without a link: not a neighbor
 	yielded time.Duration // when this director gave up the group without a message; 0: it has not
+	unheard time.Duration // when no intact director was heard, most recently
 	faulty  bool
 }
 
@@ -276,6 +278,10 @@ func (s *loss) update(v lossView, now time.Duration, t core.Timers) bool {
 		s.yielded = now
 	}
 	yielding := s.yielded > 0 && now < s.yielded+time.Second+24*t.Burst // twice the probes that a takeover needs
-	s.faulty = now >= s.since+max(lossGrace, t.Interval*5/4) && (v.intactPeer || v.cutOff && (yielding || !v.holds && v.vipAnswers))
+	if !v.intactPeer {
+		s.unheard = now
+	}
+	replaceable := v.intactPeer && (s.faulty || now >= s.unheard+lossHeard)
+	s.faulty = now >= s.since+max(lossGrace, t.Interval*5/4) && (replaceable || v.cutOff && (yielding || !v.holds && v.vipAnswers))
 	return s.faulty
 }

@@ -18,6 +18,7 @@ func TestLossIsAFault(t *testing.T) {
 	alone, taken := lossView{cutOff: true}, lossView{cutOff: true, vipAnswers: true}
 	for name, steps := range map[string][]step{
 		"an intact director, after the grace": {{399 * ms, peer, false}, {400 * ms, peer, true}, {time.Second, alone, false}},
+		"messages arrive again":               {{time.Second, alone, false}, {1299 * ms, peer, false}, {1300 * ms, peer, true}},
 		"all have the loss":                   {{time.Minute, lossView{holds: true, heirAnswers: true}, false}},
 		"all have lost their messages":        {{time.Minute, lossView{holds: true, cutOff: true}, false}},
 		"the heir takes over, and dies":       {{399 * ms, heir, false}, {400 * ms, heir, true}, {time.Minute, taken, true}, {time.Hour, alone, false}},

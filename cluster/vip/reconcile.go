@@ -36,9 +36,9 @@ type loop struct {
 // reading is the kernel's state as it was read for some wanted addresses.
 type reading struct {
 	KernelState
-	wants  []Want
-	at     time.Time
-	reused bool
+	wants []Want
+	at    time.Time // of the first of several quiet ones
+	quiet bool      // no event and no other wants since the one before
 }
 
 // track is the loop's state for one wanted address.
@@ -145,7 +145,7 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 		l.renewed = m.granted
 	}
 	errs, added := k.apply(kernel, steps, now)
-	if !read.reused || len(m.retain) != l.retained {
+	if !read.quiet || !inPlace || len(m.retain) != l.retained {
 		l.retained = len(m.retain)
 		k.surround(kernel, placements, added, errs)
 	}
@@ -227,17 +227,21 @@ func (k *Keeper) surround(kernel KernelState, placements []placement, added map[
 // that says so may not have arrived yet.
 func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
 	l := &k.loop
-	if r := l.stable; r != nil && len(k.event) == 0 && slices.Equal(r.wants, wants) &&
-		now.Sub(r.at) < resync && now.Sub(l.renewed) < time.Second {
-		r.reused = true
+	r := l.stable
+	quiet := r != nil && len(k.event) == 0 && slices.Equal(r.wants, wants) && now.Sub(r.at) < resync
+	if quiet && now.Sub(l.renewed) < time.Second {
+		r.quiet = true
 		return *r, nil
+	}
+	if quiet {
+		now = r.at
 	}
 	kernel, err := k.sys.Read()
 	unfound := func(s placement) bool { return s.err != nil }
 	if err == nil && slices.ContainsFunc(kernel.placements(wants, l.last), unfound) {
 		kernel.Defaults, err = k.sys.Defaults(kernel.Links)
 	}
-	return reading{KernelState: kernel, wants: wants, at: now}, err
+	return reading{kernel, wants, now, quiet}, err
 }
 
 // admit creates the state of newly wanted addresses and deletes that of

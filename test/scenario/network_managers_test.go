@@ -101,8 +101,13 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 	long(t)
 	f, _ := drFarm(t, 1)
 	d := f.director
-	f.withOutside(d)
+	// What release 261810f left after a DHCP restart: the own address is secondary and has no route.
+	ipBatch(d, "addr del 192.168.0.103/24 dev eth0; addr add 192.168.0.105/24 dev eth0 label eth0:vip metric 7760240 noprefixroute;"+
+		"addr add 192.168.0.103/24 dev eth0")
 	f.start(prefixedVIPs + "[[vip]]\naddress = \"192.168.0.107\"\ninterface = \"eth0\"\n" + quick("", rs1))
+	awaitSource(t, d, "192.168.0.103", "192.168.0.101")
+	f.withOutside(d)
+	f.awaitState("web", f.node(0, false), "up", 5*time.Second)
 	const (
 		del, flush = "addr del 192.168.0.103/24 dev eth0", "addr flush dev eth0 scope global"
 		add        = "addr add 192.168.0.103/24 dev eth0; route replace default via 192.168.0.1"

@@ -178,3 +178,31 @@ func TestLinkLocalVIP(t *testing.T) {
 	f.eventually(time.Second, "the VIP is added", func(s status.Status) bool { return s.Addresses[0].State == status.AddressAdded })
 	f.client.Run("curl", "-gsSf", "-m", "3", "http://[fe80::1%25eth0]/")
 }
+
+// TestRoutesInVRF: the VIP's routes are in the table of its VRF, and the same address in another VRF is not the VIP.
+func TestRoutesInVRF(t *testing.T) {
+	long(t)
+	f := newFarm(t, 0)
+	d := f.director
+	f.withOutside()
+	ipBatch(d, "addr flush dev eth0 scope global; link add blue type vrf table 10; link set blue up; link set eth0 master blue;"+
+		"link add other type dummy; link set other up; addr add 192.168.0.105/24 dev other; addr add fd00::105/64 dev other")
+	d.SetSysctl("net.ipv4.tcp_l3mdev_accept", "1")
+	d.Web(":80", "director")
+	f.start(`
+[[vip]]
+address = "192.168.0.105/24"
+interface = "eth0"
+routes = ["default via 192.168.0.1"]
+[[vip]]
+address = "fd00::105/64"
+interface = "eth0"
+routes = ["default via fd00::1"]
+`)
+	for from, to := range map[string]string{outside4: vip4, outside6: vip6} {
+		f.client.Run("curl", "-gsSf", "-m", "5", "--interface", from, "http://"+target(to, 80)+"/")
+	}
+	if routes := routesOfIPVSD(d); strings.Count(routes, "table 10") != 3 || strings.Count(routes, "proto 118") != 3 {
+		t.Errorf("want two default routes and that of the IPv6 subnet, all in table 10:\n%s", routes)
+	}
+}
