@@ -188,7 +188,8 @@ func (l *loop) heirs(group string) (out []witness) {
 	for _, name := range intactPeers(l.core.Status(), group) {
 		h := witness{addr: l.peers[name].Addr().WithZone("")}
 		for _, q := range l.network.probes[group] {
-			if slices.ContainsFunc(l.lost.intact.Held, func(own vip.Held) bool { return own.Interface == q.link.Name && own.Addr.Contains(h.addr) }) {
+			near := func(own vip.Held) bool { return own.Interface == q.link.Name && own.Addr.Contains(h.addr) }
+			if slices.ContainsFunc(l.lost.intact.Held, near) {
 				h.link = q.link
 			}
 		}

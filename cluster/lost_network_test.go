@@ -21,8 +21,12 @@ func TestLossIsAFault(t *testing.T) {
 		"messages arrive again":               {{time.Second, alone, false}, {1299 * ms, peer, false}, {1300 * ms, peer, true}},
 		"all have the loss":                   {{time.Minute, lossView{holds: true, heirAnswers: true}, false}},
 		"all have lost their messages":        {{time.Minute, lossView{holds: true, cutOff: true}, false}},
-		"the heir takes over, and dies":       {{399 * ms, heir, false}, {400 * ms, heir, true}, {time.Minute, taken, true}, {time.Hour, alone, false}},
-		"the heir gets one chance":            {{400 * ms, heir, true}, {time.Second, alone, true}, {2 * time.Second, alone, false}, {time.Minute, heir, false}},
+		"the heir takes over, and dies": {
+			{399 * ms, heir, false}, {400 * ms, heir, true}, {time.Minute, taken, true}, {time.Hour, alone, false},
+		},
+		"the heir gets one chance": {
+			{400 * ms, heir, true}, {time.Second, alone, true}, {2 * time.Second, alone, false}, {time.Minute, heir, false},
+		},
 	} {
 		var s loss
 		for _, step := range steps {

@@ -40,6 +40,10 @@ func inSubnet(list []Held, p netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(h Held) bool { return h.Addr.Masked() == p.Masked() })
 }
 
+// maxMisplaced is how many VIPs are added again in one turn. A thousand take a second, and renewals can't wait that long.
+// The events of these steps cause the next turn.
+const maxMisplaced = 100
+
 // misplaced returns the steps that add those IPv4 VIPs again that are ahead of the own addresses, or that have the wrong
 // label or flags, which the kernel can't change. The last ones in the kernel's list come first, so that an own address is
 // next in line when a primary VIP leaves.
@@ -72,7 +76,7 @@ func misplaced(have []Held, wants []Want) []Step {
 		}
 	}
 	slices.Reverse(again)
-	return slices.Concat(again...)
+	return slices.Concat(again[:min(len(again), maxMisplaced)]...)
 }
 
 // addAgain returns the steps that remove a VIP and add it with s. Meanwhile the interface has it with another prefix, so

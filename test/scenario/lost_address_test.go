@@ -105,3 +105,22 @@ func lostAddress(t *testing.T, profile string) {
 		time.Sleep(5 * time.Second)
 	})
 }
+
+// TestLostSubnetRoute: without the route, a director still receives the cluster's messages, but can't send any.
+func TestLostSubnetRoute(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	c.startAll(witnessed)
+	one := c.lbs[0]
+	load := impatient(c.client, vip4)
+	time.Sleep(200 * time.Millisecond)
+	ipBatch(one.host, "route del 192.168.0.0/24")
+	time.Sleep(3 * time.Second)
+	if s := one.status().Cluster; s.Groups[0].State != "fault" || !strings.Contains(fmt.Sprint(s.Notes), "lost the route to its IPv4 subnet") {
+		t.Errorf("%+v", s)
+	}
+	briefOutage(t, "the subnet's route", load, time.Second)
+	ipBatch(one.host, "route add 192.168.0.0/24 dev eth0")
+	within(t, 5*time.Second, "it is a standby again", func() bool { return one.status().Cluster.Groups[0].State == "standby" })
+	c.oneHolder("loadb2")
+}

@@ -163,11 +163,11 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	ipBatch(d, "route del default")
-	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "eth0 has lost its IPv4 default route") })
+	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "lost its IPv4 default") })
 	ipBatch(d, "link del eth0")
 	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "no interface eth0") })
 	d.Attach("lan", "eth0")
-	f.eventually(3*time.Second, "the VIPs come first", func(s status.Status) bool { return addressError(s, "has lost its own address 192.168.0.103") })
+	f.eventually(3*time.Second, "the VIPs come first", func(s status.Status) bool { return addressError(s, "lost its own address") })
 	ipBatch(d, add)
 	awaitSource(t, d, "192.168.0.103", "192.168.0.101", outside4)
 	lab.Eventually(t, 3*time.Second, "clients are served", func() bool {

@@ -107,7 +107,8 @@ func TestRoutesMoveWithTheVIP(t *testing.T) {
 
 	one.reload(strings.Replace(file(0), "blackhole 10.8.0.0/24", "10.9.0.0/24 via 10.99.0.1", 1))
 	within(t, time.Second, "a route that can't be added is an error", func() bool {
-		return addressError(one.status(), `add the route "10.9.0.0/24 via 10.99.0.1 metric 5"`) && !strings.Contains(routesOfIPVSD(one.host), "10.8.0.0")
+		return addressError(one.status(), `add the route "10.9.0.0/24 via 10.99.0.1 metric 5"`) &&
+			!strings.Contains(routesOfIPVSD(one.host), "10.8.0.0")
 	})
 	served("a wrong route", one)
 
@@ -146,7 +147,7 @@ label = "lo:edge"
 routes = ["10.7.0.0/24 via 192.168.0.1 src 203.0.113.10"]
 rules = ["from 203.0.113.10 table 7"]
 `)
-	lab.Eventually(t, 15*time.Second, "the route and the rule are there", func() bool { return strings.Count(routesOfIPVSD(l.host), "proto 118") == 2 })
+	lab.Eventually(t, 15*time.Second, "both are there", func() bool { return strings.Count(routesOfIPVSD(l.host), "proto 118") == 2 })
 	awaitSource(t, l.host, "203.0.113.10", "10.7.0.1")
 	l.host.Run("sh", "-c", "ip addr show label lo:edge | grep 203.0.113.10")
 	l.stop()
