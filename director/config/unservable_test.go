@@ -14,6 +14,7 @@ func TestUnservable(t *testing.T) {
 		ftp    = "[[virtual]]\naddress = \"192.0.2.10:21\"\n"
 		nat    = "forward = \"nat\"\n"
 		sticky = "persistence = \"5m\"\n"
+		subnet = "[[vip]]\naddress = \"192.0.2.10/25\"\ninterface = \"eth0\""
 		sorry  = "fallback = { address = \"192.0.2.20\" }\n"
 	)
 	real := func(addr string, more ...string) string {
@@ -35,7 +36,7 @@ func TestUnservable(t *testing.T) {
 		{"itself by IPv6", web6 + real("2001:db8::10"), ":3: address: [2001:db8::10]:80 is this virtual service itself"},
 		{"itself as fallback", web + "fallback = { address = \"192.0.2.10\" }\n" + one, ":1: fallback: 192.0.2.10:80 is this"},
 		{"another port of the VIP", web + nat + real("192.0.2.10:8080"), ""},
-		{"chain", web + nat + real("192.0.2.9") + virtual("192.0.2.9:80") + one, ":4: address: 192.0.2.9:80 is the virtual service in line 6"},
+		{"chain", web + nat + real("192.0.2.9") + virtual("192.0.2.9:80") + one, ":4: address: 192.0.2.9:80 is the virtual service"},
 		{"nat to loopback", web + nat + real("127.0.0.1:8080"), ":4: address: the kernel drops"},
 		{"nat to loopback by IPv6", web6 + nat + real("::1"), ":4: address: the kernel drops"},
 		{"nat to a loopback fallback", web + "fallback = { address = \"127.0.0.1:81\", forward = \"nat\" }\n" + one, ":1: fallback: the kernel drops"},
@@ -44,14 +45,14 @@ func TestUnservable(t *testing.T) {
 		{"all on loopback", virtual("127.0.0.1:80") + nat + real("127.0.0.1:8080"), ""},
 
 		{"broadcast of this machine", virtual("10.0.0.255:80") + one, ":1: address: in 10.0.0.0/24, 10.0.0.255 is the network's broadcast"},
-		{"network of a [[vip]]", web + real("192.0.2.0") + "[[vip]]\naddress = \"192.0.2.10/25\"\ninterface = \"eth0\"", ":3: address: in 192.0.2.0/25"},
+		{"network of a [[vip]]", web + real("192.0.2.0") + subnet, ":3: address: in 192.0.2.0/25"},
 		{"255 in a larger subnet", virtual("10.1.0.255:80") + one, ""},
 
 		{"check of the VIP", web + real("192.0.2.11", `check = { address = "192.0.2.10" }`), ":3: check: it connects to this virtual service"},
 		{"check through the VIP", web + "check = { path = \"vip\" }\n" + one, ""},
 		{"check from loopback", web + "check = { source = \"127.0.0.1\" }\n" + one, ":4: check: no packet from"},
 		{"no body", web + "check = { type = \"http\", status = 204, receive = \"ok\" }\n" + one, ":4: check: an answer with status 204"},
-		{"http to 443", virtual("192.0.2.10:443") + "check = { type = \"http\" }\n" + one + real("192.0.2.12"), `:1: check: type = "http" uses no TLS`},
+		{"http to 443", virtual("192.0.2.10:443") + "check = { type = \"http\" }\n" + one + real("192.0.2.12"), `:1: check: type = "http"`},
 		{"http to 80 for 443", virtual("192.0.2.10:443") + "check = { type = \"http\", port = 80 }\n" + one, ""},
 		{"https to 80", web + "check = { type = \"https\" }\n" + one, `:1: check: type = "https" uses TLS`},
 

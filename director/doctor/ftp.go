@@ -173,7 +173,8 @@ func passiveFTP(f *Facts) (out []Finding) {
 				x.Fix += ", and " + announceVIP(vip)
 			}
 		case helped && announces == announcesOther:
-			x.Reason = "PASV fails: the real servers announce another address than their own, and " + ftpModule + " sends the data connections there"
+			x.Reason = "PASV fails: the real servers announce another address than their own, and " +
+				ftpModule + " sends the data connections there"
 			x.Fix = "let the FTP servers announce their own address (vsftpd: remove pasv_address)"
 		case helped && port != config.FTPPort && f.PID != 0 && f.Sysctls["net/netfilter/nf_conntrack_count"] == "0":
 			x.Reason = "passive FTP fails: " + ftpModule + " needs connection tracking, which the kernel turns on by itself only for port 21"
@@ -212,7 +213,8 @@ func (f *Facts) loadFTPModule(s config.FTPService, reason string) Finding {
 		}
 	}
 	if len(harmed) > 0 {
-		x.Reason += fmt.Sprintf("; if %s carries FTP, first let its servers announce their own address (vsftpd: remove pasv_address)", joinNames(harmed))
+		x.Reason += fmt.Sprintf("; if %s carries FTP, first let its servers announce their own address "+
+			"(vsftpd: remove pasv_address)", joinNames(harmed))
 	}
 	ports := append([]uint16{config.FTPPort}, f.ftp.ports...)
 	for _, other := range f.ftp.services {

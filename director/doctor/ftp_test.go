@@ -39,7 +39,8 @@ func TestFixSparesOtherFTP(t *testing.T) {
 }
 
 func TestFTPPorts(t *testing.T) {
-	got := ftpPorts("prot port    usecnt name\nTCP  2121    0      ftp              \nTCP  21      3      ftp              \nTCP  7       0      echo\n")
+	got := ftpPorts("prot port    usecnt name\nTCP  2121    0      ftp              \n" +
+		"TCP  21      3      ftp              \nTCP  7       0      echo\n")
 	if !slices.Equal(got, []uint16{2121, 21}) {
 		t.Errorf("ports %v", got)
 	}

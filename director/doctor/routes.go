@@ -130,7 +130,8 @@ func clientRoutes(f *Facts) (out []Finding) {
 		for _, v := range f.Config.Virtuals {
 			if v.Service.Addr.Addr() == addr || v.Service.Protocol == 0 { // a firewall mark may be for any VIP
 				balanced = true
-				answers = answers || v.Service.Protocol != 0 && slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT })
+				nat := slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT })
+				answers = answers || nat && v.Service.Protocol != 0
 			}
 		}
 		filtered := addr.Is4() && max(f.number(conf("all", "rp_filter")), f.number(conf(link, "rp_filter"))) > 0

@@ -111,7 +111,8 @@ func TestDoctorTwoInterfaces(t *testing.T) {
 		}
 	}
 	c.net.Host("stranger", "192.168.0.50/24", vip4+"/32")
-	if reason, _ := look(c.lbs[1]).finding("arp-answer"); !strings.Contains(reason, "several machines") || strings.Count(reason, "192.168.0.111") != 1 {
+	reason, _ := look(c.lbs[1]).finding("arp-answer")
+	if !strings.Contains(reason, "several machines") || strings.Count(reason, "192.168.0.111") != 1 {
 		t.Errorf("with a second machine: %q", reason)
 	}
 }
