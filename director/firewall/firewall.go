@@ -22,6 +22,8 @@ import (
 
 const conntrackSysctl host.Sysctl = "net/ipv4/vs/conntrack"
 
+const quickAnswers = 4 // see ruleset.quick
+
 // The client in trials. Nothing is sent from or to these addresses, which are reserved for documentation.
 const clientPort = 50123
 
@@ -51,7 +53,12 @@ type analysis struct {
 func analyze(cfg *config.Config, rs *ruleset, n *network) analysis {
 	a := analysis{ruleset: rs}
 	for _, v := range cfg.Virtuals {
-		s := newService(v, n)
+		s := newService(v, n, rs.quick)
+		udp := s.request
+		udp.protocol = table.UDP
+		if udp.mark != 0 && !rs.try(s.request).mayPass() && rs.try(udp).mayPass() {
+			s.request = udp
+		}
 		stranger := s.request
 		stranger.src = strangers[stranger.family]
 		if rs.try(stranger).mayPass() {
@@ -69,7 +76,7 @@ func analyze(cfg *config.Config, rs *ruleset, n *network) analysis {
 	return a
 }
 
-func newService(v config.Virtual, n *network) service {
+func newService(v config.Virtual, n *network, quick bool) service {
 	key := v.Service.ServiceKey
 	s := service{Virtual: v, request: packet{
 		family: key.Family, protocol: key.Protocol, dst: key.Addr.Addr(), dstPort: key.Addr.Port(), mark: key.FWMark,
@@ -89,6 +96,9 @@ func newService(v config.Virtual, n *network) service {
 		}
 		s.direct = s.direct || r.Forward != table.NAT
 		s.nat = s.nat || r.Forward == table.NAT
+		if quick && len(s.answers) >= quickAnswers {
+			continue
+		}
 		answer := packet{family: key.Family, protocol: key.Protocol, src: addr, srcPort: r.Addr.Port(), dstPort: clientPort}
 		if r.Forward == table.NAT && !n.own[addr] {
 			answer.forward, answer.in, answer.out = true, n.linksTo(addr), s.request.in

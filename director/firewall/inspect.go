@@ -37,7 +37,7 @@ type Report struct {
 // Inspect reads the firewall and returns what it drops of the traffic of a configuration.
 // Unless a director is running, it leaves out what a director mends when it starts.
 func Inspect(cfg *config.Config, running bool) (Report, error) {
-	rs, err := readRuleset(true)
+	rs, err := readRuleset(false)
 	if err != nil || len(rs.chains) == 0 {
 		return Report{}, err
 	}
@@ -88,12 +88,13 @@ func (in *inspector) drops(p packet, kind Kind, object, what string, o opening) 
 
 func (in *inspector) requests(s service) {
 	o := serviceOpening(s.Virtual)
-	if in.drops(s.request, Closed, s.Name, "new connections to "+s.Service.ServiceKey.String()+": no client is served", o) {
+	what := "new connections to " + s.Service.ServiceKey.String()
+	if in.drops(s.request, Closed, s.Name, what+onLinks(s.request.in)+": clients there are not served", o) {
 		return
 	}
 	stranger := s.request
 	stranger.src = strangers[stranger.family]
-	in.drops(stranger, Limited, s.Name, "new connections to "+s.Service.ServiceKey.String()+", except those of some clients", o)
+	in.drops(stranger, Limited, s.Name, what+", except those of some clients", o)
 	if !in.tracks || s.request.protocol != table.TCP {
 		return
 	}
@@ -108,6 +109,14 @@ func (in *inspector) requests(s service) {
 		in.drops(s.request.with(flagFIN|flagACK, fin), LostCloses, s.Name,
 			"the clients' FIN and RST"+why+"closed connections stay open on the real servers, and a drain doesn't end", o)
 	}
+}
+
+func onLinks(links []link) string {
+	var names []string
+	for _, l := range links {
+		names = append(names, l.name)
+	}
+	return " on " + config.JoinNames(names)
 }
 
 // answers tries the packets of real servers. trackable says whether the sysctl is or may become 1.

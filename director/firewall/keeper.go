@@ -58,19 +58,22 @@ func (k *Keeper) Keep(cfg *config.Config) (conntrack bool) {
 	if now.generation != 0 {
 		k.nftables.Set()
 	}
-	k.review = start.Add(reviewInterval)
-	if now.legacy != k.seen.legacy {
-		k.review = start // policies may follow the rules, and change no size
+	err := k.update(cfg, now.conntrack)
+	took := time.Since(start)
+	k.took.Store(int64(took))
+	k.review = start.Add(max(reviewInterval, 1000*took))
+	// A policy of iptables-legacy may follow its rules, and changes no size.
+	if now.legacy != k.seen.legacy || err != nil && k.failure == "" {
+		k.review = start
 	}
 	k.seen = now
-	switch err := k.update(cfg, now.conntrack); {
+	switch {
 	case err == nil:
 		k.failure = ""
 	case err.Error() != k.failure:
 		k.failure = err.Error()
 		k.log.Warn("no rules for connection tracking behind the firewall; ipvsd doctor says whether clients notice", "err", err)
 	}
-	k.took.Store(int64(time.Since(start)))
 	return k.conntrack
 }
 
@@ -78,8 +81,7 @@ func (k *Keeper) update(cfg *config.Config, conntrackOn bool) error {
 	rs := &ruleset{}
 	if len(cfg.Virtuals) > 0 {
 		var err error
-		if rs, err = readRuleset(false); err != nil {
-			k.review = time.Time{}
+		if rs, err = readRuleset(true); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ type link struct {
 // network knows on which interfaces packets may arrive. The zero value knows none.
 type network struct {
 	links   map[int]link
-	outer   []link                  // all but loopback and dummy interfaces
+	outer   []link                  // all but loopback, dummies, and ports of bridges and bonds
 	subnets map[link][]netip.Prefix // of those
 	own     map[netip.Addr]bool
 	route   func(netip.Addr) int // returns the index of the interface, or 0
@@ -30,14 +30,16 @@ func readNetwork() *network {
 	n := &network{links: map[int]link{}, subnets: map[link][]netip.Prefix{}}
 	n.own, _ = host.Addresses()
 	links, _ := host.Dump(netlink.LinkList)
+	vrfs := host.VRFsOf(links)
 	for _, l := range links {
 		this := link{l.Attrs().Name, l.Attrs().Index}
 		n.links[this.index] = this
-		if l.Attrs().EncapType != "loopback" && l.Type() != "dummy" {
+		_, inVRF := vrfs[this.index]
+		if l.Attrs().EncapType != "loopback" && l.Type() != "dummy" && (l.Attrs().MasterIndex == 0 || inVRF) {
 			n.outer = append(n.outer, this)
 		}
 	}
-	if len(host.VRFsOf(links)) > 0 {
+	if len(vrfs) > 0 {
 		return n // routes depend on the VRF, and rules see its device: any interface is possible
 	}
 	addrs, _ := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })

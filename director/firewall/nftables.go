@@ -49,7 +49,7 @@ func nftablesGeneration() uint32 {
 }
 
 // readNftables adds the chains of nftables, which include those of iptables-nft.
-func (rs *ruleset) readNftables(allSets bool) error {
+func (rs *ruleset) readNftables() error {
 	if !mayHaveNftables() {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (rs *ruleset) readNftables(allSets bool) error {
 		ip := m.Family == unix.NFPROTO_INET || m.Family == unix.NFPROTO_IPV4 || m.Family == unix.NFPROTO_IPV6
 		if ip && name != ownTable && name != snatTable && m.Number(unix.NFTA_TABLE_FLAGS)&unix.NFT_TABLE_F_DORMANT == 0 {
 			t := &filterTable{family: m.Family, name: name, chains: map[string]*chain{}}
-			readers[key{m.Family, name}] = &tableReader{rs, t, allSets, map[string]func() *set{}}
+			readers[key{m.Family, name}] = &tableReader{rs, t, map[string]func() *set{}}
 		}
 	}
 	for _, m := range dumps[unix.NFT_MSG_GETCHAIN] {
@@ -103,7 +103,6 @@ func (rs *ruleset) readNftables(allSets bool) error {
 type tableReader struct {
 	ruleset *ruleset
 	table   *filterTable
-	allSets bool
 	sets    map[string]func() *set // each is read when a packet first needs it
 }
 
@@ -351,7 +350,7 @@ func (r *tableReader) readSet(name string) *set {
 	}
 	flags, kind := found[0].Number(unix.NFTA_SET_FLAGS), found[0].Number(unix.NFTA_SET_KEY_TYPE)
 	large := flags&unix.NFT_SET_ANONYMOUS == 0 && (kind == typeIPv4 || kind == typeIPv6)
-	if flags&(unix.NFT_SET_TIMEOUT|unix.NFT_SET_EVAL) != 0 || large && !r.allSets {
+	if flags&(unix.NFT_SET_TIMEOUT|unix.NFT_SET_EVAL) != 0 || large && r.ruleset.quick {
 		return nil
 	}
 	lists, err := nft.Get(family, unix.NFT_MSG_GETSETELEM, unix.NLM_F_DUMP, inTable, nft.Text(unix.NFTA_SET_ELEM_LIST_SET, name))

@@ -95,7 +95,7 @@ func openings(cfg *config.Config, f Format) (out []opening) {
 	var tracked, answers []opening
 	for _, v := range cfg.Virtuals {
 		out = append(out, serviceOpening(v))
-		for _, p := range newService(v, &network{}).answers {
+		for _, p := range newService(v, &network{}, false).answers {
 			if p.forward && f != UFW && f != Firewalld { // those two have the rule already
 				tracked = append(tracked, trackedOpening(p))
 			}
@@ -111,7 +111,7 @@ func openings(cfg *config.Config, f Format) (out []opening) {
 // Nftables and Iptables it names the chains of this machine's firewall if it may read
 // them, and otherwise the usual ones.
 func Rules(cfg *config.Config, f Format) string {
-	rs, err := readRuleset(true)
+	rs, err := readRuleset(false)
 	if err != nil {
 		rs = &ruleset{}
 	}

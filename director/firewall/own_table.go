@@ -51,7 +51,7 @@ func tableFor(family table.Family, services []service, conntrack bool) nft.Table
 		if s.untrack {
 			add(&early, key.String()+": untrack", matchService(key), matchStart(key.Protocol, differs), untrack)
 		}
-		if vip := key.Addr.Addr().String(); !seen[vip] && s.untrack {
+		if vip := key.Addr.Addr().String(); !seen[vip] && (s.untrack || key.Protocol == table.UDP) {
 			seen[vip] = true
 			add(&early, vip+": untrack ICMP for the path MTU", matchAddress(key), matchTooBig(family), untrack)
 		}

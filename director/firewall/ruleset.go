@@ -23,6 +23,10 @@ type ruleset struct {
 	chains []*chain // the base chains, by priority
 	tracks bool     // a rule uses connection tracking, so the kernel tracks all packets
 	helped bool     // the kernel also has our own table
+
+	// quick is for the daemon. Named sets of addresses count as unknown, because lists of
+	// blocked clients are large and change often, and only a few real servers are tried.
+	quick bool
 }
 
 // filterTable is a table of nftables or of iptables-legacy.
@@ -319,11 +323,9 @@ func (c *chain) format() Format {
 	return Nftables
 }
 
-// readRuleset reads the firewall. With allSets false, it treats named sets of addresses
-// as unknown, because lists of blocked clients are large and change often.
-func readRuleset(allSets bool) (*ruleset, error) {
-	rs := &ruleset{}
-	if err := rs.readNftables(allSets); err != nil {
+func readRuleset(quick bool) (*ruleset, error) {
+	rs := &ruleset{quick: quick}
+	if err := rs.readNftables(); err != nil {
 		return nil, err
 	}
 	if err := rs.readLegacy(); err != nil {
