@@ -1,57 +1,16 @@
 // Package host reads and changes settings of Linux, for directors and real servers: sysctls, kernel modules (modprobe)
 // and network interfaces. network.go also decides which changes wake a director; socket.go is for single packets.
-// file.go replaces files so that a crash leaves the old or the new one, and reads them where other users can write.
+// file.go replaces files so that a crash leaves the old or the new one; read_file.go reads files that others name
+// or can replace, and writers.go finds out who those are.
 package host
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 )
-
-// OpenRegular opens a regular file for reading. It refuses everything else that
-// can be at that path, such as a symbolic link or a named pipe, at which an
-// ordinary open waits forever.
-func OpenRegular(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	if errors.Is(err, syscall.ELOOP) {
-		return nil, fmt.Errorf("%s is a symbolic link, not a regular file", path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is not a regular file", path)
-	}
-	if err != nil {
-		_ = f.Close()
-		return nil, err
-	}
-	return f, nil
-}
-
-// ReadOwned reads a regular file that belongs to one of the given user IDs.
-func ReadOwned(path string, owners ...int) ([]byte, error) {
-	f, err := OpenRegular(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if uid, _ := Owner(info); !slices.Contains(owners, uid) {
-		return nil, fmt.Errorf("%s belongs to user ID %d, whose files are not accepted here", path, uid)
-	}
-	return io.ReadAll(f)
-}
 
 // Owner returns the user ID and the group ID of a file.
 func Owner(info fs.FileInfo) (uid, gid int) {

@@ -20,6 +20,8 @@ func TestReadOwned(t *testing.T) {
 	}{
 		{"own file", func(path string) error { return os.WriteFile(path, []byte("text"), 0o600) }, []int{self}, ""},
 		{"file of another user", func(path string) error { return os.WriteFile(path, []byte("text"), 0o600) }, []int{self + 1}, "belongs to user ID"},
+		{"writable for the group", func(path string) error { return WriteFile(path, nil, 0o664) }, []int{self}, "chmod go-w"},
+		{"writable for others", func(path string) error { return WriteFile(path, nil, 0o646) }, []int{self}, "chmod go-w"},
 		{"symbolic link", func(path string) error { return os.Symlink("/etc/passwd", path) }, []int{0, self}, "symbolic link"},
 		{"named pipe", func(path string) error { return syscall.Mkfifo(path, 0o600) }, []int{self}, "not a regular file"},
 		{"directory", func(path string) error { return os.Mkdir(path, 0o700) }, []int{self}, "not a regular file"},
@@ -67,11 +69,11 @@ func TestWriteFile(t *testing.T) {
 			if err := WriteFile(path, []byte("text"), 0o666); err != nil { // no umask leaves all of these bits
 				t.Fatal(err)
 			}
-			text, err := ReadOwned(path, os.Geteuid())
+			text, err := os.ReadFile(path)
 			if err != nil || string(text) != "text" {
 				t.Errorf("%q, %v", text, err)
 			}
-			if info, err := os.Stat(path); err != nil || info.Mode() != 0o666 {
+			if info, err := os.Lstat(path); err != nil || info.Mode() != 0o666 {
 				t.Errorf("mode %v, %v", info.Mode(), err)
 			}
 			if list, err := os.ReadDir(filepath.Dir(path)); err != nil || len(list) != 1 {
