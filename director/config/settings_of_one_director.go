@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -23,65 +24,92 @@ var ownSettings = map[string][]string{
 // its table.
 type ownPlace struct{ table, group, key string }
 
-// ownPlaces returns the lines of a director's own settings and of the headers
-// of their tables.
-func ownPlaces(text string) (map[ownPlace]int, error) {
-	tree, text, problems := parse(text)
+// ownParts is what a file has of a director's own settings.
+type ownParts struct {
+	lines  map[ownPlace]int // of the settings and of the headers of their tables
+	values map[ownPlace]any
+}
+
+// parseAlone reads the TOML of one file as the loader does, and accepts no mistake.
+func parseAlone(name string, text []byte) (map[string]any, *position, Errors) {
+	r := newDiagnostics(name, nil)
+	tree, root := r.parse(text, 0)
+	return tree, root, r.allErrors()
+}
+
+// ownPlaces finds a director's own settings. With whole, each must end on the line where it begins.
+func ownPlaces(text []byte, whole bool) (ownParts, Errors) {
+	tree, root, problems := parseAlone("", text)
 	if len(problems) > 0 {
-		return nil, Errors(problems)
+		return ownParts{}, problems
 	}
-	lines, places := strings.Split(text, "\n"), map[ownPlace]int{}
-	add := func(at ownPlace, table *position, keys ...string) error {
-		if table == nil {
-			return nil
-		}
-		if strings.HasPrefix(strings.TrimSpace(lines[table.line-1]), "[") {
-			places[at] = table.line
+	lines := strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	own := ownParts{map[ownPlace]int{}, map[ownPlace]any{}}
+	add := func(at ownPlace, table *position, values map[string]any, keys ...string) {
+		if table != nil && strings.HasPrefix(strings.TrimSpace(lines[table.line-1]), "[") {
+			own.lines[at] = table.line
 		}
 		for _, key := range keys {
-			n := table.get(key)
-			if n == nil {
+			value, ok := values[key]
+			if !ok {
 				continue
 			}
-			if name, _, _ := strings.Cut(lines[n.line-1], "="); strings.TrimSpace(name) != key {
-				return Errors{{Line: n.line, Text: fmt.Sprintf("%s belongs to one director; write it on a line of its own below %s, so that the others can keep theirs", key, header(at.table))}}
+			n := max(table.lineOf(key), 1)
+			if name, _, _ := strings.Cut(lines[n-1], "="); strings.TrimSpace(name) != key || whole && !valid(lines[n-1]+"\n") {
+				const format = "%s belongs to one director; write it on a line of its own below %s, with its whole value, " +
+					"so that the others can keep theirs"
+				problems = append(problems, Problem{Line: n, Text: fmt.Sprintf(format, key, header(at.table))})
 			}
-			places[ownPlace{at.table, at.group, key}] = n.line
+			place := ownPlace{at.table, at.group, key}
+			own.lines[place], own.values[place] = n, value
 		}
-		return nil
 	}
-	root := index(text)
-	for table, keys := range ownSettings {
-		n := root
+	for _, table := range slices.Sorted(maps.Keys(ownSettings)) {
+		n, values := root, tree
 		for part := range strings.SplitSeq(table, ".") {
 			n = n.get(part)
+			values, _ = values[part].(map[string]any)
 		}
-		if err := add(ownPlace{table: table}, n, keys...); err != nil {
-			return nil, err
-		}
+		add(ownPlace{table: table}, n, values, ownSettings[table]...)
 	}
 	for i, group := range tablesOf(tree["group"]) {
 		table, _ := group.(map[string]any)
 		name, _ := table["name"].(string)
-		if err := add(ownPlace{table: "group", group: name}, root.get("group").item(i), "priority"); err != nil {
-			return nil, err
-		}
+		add(ownPlace{table: "group", group: name}, root.get("group").item(i), table, "priority")
 	}
-	return places, nil
+	if len(problems) > 0 {
+		return ownParts{}, problems
+	}
+	return own, nil
 }
 
 // KeepOwnSettings returns the text of a file that another director sent, with
 // this director's own settings from its present file. lines has the line in
-// sent for each line of the result, or 0.
+// sent for each line of the result, or 0. Mistakes in sent are of type Errors.
 func KeepOwnSettings(present, sent []byte) (text []byte, lines []int, err error) {
-	mine, err := ownPlaces(string(present))
-	if err != nil {
-		return nil, nil, err
+	mine, problems := ownPlaces(present, true)
+	if len(problems) > 0 {
+		return nil, nil, fmt.Errorf("line %d of this director's present file: %s", problems[0].Line, problems[0].Text)
 	}
-	theirs, err := ownPlaces(string(sent))
-	if err != nil {
-		return nil, nil, err
+	theirs, problems := ownPlaces(sent, true)
+	if len(problems) > 0 {
+		return nil, nil, problems
 	}
+	text, lines = replaceLines(present, sent, mine.lines, theirs.lines)
+	// A line can look like a setting and be part of something else, so only the result tells.
+	kept, problems := ownPlaces(text, true)
+	maps.DeleteFunc(mine.values, func(at ownPlace, _ any) bool { // a group may be removed
+		return at.group != "" && theirs.lines[ownPlace{table: at.table, group: at.group}] == 0
+	})
+	if len(problems) > 0 || !reflect.DeepEqual(kept.values, mine.values) {
+		return nil, nil, Errors{{Text: "this director can't keep its own settings in this file; " +
+			"write [cluster], [cluster.sync], [[group]], [director] and [http] as headers, with one key on each line"}}
+	}
+	return text, lines, nil
+}
+
+// replaceLines returns sent with the lines mine of present instead of its lines theirs.
+func replaceLines(present, sent []byte, mine, theirs map[ownPlace]int) (text []byte, lines []int) {
 	presentLines := strings.Split(string(present), "\n")
 	instead, after, end := map[int]string{}, map[int][]string{}, map[string][]string{}
 	for at, line := range theirs {
@@ -122,15 +150,16 @@ func KeepOwnSettings(present, sent []byte) (text []byte, lines []int, err error)
 		add(0, "["+table+"]")
 		add(0, end[table]...)
 	}
-	return []byte(strings.Join(out, "\n") + "\n"), lines, nil
+	return []byte(strings.Join(out, "\n") + "\n"), lines
 }
 
 // SharedHash identifies the part of a file that all directors can share: it is
 // equal for files that differ only in the directors' own settings.
 func SharedHash(text []byte) string {
-	places, _ := ownPlaces(withoutTables(string(text), func(int, string) bool { return true })) // a file with errors is never sent
+	short := withoutTables(string(text), func(int, string) bool { return true })
+	places, _ := ownPlaces([]byte(short), false) // a file with errors is never sent
 	own := map[int]bool{}
-	for _, line := range places {
+	for _, line := range places.lines {
 		own[line] = true
 	}
 	sum := sha256.New()

@@ -2,6 +2,7 @@ package reload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,7 @@ func (r *Reloader) publish(change func(*State)) {
 // checkedFile is a new file after Check.
 type checkedFile struct {
 	cfg    *config.Config
+	basis  string // hash of the running files that it was checked against
 	change string
 	at     time.Time
 }
@@ -107,26 +109,26 @@ func (r *Reloader) check(s Step, a *Result) error {
 	}
 	text, lines, err := r.localText(s)
 	if err != nil {
-		return err
+		return s.placeAll(err, r.o.File, nil)
+	}
+	if err := r.guard(s, text); err != nil {
+		return s.placeAll(err, r.o.File, lines)
 	}
 	cfg, warnings, err := config.LoadText(r.o.File, text, r.running)
 	for _, w := range warnings {
-		a.Warnings = append(a.Warnings, config.Warning(s.place(config.Problem(w), r.o.File, lines)).String())
+		a.Warnings = append(a.Warnings, s.place(w, r.o.File, lines).String())
 	}
-	if problems, ok := errors.AsType[config.Errors](err); ok {
-		for i, p := range problems {
-			problems[i] = s.place(p, r.o.File, lines)
-		}
-		return problems
+	if err != nil {
+		return s.placeAll(err, r.o.File, lines)
 	}
-	if err := errors.Join(err, r.allowed(s, cfg), r.emptied(cfg)); err != nil {
+	if err := errors.Join(r.allowed(s, cfg), r.emptied(cfg)); err != nil {
 		return err
 	}
 	path := target(r.o.File)
 	if err := write(path+checkedSuffix, text, path); err != nil {
 		return err
 	}
-	r.checked = &checkedFile{cfg, s.Change, time.Now()}
+	r.checked = &checkedFile{cfg, r.running.Hash, s.Change, time.Now()}
 	a.Changes = config.Diff(r.running, cfg)
 	return nil
 }
@@ -161,6 +163,30 @@ func (s Step) place(p config.Problem, file string, lines []int) config.Problem {
 	return p
 }
 
+// placeAll does the same for each problem in err. One without a file is in the text that was sent.
+func (s Step) placeAll(err error, file string, lines []int) error {
+	problems, _ := errors.AsType[config.Errors](err)
+	for i, p := range problems {
+		p.File = cmp.Or(p.File, file)
+		problems[i] = s.place(p, file, lines)
+	}
+	return err
+}
+
+// guard says why a text from another director must not even be loaded.
+func (r *Reloader) guard(s Step, text []byte) error {
+	if s.From == "" {
+		return nil
+	}
+	if c := r.running.Cluster; c.KeyFile == "" && !c.Listen.Addr().IsLoopback() {
+		return errors.New("without a cluster key, any machine could change this director's file; create one with \"ipvsd cluster keygen\"")
+	}
+	if problems := config.NewPrivileges(r.running, text); len(problems) > 0 {
+		return problems
+	}
+	return nil
+}
+
 // allowed says why a valid file can't be used by all directors together.
 func (r *Reloader) allowed(s Step, cfg *config.Config) error {
 	old, now := r.running.Cluster, cfg.Cluster
@@ -171,8 +197,6 @@ func (r *Reloader) allowed(s Step, cfg *config.Config) error {
 		return fmt.Errorf("the files that %s includes have changed; load them on each director with \"ipvsd apply\" first", r.o.File)
 	case s.From == "":
 		return nil
-	case old.KeyFile == "" && !old.Listen.Addr().IsLoopback():
-		return errors.New("without a cluster key, any machine could change this director's file; create one with \"ipvsd cluster keygen\"")
 	case old.Name != now.Name || old.Listen != now.Listen || old.KeyFile != now.KeyFile || r.running.Director.StateDir != cfg.Director.StateDir:
 		return errors.New("the file would change the name, listen, key_file or state_dir of this director; change these in its own file")
 	}
@@ -180,9 +204,6 @@ func (r *Reloader) allowed(s Step, cfg *config.Config) error {
 		if _, err := net.InterfaceByName(v.Interface); v.Interface != "" && err != nil {
 			return fmt.Errorf("[[vip]] %s: this director has no interface %s; write interface in [cluster], where each director has its own", v.Address, v.Interface)
 		}
-	}
-	if problems := config.NewPrivileges(r.running, s.Text); len(problems) > 0 {
-		return problems
 	}
 	return nil
 }
@@ -192,6 +213,10 @@ func (r *Reloader) switchTo(ctx context.Context, s Step, a *Result) error {
 	next := r.checked
 	if next == nil || next.change != s.Change {
 		return errors.New("this director no longer has the checked file; was it restarted?")
+	}
+	if r.trial != nil || r.running.Hash != next.basis && r.running.Hash != next.cfg.Hash { // autoreload may have loaded the new file
+		r.dropChecked()
+		return errors.New("this director has loaded another file since it checked the new one; run \"ipvsd apply --all\" again")
 	}
 	r.checked = nil
 	path, before := target(r.o.File), r.running

@@ -106,6 +106,7 @@ func shorten(text string) string {
 		return text
 	}
 	rest := " … (the log of this director has the whole text)"
+	text = strings.ToValidUTF8(text[:min(len(text), maxError)], "")
 	for !fits(text + rest) {
 		_, size := utf8.DecodeLastRuneInString(text)
 		text = text[:len(text)-size]
