@@ -176,18 +176,29 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 	})
 }
 
+// dhcpServer starts dnsmasq on the client's host. Each of hosts is a client and its address, as in dnsmasq's --dhcp-host.
+func (f *farm) dhcpServer(hosts ...string) {
+	args := []string{
+		"dnsmasq", "-k", "-C", "/dev/null", "-p0", "-u", "root", "-x", filepath.Join(f.dir, "dnsmasq.pid"), "--no-ping",
+		"-l", filepath.Join(f.dir, "leases"), "-F", "192.168.0.110,192.168.0.120,1h", "--dhcp-authoritative",
+	}
+	for _, h := range hosts {
+		args = append(args, "-G", h)
+	}
+	f.client.Start(args...)
+}
+
+func (l *lb) dhclient(args ...string) *lab.Proc {
+	files := []string{"dhclient", "-4", "-d", "-pf", filepath.Join(l.dir, "dhclient.pid"), "-lf", filepath.Join(l.dir, "lease"), "eth0"}
+	return l.host.Start(append(files, args...)...)
+}
+
 // TestDHCPRestart restarts the real dhclient on the active director, and then the real systemd-networkd on the other.
 func TestDHCPRestart(t *testing.T) {
 	c := newCluster(t, 2)
 	one, two := c.lbs[0], c.lbs[1]
 	c.withOutside()
-	c.client.Start("dnsmasq", "-k", "-C", "/dev/null", "-p0", "-u", "root", "-x", filepath.Join(c.dir, "dnsmasq.pid"), "--no-ping",
-		"-l", filepath.Join(c.dir, "leases"), "-F", "192.168.0.110,192.168.0.120,1h", "--dhcp-authoritative",
-		"-G", one.host.MAC().String()+",192.168.0.111", "-G", two.host.MAC().String()+",192.168.0.112")
-	dhclient := func(args ...string) *lab.Proc {
-		files := []string{"dhclient", "-4", "-d", "-pf", filepath.Join(c.dir, "dhclient.pid"), "-lf", filepath.Join(c.dir, "lease"), "eth0"}
-		return one.host.Start(append(files, args...)...)
-	}
+	c.dhcpServer(one.host.MAC().String()+",192.168.0.111", two.host.MAC().String()+",192.168.0.112")
 	networkd := func() *lab.Proc { return two.host.Start("/lib/systemd/systemd-networkd") }
 	leased := func(l *lb, own string) {
 		t.Helper()
@@ -208,7 +219,7 @@ func TestDHCPRestart(t *testing.T) {
 	for _, l := range c.lbs {
 		ipBatch(l.host, "addr flush dev eth0 scope global")
 	}
-	client, manager := dhclient(), networkd()
+	client, manager := one.dhclient(), networkd()
 	t.Cleanup(func() { t.Logf("%s%s", client.Output(), manager.Output()) })
 	leased(one, "192.168.0.111")
 	leased(two, "192.168.0.112")
@@ -217,10 +228,10 @@ func TestDHCPRestart(t *testing.T) {
 	load := impatient(c.client, vip4)
 	time.Sleep(time.Second)
 	client.Kill()
-	if err := dhclient("-r").Wait(10 * time.Second); err != nil {
+	if err := one.dhclient("-r").Wait(10 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	client = dhclient()
+	client = one.dhclient()
 	leased(one, "192.168.0.111")
 	time.Sleep(3 * time.Second)
 	briefOutage(t, "dhclient", load, time.Second)

@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -25,9 +25,11 @@ var (
 
 // What TestSoak demands as long as a majority of the directors and one real server are healthy.
 const (
-	soakOutage      = 3 * time.Second // the longest time without any good answer
-	soakOutageOfTwo = 5 * time.Second // with a witness: 2.5 s for a director that receives nothing, then 2 s for a wiped table
-	soakTwoHolders  = 3 * time.Second // two directors that reach each other have the address
+	soakOutage      = 3 * time.Second  // the longest time without any good answer
+	soakOutageOfTwo = 5 * time.Second  // with a witness: 2.5 s for a director that receives nothing, then 2 s for a wiped table
+	soakTwoHolders  = 3 * time.Second  // two directors that reach each other have the address
+	soakGreen       = 15 * time.Second // clients get no answer, and `ipvsd status` has no problem
+	soakProcessor   = 0.10             // share of a round that a director spends on the processor
 )
 
 // soak is a cluster of directors and four real servers that suffers random
@@ -41,6 +43,10 @@ type soak struct {
 	cut     atomic.Bool // a director may be unreachable for the others
 	usage   map[string]float64
 	history []string
+
+	dhclients map[*lb]*lab.Proc
+	mu        sync.Mutex
+	unplugged *lb // has no interface
 }
 
 // soakReals are the addresses of the web nodes. 192.168.0.103 and .105 are taken.
@@ -194,7 +200,7 @@ func (s *soak) file(l *lb) string {
 	for _, a := range soakReals {
 		reals = append(reals, fmt.Sprintf("address = %q", a))
 	}
-	return text + quick(`scheduler = "rr"`, reals...)
+	return text + "[[vip]]\naddress = \"" + vip4 + "/24\"\ninterface = \"eth0\"\n" + quick(`scheduler = "rr"`, reals...)
 }
 
 // TestSoak hurts a cluster under traffic in random ways, one after the other and
@@ -225,20 +231,57 @@ func newSoak(t *testing.T) *soak {
 		}
 		l.host.Run("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", l.state())
 	}
+	s.startDHCP()
 	s.startWith(func(i int) string { return s.file(s.lbs[i]) })
+	for _, l := range s.lbs {
+		s.startFirewall(l)
+	}
 	s.load = s.client.Load("http://"+vip4+"/", lab.Every(50*time.Millisecond))
 	s.loads = append(s.loads, s.load)
 	return s
 }
 
-// round hurts up to four things at random moments, heals them, and waits until
-// all is well.
+// round hurts the cluster, heals it, and waits until all is well.
 func (s *soak) round(r *rand.Rand) {
-	began := time.Now()
-	stop := make(chan struct{})
-	twoHolders := make(chan time.Duration)
+	began, used := time.Now(), s.processorTimes()
+	stop, healing := make(chan struct{}), make(chan struct{})
+	twoHolders, asked := make(chan time.Duration), make(chan int)
 	go func() { twoHolders <- s.watchHolders(stop) }()
+	go func() { asked <- s.watchStatus(healing) }()
 
+	hidden := r.IntN(8) == 0
+	if hidden {
+		f := hiddenFaults[r.IntN(len(hiddenFaults))]
+		s.history = append(s.history, fmt.Sprintf("%8.3f s  %s", 0.0, f.name))
+		heal := f.hurt(s, r)
+		time.Sleep(soakGreen + 3*time.Second)
+		close(healing) // an answer after the end of the fault may be green
+		if <-asked == 0 {
+			s.t.Errorf("clients didn't fail for %v, so the status was never asked", soakGreen)
+		}
+		heal()
+	} else {
+		s.hurtAndHeal(r, began)
+		close(healing)
+		<-asked
+	}
+	s.cut.Store(false)
+	s.recovered()
+	close(stop)
+	if d := <-twoHolders; d > soakTwoHolders {
+		s.t.Errorf("two directors had the address for %v", d)
+	}
+	report := s.load.Between(began, time.Now())
+	s.t.Logf("%s\n%v", strings.Join(s.history, "\n"), report)
+	if d := report.Outage.Duration(); !hidden && (d > soakOutage && len(s.lbs) > 2 || d > soakOutageOfTwo) {
+		s.t.Errorf("no client was served for %v", d)
+	}
+	s.watchProcessor(used, time.Since(began))
+	s.leaks()
+}
+
+// hurtAndHeal hurts up to four things at random moments, and heals them.
+func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 	var heals []func()
 	hurt := func(what string, f func() func()) {
 		time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
@@ -251,9 +294,9 @@ func (s *soak) round(r *rand.Rand) {
 	}
 	order := r.Perm(len(s.lbs))
 	if r.IntN(4) > 0 {
-		l, faults := s.lbs[order[0]], processFaults
+		l, faults := s.lbs[order[0]], slices.Concat(processFaults, neighborFaults)
 		if l != s.lbs[len(s.lbs)-1] {
-			faults = slices.Concat(directorFaults, processFaults)
+			faults = slices.Concat(directorFaults, faults)
 		}
 		f := faults[r.IntN(len(faults))]
 		hurt(l.name+": "+f.name, func() func() { return f.hurt(s, r, l) })
@@ -282,18 +325,6 @@ func (s *soak) round(r *rand.Rand) {
 		heals[i]()
 		time.Sleep(time.Duration(r.IntN(1000)) * time.Millisecond)
 	}
-	s.cut.Store(false)
-	s.recovered()
-	close(stop)
-	if d := <-twoHolders; d > soakTwoHolders {
-		s.t.Errorf("two directors had the address for %v", d)
-	}
-	report := s.load.Between(began, time.Now())
-	s.t.Logf("%s\n%v", strings.Join(s.history, "\n"), report)
-	if d := report.Outage.Duration(); d > soakOutage && len(s.lbs) > 2 || d > soakOutageOfTwo {
-		s.t.Errorf("no client was served for %v", d)
-	}
-	s.leaks()
 }
 
 // operate drains a real server, or enables it again if it is drained.
@@ -337,56 +368,4 @@ func (s *soak) recovered() {
 	})
 	s.history = append(s.history, fmt.Sprintf("            well after %v", time.Since(start).Round(100*time.Millisecond)))
 	s.served("after the round")
-}
-
-// watchHolders returns for how long at most two directors had the address while
-// they could reach each other.
-func (s *soak) watchHolders(stop chan struct{}) (longest time.Duration) {
-	var began time.Time
-	for {
-		select {
-		case <-stop:
-			return longest
-		case <-time.After(250 * time.Millisecond):
-		}
-		n := 0
-		for _, l := range s.lbs {
-			if l.holds(s.places[0]) {
-				n++
-			}
-		}
-		if n < 2 || s.cut.Load() {
-			began = time.Time{}
-			continue
-		}
-		if began.IsZero() {
-			began = time.Now()
-		}
-		longest = max(longest, time.Since(began))
-	}
-}
-
-// leaks compares what the last director's process uses with its use after the first round.
-func (s *soak) leaks() {
-	l := s.lbs[len(s.lbs)-1]
-	for line := range strings.Lines(l.host.Run("curl", "-sf", "http://127.0.0.1:9117/metrics")) {
-		name, text, _ := strings.Cut(strings.TrimSpace(line), " ")
-		allowed, known := map[string]float64{"go_goroutines": 20, "process_open_fds": 20, "go_memstats_heap_inuse_bytes": 20e6}[name]
-		if !known {
-			continue
-		}
-		value, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			s.t.Errorf("%s: %v", name, err)
-		}
-		first, ok := s.usage[name]
-		if !ok {
-			s.usage[name] = value
-		} else if value > first+allowed {
-			s.t.Errorf("%s: %s grew from %v to %v", l.name, name, first, value)
-		}
-	}
-	if len(s.usage) != 3 {
-		s.t.Errorf("%s: metrics are missing, it has only %v", l.name, s.usage)
-	}
 }
