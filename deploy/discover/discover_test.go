@@ -3,6 +3,7 @@ package discover
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -194,5 +195,66 @@ func TestFile(t *testing.T) {
 func TestShellcheck(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "shellcheck", "discover").CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// TestUntrustedSettings: the script refuses settings that another user can change, before it runs any program with them.
+func TestUntrustedSettings(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to give files to another user")
+	}
+	server, _, _ := orchestrators(t, map[string]string{"/v1/service/web": nomadService})
+	for change, want := range map[string]string{
+		"true":                          "",
+		"mv a/b c; ln -s ../c a/b":      "",
+		"chmod 1777 a":                  "",
+		"chown 65534 a/b/web.conf":      "web.conf belongs to user ID 65534",
+		"chown 65534 a/b":               "b belongs to user ID 65534",
+		"chown 65534 a":                 "a belongs to user ID 65534",
+		"chmod 620 a/b/web.conf":        "other users can write",
+		"chmod 1775 a/b":                "other users can write",
+		"chmod 757 a":                   "other users can write",
+		"rm a/b/web.conf":               "can't be read",
+		"cd a/b; rm *; mkfifo web.conf": "can't be read",
+		"cd a/b; ln -sf loop web.conf; ln -s web.conf loop": "too many",
+		"mkdir -m 777 c; mv a/b c; ln -s $PWD/c/b a/b":      "other users can write",
+		"mv a/b c; ln -s ../c a/b; chown -h 65534 a/b":      "belongs to user ID 65534",
+	} {
+		dir := t.TempDir()
+		prepare := exec.CommandContext(t.Context(), "sh", "-ec", `umask 022; mkdir -p a/b; echo "$0" >a/b/web.conf; `+change,
+			"source=nomad\nservice=web\napi="+server.URL)
+		prepare.Dir = dir
+		if out, err := prepare.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", change, err, out)
+		}
+		out, err := exec.CommandContext(t.Context(), "./discover", dir+"/a/b/web.conf").CombinedOutput()
+		if (err == nil) != (want == "") || !strings.Contains(string(out), want) {
+			t.Errorf("after %s: %v, want %q\n%s", change, err, want, out)
+		}
+	}
+}
+
+// TestSettingsAreNoOptions: no setting makes curl read or write a file.
+func TestSettingsAreNoOptions(t *testing.T) {
+	server, socket, env := orchestrators(t, map[string]string{"/v1/service/web": nomadService})
+	dir := t.TempDir()
+	marker := filepath.Join(dir, "marker")
+	for name, text := range map[string]string{"web": "url=" + server.URL + "/v1/service/web\noutput=" + marker, "list": nomadService} {
+		if err := errors.Join(os.MkdirAll(dir+"/v1/service", 0o700), os.WriteFile(dir+"/v1/service/"+name, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, settings := range []string{
+		"source=nomad\nservice=web\napi=-K" + dir,
+		"source=nomad\nservice=list\napi=file://" + dir,
+		"source=docker\nport=--help",
+		"source=aws\ngroup=file://" + marker,
+	} {
+		cmd := exec.CommandContext(t.Context(), "./discover", write(t, settings+"\n"+socket))
+		cmd.Env = env
+		out, err := cmd.CombinedOutput()
+		if _, missing := os.Stat(marker); err == nil || missing == nil || strings.Contains(string(out), "10.0.0.5") {
+			t.Errorf("%q: %v; marker: %v\n%s", settings, err, missing, out)
+		}
 	}
 }
