@@ -75,15 +75,10 @@ func readKeyFile(path string) (kf keyFile, warnings []string, err error) {
 }
 
 func readSmall(path, cure string) (string, os.FileMode, error) {
-	var data []byte
-	info, err := os.Stat(path)
-	if err == nil {
-		if !info.Mode().IsRegular() || info.Size() > maxKeyFile {
-			return "", 0, fmt.Errorf("%s: not a file, or too long for a key file; %s", path, cure)
-		}
-		data, err = os.ReadFile(path)
-	}
+	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxKeyFile})
 	switch {
+	case errors.Is(err, host.ErrNotRegular), errors.Is(err, host.ErrTooLarge):
+		return "", 0, fmt.Errorf("%s: not a file, or too long for a key file; %s", path, cure)
 	case errors.Is(err, os.ErrNotExist):
 		return "", 0, fmt.Errorf("%s: no such key file; %s", path, cure)
 	case errors.Is(err, os.ErrPermission):
@@ -91,7 +86,7 @@ func readSmall(path, cure string) (string, os.FileMode, error) {
 	case err != nil:
 		return "", 0, fmt.Errorf("key file: %v", err)
 	}
-	return string(data), info.Mode(), nil
+	return string(f.Data), f.Info.Mode(), nil
 }
 
 func (f keyFile) find(fingerprint string) (Key, bool) {
@@ -102,8 +97,8 @@ func (f keyFile) find(fingerprint string) (Key, bool) {
 	return f.keys[i], true
 }
 
-// write replaces the file atomically, readable by its owner only: after a
-// crash, either the old or the new file exists. If path is a symbolic link, its
+// write replaces the file, readable by its owner only: after a crash, the
+// director starts with the old or the new file. If path is a symbolic link, its
 // target is replaced.
 func (f keyFile) write(path string) (err error) {
 	defer func() {
@@ -111,15 +106,13 @@ func (f keyFile) write(path string) (err error) {
 			cure := ""
 			if errors.Is(err, syscall.EROFS) {
 				cure = "; systemd makes its directory read-only: add it to ReadWritePaths of ipvsd.service"
+			} else if errors.Is(err, syscall.EPERM) {
+				cure = "; its owner must be the user that the director runs as: chown ipvsd " + path
 			}
 			err = fmt.Errorf("write key file: %v%s", err, cure)
 		}
 	}()
 	if path, err = filepath.EvalSymlinks(path); err != nil {
-		return err
-	}
-	info, err := os.Stat(path)
-	if err != nil {
 		return err
 	}
 	lines := slices.Clone(f.comments)
@@ -129,9 +122,5 @@ func (f keyFile) write(path string) (err error) {
 	for _, k := range f.keys {
 		lines = append(lines, k.line())
 	}
-	uid, gid := host.Owner(info)
-	if os.Geteuid() != 0 {
-		gid = -1 // only root can set any group, and only the owner can read the file
-	}
-	return host.WriteFileAs(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600, uid, gid)
+	return host.Rewrite(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }

@@ -77,6 +77,13 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	}
 	rand.Reader = host.Random{Reader: rand.Reader} // memberlist reads 12 bytes for each packet
 	relaxTimers()
+	repaired, err := host.FinishRewrites()
+	if len(repaired) > 0 {
+		log.Warn("completed files whose writing was interrupted", "files", repaired)
+	}
+	if err != nil {
+		log.Error("can't complete a file whose writing was interrupted", "err", err)
+	}
 	reload.ExpireTrial(o.file, time.Now(), log)
 	cfg, warnings, unusable := config.Load(o.file)
 	if _, err := e.report(cfg, warnings, unusable); cfg == nil {

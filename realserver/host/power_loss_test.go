@@ -20,6 +20,9 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
+	if path := os.Getenv(rewriteVar); path != "" {
+		os.Exit(rewriteAsNobody(path))
+	}
 	os.Exit(m.Run())
 }
 
