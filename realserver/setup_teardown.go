@@ -15,8 +15,21 @@ import (
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
-// RecordFile is the default path of the record.
+// RecordFile is the default path of the record. It stands for the result of [DefaultRecord].
 const RecordFile = "/var/lib/ipvsd/realserver.json"
+
+// packagedRecord is in a directory of root that the Debian package creates, because it gives that of RecordFile to the
+// director's user.
+const packagedRecord = "/var/lib/ipvsd-realserver/realserver.json"
+
+// DefaultRecord returns where the node with the given root folder keeps its record: in /var/lib/ipvsd-realserver if that
+// directory exists, and otherwise in [RecordFile].
+func DefaultRecord(root string) string {
+	if exists(root, filepath.Dir(packagedRecord)) {
+		return packagedRecord
+	}
+	return RecordFile
+}
 
 // Node is a real server. All methods can be repeated; they skip what is already done.
 type Node struct {
@@ -56,7 +69,15 @@ func (n *Node) read() (State, error) {
 
 func (n *Node) printf(format string, args ...any) { fmt.Fprintf(n.Out, format+"\n", args...) }
 
-func (n *Node) recordPath() string { return filepath.Join(n.Root, n.RecordFile) }
+// record returns the path of the record below Root.
+func (n *Node) record() string {
+	if n.RecordFile == RecordFile {
+		return DefaultRecord(n.Root)
+	}
+	return n.RecordFile
+}
+
+func (n *Node) recordPath() string { return filepath.Join(n.Root, n.record()) }
 
 // Setup adds more to the recorded goal and applies it. An empty goal repairs the setup.
 func (n *Node) Setup(more Goal) error {
@@ -129,7 +150,7 @@ func (n *Node) apply(steps []Step) error {
 		if err != nil {
 			return fmt.Errorf("%w\n%d of %d steps are done, and %s has a record of them: "+
 				"fix the cause and run the command again, or undo them with `ipvsd realserver teardown`",
-				err, i, len(steps), n.RecordFile)
+				err, i, len(steps), n.record())
 		}
 		n.printf("%s", s)
 	}
@@ -195,8 +216,8 @@ func (n *Node) summary(have State, rec Record, steps []Step, why string) {
 
 // Teardown restores the state before the first setup.
 func (n *Node) Teardown() error {
-	if !exists(n.Root, n.RecordFile) {
-		n.printf("nothing to undo: no setup is recorded in %s", n.RecordFile)
+	if !exists(n.Root, n.record()) {
+		n.printf("nothing to undo: no setup is recorded in %s", n.record())
 		return nil
 	}
 	return n.locked(func(rec Record, have State) error {

@@ -56,7 +56,7 @@ func (n *Node) Status(asked Goal) (Report, error) {
 	if goal.empty() {
 		none := Check(State{}, goal, nil)
 		none.Missing = append(none.Missing, Finding{
-			What: "nothing is set up on this node: there is no " + n.RecordFile,
+			What: "nothing is set up on this node: there is no " + n.record(),
 			Cure: "ipvsd realserver setup --vip ADDR",
 		})
 		return none, nil
@@ -71,7 +71,7 @@ func (n *Node) Status(asked Goal) (Report, error) {
 	}
 	r := Check(have, goal, sockets)
 	if !rec.Exists() {
-		r.Notes = append(r.Notes, Finding{What: "ipvsd did not set this node up: there is no " + n.RecordFile})
+		r.Notes = append(r.Notes, Finding{What: "ipvsd did not set this node up: there is no " + n.record()})
 	}
 	if err := n.checkFiles(have, rec, &r); err != nil {
 		return Report{}, err

@@ -80,7 +80,7 @@ func with[T comparable](list []T, item T) []T {
 }
 
 // loadRecord reads the record; a missing file is an empty record. Root acts on the
-// record, but the director's user can write to its directory. Therefore the file must
+// record, but without the package, the director's user may own its directory. Therefore the file must
 // belong to root or to the current user, and may contain only what setup writes.
 func loadRecord(path string) (Record, error) {
 	data, err := host.ReadOwned(path, 0, os.Geteuid())
