@@ -34,7 +34,7 @@ type Sources struct {
 }
 
 // ThisMachine has the sources outside of tests.
-var ThisMachine = Sources{Proc: "/proc", Modules: "/lib/modules", Record: realserver.RecordFile}
+var ThisMachine = Sources{Proc: "/proc", Modules: "/lib/modules", Record: realserver.DefaultRecord("")}
 
 func (s Sources) procSys() string { return filepath.Join(s.Proc, "sys") }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Request is the request of `ipvsd apply`, `confirm` and `rollback`.
@@ -398,8 +399,8 @@ func (w *fileWatch) content() string {
 	}
 	if stat.String() != w.stat {
 		for _, file := range files {
-			b, err := os.ReadFile(file)
-			fmt.Fprintf(&hashes, "%s %x %v\n", file, sha256.Sum256(b), err)
+			f, err := host.ReadFile(file, host.ReadOptions{Limit: maxFile})
+			fmt.Fprintf(&hashes, "%s %x %v\n", file, sha256.Sum256(f.Data), err)
 		}
 		w.stat, w.hashes = stat.String(), hashes.String()
 	}

@@ -125,7 +125,7 @@ func (r *Reloader) check(s Step, a *Result) error {
 		return err
 	}
 	path := target(r.o.File)
-	if err := write(path+checkedSuffix, text, path); err != nil {
+	if err := write(path, checkedSuffix, text); err != nil {
 		return err
 	}
 	r.checked = &checkedFile{cfg, r.running.Hash, s.Change, time.Now()}
@@ -225,8 +225,8 @@ func (r *Reloader) switchTo(ctx context.Context, s Step, a *Result) error {
 		return err
 	}
 	// After a crash at this point, the trial is one of the previous file.
-	if err := os.Rename(path+checkedSuffix, path); err != nil {
-		return errors.Join(explained(err, path), endTrial(r.o.File))
+	if err := promote(path, checkedSuffix); err != nil {
+		return errors.Join(err, endTrial(r.o.File))
 	}
 	r.setTrial(t)
 	why := "apply --all by " + s.By
@@ -282,5 +282,5 @@ func (r *Reloader) giveUp(ctx context.Context, s Step) error {
 
 func (r *Reloader) dropChecked() {
 	r.checked = nil
-	_ = os.Remove(target(r.o.File) + checkedSuffix) // a later one replaces it
+	_ = os.Remove(side(target(r.o.File), checkedSuffix)) // a later one replaces it
 }

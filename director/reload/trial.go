@@ -1,6 +1,7 @@
 package reload
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -23,8 +26,9 @@ import (
 //	FILE.rejected    after a failed trial: the file that was on trial
 //	FILE.checked     a file that all directors will use together, until they do
 //
-// Other users may be able to create files beside FILE, such as the members of the group ipvsd in /etc/ipvsd. Therefore
-// only regular files that belong to this process's user or to FILE's owner count.
+// If the director may not create files there, as in /etc/ipvsd, they are in its state directory ([host.SidePath]).
+// Other users may be able to create files beside FILE. Therefore only regular files that belong to this process's user
+// or to FILE's owner count.
 type trial struct {
 	Deadline time.Time `json:"deadline"`         // when the previous file is restored
 	By       string    `json:"by"`               // who started it
@@ -36,17 +40,19 @@ const (
 	trialSuffix     = ".trial"
 	rejectedSuffix  = ".rejected"
 	checkedSuffix   = ".checked"
+
+	maxFile = 64 << 20 // more than a configuration can have
 )
 
 // startTrial begins a trial of the current content of file; before is the previous
 // content. After a power failure, either the whole trial exists or none.
 func startTrial(file string, before []byte, t trial) error {
 	path := target(file)
-	if err := write(path+confirmedSuffix, before, path); err != nil {
+	if err := write(path, confirmedSuffix, before); err != nil {
 		return fmt.Errorf("begin the trial: keep the running file: %w", err)
 	}
 	if err := saveTrial(path, t); err != nil {
-		return errors.Join(err, os.Remove(path+confirmedSuffix))
+		return errors.Join(err, os.Remove(side(path, confirmedSuffix)))
 	}
 	return nil
 }
@@ -55,7 +61,7 @@ func saveTrial(file string, t trial) error {
 	path := target(file)
 	b, err := json.Marshal(t)
 	if err == nil {
-		err = write(path+trialSuffix, append(b, '\n'), path)
+		err = write(path, trialSuffix, append(b, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("begin the trial: %w", err)
@@ -73,7 +79,7 @@ func currentTrial(file string) (*trial, error) {
 	if err == nil {
 		_, err = readOwn(path, confirmedSuffix)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, remove(path + trialSuffix) // restoreConfirmed was interrupted after it had restored the file
+			return nil, remove(side(path, trialSuffix)) // restoreConfirmed was interrupted after it had restored the file
 		}
 	}
 	if err != nil {
@@ -81,7 +87,7 @@ func currentTrial(file string) (*trial, error) {
 	}
 	t := &trial{}
 	if err := json.Unmarshal(b, t); err != nil {
-		return nil, fmt.Errorf("read the trial: %s: %v; remove it to confirm the file as it is", path+trialSuffix, err)
+		return nil, fmt.Errorf("read the trial: %s: %v; remove it to confirm the file as it is", side(path, trialSuffix), err)
 	}
 	return t, nil
 }
@@ -92,7 +98,7 @@ func endTrial(file string) error {
 	if err != nil {
 		return fmt.Errorf("confirm: %v", err)
 	}
-	if err := errors.Join(remove(path+trialSuffix), remove(path+confirmedSuffix)); err != nil {
+	if err := errors.Join(remove(side(path, trialSuffix)), remove(side(path, confirmedSuffix))); err != nil {
 		return fmt.Errorf("confirm: %v", err)
 	}
 	return nil
@@ -102,21 +108,57 @@ func endTrial(file string) error {
 // that was on trial and returns its path.
 func restoreConfirmed(file string) (kept string, err error) {
 	path := target(file)
-	tried, err := os.ReadFile(path)
+	var confirmed []byte
+	onTrial, err := host.ReadFile(path, host.ReadOptions{Limit: maxFile})
+	tried := onTrial.Data
 	if err == nil {
-		_, err = readOwn(path, confirmedSuffix)
+		confirmed, err = readOwn(path, confirmedSuffix)
 	}
 	if err != nil {
 		return "", fmt.Errorf("roll back: %v", err)
 	}
-	if err := write(path+rejectedSuffix, tried, path); err != nil {
-		return "", fmt.Errorf("roll back: keep the unconfirmed file: %w", err)
+	kept = side(path, rejectedSuffix)
+	if !bytes.Equal(tried, confirmed) { // otherwise an interrupted rollback has kept it
+		if err := write(path, rejectedSuffix, tried); err != nil {
+			return "", fmt.Errorf("roll back: keep the unconfirmed file: %w", err)
+		}
+		// The package provides FILE.rejected, which the director can't create.
+		if beside := path + rejectedSuffix; beside != kept && overwrite(beside, tried) == nil {
+			kept = beside
+		}
 	}
-	if err := os.Rename(path+confirmedSuffix, path); err != nil {
-		return "", fmt.Errorf("roll back: %w", explained(err, path))
+	if err := promote(path, confirmedSuffix); err != nil {
+		return "", fmt.Errorf("roll back: %w", err)
 	}
-	return path + rejectedSuffix, remove(path + trialSuffix)
+	return kept, remove(side(path, trialSuffix))
 }
+
+// promote moves one of the files about path into its place.
+func promote(path, suffix string) error {
+	from := side(path, suffix)
+	if from == path+suffix {
+		return explained(os.Rename(from, path), path)
+	}
+	text, err := readOwn(path, suffix)
+	if err == nil {
+		err = overwrite(path, text)
+	}
+	if err != nil {
+		return explained(err, path)
+	}
+	return remove(from)
+}
+
+func overwrite(path string, content []byte) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	return host.Rewrite(path, content, info.Mode().Perm())
+}
+
+// side returns the name of one of the files about path.
+func side(path, suffix string) string { return host.SidePath(path) + suffix }
 
 // rejectedHash returns the hash of the shared part of the last rejected file, or "".
 func rejectedHash(file string) string {
@@ -136,14 +178,22 @@ func target(file string) string {
 	return file
 }
 
-// readOwn reads one of the files beside path, if its owner is trusted.
+// readOwn reads one of the files about path, if its owner is trusted.
 func readOwn(path, suffix string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
 	uid, _ := host.Owner(info)
-	return host.ReadOwned(path+suffix, os.Geteuid(), uid)
+	f, err := host.ReadFile(side(path, suffix), host.ReadOptions{Limit: maxFile, NoLink: true})
+	if err != nil {
+		return nil, err
+	}
+	// A copy has the mode of path, which may let a group write.
+	if owner, _ := host.Owner(f.Info); owner != uid && owner != os.Geteuid() || f.Info.Mode()&^info.Mode()&0o022 != 0 {
+		return nil, fmt.Errorf("%s is not accepted, because a user who can't write %s can write it", side(path, suffix), path)
+	}
+	return f.Data, nil
 }
 
 func remove(path string) error {
@@ -169,12 +219,19 @@ func explained(err error, path string) error {
 	return err
 }
 
-// write replaces a file atomically, with the owner and mode of the file like.
-func write(path string, content []byte, like string) error {
-	info, err := os.Stat(like)
+// write replaces one of the files about path atomically, with the owner and mode of path.
+func write(path, suffix string, content []byte) error {
+	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
 	uid, gid := host.Owner(info)
-	return explained(host.WriteFileAs(path, content, info.Mode().Perm(), uid, gid), like)
+	name, mode := side(path, suffix), info.Mode().Perm()
+	if name != path+suffix { // a copy that never takes the file's place
+		mode, gid = mode&0o700, -1
+		if err := unix.Access(path, unix.W_OK); errors.Is(err, syscall.EROFS) {
+			return explained(fmt.Errorf("%s: %w", path, err), path)
+		}
+	}
+	return explained(host.WriteFileAs(name, content, mode, uid, gid), path)
 }

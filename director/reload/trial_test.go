@@ -95,6 +95,24 @@ func TestBack(t *testing.T) {
 	}
 }
 
+// The copies of a file that its group may write have that mode, too.
+func TestGroupWritable(t *testing.T) {
+	file := newFile(t, "new")
+	if err := os.Chmod(file, 0o664); err != nil {
+		t.Fatal(err)
+	}
+	begin(t, file)
+	if running(t, file) == nil {
+		t.Error("not on trial")
+	}
+	if err := os.Chmod(file+".confirmed", 0o666); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := restoreConfirmed(file); err == nil {
+		t.Error("a file that everybody can write was restored")
+	}
+}
+
 // A link that points to the file goes on pointing to it.
 func TestLink(t *testing.T) {
 	file := newFile(t, "new")
@@ -143,7 +161,7 @@ func TestUnreadableNote(t *testing.T) {
 	}
 }
 
-// Members of the group ipvsd can create files in /etc/ipvsd. A named pipe there
+// Other users may be able to create files beside the file. A named pipe there
 // must not stop the director at its start.
 func TestNamedPipe(t *testing.T) {
 	for _, suffix := range []string{".trial", ".confirmed"} {
@@ -191,7 +209,7 @@ func TestFilesOfAnotherUser(t *testing.T) {
 	}
 }
 
-// The Debian package's director owns neither /etc/ipvsd nor a file that root
+// A director owns neither a sticky directory nor a file that root
 // wrote there, and may write beside it. A trial that couldn't be taken back
 // doesn't begin; once the file is the director's, it can be.
 func TestOwner(t *testing.T) {
@@ -207,6 +225,7 @@ func TestOwner(t *testing.T) {
 		}
 	}
 	begin := func() error { return startTrial(file, []byte("old"), trial{}) }
+	t.Setenv("STATE_DIRECTORY", dir)
 	as(t, nobody, begin, "needs write access to its directory")
 	if err := errors.Join(os.Chmod(dir, 0o775|fs.ModeSticky), os.Chown(dir, 0, nobody)); err != nil {
 		t.Fatal(err)
@@ -227,6 +246,37 @@ func TestOwner(t *testing.T) {
 	}, "")
 	if diff := cmp.Diff(map[string]string{"ipvsd.toml": "old", "ipvsd.toml.rejected": "new"}, files(t, file)); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// In a directory of root, as with the package, the trial is kept in the state directory and the file is overwritten.
+func TestDirectoryOfRoot(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const nobody = 65534
+	file, state := newFile(t, "new and longer"), t.TempDir()
+	t.Setenv("STATE_DIRECTORY", state)
+	dir := filepath.Dir(file)
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Chown(state, nobody, nobody)); err != nil {
+		t.Fatal(err)
+	}
+	begin := func() error { return startTrial(file, []byte("old"), trial{}) }
+	as(t, nobody, begin, "chown ipvsd:ipvsd "+file)
+	if err := errors.Join(os.Chown(file, nobody, 0), os.Chmod(file, 0o440)); err != nil {
+		t.Fatal(err)
+	}
+	as(t, nobody, begin, "")
+	var kept string
+	as(t, nobody, func() (err error) { kept, err = restoreConfirmed(file); return err }, "")
+	if diff := cmp.Diff(map[string]string{"ipvsd.toml": "old"}, files(t, file)); diff != "" {
+		t.Error(diff)
+	}
+	if diff := cmp.Diff(map[string]string{filepath.Base(kept): "new and longer"}, files(t, state+"/x")); diff != "" {
+		t.Error(diff)
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o440 {
+		t.Errorf("%v, %v", info, err)
 	}
 }
 

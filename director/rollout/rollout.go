@@ -136,7 +136,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	}
 	if a.Directors = c.all(ctx, reload.Switch, switchTrial, switchTimeout); failed(a.Directors) {
 		c.all(ctx, reload.Restore, 0, endTimeout)
-		a.Changes, a.Error = nil, fmt.Sprintf("apply --all: all directors go back to the previous file, within %v at the latest; the new one is kept as %s.rejected", switchTrial, r.o.File)
+		a.Changes, a.Error = nil, fmt.Sprintf("apply --all: all directors go back to the previous file, within %v at the latest; the new one is kept as %s.rejected", switchTrial, host.SidePath(r.o.File))
 		return a, nil
 	}
 	if q.Confirm > 0 {
