@@ -174,7 +174,9 @@ func (c *Core) lifetime() time.Duration {
 	if c.alone() {
 		return c.cfg.Timers.IsolationTimeout
 	}
-	return c.cfg.Timers.Lifetime
+	// Renewing many VIPs takes long, and must not keep the machine busy.
+	t := c.cfg.Timers
+	return min(t.Lifetime+c.addressTime().Truncate(time.Second), max(t.Lifetime, t.IsolationTimeout))
 }
 
 // fenceMargin is how long after the end of its lifetime the kernel may still

@@ -276,16 +276,16 @@ func onlyClaims(addrs []netip.Addr) []unix.SockFilter {
 	} else {
 		p = append(p, unix.SockFilter{Code: load | unix.BPF_W, K: 14}) // the sender's address
 	}
-	for _, a := range addrs[:min(len(addrs), maxFilter)] {
-		b := a.AsSlice()
-		p = append(p, unix.SockFilter{Code: equal, K: binary.BigEndian.Uint32(b[len(b)-4:]), Jf: 1}, allow)
-	}
 	if len(addrs) > maxFilter {
 		return append(p, allow)
+	}
+	for _, a := range addrs {
+		b := a.AsSlice()
+		p = append(p, unix.SockFilter{Code: equal, K: binary.BigEndian.Uint32(b[len(b)-4:]), Jf: 1}, allow)
 	}
 	return append(p, deny)
 }
 
-// maxFilter keeps the filter within the kernel's 4096 instructions. For more
-// addresses, it accepts all claims.
-const maxFilter = 2000
+// maxFilter keeps the filter within net.core.optmem_max, which is 20 KB before
+// Linux 6.9. For more addresses, it accepts all claims.
+const maxFilter = 256

@@ -151,4 +151,9 @@ func TestManyAddresses(t *testing.T) {
 		}
 	})
 	move("hard fault", two, one, func() { setTrack("254") })
+	for _, l := range r.lbs {
+		if out := l.proc.Output(); strings.Contains(out, "failed, retrying") || strings.Contains(out, "is slow") {
+			t.Errorf("%s has logged a failure", l.name)
+		}
+	}
 }
