@@ -48,6 +48,7 @@ func (w *neighborProbe) begin() {
 }
 
 func (w *neighborProbe) forget() {
+	w.proofs.since = 0
 	for i := range w.faces {
 		w.faces[i].pending, w.faces[i].silent = false, 0
 	}
@@ -132,6 +133,9 @@ func (g *group) answered(in Answered) {
 func (w *neighborProbe) record(face string, mac MAC, now time.Duration) {
 	for i := range w.faces {
 		if f := &w.faces[i]; f.name == face {
+			if w.proofs.since == 0 || f.silent >= quietAfter {
+				w.proofs.since = now
+			}
 			if f.silent > 0 {
 				f.streak = 0
 				w.proofs.loss.add(now)

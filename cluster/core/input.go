@@ -147,9 +147,11 @@ func (in AddressResult) apply(c *Core) {
 }
 
 func (in Witnessed) apply(c *Core) {
-	if in.Answered > 0 && c.noWitness() {
-		for _, g := range c.groups {
+	for _, g := range c.groups {
+		if in.Answered > 0 && c.noWitness() {
 			g.probe.forget()
+		} else if in.Answered == 0 && c.needsWitness() && !g.silent {
+			g.probe.proofs.since = 0 // the holder queries may not get further than the switch, either
 		}
 	}
 	c.witnessReplies.add(in, c.now)

@@ -18,6 +18,10 @@ import (
 const (
 	confirmTimeout = 2 * time.Second // at least Dead; a process may be absent this long for a restart
 
+	// askAtLeast is how long the answers must have come without a confirmation. Before they began,
+	// this director may have been cut off.
+	askAtLeast = 1200 * time.Millisecond
+
 	verifyEvery = 10 * time.Second // between queries to a director whose adverts arrive
 	verifyTries = 30               // unanswered ones that follow each other after Interval
 	verifiedFor = time.Minute      // an answer shows for this long that the network carries the frames
@@ -40,6 +44,7 @@ type verification struct {
 type proofs struct {
 	neighbor    bool          // an ARP answer that counts has arrived
 	loss        symptom       // answers that followed a probe without one
+	since       time.Duration // when the answers began, or began again after a pause; 0: they have not
 	confirmedAt time.Duration // when a process last confirmed that it holds the VIPs, plus our stalls since then; 0: never
 	fence       time.Duration // of this process
 	pingAt      time.Duration // when the VIP last answered a ping; 0: never
@@ -150,7 +155,7 @@ func (g *group) possibleHolders() (verified, old bool) {
 func (g *group) disproved() bool {
 	c, p := g.c, &g.probe.proofs
 	at, fence := g.lastSign()
-	if _, answered := g.probe.answer(); !g.probe.on || answered == 0 || !c.after(at+g.confirmTimeout()) {
+	if !g.probe.on || p.since == 0 || !c.after(max(at+g.confirmTimeout(), p.since+askAtLeast)) {
 		return false
 	}
 	verified, old := g.possibleHolders()

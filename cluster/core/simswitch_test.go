@@ -66,7 +66,7 @@ func (n *node) askHolder(a AskHolder) {
 		} else if c.adopt {
 			in.Lifetime = w.plan.timers.Lifetime
 		}
-		n.later(ms(1)/2, func() { n.step(in) })
+		n.later(ms(3)/2, func() { n.step(in) }) // a process answers later than a kernel
 	}
 }
 
@@ -213,4 +213,28 @@ func TestSwitchAnswersForEarlierRelease(t *testing.T) {
 			t.Errorf("lb2 waits because: %s", why)
 		}
 	})
+}
+
+// While a standby is cut off or stands still, it can't get a confirmation. The first ARP answer afterwards proves nothing.
+func TestStandbyReturnsBehindSwitch(t *testing.T) {
+	for name, away := range map[string]func(w *world) (end func()){
+		"cut off": func(w *world) func() {
+			w.split(func(i int) bool { return i == 1 }, false)
+			return func() { w.heal(); w.cut[0][1] = true }
+		},
+		"frozen": func(w *world) func() {
+			w.cut[0][1] = true
+			w.run(w.now + w.plan.timers.Suspect + w.plan.timers.Interval)
+			return w.nodes[1].freeze()
+		},
+	} {
+		eachSwitch(t, plan{n: 2, quorum: Witness, witnesses: 1}, func(t *testing.T, w *world) {
+			for range 20 {
+				w.after(w.between(5*time.Second, 6*time.Second), away(w))
+				if got := w.holdersFor(10 * time.Second); got != "lb1" {
+					t.Fatalf("%s: %s", name, got)
+				}
+			}
+		})
+	}
 }

@@ -201,7 +201,7 @@ func (g *group) witnessed() (Reason, bool) {
 	if !c.needsWitness() || g.silent || c.living() >= c.directors() {
 		return Reason{}, true
 	}
-	if g.probe.on && c.witnessReplies.since(g.suspectAt) {
+	if g.probe.on && c.witnessReplies.since(g.witnessFrom()) {
 		return Reason{}, true
 	}
 	return Reason{Code: NoWitness, Of: c.cfg.Witnesses}, false

@@ -70,6 +70,16 @@ func (c *Core) ignores(a *Advert) (is bool) {
 	return is
 }
 
+// witnessFrom returns since when the answer of a witness shows that the holder is gone, and not this
+// director's own network: since its adverts stopped, or since its confirmations did.
+func (g *group) witnessFrom() time.Duration {
+	t, at := g.c.cfg.Timers, g.probe.proofs.confirmedAt
+	if overdue := at + (t.Suspect+t.Dead)/2; at > 0 && g.probe.on && g.c.after(overdue) {
+		return overdue
+	}
+	return g.suspectAt
+}
+
 // reachesFewer reports whether fewer witnesses answer this director than p.
 func (c *Core) reachesFewer(p *peer) bool {
 	return c.needsWitness() && c.witnessReplies.known && c.witnessReplies.best() < int(p.adv.Reach) && c.cfg.Witnesses == int(p.adv.Witnesses)
@@ -83,7 +93,7 @@ func (c *Core) askWitnesses() {
 	}
 	every := time.Duration(0)
 	for _, g := range c.groups {
-		from := g.suspectAt
+		from := g.witnessFrom()
 		if g.state.Holds() {
 			from = g.isolation.at
 		}
