@@ -13,6 +13,7 @@ import (
 type world struct {
 	seed   uint64
 	rng    *rand.Rand
+	frames *rand.Rand // decides which holder queries are lost
 	now    time.Duration
 	heap   []event
 	order  uint64
@@ -133,7 +134,7 @@ func (w *world) between(a, b time.Duration) time.Duration {
 
 func newWorld(seed uint64, p plan) *world {
 	p.timers = Config{Directors: p.n, Quorum: p.quorum, Timers: p.timers}.withDefaults().Timers
-	w := &world{seed: seed, rng: rand.New(rand.NewPCG(seed, 77)), plan: p}
+	w := &world{seed: seed, rng: rand.New(rand.NewPCG(seed, 77)), frames: rand.New(rand.NewPCG(seed, 78)), plan: p}
 	for i := range p.prio {
 		w.groups = append(w.groups, fmt.Sprintf("g%d", i+1))
 	}

@@ -57,7 +57,10 @@ func (n *node) pings(to *node, g int) bool {
 func (n *node) askHolder(a AskHolder) {
 	w, g := n.w, n.group(a.Group)
 	for _, to := range w.nodes {
-		if to == n || a.MAC != everyone && a.MAC != to.mac || !to.runs() || to.old() || w.cutARP[n.i][to.i] || w.lost() || w.lost() {
+		if to == n || a.MAC != everyone && a.MAC != to.mac || !to.runs() || to.old() || w.cutARP[n.i][to.i] {
+			continue
+		}
+		if min(w.frames.Float64(), w.frames.Float64()) < w.plan.loss { // the query or its answer
 			continue
 		}
 		in := HolderAnswered{Group: a.Group, Interface: a.Interface, MAC: to.mac}

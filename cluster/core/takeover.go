@@ -189,9 +189,8 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 // become silent only if the whole machine fails. With Majority, the holder must
 // drop them anyway.
 func (g *group) expiring() bool {
-	h := &g.lastHolder
-	return g.c.cfg.Quorum == Majority || h.name == "" || h.gone != "" ||
-		g.c.after(h.heard+(h.fence-fenceMargin)*3/4)
+	at, fence := g.lastSign()
+	return g.c.cfg.Quorum == Majority || !g.lastHolder.silent() && !g.confirmed() || g.c.after(at+(fence-fenceMargin)*3/4)
 }
 
 // witnessed reports whether a witness has answered, if the policy requires one.
