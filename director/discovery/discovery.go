@@ -4,8 +4,8 @@
 //
 // The files:
 //   - file_source.go, http_source.go, dns_source.go: where the list comes from, and how often each source is asked
-//   - parse_list.go: lists in JSON and YAML (Prometheus' file_sd and http_sd), mistakes in them, and labels such as
-//     weight
+//   - parse_list.go, parse_json.go, parse_yaml.go: Prometheus' file_sd and http_sd, mistakes in them, and labels such as
+//     weight; limits.go: how large a list and its errors may be
 //   - update_list.go: what a new answer changes, also an empty one, and how long servers stay that have vanished
 //   - merge_into_config.go: which settings count if a server is in the file, too
 //   - watcher.go: refuses lists that are longer than max, and starts and ends sources; state_file.go: the lists on disk
@@ -42,11 +42,11 @@ type Source interface {
 func newSource(d config.Discover) Source {
 	switch {
 	case d.File != "":
-		return &fileSource{path: d.File}
+		return &fileSource{path: d.File, most: d.Max}
 	case d.DNS != "":
-		return &dnsSource{name: d.DNS, resolver: d.Resolver, family: d.Family}
+		return &dnsSource{name: d.DNS, resolver: d.Resolver, family: d.Family, most: d.Max}
 	}
-	return &httpSource{url: d.HTTP}
+	return &httpSource{url: d.HTTP, most: d.Max}
 }
 
 // plain returns an error without the path, URL or address that it is about: the name of

@@ -31,6 +31,7 @@ type dnsSource struct {
 	name     string
 	resolver netip.AddrPort
 	family   table.Family
+	most     int // real servers
 }
 
 func (s *dnsSource) Find(ctx context.Context) ([]Server, time.Duration, error) {
@@ -83,7 +84,7 @@ func (s *dnsSource) ask(ctx context.Context, resolver string) ([]Server, time.Du
 	defer q.conn.Close()
 	var servers []Server
 	if strings.HasPrefix(s.name, "_") {
-		servers, err = q.services(s.name, s.family)
+		servers, err = q.services(s.name, s.family, s.most)
 	} else {
 		var addrs []netip.Addr
 		addrs, err = q.addresses(s.name, s.family)
@@ -96,7 +97,7 @@ func (s *dnsSource) ask(ctx context.Context, resolver string) ([]Server, time.Du
 
 // services returns the servers of SRV records. The lowest priority becomes tier
 // 1, the next one tier 2, and so on.
-func (q *query) services(name string, family table.Family) ([]Server, error) {
+func (q *query) services(name string, family table.Family, most int) ([]Server, error) {
 	m, err := q.exchange(name, dns.TypeSRV)
 	if err != nil {
 		return nil, err
@@ -125,6 +126,9 @@ func (q *query) services(name string, family table.Family) ([]Server, error) {
 			if known[host], err = q.addresses(host, family); err != nil {
 				return nil, err
 			}
+		}
+		if n := len(out) + len(known[host]); n > most+maxSurplus {
+			return nil, fmt.Errorf("the list has at least %d real servers; if that is right, raise max", n)
 		}
 		for _, a := range known[host] {
 			out = append(out, Server{

@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // fileInterval is the time between two looks at a file. Polling also works for
@@ -20,6 +19,7 @@ const fileInterval = 500 * time.Millisecond
 // fileSource reads a file that another program writes.
 type fileSource struct {
 	path    string
+	most    int         // real servers
 	info    fs.FileInfo // of the file when it was last read; nil: never
 	data    []byte      // its content, if it may be only half written
 	servers []Server
@@ -31,7 +31,7 @@ type fileSource struct {
 // once the file has not changed for fileInterval.
 func (s *fileSource) Find(ctx context.Context) ([]Server, time.Duration, error) {
 	for {
-		info, data, err := readFile(s.path, s.info)
+		info, data, err := s.read()
 		if err != nil {
 			s.info = nil
 			return nil, fileInterval, err
@@ -41,7 +41,7 @@ func (s *fileSource) Find(ctx context.Context) ([]Server, time.Duration, error) 
 		}
 		if data == nil || !isYAML(s.path) && json.Valid(data) {
 			if s.data != nil {
-				s.servers, s.err = parse(s.path, s.data)
+				s.servers, s.err = s.parse()
 				s.data = nil
 			}
 			return s.servers, fileInterval, s.err
@@ -54,40 +54,34 @@ func (s *fileSource) Find(ctx context.Context) ([]Server, time.Duration, error) 
 	}
 }
 
-func parse(path string, data []byte) ([]Server, error) {
-	if isYAML(path) {
-		return parseYAML(data)
+func (s *fileSource) parse() ([]Server, error) {
+	if isYAML(s.path) {
+		return parseYAML(s.data, s.most)
 	}
-	return parseJSON(data)
+	return parseJSON(s.data, s.most)
 }
 
 func isYAML(path string) bool { return filepath.Ext(path) != ".json" }
 
-// readFile returns the content of a file, or nil if it has not changed since
-// before.
-func readFile(path string, before fs.FileInfo) (fs.FileInfo, []byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // an ordinary open waits forever at a named pipe
-	if err != nil {
-		return nil, nil, plain(err)
+// read returns the content of the file, or nil if it has not changed since it was last read.
+func (s *fileSource) read() (fs.FileInfo, []byte, error) {
+	if now, err := os.Stat(s.path); err == nil && s.info != nil && unchanged(s.info, now) {
+		return now, nil, nil
 	}
-	defer f.Close()
-	info, err := f.Stat()
+	limit := jsonBytes(s.most)
+	if isYAML(s.path) {
+		limit = yamlBytes(s.most)
+	}
+	f, err := host.ReadFile(s.path, host.ReadOptions{Limit: int64(limit)})
 	switch {
-	case err != nil:
-		return nil, nil, plain(err)
-	case !info.Mode().IsRegular():
-		return nil, nil, errors.New("not a regular file")
-	case before != nil && os.SameFile(before, info) && before.Size() == info.Size() && before.ModTime().Equal(info.ModTime()):
-		return info, nil, nil
+	case errors.Is(err, host.ErrTooLarge):
+		err = tooLarge(limit, s.most)
+	case errors.Is(err, host.ErrNotRegular):
+		err = errors.New("not a regular file")
 	}
-	data, err := readList(f)
-	return info, data, err
+	return f.Info, f.Data, plain(err)
 }
 
-func readList(r io.Reader) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
-	if err == nil && len(data) > maxBytes {
-		err = fmt.Errorf("more than %d MB; this can't be a list of real servers", maxBytes>>20)
-	}
-	return data, plain(err)
+func unchanged(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime()) && a.Mode() == b.Mode()
 }

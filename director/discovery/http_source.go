@@ -3,24 +3,45 @@ package discovery
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
+	"strings"
 	"time"
 )
 
 const (
 	httpInterval = 5 * time.Second // between two requests
 	findTimeout  = 5 * time.Second // for an answer by HTTP or DNS
+	maxRedirects = 10
 )
 
 // httpSource requests a list in the format http_sd.
-type httpSource struct{ url string }
+type httpSource struct {
+	url  string
+	most int // real servers
+}
+
+// httpClient stays on the host of the URL, and accepts less header than the default of 10 MB.
+var httpClient = func() *http.Client {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxResponseHeaderBytes = 64 << 10
+	return &http.Client{Transport: transport, CheckRedirect: func(next *http.Request, before []*http.Request) error {
+		if host := next.URL.Hostname(); !strings.EqualFold(host, before[0].URL.Hostname()) {
+			return fmt.Errorf("the answer redirects to another host, %q; if that is right, write its URL", host)
+		}
+		if len(before) == maxRedirects {
+			return fmt.Errorf("stopped after %d redirects", maxRedirects)
+		}
+		return nil
+	}}
+}()
 
 func (s *httpSource) Find(ctx context.Context) ([]Server, time.Duration, error) {
 	data, err := s.get(ctx)
 	if err != nil {
 		return nil, httpInterval, err
 	}
-	servers, err := parseJSON(data)
+	servers, err := parseJSON(data, s.most)
 	return servers, httpInterval, err
 }
 
@@ -33,7 +54,7 @@ func (s *httpSource) get(ctx context.Context) ([]byte, error) {
 	}
 	q.Header.Set("Accept", "application/json")
 	q.Header.Set("X-Prometheus-Refresh-Interval-Seconds", fmt.Sprint(httpInterval.Seconds()))
-	r, err := http.DefaultClient.Do(q)
+	r, err := httpClient.Do(q)
 	if err != nil {
 		return nil, plain(err)
 	}
@@ -41,5 +62,13 @@ func (s *httpSource) get(ctx context.Context) ([]byte, error) {
 	if r.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the answer is %s, not 200 OK", r.Status)
 	}
-	return readList(r.Body)
+	limit := jsonBytes(s.most)
+	if r.ContentLength > int64(limit) {
+		return nil, tooLarge(limit, s.most)
+	}
+	data, err := io.ReadAll(io.LimitReader(r.Body, int64(limit)+1)) // Body is what a compressed answer expands to
+	if len(data) > limit {
+		return nil, tooLarge(limit, s.most)
+	}
+	return data, plain(err)
 }

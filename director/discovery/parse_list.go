@@ -1,19 +1,11 @@
 package discovery
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"strconv"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/ipvsd/ipvsd/director/config"
 )
-
-// maxBytes is more than a list of real servers needs.
-const maxBytes = 16 << 20
 
 // The limits of the labels are those of the keys in [[virtual.real]].
 const (
@@ -21,66 +13,65 @@ const (
 	maxTier   = 9
 )
 
-// group is an element of a list in Prometheus' formats file_sd and http_sd.
-type group struct {
-	Targets []string       `json:"targets" yaml:"targets"`
-	Labels  map[string]any `json:"labels" yaml:"labels"` // of all targets; other labels than weight and tier are ignored
-}
-
-// parseJSON reads a list in JSON. Its errors name the line.
-func parseJSON(data []byte) ([]Server, error) {
-	var groups []group
-	err := json.Unmarshal(data, &groups)
-	var syntax *json.SyntaxError
-	var wrong *json.UnmarshalTypeError
-	switch {
-	case errors.As(err, &syntax):
-		return nil, fmt.Errorf("line %d: %v", lineAt(data, syntax.Offset), err)
-	case errors.As(err, &wrong):
-		return nil, fmt.Errorf("line %d: an unexpected %s; write a list like %s", lineAt(data, wrong.Offset), wrong.Value, example)
-	case err != nil:
-		return nil, err
-	}
-	return serversOf(groups)
-}
-
 const example = `[{"targets": ["10.0.0.11:80"], "labels": {"weight": "2"}}]`
 
-func lineAt(data []byte, offset int64) int {
-	return 1 + bytes.Count(data[:min(int(offset), len(data))], []byte("\n"))
+// maxValue is more than the text of a target, a weight or a tier needs.
+const maxValue = 64
+
+// group is an element of a list in Prometheus' formats file_sd and http_sd.
+type group struct {
+	targets []string
+	surplus int            // further targets, beyond max; they are only counted
+	labels  map[string]any // weight and tier, of all targets
 }
 
-// parseYAML reads the same list in YAML.
-func parseYAML(data []byte) ([]Server, error) {
-	var groups []group
-	if err := yaml.Unmarshal(data, &groups); err != nil {
-		return nil, err
-	}
-	return serversOf(groups)
-}
-
-// serversOf returns the real servers of a list. One mistake makes the whole list
+// collector takes the elements of a list one by one. One mistake makes the whole list
 // invalid: it may be the result of a program that failed.
-func serversOf(groups []group) ([]Server, error) {
-	var out []Server
-	for _, g := range groups {
-		weight, err := number(g.Labels, "weight", 0, maxWeight)
-		if err != nil {
-			return nil, fmt.Errorf("%q: %w", g.Targets, err)
-		}
-		tier, err := number(g.Labels, "tier", 1, maxTier)
-		if err != nil {
-			return nil, fmt.Errorf("%q: %w", g.Targets, err)
-		}
-		for _, target := range g.Targets {
-			addr, _, ok := config.ParseReal(target)
-			if !ok {
-				return nil, fmt.Errorf("%q is not an IP address with or without a port, such as \"10.0.0.11:80\"", target)
-			}
-			out = append(out, Server{addr, uint32(weight), tier})
-		}
+type collector struct {
+	most    int
+	servers []Server
+	surplus int
+}
+
+// addTarget adds a target to a group that is being read.
+func (c *collector) addTarget(g *group, target string) {
+	if len(c.servers)+len(g.targets) < c.most {
+		g.targets = append(g.targets, target)
+	} else {
+		g.surplus++
 	}
-	return out, nil
+}
+
+func (c *collector) add(g group) error {
+	some := g.targets[:min(len(g.targets), 3)]
+	weight, err := number(g.labels, "weight", 0, maxWeight)
+	if err != nil {
+		return fmt.Errorf("%.*q: %w", maxValue, some, err)
+	}
+	tier, err := number(g.labels, "tier", 1, maxTier)
+	if err != nil {
+		return fmt.Errorf("%.*q: %w", maxValue, some, err)
+	}
+	for _, target := range g.targets {
+		addr, _, ok := config.ParseReal(target)
+		if !ok {
+			return fmt.Errorf("%.*q is not an IP address with or without a port, such as \"10.0.0.11:80\"", maxValue, target)
+		}
+		c.servers = append(c.servers, Server{addr, uint32(weight), tier})
+	}
+	c.surplus += g.surplus
+	return nil
+}
+
+// result returns the list, after the error with which reading has ended.
+func (c *collector) result(err error) ([]Server, error) {
+	switch {
+	case err != nil:
+		return nil, err
+	case c.surplus > 0:
+		return nil, tooMany(len(c.servers) + c.surplus)
+	}
+	return c.servers, nil
 }
 
 // number returns the value of a label. The default is 1.

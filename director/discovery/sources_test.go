@@ -40,6 +40,11 @@ func words(list []Server, err error) string {
 func TestFormats(t *testing.T) {
 	for text, want := range map[string]string{
 		`[{"targets": ["10.0.0.1:80", "10.0.0.2"], "labels": {"weight": "3", "job": "web"}}, {"targets": ["[2001:db8::1]:80"], "labels": {"tier": 2}}]`: "10.0.0.1:80/3/1 10.0.0.2:0/3/1 [2001:db8::1]:80/1/2",
+
+		`[null, {"Targets": ["10.0.0.1"], "labels": {"Weight": "x", "tier": 2.0, "a": {}}, "b": [1]}]`: "10.0.0.1:0/1/2",
+
+		`[{"targets": ["::1", "::2"]}, {"targets": ["::3", "::4"]}]`: tooMany(4).Error(),
+
 		`[]`:                           "",
 		`[{"targets": ["web1:80"]}]`:   `"web1:80" is not an IP address with or without a port, such as "10.0.0.11:80"`,
 		`[{"targets": [80]}]`:          `line 1: an unexpected number; write a list like [{"targets": ["10.0.0.11:80"], "labels": {"weight": "2"}}]`,
@@ -48,16 +53,21 @@ func TestFormats(t *testing.T) {
 		`[{"targets": ["10.0.0.1"], "labels": {"weight": "heavy"}}]`: `["10.0.0.1"]: label weight = "heavy"; write a number from 0 to 65535`,
 		`[{"targets": ["10.0.0.1"], "labels": {"tier": 0}}]`:         `["10.0.0.1"]: label tier = "0"; write a number from 1 to 9`,
 	} {
-		if got := words(parseJSON([]byte(text))); got != want {
+		if got := words(parseJSON([]byte(text), 3)); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", text, got, want)
 		}
 	}
 	for text, want := range map[string]string{
 		"- targets: [10.0.0.1:80, 10.0.0.2]\n  labels:\n    weight: 3\n    tier: '2'\n": "10.0.0.1:80/3/2 10.0.0.2:0/3/2",
 		"":                      "",
-		"- targets: 10.0.0.1\n": "yaml: unmarshal errors:\n  line 1: cannot unmarshal !!str `10.0.0.1` into []string",
+		"- targets: 10.0.0.1\n": "line 1: an unexpected value; write a list like " + example,
+		"- targets: [10.0.0.1]\n  targets: [10.0.0.2]\n":                 `line 2: targets is set a second time; is a "-" missing?`,
+		"- targets:\n  -\n  - 10.0.0.1\n-\n- labels:\n":                  "10.0.0.1:0",
+		"- targets: [10.0.0.1, 10.0.0.2]\n- targets: [10.0.0.3, a, b]\n": tooMany(5).Error(),
+		"- {targets: [10.0.0.1], labels: &l {weight: 2, tier: 3}}\n- {targets: [10.0.0.2], labels: {<<: *l, tier: 4}}\n" +
+			"- <<: [{targets: [10.0.0.3]}, {labels: *l}]\n": "10.0.0.1:0/2/3 10.0.0.2:0/2/4 10.0.0.3:0/2/3",
 	} {
-		if got := words(parseYAML([]byte(text))); got != want {
+		if got := words(parseYAML([]byte(text), 3)); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", text, got, want)
 		}
 	}
@@ -67,8 +77,8 @@ func FuzzFormats(f *testing.F) {
 	f.Add([]byte(`[{"targets": ["10.0.0.1:80"], "labels": {"weight": "3"}}]`))
 	f.Add([]byte("- targets: [10.0.0.1:80]\n  labels: {weight: 3}\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, parse := range []func([]byte) ([]Server, error){parseJSON, parseYAML} {
-			list, err := parse(data)
+		for _, parse := range []func([]byte, int) ([]Server, error){parseJSON, parseYAML} {
+			list, err := parse(data, 3)
 			for _, s := range list {
 				if err != nil || !s.Addr.IsValid() || s.Weight > maxWeight || s.Tier < 1 || s.Tier > maxTier {
 					t.Errorf("%+v, %v", s, err)
@@ -85,7 +95,7 @@ func TestFile(t *testing.T) {
 	for _, name := range []string{"list.json", "list.yml"} {
 		synctest.Test(t, func(t *testing.T) {
 			path := filepath.Join(dir, name)
-			s := &fileSource{path: path}
+			s := &fileSource{path: path, most: 2}
 			want := func(what, want string) {
 				t.Helper()
 				list, next, err := s.Find(t.Context())
@@ -137,7 +147,7 @@ func TestHTTP(t *testing.T) {
 		_, _ = io.WriteString(w, body)
 	}))
 	defer server.Close()
-	s := &httpSource{url: server.URL + "/web?token=secret"}
+	s := &httpSource{url: server.URL + "/web?token=secret", most: 1}
 	find := func() string {
 		list, _, err := s.Find(t.Context())
 		return words(list, err)

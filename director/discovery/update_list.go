@@ -59,7 +59,7 @@ func (l List) update(found []Server, err error, now time.Time) List {
 		err = errEmpty
 	}
 	if err != nil {
-		l.Error = err.Error()
+		l.Error = short(err.Error())
 		if l.Failed.IsZero() {
 			l.Failed = now
 		}

@@ -2,9 +2,9 @@ package discovery
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -82,13 +82,13 @@ func (w *Watcher) Run(ctx context.Context) error {
 		}
 		limits := *w.limits.Load()
 		for d, end := range stop {
-			if _, ok := limits[d]; !ok {
+			if limits[sourceOf(d)] != d.Max { // with another max, a source begins anew
 				end()
 				delete(stop, d)
 			}
 		}
-		for d := range limits {
-			if stop[d] == nil {
+		for d, most := range limits {
+			if d.Max = most; stop[d] == nil {
 				var one context.Context
 				one, stop[d] = context.WithCancel(ctx)
 				go w.follow(one, d)
@@ -102,7 +102,7 @@ func (w *Watcher) follow(ctx context.Context, d config.Discover) {
 	source := w.newSource(d)
 	for {
 		servers, next, err := source.Find(ctx)
-		w.apply(ctx, d, servers, err)
+		w.apply(ctx, sourceOf(d), servers, err)
 		select {
 		case <-time.After(next):
 		case <-ctx.Done():
@@ -122,11 +122,16 @@ func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server
 		return
 	}
 	if n := len(servers); err == nil && n > most {
-		err = fmt.Errorf("the list has %d real servers; if that is right, write max = %d or more", n, n)
+		err = tooMany(n)
 	}
 	lists := maps.Clone(w.Lists())
 	before := lists[d]
-	lists[d] = before.update(servers, err, time.Now())
+	now := time.Now()
+	after := before.update(servers, err, now)
+	if held, _ := before.Held(); err == nil && len(servers) > 0 && held >= maxHeld*most {
+		after.Servers = slices.DeleteFunc(after.Servers, func(f Found) bool { return f.Vanished.Equal(now) })
+	}
+	lists[d] = after
 	same := lists[d].same(before)
 	if !same {
 		maps.DeleteFunc(lists, func(d config.Discover, _ List) bool { _, ok := limits[d]; return !ok })

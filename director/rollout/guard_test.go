@@ -55,7 +55,8 @@ func TestCheckedFileExpires(t *testing.T) {
 			}
 		}
 		load(hook)
-		if err := one.files.request(net.t.Context(), "lb2", reload.Step{Do: reload.Check, Change: "c", Text: []byte(one.text(hook))}); err != nil {
+		check := reload.Step{Do: reload.Check, Change: "c", Text: []byte(one.text(hook))}
+		if err := one.files.request(net.t.Context(), "lb2", check); err != nil {
 			net.t.Fatal(err)
 		}
 		load(oldFile)
