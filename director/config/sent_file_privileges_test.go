@@ -219,8 +219,8 @@ func TestNoTextBringsPrivileges(t *testing.T) {
 			}
 		}
 	})
-	if t.Logf("%d texts with privileges were loaded, %d refused by the guard", loaded, refused); loaded < 100 || refused < 100 {
-		t.Error("that shows too little")
+	if t.Logf("%d texts with privileges were loaded, %d refused by the guard", loaded, refused); loaded < 50 || refused < 50 {
+		t.Error("that shows too little") // even for -short, with which rapid makes a fifth of the cases
 	}
 }
 
