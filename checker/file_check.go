@@ -3,12 +3,10 @@ package checker
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
-	"os"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // fileKind reads the state and the weight of the real server from a file on the
@@ -45,15 +43,9 @@ func (p fileProbe) check(_ context.Context, t *transcript) Result {
 	return parseWeightLine(p.spec.File+" has ", line)
 }
 
-// readFirstLine returns the first line of a file. It does not wait for the writer of a
-// named pipe.
+// readFirstLine returns the first line of a regular file.
 func readFirstLine(path string) (string, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxSample))
-	line, _, _ := strings.Cut(string(b), "\n")
+	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxSample, Head: true})
+	line, _, _ := strings.Cut(string(f.Data), "\n")
 	return strings.TrimSpace(line), err
 }

@@ -1,23 +1,28 @@
 package checker
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // maxSecret is the maximum length of a secret in bytes.
 const maxSecret = 4 << 10
 
+// maxPEM is the maximum size of a file of certificates or keys. All public authorities together need about 250 kB.
+const maxPEM = 16 << 20
+
 // ReadSecret returns the content of a file that holds one secret, without the line ending.
 // Errors never contain the secret.
 func ReadSecret(file string) (string, error) {
-	b, err := os.ReadFile(file)
+	f, err := host.ReadFile(file, host.ReadOptions{Limit: 2 * maxSecret, Head: true})
 	if err != nil {
 		return "", err
 	}
-	text := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+	text := strings.TrimSuffix(strings.TrimSuffix(string(f.Data), "\n"), "\r")
 	switch {
 	case text == "":
 		return "", fmt.Errorf("%s is empty", file)
@@ -48,7 +53,13 @@ func secretOf(what, file string) (string, error) {
 }
 
 func readPair(cert, key string) (*tls.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(cert, key)
+	var pair tls.Certificate
+	certs, certErr := host.ReadFile(cert, host.ReadOptions{Limit: maxPEM})
+	private, keyErr := host.ReadFile(key, host.ReadOptions{Limit: maxPEM})
+	err := cmp.Or(certErr, keyErr)
+	if err == nil {
+		pair, err = tls.X509KeyPair(certs.Data, private.Data)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %s", cert, key, strings.TrimPrefix(err.Error(), "tls: "))
 	}

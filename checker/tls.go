@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // tlsClient holds the TLS settings of one probe.
@@ -205,12 +207,12 @@ func cached[V any](c *fileCache, file, other string, read func() (V, error)) (V,
 }
 
 func readCA(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
+	f, err := host.ReadFile(file, host.ReadOptions{Limit: maxPEM})
 	if err != nil {
 		return nil, err
 	}
 	certs := x509.NewCertPool()
-	if !certs.AppendCertsFromPEM(text) {
+	if !certs.AppendCertsFromPEM(f.Data) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", file)
 	}
 	return certs, nil

@@ -43,7 +43,7 @@ type Command struct {
 	Capabilities bool     // keep the ambient capabilities of this process, which are dropped otherwise
 }
 
-// Run runs a program in the root directory and in its own process group. When ctx ends,
+// Run runs a program in the root directory and in its own session and process group. When ctx ends,
 // Run kills the whole process group. It returns an error only if the program could not be
 // started.
 func Run(ctx context.Context, c Command) (End, error) {
@@ -52,7 +52,7 @@ func Run(ctx context.Context, c Command) (End, error) {
 	cmd.Dir = "/"
 	cmd.Env = append(environ(), c.Env...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, it can't type into the shell of root
 	cmd.Cancel = func() error { return killGroup(cmd) }
 	cmd.WaitDelay = pipeGrace
 	start := cmd.Start

@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/ipvsd/ipvsd/checker"
 )
 
@@ -207,7 +209,7 @@ func checkEmail(r *diagnostics, t *position, e *Email) {
 	case e.PasswordFile == "":
 	case !strings.HasPrefix(e.PasswordFile, "/"):
 		r.keyErrorf(t, "password_file", "%q doesn't begin with /; write the whole path, such as \"/etc/ipvsd/mail.password\"", e.PasswordFile)
-	case r.here != nil:
+	case r.here != nil && !r.here.closed(e.PasswordFile, unix.R_OK):
 		if _, err := checker.ReadSecret(e.PasswordFile); err != nil {
 			r.keyErrorf(t, "password_file", "%v", err)
 			r.unusable++

@@ -1,11 +1,18 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // linesPerFile separates the lines of included files: line n of the included file i,
@@ -15,14 +22,30 @@ const linesPerFile = 1 << 32
 // Included returns the files that the configuration includes, in the order in which
 // they are read. It looks at the directories again.
 func (c *Config) Included() []string {
-	files, _, _ := includedFiles(c.File, c.Include)
-	return files
+	files, _, _, _ := includedFiles(c.File, c.Include)
+	trusted := host.WritersOf(c.File)
+	return slices.DeleteFunc(files, func(file string) bool {
+		f, err := host.ReadFile(file, host.ReadOptions{Head: true, Trusted: &trusted})
+		return whyLeftOut(f, err, trusted) != ""
+	})
+}
+
+// whyLeftOut says why an included file doesn't count, or returns "". It counts only if all who can
+// change it are trusted: they can change the main file, too. An error would let them prevent the start.
+func whyLeftOut(f host.File, err error, trusted host.Writers) string {
+	if others := f.Writers.Except(trusted); len(others) > 0 {
+		return fmt.Sprintf("%s, unlike the main file; if its content is right: %s", others[0], others[0].Cure())
+	}
+	if errors.Is(err, host.ErrNotRegular) && !f.Info.IsDir() { // a trusted directory is a mistake in the pattern
+		return "it is not a regular file"
+	}
+	return ""
 }
 
 // includedFiles returns the files for the patterns of the key include. Patterns are
 // relative to the directory of the main file. Hidden files only match a pattern that
-// begins with a dot. missing and wrong say what is wrong with the other patterns.
-func includedFiles(main string, patterns []string) (files, missing, wrong []string) {
+// begins with a dot. missing, leftOut and wrong say what is wrong with the other patterns.
+func includedFiles(main string, patterns []string) (files, missing, leftOut, wrong []string) {
 	for _, pattern := range patterns {
 		path := pattern
 		if !filepath.IsAbs(path) {
@@ -32,7 +55,14 @@ func includedFiles(main string, patterns []string) (files, missing, wrong []stri
 		switch {
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("%q is not a pattern; write it like \"conf.d/*.toml\"", pattern))
-		case len(found) == 0 && !strings.ContainsAny(pattern, "*?["):
+		case len(found) > 0:
+		case strings.ContainsAny(pattern, "*?["):
+			if errors.Is(unix.Faccessat(unix.AT_FDCWD, filepath.Dir(path), unix.R_OK, unix.AT_EACCESS), fs.ErrPermission) {
+				leftOut = append(leftOut, fmt.Sprintf("the files in %s are left out: no permission to read that directory", filepath.Dir(path)))
+			}
+		case len(host.WritersOf(path).Except(host.WritersOf(main))) > 0:
+			leftOut = append(leftOut, path+" is left out: it does not exist, and other users can create it")
+		default:
 			missing = append(missing, fmt.Sprintf("%s does not exist; write the file, or a pattern such as \"conf.d/*.toml\"", path))
 		}
 		for _, file := range found {
@@ -42,7 +72,7 @@ func includedFiles(main string, patterns []string) (files, missing, wrong []stri
 			}
 		}
 	}
-	return files, missing, wrong
+	return files, missing, leftOut, wrong
 }
 
 // includeFiles adds the content of the included files to the parsed main file, and their
@@ -52,7 +82,7 @@ func includeFiles(r *diagnostics, table map[string]any, lines *position, sum io.
 	if v, ok := table["include"]; !ok || readList(&patterns, "include", v) != "" {
 		return // decode reports a wrong type
 	}
-	files, missing, wrong := includedFiles(r.file, patterns)
+	files, missing, leftOut, wrong := includedFiles(r.file, patterns)
 	report := r.errorf
 	if r.here == nil {
 		report = r.warnf // the other machine may have the file
@@ -60,21 +90,39 @@ func includeFiles(r *diagnostics, table map[string]any, lines *position, sum io.
 	for _, p := range missing {
 		report(lines.get("include").line, "include: %s", p)
 	}
+	for _, p := range leftOut {
+		r.warnf(lines.get("include").line, "include: %s", p)
+	}
 	for _, p := range wrong {
 		r.errorf(lines.get("include").line, "include: %s", p)
 	}
+	trusted := host.WritersOf(r.file)
 	for _, file := range files {
-		r.included = append(r.included, file)
-		before := len(r.included) * linesPerFile
-		data, err := readFile(file)
-		if err != nil {
-			r.errorf(before, "%v", err)
+		f, err := host.ReadFile(file, host.ReadOptions{Limit: MaxFile, Trusted: &trusted})
+		if why := whyLeftOut(f, err, trusted); why != "" {
+			r.warnf(lines.get("include").line, "include: %s", printable(file+" is left out: "+why))
 			continue
 		}
-		fmt.Fprintf(sum, "\n%s\n%s", filepath.Base(file), data)
-		more, moreLines := r.parse(data, before)
+		r.included = append(r.included, file)
+		before := len(r.included) * linesPerFile
+		if err != nil {
+			r.errorf(before, "%s", Unreadable(file, err)[0].Text)
+			continue
+		}
+		fmt.Fprintf(sum, "\n%s\n%s", filepath.Base(file), f.Data)
+		more, moreLines := r.parse(f.Data, before)
 		mergeTables(r, table, lines, more, moreLines)
 	}
+}
+
+// printable replaces the control characters that another user may have put into a file's name.
+func printable(text string) string {
+	return strings.Map(func(c rune) rune {
+		if unicode.IsPrint(c) {
+			return c
+		}
+		return '?'
+	}, text)
 }
 
 // mergeTables adds the top-level keys of an included file. Lists of tables are appended; any

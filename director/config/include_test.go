@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -107,6 +108,52 @@ DIR/conf.d: this is a directory; name the file in it, such as ipvsd.toml`,
 			}
 			if diff := cmp.Diff(tt.want, strings.Join(got, ", ")); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+// TestIncludeLeavesOutFilesOfOthers: they neither count nor prevent the start, at a load or a reload.
+func TestIncludeLeavesOutFilesOfOthers(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to give files to other users")
+	}
+	for _, c := range []struct{ script, warning string }{
+		{"", ""},
+		{"chown 4001 ipvsd.toml", ""},
+		{"chown -R 4001 ipvsd.toml conf.d", ""},
+		{"chgrp -R 4002 ipvsd.toml conf.d; chmod -R g+w ipvsd.toml conf.d", ""},
+		{"chmod 1777 conf.d", ""},
+		{"chown 4001 conf.d/a.toml", "a.toml belongs to the user 4001, unlike the main file; if its content is right: chown -h root"},
+		{"chown 4001 ipvsd.toml; chown 4003 conf.d/a.toml", "a.toml belongs to the user 4003"},
+		{"chown 4001 conf.d", "conf.d belongs to the user 4001"},
+		{"chgrp 4002 conf.d; chmod 775 conf.d", "the group 4002 can write"},
+		{"chmod 666 conf.d/a.toml", "other users can write"},
+		{"mv conf.d/a.toml .; ln -s ../a.toml conf.d; chown -h 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
+		{"ln -sf missing conf.d/a.toml; chown -h 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
+		{"rm conf.d/a.toml; mkfifo conf.d/a.toml", "not a regular file"},
+		{"rm conf.d/a.toml; mkdir conf.d/a.toml; chown 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
+		{"rm conf.d/a.toml; chown 4001 conf.d; sed -i 's/[*]/a/' ipvsd.toml", "other users can create it"},
+	} {
+		t.Run(c.script, func(t *testing.T) {
+			cmd := exec.Command("sh", "-ec", `umask 022; chmod 755 .; echo 'include = ["conf.d/*.toml"]' >ipvsd.toml
+mkdir conf.d; printf '[director]\ninherit_capabilities = true\n' >conf.d/a.toml; `+c.script)
+			cmd.Dir = t.TempDir()
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			var cfg *Config
+			for range 2 {
+				var warnings []Warning
+				var err error
+				if cfg, warnings, err = Reload(filepath.Join(cmd.Dir, "ipvsd.toml"), cfg); err != nil {
+					t.Fatal(err)
+				}
+				counts, said := c.warning == "", fmt.Sprint(warnings)
+				if cfg.Director.InheritCapabilities != counts || (len(cfg.Included()) == 1) != counts ||
+					!strings.Contains(said, c.warning) || strings.Contains(said, "left out") == counts {
+					t.Errorf("counts: %v, included: %q, warnings: %s", cfg.Director.InheritCapabilities, cfg.Included(), said)
+				}
 			}
 		})
 	}

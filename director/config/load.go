@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -24,9 +23,9 @@ import (
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
-// maxFile is more than any real file needs and less than memory: a hundred
-// thousand real servers take about 8 MB.
-const maxFile = 64 << 20
+// MaxFile is the size limit of a file in bytes. It is more than any real file needs and less than
+// memory: a hundred thousand real servers take about 8 MB.
+const MaxFile = 64 << 20
 
 // Load reads and validates a file, and checks that the files and programs that
 // it names exist. It completes [cluster] with this machine's name and finds
@@ -40,9 +39,9 @@ func Load(path string) (*Config, []Warning, error) { return Reload(path, nil) }
 // Reload is like Load, but decodes only the [[virtual]] tables that are not in before, which
 // is the configuration that the file had until now, or nil.
 func Reload(path string, before *Config) (*Config, []Warning, error) {
-	data, err := readFile(path)
+	data, err := readFile(path, before == nil) // a pipe can be read only once
 	if err != nil {
-		return nil, nil, Errors{{File: path, Text: err.Error()}}
+		return nil, nil, err
 	}
 	return LoadText(path, data, before)
 }
@@ -55,11 +54,16 @@ func LoadText(path string, text []byte, before *Config) (*Config, []Warning, err
 // ParseFile reads and validates a file for another machine, with the files that it
 // includes. Like Parse, it doesn't look for the keys and programs that they name.
 func ParseFile(path string) (*Config, []Warning, error) {
-	data, err := readFile(path)
+	data, err := readFile(path, true)
 	if err != nil {
-		return nil, nil, Errors{{File: path, Text: err.Error()}}
+		return nil, nil, err
 	}
-	return newDiagnostics(path, nil).read(data, true)
+	return ParseText(path, data)
+}
+
+// ParseText is like ParseFile, for a file that was read already.
+func ParseText(path string, text []byte) (*Config, []Warning, error) {
+	return newDiagnostics(path, nil).read(text, true)
 }
 
 // Rights are the director's rights, for a user who checks its file. Zero: those
@@ -67,52 +71,66 @@ func ParseFile(path string) (*Config, []Warning, error) {
 type Rights struct {
 	Run    func(check func()) // calls check so that it can open what the director can open
 	Hidden []string           // directories that the director doesn't see, such as /root
+	Fewer  bool               // this process has fewer rights: a file that is closed to it is a warning, not an error
 }
 
 // LoadFor is like Load, but checks the files and programs that the file names
 // with the director's rights.
 func LoadFor(path string, director Rights) (cfg *Config, warnings []Warning, err error) {
-	data, err := readFile(path)
+	data, err := readFile(path, true)
 	if err != nil {
-		return nil, nil, Errors{{File: path, Text: err.Error()}}
+		return nil, nil, err
 	}
+	return director.LoadText(path, data)
+}
+
+// LoadText is like LoadFor, for a file that was read already.
+func (director Rights) LoadText(path string, data []byte) (cfg *Config, warnings []Warning, err error) {
 	run := director.Run
 	if run == nil {
 		run = func(check func()) { check() }
 	}
 	here := thisMachine()
-	here.hidden = director.Hidden
+	here.hidden, here.fewerRights = director.Hidden, director.Fewer
 	run(func() {
-		if unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS) != nil && path == DefaultFile {
+		if director.Run != nil && path == DefaultFile && unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS) != nil {
 			err = Errors{{File: path, Text: "the director's user can't read it; chmod 644 " + path}}
 			return
 		}
 		cfg, warnings, err = newDiagnostics(path, here).read(data, true)
 	})
+	for _, file := range here.unchecked {
+		warnings = append(warnings, Warning{File: path, Text: file + " is not checked: permission denied"})
+	}
 	return cfg, warnings, err
 }
 
-// readFile reads a file. Its error says what the operator can do.
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	var data []byte
-	if err == nil {
-		defer f.Close()
-		data, err = io.ReadAll(io.LimitReader(f, maxFile+1))
+// readFile reads the main file. The default one is never a pipe, because nobody named it.
+func readFile(path string, pipe bool) ([]byte, error) {
+	f, err := host.ReadFile(path, host.ReadOptions{Limit: MaxFile, Pipe: pipe && path != DefaultFile})
+	if err != nil {
+		return nil, Unreadable(path, err)
 	}
+	return f.Data, nil
+}
+
+// Unreadable converts an error of [host.ReadFile] to Errors that say what the operator can do.
+func Unreadable(path string, err error) Errors {
+	text := reason(err).Error()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("no such file; write it (\"ipvsd config reference\" prints a commented one), or name another with -c")
+		text = "no such file; write it (\"ipvsd config reference\" prints a commented one), or name another with -c"
 	case errors.Is(err, fs.ErrPermission):
-		return nil, errors.New("no permission to read it; run as root, or give this user read permission")
-	case errors.Is(err, unix.EISDIR):
-		return nil, errors.New("this is a directory; name the file in it, such as ipvsd.toml")
-	case err != nil:
-		return nil, reason(err)
-	case len(data) > maxFile:
-		return nil, fmt.Errorf("more than %d MB; this can't be a configuration file", maxFile>>20)
+		text = "no permission to read it; run as root, or give this user read permission"
+	case errors.Is(err, host.ErrTooLarge):
+		text = fmt.Sprintf("more than %d MB; this can't be a configuration file", MaxFile>>20)
+	case errors.Is(err, host.ErrNotRegular):
+		text = "not a regular file; a pipe is read only once, if -c names it and no other user can change it"
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			text = "this is a directory; name the file in it, such as ipvsd.toml"
+		}
 	}
-	return data, nil
+	return Errors{{File: path, Text: text}}
 }
 
 // reason removes the path from an error, because Problem already prints it.
@@ -268,6 +286,9 @@ type hostInfo struct {
 	addresses func() (map[netip.Addr]bool, error)
 	subnets   func() []netip.Prefix // nil: not known
 	hidden    []string              // directories that the director doesn't see
+
+	fewerRights bool     // than the director
+	unchecked   []string // files that are closed to this process for that reason
 }
 
 func thisMachine() *hostInfo {
@@ -282,20 +303,39 @@ func (m *hostInfo) filesOf(spec checker.Spec) []checker.Problem {
 			return []checker.Problem{{Field: "command", Text: fmt.Sprintf("ipvsd.service hides %s from the director; move %s to another directory, such as /usr/local/bin", dir, program)}}
 		}
 	}
+	for _, file := range []*string{&spec.CAFile, &spec.ClientCert, &spec.ClientKey, &spec.PasswordFile, &spec.SecretFile} {
+		if m.closed(*file, unix.R_OK) {
+			*file = ""
+		}
+	}
+	if m.closed(program, unix.X_OK) {
+		spec.Command = ""
+	}
 	return spec.ValidateFiles()
+}
+
+// closed reports whether this process may not use a file that the director may be able to use.
+func (m *hostInfo) closed(path string, use uint32) bool {
+	if !m.fewerRights || !errors.Is(unix.Access(path, use), fs.ErrPermission) {
+		return false
+	}
+	if info, err := os.Stat(path); err == nil && use == unix.X_OK && info.Mode()&0o111 == 0 {
+		return false // nobody can run it
+	}
+	if !slices.Contains(m.unchecked, path) {
+		m.unchecked = append(m.unchecked, path)
+	}
+	return true
 }
 
 // keyFileProblem says why the cluster key can't be read, or returns "". The
 // cluster package validates the contents.
 func keyFileProblem(path string) string {
-	info, err := os.Stat(path)
-	if err == nil && info.Mode().IsRegular() {
-		if _, err = os.ReadFile(path); err == nil {
-			return ""
-		}
-	}
+	_, err := host.ReadFile(path, host.ReadOptions{Head: true})
 	switch {
 	case err == nil:
+		return ""
+	case errors.Is(err, host.ErrNotRegular):
 		return path + " is not a file; \"ipvsd cluster keygen\" writes one"
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Sprintf("%s does not exist; \"ipvsd cluster keygen\" writes a key, and all directors need the same one", path)

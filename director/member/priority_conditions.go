@@ -3,7 +3,6 @@ package member
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -80,8 +79,8 @@ func Faults(cfg *config.Config, states map[checker.ID]checker.State, linkUp func
 // fileFault returns why a tracked file fails, or "", and the weight.
 func fileFault(t config.Track) (text string, weight int) {
 	const most = 20 // bytes that a number may have
-	b, err := readStart(t.File, most)
-	number := strings.TrimSpace(string(b))
+	f, err := host.ReadFile(t.File, host.ReadOptions{Limit: most, Head: true, NoLink: true})
+	number := strings.TrimSpace(string(f.Data))
 	n, wrong := strconv.Atoi(number)
 	weight = t.Weight
 	switch {
@@ -104,15 +103,6 @@ func fileFault(t config.Track) (text string, weight int) {
 // ineligible is the number in a tracked file from which the director can't be
 // active, as in keepalived.
 const ineligible = 254
-
-func readStart(path string, most int64) ([]byte, error) {
-	f, err := host.OpenRegular(path) // it doesn't wait for the writer of a named pipe
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, most))
-}
 
 func linkIsUp(name string) bool {
 	link, err := net.InterfaceByName(name)
