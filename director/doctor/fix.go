@@ -82,6 +82,9 @@ func (a Action) Persistent() (line, file string) {
 
 // Do performs the action. The returned Action describes what was changed.
 func (s Sources) Do(a Action) (Action, error) {
+	if s.Root != nil && forRoot(a, s.Root.FTP) {
+		return s.Root.do(a)
+	}
 	var err error
 	switch a.Op {
 	case SetSysctl:

@@ -240,8 +240,7 @@ func (s Sources) processes(f *Facts) {
 
 // listeners finds the sockets that conflict with those that the configuration file asks
 // for, and the processes that own them.
-func (s Sources) listeners(f *Facts) (out []Listener) {
-	asked := f.wantedSockets()
+func (s Sources) listeners(f *Facts, asked []realserver.Socket) (out []Listener) {
 	inodes := map[string]int{} // index in out, by the link target in /proc/PID/fd
 	for _, name := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		file, err := os.Open(filepath.Join(s.Proc, "thread-self/net", name))

@@ -31,6 +31,8 @@ type Sources struct {
 	Proc    string
 	Modules string
 	Record  string // record of the real server setup
+
+	Root *RootHelper // nil: this process does everything itself
 }
 
 // ThisMachine has the sources outside of tests.
@@ -74,15 +76,12 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f.readLocalPaths()
 	s.ftp(ctx, &f)
 	f.readIPVSRoutes()
-	s.processes(&f)
-	f.Listeners = s.listeners(&f)
+	s.rootsFacts(ctx, &f)
 	f.clockAndKey()
-	f.routingDaemon(ctx)
 	if a.Network {
 		f.probeNetwork(ctx)
 		f.measureClocks(ctx)
 	}
-	s.node(&f)
 	return f
 }
 

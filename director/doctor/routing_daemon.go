@@ -70,10 +70,8 @@ func routedAddresses(f *Facts) (out []Finding) {
 	return out
 }
 
-// routingDaemon asks BIRD or FRR, if the configuration file needs one.
-func (f *Facts) routingDaemon(ctx context.Context) {
-	var held []netip.Addr
-	needed := false
+// routedAndHeld returns the addresses that a routing daemon must announce now, and whether the configuration needs one.
+func (f *Facts) routedAndHeld() (held []netip.Addr, needed bool) {
 	for _, g := range f.config().Groups {
 		if g.Holders != config.AllHolders {
 			continue
@@ -85,9 +83,11 @@ func (f *Facts) routingDaemon(ctx context.Context) {
 			}
 		}
 	}
-	if !needed {
-		return
-	}
+	return held, needed
+}
+
+// routingDaemon asks BIRD or FRR.
+func (f *Facts) routingDaemon(ctx context.Context, held []netip.Addr) {
 	if os.Geteuid() != 0 {
 		f.unknown("routing daemon", errors.New("BIRD and FRR answer only root"), routingCheck)
 		return
