@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -12,8 +11,10 @@ import (
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/rollout"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newApplyCommand(e *env) *cobra.Command {
@@ -54,7 +55,8 @@ Exit status: 0 loaded, 1 refused; all errors are printed.`,
 			}
 			q := rollout.Request{Request: w}
 			if len(args) > 0 {
-				text, err := os.ReadFile(args[0])
+				// Root only passes the text on, and the directors accept it from no other user.
+				text, _, err := readAsAuthor(args[0], host.ReadOptions{Limit: config.MaxFile, Pipe: args[0] != config.DefaultFile})
 				if err != nil {
 					return fmt.Errorf("apply: %v", err)
 				}

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newConfigCommand(e *env) *cobra.Command {
@@ -19,16 +24,16 @@ func newConfigCommand(e *env) *cobra.Command {
 		Long: `Reads and validates the file, and prints every error as FILE:LINE: what is wrong.
 It also checks that the keys and programs that the file names exist on this
 machine: as root, with the rights that ipvsd.service gives to the director.
---other-machine skips these, to check a file for another machine.`,
+--other-machine skips these, to check a file for another machine. If another user
+can change the file, root gives up its rights for those of that user.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var cfg *config.Config
-			var err error
-			if other {
-				cfg, err = e.report(config.ParseFile(file))
-			} else {
-				cfg, err = e.report(config.LoadFor(file, directorRights(cmd.Context())))
+			f := readConfig(file)
+			load := config.ParseText
+			if !other {
+				load = f.rights(directorRights(cmd.Context())).LoadText
 			}
+			cfg, err := e.load(f, load)
 			if err != nil {
 				return err
 			}
@@ -67,8 +72,60 @@ func fileFlag(c *cobra.Command, file *string) {
 	_ = c.MarkFlagFilename("config", "toml") // fails only if the flag does not exist
 }
 
-// load reads the configuration file, and reports as report does.
-func (e *env) load(file string) (*config.Config, error) { return e.report(config.Load(file)) }
+// configFile is a configuration file that was read. Nothing has been done with it yet.
+type configFile struct {
+	path   string
+	text   []byte
+	author *author // nil: this process keeps its rights
+	err    error   // of reading
+}
+
+// readConfig reads the file that the caller of the command named, or the default one.
+func readConfig(path string) configFile {
+	return readConfigWith(path, path != config.DefaultFile, nil)
+}
+
+func readConfigWith(path string, pipe bool, namedBy host.Writers) configFile {
+	text, author, err := readAsAuthor(path, host.ReadOptions{Limit: config.MaxFile, Pipe: pipe}, namedBy...)
+	if errors.Is(err, fs.ErrNotExist) {
+		author = nil // of nothing
+	}
+	return configFile{path, text, author, err}
+}
+
+// rights returns the rights with which the files that it names are checked.
+func (f configFile) rights(director config.Rights) config.Rights {
+	if f.author != nil {
+		director.Run, director.Fewer = nil, f.author.limited()
+	}
+	return director
+}
+
+// loader is a function such as config.ParseText.
+type loader func(path string, text []byte) (*config.Config, []config.Warning, error)
+
+// load gives up root's rights for those of the author, and then validates the file.
+func (f configFile) load(validate loader) (*config.Config, []config.Warning, error) {
+	if f.err != nil {
+		return nil, nil, config.Unreadable(f.path, f.err)
+	}
+	if err := f.author.become(); err != nil {
+		return nil, nil, err
+	}
+	return validate(f.path, f.text)
+}
+
+// here validates a file for this machine.
+func (f configFile) here() loader { return f.rights(config.Rights{}).LoadText }
+
+// load is like f.load, and reports as report does.
+func (e *env) load(f configFile, validate loader) (*config.Config, error) {
+	cfg, warnings, err := f.load(validate)
+	if f.author.limited() || f.author != nil && err != nil && strings.Contains(err.Error(), "permission") {
+		fmt.Fprintf(e.stderr, "note: %s\n", terminal.Clean(f.author.String()))
+	}
+	return e.report(cfg, warnings, err)
+}
 
 // report prints the warnings and errors of a configuration file. The returned error has no
 // text, because everything is printed.

@@ -5,12 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
-	"runtime"
-	"strconv"
 	"strings"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/config"
 )
@@ -34,7 +29,11 @@ func rightsOf(properties string) config.Rights {
 	_, after, _ := strings.Cut(properties, "User=")
 	name, _, _ := strings.Cut(after, "\n")
 	if u, err := user.Lookup(name); err == nil && u.Uid != "0" {
-		rights.Run = func(check func()) { runAs(u, check) }
+		rights.Run = func(check func()) {
+			if runAs(accountOf(u), check) != nil {
+				check() // as root, whose file it is
+			}
+		}
 	}
 	if strings.Contains(properties, "ProtectHome=yes") {
 		rights.Hidden = append(rights.Hidden, "/home", "/root", "/run/user")
@@ -43,29 +42,4 @@ func rightsOf(properties string) config.Rights {
 		rights.Hidden = append(rights.Hidden, "/tmp", "/var/tmp")
 	}
 	return rights
-}
-
-// runAs calls f in a thread that opens files with the rights of another user. The goroutine
-// never unlocks the thread, so the thread ends with it.
-func runAs(u *user.User, f func()) {
-	uid, _ := strconv.Atoi(u.Uid)
-	gid, _ := strconv.Atoi(u.Gid)
-	groups := []uint32{uint32(gid)}
-	ids, _ := u.GroupIds() // on an error, only the user's own group counts
-	for _, id := range ids {
-		if n, err := strconv.ParseUint(id, 10, 32); err == nil {
-			groups = append(groups, uint32(n))
-		}
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread()
-		// The functions of package syscall would change all threads.
-		_, _, _ = unix.RawSyscall(unix.SYS_SETGROUPS, uintptr(len(groups)), uintptr(unsafe.Pointer(&groups[0])), 0)
-		_, _ = unix.SetfsgidRetGid(gid)
-		_, _ = unix.SetfsuidRetUid(uid) // also takes away root's capabilities for files
-		f()
-	}()
-	<-done
 }

@@ -30,9 +30,9 @@ func TestRunAs(t *testing.T) {
 		t.Fatal(err)
 	}
 	root, inside := os.Geteuid() == 0, false
-	runAs(other, func() { inside = readable() })
-	if inside == root { // others than root can't take another user's rights
-		t.Errorf("readable for nobody: %v", inside)
+	err = runAs(accountOf(other), func() { inside = readable() })
+	if inside || (err == nil) != root { // others than root can't take another user's rights
+		t.Errorf("readable for nobody: %v, %v", inside, err)
 	}
 	if !readable() {
 		t.Error("the other threads changed, too")

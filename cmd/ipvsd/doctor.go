@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -17,10 +19,12 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newDoctorCommand(e *env) *cobra.Command {
 	var o doctorOptions
+	var helper bool
 	c := &cobra.Command{
 		Use:   "doctor",
 		Short: "Find problems of this machine, and fix them with --fix",
@@ -38,9 +42,15 @@ questions and stops no program. Below /etc it writes only what "ipvsd realserver
 setup --persist" wrote there, and for FTP a file that loads ip_vs_ftp at boot. It
 prints what to write to keep the other changes after a reboot.
 
+If another user can change the file, root gives up its rights for those of that
+user. For a user other than ipvsd, the doctor then sees and fixes less, and says so.
+
 Exit status: 0 nothing found (notes don't count), 2 problems found, 1 error.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if helper {
+				return doctor.ThisMachine.HelpAsRoot(cmd.Context(), os.Stdin, e.stdout)
+			}
 			o.named = cmd.Flags().Changed("config")
 			return e.doctor(cmd.Context(), o)
 		},
@@ -49,8 +59,12 @@ Exit status: 0 nothing found (notes don't count), 2 problems found, 1 error.`,
 	socketFlag(c, &o.socket)
 	c.Flags().BoolVar(&o.fix, "fix", false, "fix what can be fixed at run time")
 	c.Flags().BoolVar(&o.asJSON, "json", false, "print the result as JSON")
+	c.Flags().BoolVar(&helper, helperFlag, false, "do root's part for another doctor")
+	_ = c.Flags().MarkHidden(helperFlag) // fails only if the flag does not exist
 	return c
 }
+
+const helperFlag = "root-helper"
 
 type doctorOptions struct {
 	file, socket string
@@ -73,15 +87,26 @@ type report struct {
 }
 
 func (e *env) doctor(ctx context.Context, o doctorOptions) error {
-	host := doctor.ThisMachine
+	sources := doctor.ThisMachine
+	asked, file, unseen := o.ask(ctx)
+	if file.author != nil && file.err == nil {
+		helper, stop, err := startRootHelper(e.stderr)
+		if err != nil {
+			return fmt.Errorf("start the process that keeps root's rights: %v", err)
+		}
+		defer stop()
+		sources.Root, helper.FTP = helper, file.author.isDirector()
+	}
+	if err := o.load(&asked, file); err != nil {
+		return err
+	}
+	if file.author.limited() {
+		unseen = append(unseen, "what needs root or the director's rights, such as ARP, the firewall and fixing sysctls: "+file.author.String())
+	}
 	out := report{Fixed: []string{}, Failed: []string{}, Lasting: []string{}, Skipped: []string{}}
 	tried := map[doctor.Action]bool{}
 	for again := true; again; {
-		asked, unseen, err := o.ask(ctx)
-		if err != nil {
-			return err
-		}
-		facts := host.Gather(ctx, asked)
+		facts := sources.Gather(ctx, asked)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -91,7 +116,7 @@ func (e *env) doctor(ctx context.Context, o doctorOptions) error {
 		for addr, s := range facts.Skews {
 			out.Clocks[addr.String()] = s.Offset.Seconds()
 		}
-		again = o.fix && out.fix(host, asked, tried) // loading a module adds sysctls to check
+		again = o.fix && out.fix(sources, asked, tried) // loading a module adds sysctls to check
 	}
 	var err error
 	if o.asJSON {
@@ -109,14 +134,14 @@ func (e *env) doctor(ctx context.Context, o doctorOptions) error {
 
 // fix performs the actions of the findings that were not tried yet, and reports whether
 // anything changed.
-func (x *report) fix(host doctor.Sources, asked doctor.Request, tried map[doctor.Action]bool) (changed bool) {
+func (x *report) fix(sources doctor.Sources, asked doctor.Request, tried map[doctor.Action]bool) (changed bool) {
 	for _, f := range x.Findings {
 		for _, a := range f.Actions {
 			if tried[a] {
 				continue
 			}
 			tried[a] = true
-			done, err := host.Do(a)
+			done, err := sources.Do(a)
 			if err != nil {
 				x.Failed = append(x.Failed, err.Error())
 				continue
@@ -131,33 +156,47 @@ func (x *report) fix(host doctor.Sources, asked doctor.Request, tried map[doctor
 	return changed
 }
 
+// startRootHelper starts this program again, to do the fixed part of the work that needs root. It reads no configuration.
+func startRootHelper(stderr io.Writer) (helper *doctor.RootHelper, stop func(), err error) {
+	cmd := exec.Command("/proc/self/exe", "doctor", "--"+helperFlag) // it ends with its input; without root, no signal reaches it
+	cmd.Args[0], cmd.Stderr = os.Args[0], stderr
+	input, inErr := cmd.StdinPipe()
+	output, outErr := cmd.StdoutPipe()
+	if err := cmp.Or(inErr, outErr); err != nil {
+		return nil, nil, err
+	}
+	return doctor.NewRootHelper(input, output), func() { _, _ = input.Close(), cmd.Wait() }, cmd.Start()
+}
+
 // ask finds the running daemon and reads the configuration file: the one that the operator
-// named, or else the daemon's, or else the default one. A missing file is an error only if
-// the operator named it; a file with mistakes is a finding.
-func (o *doctorOptions) ask(ctx context.Context) (a doctor.Request, unseen []string, err error) {
+// named, or else the daemon's, or else the default one.
+func (o *doctorOptions) ask(ctx context.Context) (a doctor.Request, file configFile, unseen []string) {
 	a.Network = true
+	var namedBy host.Writers
+	daemon := host.WritersOf(o.socket)
 	switch st, err := api.NewClient(o.socket).Status(ctx); {
 	case err == nil:
 		a.PID, a.Virtuals = st.PID, st.Virtuals
-		if !o.named {
-			o.file = st.Config.File
+		if !o.named && st.Config.File != o.file {
+			o.file, namedBy = st.Config.File, daemon
 		}
 	case !errors.Is(err, api.ErrNoDaemon):
 		unseen = append(unseen, fmt.Sprintf("the running director: %v", err))
 	}
-	_, statErr := os.Stat(o.file)
-	cfg, _, err := config.Load(o.file)
-	a.Config = cfg
-	var mistakes config.Errors
-	switch {
-	case err == nil:
-	case errors.Is(statErr, fs.ErrNotExist) && !o.named:
-	case errors.Is(statErr, fs.ErrNotExist) || !errors.As(err, &mistakes):
-		return a, nil, err
-	default:
+	return a, readConfigWith(o.file, o.named && o.file != config.DefaultFile, namedBy), unseen
+}
+
+// load takes the rights of the file's author, and adds the file to the request. A missing file
+// is an error only if the operator named it; a file with mistakes is a finding.
+func (o *doctorOptions) load(a *doctor.Request, file configFile) (err error) {
+	a.Config, _, err = file.load(file.here())
+	missing := errors.Is(file.err, fs.ErrNotExist)
+	if mistakes, ok := errors.AsType[config.Errors](err); ok && !missing {
 		a.Mistakes = mistakes
+	} else if o.named || !missing {
+		return err
 	}
-	return a, unseen, nil
+	return nil
 }
 
 func machine(file string, f doctor.Facts) string {

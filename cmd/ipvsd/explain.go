@@ -93,7 +93,8 @@ func (e *env) loadJournal(ctx context.Context, file, socket string) (*explainer,
 		return nil, err
 	}
 	s.dir = config.DefaultStateDir
-	if cfg, _, err := config.Load(file); err == nil { // if the file has mistakes, use the default directory
+	f := readConfig(file)
+	if cfg, _, err := f.load(f.here()); err == nil { // if the file has mistakes, use the default directory
 		s.dir = cfg.Director.StateDir
 	}
 	if s.entries, s.skipped, err = event.Read(s.dir); err != nil && len(s.entries) == 0 {

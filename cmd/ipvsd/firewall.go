@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/firewall"
 )
 
@@ -28,14 +27,16 @@ are in iptables. "ipvsd doctor" says which rules are missing.`,
 			if !slices.Contains(formats, format) {
 				return fmt.Errorf("--format is %q; write one of %s", format, strings.Join(formats, ", "))
 			}
-			cfg, err := e.load(file)
+			f := readConfig(file)
+			readState := f.stateReader()
+			cfg, err := e.load(f, f.here())
 			if err != nil {
 				return err
 			}
-			if lists, err := discovery.Stored(cfg.Director.StateDir); err == nil {
-				cfg, _ = lists.Merge(cfg)
+			if state := readState(cfg.Director.StateDir); state.err == nil {
+				cfg, _ = state.lists.Merge(cfg)
 			} else if slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.Discover != nil }) {
-				return fmt.Errorf("read the discovered real servers: %v", err)
+				return fmt.Errorf("read the discovered real servers: %v", state.err)
 			}
 			_, err = fmt.Fprint(e.stdout, firewall.Rules(cfg, firewall.Format(format)))
 			return err

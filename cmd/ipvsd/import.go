@@ -107,9 +107,10 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 		}
 		opts.SecretDir, opts.SecretsWritten = dir, true
 	}
+	opts.Read = importReader(names)
 	files := make(map[convert.Format][]convert.File)
 	for _, name := range names {
-		f, format, err := readImport(name, from)
+		f, format, err := readImport(opts.Read, name, from)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -143,10 +144,34 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 	return nil
 }
 
-func readImport(name string, from convert.Format) (convert.File, convert.Format, error) {
-	data, err := os.ReadFile(name)
+// importReader returns a function that reads the named files and those that they include. Root reads each with
+// the rights of those who can change it or an earlier one, which may have included it.
+func importReader(named []string) func(path string) ([]byte, error) {
+	var writers host.Writers
+	return func(path string) ([]byte, error) {
+		o, namedBy := host.ReadOptions{Limit: config.MaxFile}, writers
+		if slices.Contains(named, path) {
+			o.Pipe, namedBy = true, nil
+		}
+		text, author, err := readAsAuthor(path, o, namedBy...)
+		if author != nil && err == nil {
+			writers = append(writers, author.writers.Except(writers)...)
+		} else if author != nil && errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("permission denied; %s", author)
+		}
+		return text, err
+	}
+}
+
+func readImport(read func(string) ([]byte, error), name string, from convert.Format) (convert.File, convert.Format, error) {
+	data, err := read(name)
 	if pe, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pe.Err
+	} else if errors.Is(err, host.ErrNotRegular) {
+		err = host.ErrNotRegular
+		if info, missing := os.Stat(name); missing == nil && info.IsDir() {
+			err = errors.New("is a directory")
+		}
 	}
 	f := convert.File{Name: name, Data: data}
 	if err != nil {
@@ -191,7 +216,7 @@ func writeSecrets(secrets []convert.Secret) error {
 	for _, s := range secrets {
 		err := createSecret(s.Path, s.Text)
 		if errors.Is(err, fs.ErrExist) {
-			if have, err := os.ReadFile(s.Path); err != nil || string(have) != s.Text+"\n" {
+			if have, err := host.ReadFile(s.Path, host.ReadOptions{Limit: int64(len(s.Text)) + 1}); err != nil || string(have.Data) != s.Text+"\n" {
 				return fmt.Errorf("%s exists with different content; remove it, or name another directory", s.Path)
 			}
 		} else if err != nil {
@@ -218,7 +243,6 @@ func createSecret(path, text string) error {
 // importOptions returns options that read files and resolve names on this machine.
 func importOptions(ctx context.Context) convert.Options {
 	return convert.Options{
-		Read: os.ReadFile,
 		Glob: filepath.Glob,
 		Port: func(name, protocol string) (uint16, bool) {
 			port, err := net.DefaultResolver.LookupPort(ctx, cmp.Or(protocol, "ip"), name)

@@ -7,7 +7,7 @@
 //   - apply.go: also confirm and rollback; withdraw.go: also announce
 //   - config.go: config check and reference, and how errors of the file are printed
 //   - drain.go: also disable and enable, the progress of a drain with --wait, and names that the Tab key completes
-//   - probe.go: which checks `ipvsd probe` runs, the heading and result of each, and whose programs root doesn't run
+//   - probe.go: which checks `ipvsd probe` runs, and the heading and result of each
 //   - import.go: which importer reads a file; the owner and rights of files with passwords or a new cluster key
 //   - status_text.go: the first lines of the status, the virtual addresses, the servers that operators hold back, and
 //     the list of problems with which it exits with 2; how times are shortened
@@ -18,6 +18,7 @@
 //     moved; explain_current_state.go: what is now and what comes next; explain_sentences.go: times and sentences
 //   - clean.go: removes what a stopped director left in the kernel
 //   - config_check_rights.go: `ipvsd config check` reads files with the rights that systemd gives the director
+//   - author.go: whose rights root takes for a file that another user can change, and how it gives up its own
 //   - notify_systemd.go: what systemd shows about the daemon; its watchdog and memory limit
 package main
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -35,16 +36,7 @@ keep their weights, as when a director starts. Exit status: 0 nothing to do,
 2 some steps, 1 error.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := e.load(file)
-			if err != nil {
-				return err
-			}
-			lists, err := discovery.Stored(cfg.Director.StateDir)
-			if err != nil {
-				return fmt.Errorf("read the discovered real servers: %v", err)
-			}
-			cfg, _ = lists.Merge(cfg)
-			p, err := preview(cmd.Context(), cfg, socket)
+			cfg, p, err := e.plan(cmd.Context(), readConfig(file), socket)
 			if err != nil {
 				return err
 			}
@@ -82,30 +74,125 @@ type planStep struct {
 	Finishing uint32 `json:"finishing"` // active connections that may finish
 }
 
-func preview(ctx context.Context, cfg *config.Config, socket string) (plan, error) {
-	kernel := &ipvs.Table{}
-	defer kernel.Close()
-	if err := openKernel(ctx, kernel, cfg); err != nil {
-		return plan{}, err
+// machineNow is what a plan starts from. It doesn't depend on the file.
+type machineNow struct {
+	have     table.Have
+	timeouts table.Timeouts
+	status   *status.Status // nil: no director is running
+}
+
+func readMachineNow(ctx context.Context, kernel *ipvs.Table, socket string) (now machineNow, err error) {
+	if now.have, err = kernel.Read(ctx); err == nil {
+		now.timeouts, err = kernel.Timeouts(ctx)
 	}
-	have, kernelErr := kernel.Read(ctx)
-	owned, ownedErr := director.ReadOwned(cfg.Director.StateDir)
-	var verdicts director.Verdicts
-	file := cfg
-	cfg, holds, holdsErr := override.Stored(file)
-	if err := errors.Join(kernelErr, ownedErr, holdsErr); err != nil {
-		return plan{}, fmt.Errorf("read the kernel's table and the director's state: %v", err)
+	if err != nil {
+		return now, fmt.Errorf("read the kernel's table and the director's state: %v", err)
 	}
 	st, err := api.NewClient(socket).Status(ctx)
+	if err == nil {
+		now.status = &st
+	} else if !errors.Is(err, api.ErrNoDaemon) {
+		return now, err
+	}
+	return now, nil
+}
+
+// storedState is the content of a state directory.
+type storedState struct {
+	lists     discovery.Lists
+	owned     map[table.ServiceKey]bool
+	overrides override.Set
+	err       error
+}
+
+func readStoredState(dir string) (s storedState) {
+	var listsErr, ownedErr, overridesErr error
+	s.lists, listsErr = discovery.Stored(dir)
+	s.owned, ownedErr = director.ReadOwned(dir)
+	s.overrides, overridesErr = override.ReadOnly(dir)
+	s.err = cmp.Or(listsErr, ownedErr, overridesErr)
+	return s
+}
+
+// stateReader returns a function that reads a state directory after the file was loaded. The default
+// directory is closed to most authors, and it is not their choice, so root reads that one beforehand.
+func (f configFile) stateReader() func(dir string) storedState {
+	if !f.author.limited() {
+		return readStoredState
+	}
+	early := readStoredState(config.DefaultStateDir)
+	return func(dir string) storedState {
+		if dir == config.DefaultStateDir {
+			return early
+		}
+		return readStoredState(dir)
+	}
+}
+
+// plan loads the file and compares it with the kernel. For an author who may not read the kernel's
+// table, root reads it before it gives up its rights.
+func (e *env) plan(ctx context.Context, f configFile, socket string) (*config.Config, plan, error) {
+	kernel := &ipvs.Table{}
+	defer kernel.Close()
+	var now machineNow
+	var nowErr error
+	outdated, readState := snat.Outdated, f.stateReader()
+	if f.author.limited() {
+		now, nowErr = readMachineNow(ctx, kernel, socket)
+		outdated = e.snatWithoutRights()
+	}
+	cfg, err := e.load(f, f.here())
+	if err != nil {
+		return nil, plan{}, err
+	}
+	if !f.author.limited() {
+		if nowErr = openKernel(ctx, kernel, cfg); nowErr == nil {
+			now, nowErr = readMachineNow(ctx, kernel, socket)
+		}
+	}
+	state := readState(cfg.Director.StateDir)
 	switch {
-	case errors.Is(err, api.ErrNoDaemon):
-	case err != nil:
-		return plan{}, err
-	default:
+	case nowErr != nil:
+		return nil, plan{}, nowErr
+	case f.author != nil && errors.Is(state.err, fs.ErrPermission) && now.status != nil:
+		fmt.Fprintf(e.stderr, "warning: the plan leaves out discovered real servers and those of \"ipvsd real\": %v\n", state.err)
+		state.owned = map[table.ServiceKey]bool{}
+		for key := range now.have.State {
+			state.owned[key] = cfg.Director.IsCheckMark(key) ||
+				slices.ContainsFunc(now.status.Virtuals, func(v status.Virtual) bool { return v.Service == key.String() })
+		}
+	case state.err != nil:
+		return nil, plan{}, fmt.Errorf("read the director's state: %v", state.err)
+	}
+	cfg, _ = state.lists.Merge(cfg)
+	p, err := preview(cfg, now, state, outdated)
+	return cfg, p, err
+}
+
+// snatWithoutRights looks whether the kernel has rules for snat, and returns what that says about new ones.
+func (e *env) snatWithoutRights() func([]snat.Rule) (bool, error) {
+	some, err := snat.Outdated(nil)
+	return func(rules []snat.Rule) (bool, error) {
+		if some && len(rules) > 0 {
+			fmt.Fprintln(e.stderr, "warning: with these rights, the rules for snat can't be compared with those in the kernel")
+		}
+		return some != (len(rules) > 0), err
+	}
+}
+
+func preview(file *config.Config, now machineNow, state storedState, outdated func([]snat.Rule) (bool, error)) (plan, error) {
+	cfg, holds, err := state.overrides.Applied(file)
+	if err != nil {
+		return plan{}, fmt.Errorf("read the director's state: %v", err)
+	}
+	var verdicts director.Verdicts
+	var st status.Status
+	if now.status != nil {
+		st = *now.status
 		verdicts, holds = director.FromStatus(st, cfg)
 	}
 	p := plan{Steps: []planStep{}, changed: cfg != file}
-	for _, s := range director.Preview(cfg, have, verdicts, holds, owned) {
+	for _, s := range director.Preview(cfg, now.have, verdicts, holds, state.owned) {
 		step := planStep{Step: s.String(), Service: s.Service.ServiceKey.String(), Cuts: s.Cuts, Finishing: s.Finishing}
 		if s.Real.Addr.IsValid() {
 			step.Real = s.Real.Addr.String()
@@ -115,27 +202,21 @@ func preview(ctx context.Context, cfg *config.Config, socket string) (plan, erro
 	p.standby = slices.ContainsFunc(st.Virtuals, func(v status.Virtual) bool {
 		return slices.ContainsFunc(v.Reals, func(r status.Real) bool { return r.WeightReason == director.ReasonStandby })
 	})
-	if want := cfg.IPVS.Timeouts(); want != (table.Timeouts{}) {
-		now, err := kernel.Timeouts(ctx)
-		if err != nil {
-			return plan{}, err
-		}
-		if want = want.Or(now); want != now && now != (table.Timeouts{}) {
-			p.Steps = append(p.Steps, planStep{Step: want.String()})
-		}
+	if want := cfg.IPVS.Timeouts().Or(now.timeouts); want != now.timeouts && now.timeouts != (table.Timeouts{}) {
+		p.Steps = append(p.Steps, planStep{Step: want.String()})
 	}
-	p.SNAT, err = previewSNAT(cfg)
+	p.SNAT, err = previewSNAT(cfg, outdated)
 	return p, err
 }
 
 // previewSNAT describes how the nftables rules for snat would change, or
 // returns "".
-func previewSNAT(cfg *config.Config) (string, error) {
+func previewSNAT(cfg *config.Config, isOutdated func([]snat.Rule) (bool, error)) (string, error) {
 	rules := snat.Rules(cfg)
 	if len(rules) == 0 && !snat.MayExist("/proc/sys") {
 		return "", nil
 	}
-	outdated, err := snat.Outdated(rules)
+	outdated, err := isOutdated(rules)
 	if err != nil || !outdated {
 		return "", err
 	}

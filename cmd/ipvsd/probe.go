@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newProbeCommand(e *env) *cobra.Command {
@@ -32,7 +30,8 @@ result doesn't count for the real server's state.
 The running director runs the check, with its running file, for users who may use
 its control socket. If none is running, or with --config, this command reads the
 file and runs the check itself; then checks with path = "vip" need a director that
-has added their virtual services to the kernel's table. Exit status: 0 healthy,
+has added their virtual services to the kernel's table. If another user can change
+the file, root runs the check with that user's rights. Exit status: 0 healthy,
 2 not healthy, 1 error.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,11 +47,9 @@ has added their virtual services to the kernel's table. Exit status: 0 healthy,
 					return probeResult(unhealthy, err)
 				}
 			}
-			cfg, err := e.load(file)
+			f := readConfig(file)
+			cfg, err := e.load(f, config.Rights{}.LoadText) // a check without its secret says nothing about the server
 			if err != nil {
-				return err
-			}
-			if err := checkCommandOwner(cfg); err != nil {
 				return err
 			}
 			return probeResult(probe(cmd.Context(), cfg, nil, request, e.stdout))
@@ -68,30 +65,6 @@ func probeResult(unhealthy int, err error) error {
 		return &exitError{code: 2}
 	}
 	return err
-}
-
-// checkCommandOwner refuses to run external checks as root if another user owns a file that
-// names them. The director's user owns the file so that it can restore it after a trial.
-func checkCommandOwner(cfg *config.Config) error {
-	external := slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool {
-		return slices.ContainsFunc(v.Reals, func(r config.Real) bool {
-			return r.AnyCheck(func(s checker.Spec) bool { return s.Type == checker.External })
-		})
-	})
-	if os.Geteuid() != 0 || !external {
-		return nil
-	}
-	for _, file := range append([]string{cfg.File}, cfg.Included()...) {
-		info, err := os.Stat(file)
-		if err != nil {
-			return err
-		}
-		if uid, _ := host.Owner(info); uid != 0 {
-			return fmt.Errorf("%s belongs to another user, whose commands root doesn't run; start the director, "+
-				"or: setpriv --reuid=ipvsd --regid=ipvsd --init-groups ipvsd probe …", file)
-		}
-	}
-	return nil
 }
 
 // probe runs the checks and returns the number of real servers that are not healthy. If kernel

@@ -150,11 +150,16 @@ func Stored(base *config.Config) (*config.Config, Effects, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	return set.Applied(base)
+}
+
+// Applied is like [Stored], for overrides that were read already.
+func (b Set) Applied(base *config.Config) (*config.Config, Effects, error) {
 	cfg := base
-	if changes := set.realChanges(base); len(changes) > 0 {
+	if changes := b.realChanges(base); len(changes) > 0 {
 		cfg, _ = base.WithReals(changes)
 	}
-	set, _ = set.SetConfigured(configuredKeys(cfg, base))
+	set, _ := b.SetConfigured(configuredKeys(cfg, base))
 	names, err := readMaintenance(cfg.Director.MaintenanceDir)
 	if err != nil {
 		return nil, nil, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -62,21 +61,24 @@ func ReadOnly(dir string) (Set, error) {
 	return book, err
 }
 
+// maxFile is the size limit of the file, in bytes.
+const maxFile = 256 << 20
+
 // read returns the overrides in dir, the number of records that it skipped, and the
 // text of the file; nil: there is none, or it can't be read.
 func read(dir string) (book Set, skipped int, text []byte, err error) {
 	if dir == "" {
 		return Set{}, 0, nil, nil
 	}
-	text, err = os.ReadFile(filepath.Join(dir, FileName))
+	file, err := host.ReadFile(filepath.Join(dir, FileName), host.ReadOptions{Limit: maxFile})
 	if errors.Is(err, fs.ErrNotExist) {
 		return Set{}, 0, nil, nil
 	}
 	if err != nil {
 		return Set{}, 0, nil, fmt.Errorf("read the overrides: %w", err)
 	}
-	book, skipped, err = decode(text)
-	return book, skipped, text, err
+	book, skipped, err = decode(file.Data)
+	return book, skipped, file.Data, err
 }
 
 // decode decodes each entry of the file separately and counts those that it
