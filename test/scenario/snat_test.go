@@ -1,8 +1,11 @@
 package scenario
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -95,4 +98,67 @@ real = [{ address = "192.168.0.101" }]
 	answers(false)
 	f.reload(file(false))
 	answers(false)
+	snatFailover(f)
+}
+
+// connectedPair returns both ends of a connection to a virtual service.
+func connectedPair(t *testing.T, real *lab.Host, listen string, from *lab.Host, virtual string) (server, client net.Conn) {
+	t.Helper()
+	l, err := real.Listen("tcp", listen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if client, err = from.Dial("tcp", virtual, 3*time.Second); err == nil {
+		server, err = l.Accept()
+	}
+	if err == nil {
+		err = pushes(server, client)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return server, client
+}
+
+// pushes sends a byte from one end of a connection and waits for it at the other.
+func pushes(from, to net.Conn) error {
+	if _, err := from.Write([]byte{1}); err != nil {
+		return err
+	}
+	_ = to.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_, err := to.Read(make([]byte, 1))
+	return err
+}
+
+// snatFailover shows which connections survive a failover: the translation of the
+// source is in the old director's conntrack table, and only a client's packet makes a new one.
+func snatFailover(f *farm) {
+	t := f.t
+	f.proc.Signal(syscall.SIGTERM)
+	_ = f.proc.Wait(10 * time.Second)
+	c := clusterOf(f, 2)
+	c.startWith(func(i int) string {
+		return c.file(i, witnessed) + `
+[[virtual]]
+address = "192.168.0.105:9"
+forward = "nat"
+snat = "192.168.0.105"
+check = { type = "on" }
+real = [{ address = "192.168.0.101" }]
+`
+	})
+	upServer, upClient := connectedPair(t, f.nodes[0], ":9", f.client, target(vip4, 9))
+	downServer, downClient := connectedPair(t, f.nodes[0], ":9", f.client, target(vip4, 9))
+	time.Sleep(syncDelay)
+	if out, code := tryOn(t, c.lbs[0].host, "failover", "--socket", c.lbs[0].socket()); code != 0 {
+		t.Fatalf("failover: exit %d\n%s", code, out)
+	}
+	c.oneHolder("loadb2")
+	if err := errors.Join(pushes(upClient, upServer), pushes(upServer, upClient)); err != nil {
+		t.Errorf("the connection on which the client sends first: %v", err)
+	}
+	if pushes(downServer, downClient) == nil {
+		t.Error("the connection on which the server sends first survives, but docs/connections.md says that it doesn't")
+	}
 }
