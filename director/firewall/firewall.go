@@ -107,7 +107,7 @@ func newService(v config.Virtual, n *network, quick bool) service {
 		if r.Check != nil && !n.own[addr] && slices.ContainsFunc(r.Checks(), func(c config.Check) bool { return c.Spec.Via.IsValid() }) {
 			answer.forward, answer.in, answer.out = false, n.linksTo(addr), nil
 			if r.Forward != table.NAT {
-				answer.src, answer.srcPort = key.Addr.Addr(), key.Addr.Port()
+				answer.src, answer.srcPort, answer.fromVIP = key.Addr.Addr(), key.Addr.Port(), true
 			}
 			s.answers = append(s.answers, answer)
 		}

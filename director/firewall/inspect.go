@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -169,6 +171,9 @@ func (in *inspector) cluster(c *config.Cluster, o opening, n *network) {
 // fix returns the commands that add the rule where a packet was dropped.
 func (o opening) fix(r result) string {
 	f := r.base.format()
+	if f == Firewalld && r.base.hook == unix.NF_INET_PRE_ROUTING && r.base == r.last { // only its reverse path filter drops there
+		return "sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf\n" + reloadFirewalld
+	}
 	if o.notSYN || o.established || o.src.IsValid() && !o.forward {
 		// ufw and firewalld have no command for a rule that comes before their test of the state.
 		if f == UFW {

@@ -128,8 +128,7 @@ func (r *tableReader) step(name string, a nft.Attrs) step {
 	case "ct":
 		return conntrack(a)
 	case "fib":
-		known := a.Number(unix.NFTA_FIB_RESULT) == unix.NFT_FIB_RESULT_ADDRTYPE && a.Number(unix.NFTA_FIB_FLAGS) == unix.NFTA_FIB_F_DADDR
-		return load(a.Get(unix.NFTA_FIB_DREG), func(t *trial) []byte { return ifKnown(known, t.addressType()) })
+		return fib(a)
 	case "immediate":
 		data := a.Get(unix.NFTA_IMMEDIATE_DATA)
 		if a.Number(unix.NFTA_IMMEDIATE_DREG) == unix.NFT_REG_VERDICT {
@@ -263,6 +262,16 @@ func (t *trial) meta(key uint32) []byte {
 		return ifKnown(true, t.mark)
 	}
 	return nil
+}
+
+func fib(a nft.Attrs) step {
+	result, flags := a.Number(unix.NFTA_FIB_RESULT), a.Number(unix.NFTA_FIB_FLAGS)
+	return load(a.Get(unix.NFTA_FIB_DREG), func(t *trial) []byte {
+		if result == unix.NFT_FIB_RESULT_OIF && flags&unix.NFTA_FIB_F_SADDR != 0 && t.fromVIP && t.family == table.IPv6 {
+			return nl.Uint32Attr(0) // a reverse path filter finds no interface for an own address
+		}
+		return ifKnown(result == unix.NFT_FIB_RESULT_ADDRTYPE && flags == unix.NFTA_FIB_F_DADDR, t.addressType())
+	})
 }
 
 func conntrack(a nft.Attrs) step {

@@ -128,6 +128,7 @@ type packet struct {
 	state            state
 	in, out          []link // any of them
 	forward          bool   // it passes the hook forward and not input
+	fromVIP          bool   // the active director has its source address itself
 }
 
 // with returns the packet at another point of its connection.

@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -166,26 +164,6 @@ func (w *walled) works(when string, of func() status.Status) {
 func (w *walled) sh(script string) string {
 	w.t.Helper()
 	return w.director.Run("sh", "-ec", script)
-}
-
-// rules returns what `ipvsd firewall` prints for a file.
-func (w *walled) rules(format, file string) string {
-	w.t.Helper()
-	cmd := w.director.Command(w.t.Context(), os.Getenv(binaryVar), "firewall", "--format", format, "-c", w.save("rules.toml", file))
-	out, err := cmd.Output()
-	if err != nil {
-		w.t.Fatalf("ipvsd firewall: %v\n%s", err, out)
-	}
-	return string(out)
-}
-
-func (w *walled) save(name, text string) string {
-	w.t.Helper()
-	file := filepath.Join(w.dir, name)
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		w.t.Fatal(err)
-	}
-	return file
 }
 
 // findings returns what the doctor says about the firewall as "check object", and the cures as a script.
