@@ -103,7 +103,7 @@ func (l *loop) removeAddresses(actions []core.Action) {
 	o.Drop = gone
 	if handed {
 		_, _ = l.apply(o, handedLimit)
-	} else if _, err := l.apply(o, l.opts.changeLimit()); err != nil {
+	} else if _, err := l.apply(o, kernelLimit); err != nil { // a longer silence would cost the other groups
 		l.log.Error("removing addresses failed", "addresses", gone, "err", err)
 	}
 }

@@ -175,8 +175,8 @@ func (c *Core) lifetime() time.Duration {
 		return c.cfg.Timers.IsolationTimeout
 	}
 	// Renewing many VIPs takes long, and must not keep the machine busy.
-	t := c.cfg.Timers
-	return min(t.Lifetime+c.addressTime().Truncate(time.Second), max(t.Lifetime, t.IsolationTimeout))
+	t, more := c.cfg.Timers, time.Duration(c.cfg.Addresses)*lifetimePerAddress
+	return min(t.Lifetime+more.Truncate(time.Second), max(t.Lifetime, t.IsolationTimeout))
 }
 
 // fenceMargin is how long after the end of its lifetime the kernel may still

@@ -98,8 +98,11 @@ type Config struct {
 }
 
 // AddressTime is how much longer each limit for adding or removing VIPs is for each VIP. It is
-// meant for a busy machine.
-const AddressTime = 5 * time.Millisecond
+// meant for a starved machine: the other director is probably no faster, and giving up serves nobody.
+const AddressTime = 20 * time.Millisecond
+
+// lifetimePerAddress is how much longer the VIPs last for each VIP.
+const lifetimePerAddress = 5 * time.Millisecond
 
 // addressTime returns the time for the VIPs of all groups, which may move at the same time.
 func (c *Core) addressTime() time.Duration { return time.Duration(c.cfg.Addresses) * AddressTime }

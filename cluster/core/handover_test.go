@@ -106,7 +106,7 @@ func TestHandoverOfManyAddresses(t *testing.T) {
 		needs    time.Duration
 		want     State // after that time
 		downtime time.Duration
-	}{{6 * time.Second, Releasing, 0}, {8 * time.Second, Standby, time.Second}} {
+	}{{21 * time.Second, Releasing, 0}, {23 * time.Second, Standby, time.Second}} {
 		r := newRig(t, Config{Directors: 2, Quorum: None, Priority: 200, Addresses: 1000})
 		next := r.peer("lb2")
 		r.run(time.Second)

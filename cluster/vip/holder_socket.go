@@ -61,7 +61,7 @@ func decodeHolderFrame(b []byte) (f HolderFrame, ok bool) {
 	var w holderFormat
 	b, ok = bytes.CutPrefix(b, []byte(holderMagic))
 	_, err := binary.Decode(b, binary.BigEndian, &w)
-	f = HolderFrame{Addr: netip.AddrFrom16(w.Addr).Unmap(), Answer: w.Kind == holderAnswer, Lifetime: time.Duration(w.Seconds) * time.Second}
+	f.Addr, f.Answer, f.Lifetime = netip.AddrFrom16(w.Addr).Unmap(), w.Kind == holderAnswer, time.Duration(w.Seconds)*time.Second
 	return f, ok && err == nil && (f.Answer || w.Kind == holderQuery)
 }
 
