@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"strings"
+	"syscall"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -46,6 +47,9 @@ func (p fileProbe) check(_ context.Context, t *transcript) Result {
 // readFirstLine returns the first line of a regular file.
 func readFirstLine(path string) (string, error) {
 	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxSample, Head: true})
+	if f.Info != nil && f.Info.IsDir() {
+		err = &fs.PathError{Op: "read", Path: path, Err: syscall.EISDIR}
+	}
 	line, _, _ := strings.Cut(string(f.Data), "\n")
 	return strings.TrimSpace(line), err
 }
