@@ -86,6 +86,7 @@ func TestProbeRunsCommandsAsTheirAuthor(t *testing.T) {
 		{"chown 4001 web.toml; chmod 600 web.toml", "4001 65534"},
 		{"chgrp 4002 web.toml; chmod 664 web.toml", "65534 65534 4002"},
 		{"chown 4001:4002 web.toml; chmod 664 web.toml", "65534 65534"},
+		{`sed -i 's|"/bin/sh", "-c", ||' web.toml; chown 4001 bin/check`, "4001 65534"},
 		{"chmod 666 web.toml", "65534 65534"},
 		{inD + "chown 4001 d", "4001 65534"},
 		{inD + "chown -h 4001 web.toml", "4001 65534"},
@@ -131,6 +132,10 @@ chown 4001 web.toml`, listener.Addr().(*net.TCPAddr).Port))
 	}
 	if out := f.must("ipvsd config check -c web.toml"); !strings.Contains(out, "secret is not checked: permission denied") {
 		t.Errorf("config check must say what it left out:\n%s", out)
+	}
+	f.must(`chown 0 web.toml; mkdir d; ln -s ../secret d; chown 4001 d; sed -i 's|/secret|/d/secret|' web.toml`)
+	if out, code := f.sh("ipvsd probe -c web.toml web"); code != 1 || !strings.Contains(out, "secret: permission denied") {
+		t.Errorf("root's file, with the secret in another user's directory: exit %d\n%s", code, out)
 	}
 }
 

@@ -96,7 +96,7 @@ func readConfigWith(path string, pipe bool, namedBy host.Writers) configFile {
 // rights returns the rights with which the files that it names are checked.
 func (f configFile) rights(director config.Rights) config.Rights {
 	if f.author != nil {
-		director.Run, director.Fewer = nil, f.author.limited()
+		director.Run, director.Fewer, director.WasRoot = nil, f.author.limited(), true
 	}
 	return director
 }
@@ -122,10 +122,12 @@ func (f configFile) here() loader { return f.rights(config.Rights{}).LoadText }
 func (e *env) load(f configFile, validate loader) (*config.Config, error) {
 	cfg, warnings, err := f.load(validate)
 	if f.author.limited() || f.author != nil && err != nil && strings.Contains(err.Error(), "permission") {
-		fmt.Fprintf(e.stderr, "note: %s\n", terminal.Clean(f.author.String()))
+		e.noteRights(f.author)
 	}
 	return e.report(cfg, warnings, err)
 }
+
+func (e *env) noteRights(a *author) { fmt.Fprintf(e.stderr, "note: %s\n", terminal.Clean(a.String())) }
 
 // report prints the warnings and errors of a configuration file. The returned error has no
 // text, because everything is printed.

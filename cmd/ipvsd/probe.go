@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +18,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newProbeCommand(e *env) *cobra.Command {
@@ -48,7 +52,10 @@ the file, root runs the check with that user's rights. Exit status: 0 healthy,
 				}
 			}
 			f := readConfig(file)
-			cfg, err := e.load(f, config.Rights{}.LoadText) // a check without its secret says nothing about the server
+			cfg, err := e.load(f, f.here())
+			if err == nil {
+				err = e.prepareProbe(cfg, request.Virtual)
+			}
 			if err != nil {
 				return err
 			}
@@ -65,6 +72,48 @@ func probeResult(unhealthy int, err error) error {
 		return &exitError{code: 2}
 	}
 	return err
+}
+
+// prepareProbe gives up root's rights also if the file is root's, but another user can change a program of
+// the checks, or put a link in the place of a secret. It fails if a check can't use its files then.
+func (e *env) prepareProbe(cfg *config.Config, virtual string) error {
+	v, err := config.FindVirtual(cfg, virtual)
+	if err != nil {
+		return err
+	}
+	specs := map[checker.Spec]bool{}
+	var writers host.Writers
+	for _, r := range v.Reals {
+		for _, c := range r.Checks() {
+			s := c.Spec
+			specs[checker.Spec{
+				Command: s.Command, PasswordFile: s.PasswordFile, SecretFile: s.SecretFile, ClientCert: s.ClientCert, ClientKey: s.ClientKey,
+			}] = true
+		}
+	}
+	for s := range specs {
+		program, _, _ := strings.Cut(s.Command, "\x00")
+		writers = append(writers, host.WritersOf(program)...)
+		for _, secret := range []string{s.PasswordFile, s.SecretFile, s.ClientKey} {
+			// Who writes a secret learns nothing by that, unless its directory lets the owner replace it.
+			file, _ := filepath.EvalSymlinks(secret)
+			fixed := len(host.WritersOf(filepath.Dir(file))) == 0
+			writers = append(writers, slices.DeleteFunc(host.WritersOf(secret), func(w host.Writer) bool { return fixed && w.Path == file })...)
+		}
+	}
+	if len(writers) > 0 && os.Geteuid() == 0 {
+		a := authorOf(writers)
+		if err := a.become(); err != nil {
+			return err
+		}
+		e.noteRights(a)
+	}
+	for s := range specs {
+		if problems := s.ValidateFiles(); len(problems) > 0 {
+			return fmt.Errorf("%s: %s", problems[0].Field, problems[0].Text)
+		}
+	}
+	return nil
 }
 
 // probe runs the checks and returns the number of real servers that are not healthy. If kernel

@@ -381,7 +381,7 @@ func (b *clusterReader) keyFile() {
 		b.fail("insecure", "true, but %s sets a key; remove one of the two", b.at(b.table.lineOf("key_file")))
 	}
 	if b.here != nil && b.KeyFile != "" && !b.failed("key_file") && !b.here.closed(b.KeyFile, unix.R_OK) {
-		if p := keyFileProblem(b.KeyFile); p != "" {
+		if p := b.here.keyFileProblem(b.KeyFile); p != "" {
 			b.fail("key_file", "%s", p)
 		}
 	}

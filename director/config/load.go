@@ -69,9 +69,10 @@ func ParseText(path string, text []byte) (*Config, []Warning, error) {
 // Rights are the director's rights, for a user who checks its file. Zero: those
 // of this process.
 type Rights struct {
-	Run    func(check func()) // calls check so that it can open what the director can open
-	Hidden []string           // directories that the director doesn't see, such as /root
-	Fewer  bool               // this process has fewer rights: a file that is closed to it is a warning, not an error
+	Run     func(check func()) // calls check so that it can open what the director can open
+	Hidden  []string           // directories that the director doesn't see, such as /root
+	Fewer   bool               // this process has fewer rights: a file that is closed to it is a warning, not an error
+	WasRoot bool               // this process gave up root's rights
 }
 
 // LoadFor is like Load, but checks the files and programs that the file names
@@ -91,7 +92,7 @@ func (director Rights) LoadText(path string, data []byte) (cfg *Config, warnings
 		run = func(check func()) { check() }
 	}
 	here := thisMachine()
-	here.hidden, here.fewerRights = director.Hidden, director.Fewer
+	here.hidden, here.fewerRights, here.wasRoot = director.Hidden, director.Fewer, director.WasRoot
 	run(func() {
 		if director.Run != nil && path == DefaultFile && unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS) != nil {
 			err = Errors{{File: path, Text: "the director's user can't read it; chmod 644 " + path}}
@@ -287,6 +288,7 @@ type hostInfo struct {
 	subnets   func() []netip.Prefix // nil: not known
 	hidden    []string              // directories that the director doesn't see
 
+	wasRoot     bool
 	fewerRights bool     // than the director
 	unchecked   []string // files that are closed to this process for that reason
 }
@@ -330,7 +332,7 @@ func (m *hostInfo) closed(path string, use uint32) bool {
 
 // keyFileProblem says why the cluster key can't be read, or returns "". The
 // cluster package validates the contents.
-func keyFileProblem(path string) string {
+func (m *hostInfo) keyFileProblem(path string) string {
 	_, err := host.ReadFile(path, host.ReadOptions{Head: true})
 	switch {
 	case err == nil:
@@ -339,7 +341,7 @@ func keyFileProblem(path string) string {
 		return path + " is not a file; \"ipvsd cluster keygen\" writes one"
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Sprintf("%s does not exist; \"ipvsd cluster keygen\" writes a key, and all directors need the same one", path)
-	case path == defaultKeyFile && errors.Is(err, fs.ErrPermission) && os.Geteuid() == 0:
+	case path == defaultKeyFile && errors.Is(err, fs.ErrPermission) && (os.Geteuid() == 0 || m.wasRoot):
 		return "" // checked with the director's rights; ipvsd.service gives it to the director before each start
 	}
 	return fmt.Sprintf("%s: %v; give the user that ipvsd runs as read permission", path, reason(err))

@@ -66,6 +66,11 @@ mkdir -pm 700 /home/alice; printf %s "$1" >/home/alice/new.toml; chmod 664 /home
 	run(0, "", "realserver teardown")
 	run(2, "-A -t 192.168.0.105:81", "plan")
 
+	// The unit gives a key that root copied to the director before each start.
+	sh(`umask 077; /run/ipvsd-binary cluster keygen >/etc/ipvsd/cluster.key
+printf '[cluster]\nlisten = "192.168.0.103"\njoin = ["192.168.0.104"]\n' | install -o ipvsd /dev/stdin /etc/ipvsd/cluster.toml`)
+	run(0, "fine", "config check -c /etc/ipvsd/cluster.toml")
+
 	caps := "+net_admin,+net_raw"
 	daemon := d.Start("setpriv", "--reuid=ipvsd", "--regid=ipvsd", "--clear-groups", "--inh-caps", caps, "--ambient-caps", caps,
 		"/run/ipvsd-binary", "director")
@@ -87,5 +92,4 @@ mkdir -pm 700 /home/alice; printf %s "$1" >/home/alice/new.toml; chmod 664 /home
 	if d.Sysctl("net.ipv4.vs.expire_nodest_conn") != "0" || strings.Contains(out, `"check": "port"`) {
 		t.Errorf("doctor --fix with a person's file:\n%s\n%s", out, daemon.Output())
 	}
-	t.Log(run(2, "", "doctor --fix -c /home/alice/new.toml"))
 }
