@@ -278,7 +278,8 @@ func (o opening) firewalld(last *chain) []string {
 	case o.forward:
 		return []string{
 			command + "--get-policies | grep -qw ipvsd || " + command + "--new-policy=ipvsd",
-			command + "--policy=ipvsd --add-ingress-zone=ANY --add-egress-zone=ANY",
+			command + "--policy=ipvsd --add-ingress-zone=ANY",
+			command + "--policy=ipvsd --add-egress-zone=ANY",
 			command + "--policy=ipvsd " + add,
 		}
 	case inZone && !strings.Contains(zone, "_"):
