@@ -180,7 +180,8 @@ func TestDoctorDistrustsThePathThatTheDaemonNames(t *testing.T) {
 	if out, _ := f.sh("ipvsd doctor --socket sock"); !strings.Contains(out, secretText) {
 		t.Fatalf("root's own daemon:\n%s", out)
 	}
-	if out, _ := f.sh("chown 4001 sock; ipvsd doctor --socket sock"); strings.Contains(out, secretText) || !strings.Contains(out, "permission") {
+	f.must("chown 4001 sock")
+	if out, _ := f.sh("ipvsd doctor --socket sock"); strings.Contains(out, secretText) || !strings.Contains(out, "permission") {
 		t.Errorf("another user's daemon:\n%s", out)
 	}
 }

@@ -32,7 +32,9 @@ func TestCommandsWithFilesOfOthers(t *testing.T) {
 name = "more"
 address = "192.168.0.105:81"
 real = [{ address = "192.168.0.101" }]
-check = { type = "external", command = ["/bin/sh", "-c", "grep -h '^Uid\\|^Cap[PEAI]' /proc/self/status /proc/$PPID/task/*/status >/run/out/$(id -u)"] }
+[virtual.check]
+type = "external"
+command = ["/bin/sh", "-c", "grep -h '^Uid\\|^Cap[PEAI]' /proc/self/status /proc/$PPID/task/*/status >/run/out/$(id -u)"]
 `
 	web := quick(`scheduler = "rr"`, rs1, rs2)
 	d.Run("sh", "-ec", `sed -i '/^ipvsd:/d' /etc/passwd /etc/group
