@@ -37,7 +37,7 @@ var arrows = map[string][]string{
 		"checker", "cluster/gossip", "cluster/vip", "director/config", "director/discovery", "director/firewall", "director/member", "director/status", "director/sysctl",
 		"director/table", "realserver", "realserver/host",
 	},
-	"director/event":                {"cluster/worker", "director/table"},
+	"director/event":                {"cluster/worker", "director/table", "realserver/host"},
 	"director/internal/served":      {"cluster/vip", "cluster/worker", "director/table", "realserver/host"},
 	"director/firewall":             {"cluster/worker", "director/config", "director/internal/nft", "director/table", "realserver/host"},
 	"director/internal/nft":         {"director/table", "realserver/host"},

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // The files of the ring, in the state directory.
@@ -114,7 +116,8 @@ func (d *disk) flush() error {
 // lines. If there are no files, the ring is empty.
 func Read(dir string) (list []Event, skipped int, err error) {
 	for _, name := range []string{olderFile, newerFile} {
-		b, readErr := os.ReadFile(filepath.Join(dir, name))
+		// Root reads it, too, and must not wait at a named pipe of the director's user.
+		f, readErr := host.ReadFile(filepath.Join(dir, name), host.ReadOptions{Limit: 1 << 30})
 		if readErr != nil {
 			if !errors.Is(readErr, fs.ErrNotExist) {
 				err = errors.Join(err, fmt.Errorf("read the journal: %w", readErr))
@@ -122,7 +125,7 @@ func Read(dir string) (list []Event, skipped int, err error) {
 			continue
 		}
 		n := 0
-		list, n = decode(list, b)
+		list, n = decode(list, f.Data)
 		skipped += n
 	}
 	return list, skipped, err
