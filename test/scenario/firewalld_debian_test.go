@@ -1,0 +1,34 @@
+//go:build debiankernel
+
+package scenario
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+func TestDebianFirewalld(t *testing.T) {
+	w := newWalled(t, []string{vip4, vip6}, walledAll...)
+	w.everyMode("firewalld",
+		func() {
+			// The package's installation script makes this link.
+			w.sh(`mkdir -p /run/dbus; cd /usr/share/polkit-1/actions
+				ln -sf org.fedoraproject.FirewallD1.server.policy.choice org.fedoraproject.FirewallD1.policy`)
+			w.director.Start("dbus-daemon", "--system", "--nofork", "--nopidfile")
+			lab.Eventually(t, time.Minute, "D-Bus runs", func() bool {
+				_, err := w.director.Try("test", "-S", "/run/dbus/system_bus_socket")
+				return err == nil
+			})
+			w.director.Start("firewalld", "--nofork", "--nopid")
+			lab.Eventually(t, 30*time.Second, "firewalld runs", func() bool {
+				time.Sleep(3 * time.Second)
+				_, err := w.director.Try("firewall-cmd", "--state")
+				return err == nil
+			})
+		},
+		func() { w.sh("firewall-cmd --reload") },
+		func(rules string) { w.sh(rules) })
+	w.reopens("firewall-cmd --permanent --add-rich-rule='rule port port=7001 protocol=tcp reject'; firewall-cmd --reload")
+}
