@@ -37,7 +37,7 @@ const exactEnough = 0.05
 // incomplete, so the shares are right only if the weights are small or fill the table
 // exactly. dh ignores them. Other weights move clients, so weights that work stay as they are.
 func (r Rules) fitToBuckets(wanted []uint32, list []Assignment, servers []Server) []uint32 {
-	if r.Scheduler != "sh" && r.Scheduler != "mh" || len(wanted) == 0 || slices.Max(wanted) <= 1 {
+	if r.Scheduler != "sh" && r.Scheduler != "mh" || len(wanted) < 2 || slices.Max(wanted) <= 1 {
 		return nil
 	}
 	buckets, used := Buckets(r.Scheduler), wanted
