@@ -26,6 +26,10 @@ contents:
   - { src: realserver/ipvsd-realserver.service, dst: /lib/systemd/system/ipvsd-realserver.service, file_info: { mode: 0644 } }
   - { src: deploy/modules.conf, dst: /usr/lib/modules-load.d/ipvsd.conf, file_info: { mode: 0644 } }
   - { dst: /etc/ipvsd, type: dir, file_info: { mode: 0755 } }
+  - { dst: /etc/ipvsd/conf.d, type: dir, file_info: { mode: 0755 } }
+  - { dst: /etc/ipvsd/discover, type: dir, file_info: { mode: 0755 } }
+  - { src: deploy/before-start, dst: /usr/lib/ipvsd/before-start, file_info: { mode: 0755 } }
+  - { src: deploy/secure-directories, dst: /usr/lib/ipvsd/secure-directories, file_info: { mode: 0755 } }
   - { src: deploy/cloud/move-elastic-ip, dst: /usr/lib/ipvsd/move-elastic-ip, file_info: { mode: 0755 } }
   - { src: deploy/cloud/move-reserved-ip, dst: /usr/lib/ipvsd/move-reserved-ip, file_info: { mode: 0755 } }
   - { src: deploy/discover/discover, dst: /usr/lib/ipvsd/discover, file_info: { mode: 0755 } }

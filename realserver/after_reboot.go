@@ -365,10 +365,10 @@ var packagedText string
 
 // unit returns the same unit for a real server without the Debian package.
 func (p persistence) unit() string {
-	setup, record := p.node.Executable+" realserver setup", p.node.RecordFile
-	if record != RecordFile {
+	setup, record := p.node.Executable+" realserver setup", p.node.record()
+	if record != DefaultRecord(p.node.Root) {
 		setup += " --record " + record
 	}
-	return header + strings.NewReplacer("/usr/bin/ipvsd realserver setup", setup, RecordFile, record,
-		path.Dir(RecordFile), path.Dir(record)).Replace(packagedText)
+	return header + strings.NewReplacer("/usr/bin/ipvsd realserver setup", setup, packagedRecord, record,
+		path.Dir(packagedRecord), path.Dir(record)).Replace(packagedText)
 }

@@ -28,7 +28,8 @@ func newRealserverCommand(e *env) *cobra.Command {
        the director's inside address. Routes are not changed, because a wrong one
        could cut your connection. With --gateway ADDR, status checks the route.
 
-The previous settings are kept in ` + realserver.RecordFile + `; teardown restores them.`,
+The previous settings are kept in ` + realserver.RecordFile + `, or in
+/var/lib/ipvsd-realserver if that exists, as with the package; teardown restores them.`,
 	}
 	c.AddCommand(realserverSetup(e), realserverStatus(e), realserverTeardown(e))
 	return c

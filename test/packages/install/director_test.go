@@ -93,10 +93,13 @@ func confined(t *testing.T, m *machine) {
 		}
 	}
 	for path, want := range map[string]string{
-		"/run/ipvsd/ipvsd.sock":  "ipvsd:ipvsd 660",
-		"/etc/ipvsd":             "root:ipvsd 1775",
-		"/etc/ipvsd/ipvsd.toml":  "root:root 644",
-		"/proc/" + m.pid() + "/": "ipvsd:ipvsd 555",
+		"/run/ipvsd/ipvsd.sock":     "ipvsd:ipvsd 660",
+		"/etc/ipvsd":                "root:root 755",
+		"/etc/ipvsd/conf.d":         "root:root 755",
+		"/etc/ipvsd/discover":       "root:root 755",
+		"/var/lib/ipvsd-realserver": "root:root 755",
+		"/etc/ipvsd/ipvsd.toml":     "root:root 644",
+		"/proc/" + m.pid() + "/":    "ipvsd:ipvsd 555",
 	} {
 		if got := strings.TrimSpace(m.run("stat", "-c", "%U:%G %a", path)); got != want {
 			t.Errorf("%s is %s, want %s", path, got, want)

@@ -52,6 +52,11 @@ func boot(t *testing.T, h *lab.Host) *machine {
 		return string(comm) == "systemd\n" && err == nil
 	})
 	m.run("systemctl", "start", "machine.target")
+	// The distribution's protection of links and sticky directories. It is the whole lab kernel's.
+	m.run("/lib/systemd/systemd-sysctl", "--prefix=/fs")
+	if got := m.run("cat", "/proc/sys/fs/protected_regular"); strings.TrimSpace(got) != "2" {
+		t.Fatalf("fs.protected_regular is %s; Debian's procps sets 2", got)
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, _ := m.try("journalctl", "--no-pager", "-o", "short-precise", "-u", "ipvsd", "-u", "ipvsd-realserver")
@@ -140,7 +145,10 @@ func (m *machine) clean() {
 			m.t.Errorf("%s: the package left %s", m.Name, strings.TrimPrefix(file, "/mnt"))
 		}
 	}
-	for _, dir := range []string{"/var/lib/dpkg/info/ipvsd.list", "/etc/ipvsd", "/var/lib/ipvsd", "/run/ipvsd", "/usr/share/doc/ipvsd"} {
+	for _, dir := range []string{
+		"/var/lib/dpkg/info/ipvsd.list", "/etc/ipvsd", "/etc/ipvsd-untrusted", "/var/lib/ipvsd", "/var/lib/ipvsd-realserver", "/run/ipvsd",
+		"/usr/share/doc/ipvsd",
+	} {
 		if m.is("test", "-e", dir) {
 			m.t.Errorf("%s: the package left %s", m.Name, dir)
 		}

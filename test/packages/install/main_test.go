@@ -12,8 +12,12 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// The versions of the two packages, and the folder that holds them.
+// stickyCommit is the last release whose /etc/ipvsd the group ipvsd could write to.
+const stickyCommit = "261810f"
+
+// The versions of the packages, and the folder that holds them.
 const (
+	sticky    = "0.0.0" // of stickyCommit; the others are of this tree
 	older     = "0.0.1"
 	newer     = "0.0.2"
 	folderVar = "IPVSD_PACKAGES"
@@ -29,10 +33,16 @@ func TestMain(m *testing.M) {
 	lab.Suite{Prepare: buildPackages}.Main(m)
 }
 
-// buildPackages builds both outside of the lab, where the Go tool is quick.
+// buildPackages builds them outside of the lab, where the Go tool is quick.
 func buildPackages(dir string) error {
-	for _, v := range []string{older, newer} {
-		cmd := exec.Command("../../../deploy/package", dir, runtime.GOARCH)
+	old := filepath.Join(dir, stickyCommit)
+	defer os.RemoveAll(old)
+	const unpack = `mkdir "$2" && git -C ../../.. archive "$1" | tar -xC "$2"`
+	if out, err := exec.Command("bash", "-o", "pipefail", "-c", unpack, "bash", stickyCommit, old).CombinedOutput(); err != nil {
+		return fmt.Errorf("the upgrade test needs commit %s; get it with git fetch --unshallow: %v\n%s", stickyCommit, err, out)
+	}
+	for v, tree := range map[string]string{sticky: old, older: "../../..", newer: "../../.."} {
+		cmd := exec.Command(tree+"/deploy/package", dir, runtime.GOARCH)
 		cmd.Env = append(os.Environ(), "GO=go", "VERSION="+v, "LDFLAGS=-s -w -X main.version="+v)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("deploy/package: %v\n%s", err, out)

@@ -34,13 +34,16 @@ func TestRealServer(t *testing.T) {
 
 	// systemd does this at the director's first start where root made the directory.
 	m.run("chown", "-R", "ipvsd:ipvsd", "/var/lib/ipvsd")
+	whole("after the director got its directory")
+	m.run("chown", "ipvsd", record)
 	if m.is("ipvsd", "realserver", "setup") {
 		t.Error("root accepts a record of the director's user")
 	}
+	m.run("chown", "root", record)
 	m.dpkg("-i", deb(newer))
 	whole("after an upgrade")
 	m.run("systemctl", "restart", "ipvsd-realserver")
-	if got := strings.Fields(m.run("stat", "-c", "%U", "/var/lib/ipvsd", "/var/lib/ipvsd/realserver.json")); !slices.Equal(got, []string{"ipvsd", "root"}) {
+	if got := strings.Fields(m.run("stat", "-c", "%U", "/var/lib/ipvsd", record)); !slices.Equal(got, []string{"ipvsd", "root"}) {
 		t.Errorf("the directory and the record belong to %q", got)
 	}
 
