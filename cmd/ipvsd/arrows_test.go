@@ -57,7 +57,7 @@ var arrows = map[string][]string{
 	},
 	"director/pool":         {"checker"},
 	"director/reload":       {"cluster/worker", "director/config", "director/status", "realserver/host"},
-	"director/rollout":      {"cluster/gossip", "cluster/worker", "director/override", "director/reload", "realserver/host"},
+	"director/rollout":      {"cluster/gossip", "cluster/worker", "director/config", "director/override", "director/reload", "realserver/host"},
 	"director/snat":         {"director/config", "director/internal/nft", "director/table", "realserver/host"},
 	"director/status":       {"cluster"},
 	"director/sysctl":       {"director/config", "director/table", "realserver/host"},

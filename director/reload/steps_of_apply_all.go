@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Step is one step of a change that all directors of a cluster make together.
@@ -135,10 +136,11 @@ func (r *Reloader) check(s Step, a *Result) error {
 
 // localText returns the new file with this director's own settings, and the line in s.Text of each line.
 func (r *Reloader) localText(s Step) (text []byte, lines []int, err error) {
-	disk, err := os.ReadFile(r.o.File)
+	file, err := host.ReadFile(r.o.File, host.ReadOptions{Limit: config.MaxFile})
 	if err != nil {
 		return nil, nil, err
 	}
+	disk := file.Data
 	same := bytes.Equal(disk, s.Text)
 	if same && s.From == "" {
 		return s.Text, nil, nil // an operator has changed the file here

@@ -17,12 +17,12 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -113,11 +113,12 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	}
 	text := []byte(q.Text)
 	if q.Text == "" {
-		var err error
-		if text, err = os.ReadFile(r.o.File); err != nil {
+		file, err := host.ReadFile(r.o.File, host.ReadOptions{Limit: config.MaxFile})
+		if err != nil {
 			a.Error = err.Error()
 			return a, nil
 		}
+		text = file.Data
 	}
 	step := reload.Step{Do: reload.Check, Change: rand.Text(), By: q.By, Text: text, Name: q.Name}
 	c := change{Rollout: r, names: names, step: step}
