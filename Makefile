@@ -40,7 +40,7 @@ lint: deps-lint
 	$(TOOL) staticcheck ./...
 	$(TOOL) staticcheck -tags servers ./test/servers
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
-	shellcheck .ci/run deploy/deps test/lab/debian-kernel test/scenario/long-tests
+	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests
 	$(GO) mod tidy -diff
 
 # lint, and the quick part of make test that checks imports, links and generated pages.
