@@ -87,6 +87,9 @@ director's health check detects that.`,
 			if err != nil {
 				return err
 			}
+			if n.Executable, err = os.Executable(); err != nil { // to compare the unit that setup wrote
+				return err
+			}
 			report, err := e.node(&n).Status(goal)
 			if err != nil {
 				return err
