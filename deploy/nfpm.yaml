@@ -8,7 +8,6 @@ release: "1"
 section: net
 priority: optional
 maintainer: The ipvsd team <ipvsd@users.noreply.github.com>
-homepage: https://github.com/ipvsd/ipvsd
 description: |
   director for IPVS, the Linux kernel's layer-4 load balancer
   Programs virtual services and real servers from one file, has more than 30

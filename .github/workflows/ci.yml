@@ -17,6 +17,8 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the upgrade test builds an earlier release
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

@@ -64,10 +64,14 @@ func chosenBy(t *testing.T, director, client *lab.Host, port int) (chosen [256]i
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(connectionsOf(t, director)) {
-		var from, to, real int
-		if n, _ := fmt.Sscanf(line, "UDP C0A80001 %X C0A8006A %X C0A800%X", &from, &to, &real); n == 3 && to == port {
-			chosen[from-firstPort] = real
+	// Packets may still be on their way, and a reading misses entries if others expire meanwhile.
+	for try := 0; try < 5 && slices.Contains(chosen[:], 0); try++ {
+		time.Sleep(time.Duration(try) * 10 * time.Millisecond)
+		for line := range strings.Lines(connectionsOf(t, director)) {
+			var from, to, real int
+			if n, _ := fmt.Sscanf(line, "UDP C0A80001 %X C0A8006A %X C0A800%X", &from, &to, &real); n == 3 && to == port {
+				chosen[from-firstPort] = real
+			}
 		}
 	}
 	return chosen
@@ -176,7 +180,7 @@ func TestStandbyHasTheSameHashTables(t *testing.T) {
 		for n, k := range kinds {
 			here, there := chosenBy(t, active.host, c.client, 53+n), chosenBy(t, standby.host, c.client, 53+n)
 			if here != there || slices.Contains(here[:], 0) {
-				t.Errorf("%s: %s on port %d: the directors choose different real servers, or none", when, k[0], 53+n)
+				t.Errorf("%s: %s on port %d: the directors choose different real servers, or none:\n%v\n%v", when, k[0], 53+n, here, there)
 			}
 		}
 	}

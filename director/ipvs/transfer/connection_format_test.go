@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -114,6 +115,13 @@ func TestCarry(t *testing.T) {
 		NewFilter(services, []netip.Addr{vip}), timeouts)
 	if err != nil || n != 100 || out.conns != 100 || out.n != 3 {
 		t.Errorf("%d connections, %d in %d datagrams, %v", n, out.conns, out.n, err)
+	}
+	late := NewFilter(services, []netip.Addr{vip})
+	late.ownOnly = true
+	const withOrigin = "TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED %-6s     897\n"
+	both := fmt.Sprintf(withOrigin+withOrigin+withOrigin, "SYNC", "LOCAL", "SYNC")
+	if n, err := sendSelected(context.Background(), strings.NewReader(both), &datagrams{}, 1, late, timeouts); err != nil || n != 1 {
+		t.Errorf("of one own connection and two of the next director: %d, %v", n, err)
 	}
 	keepsPort := table.Real{Addr: netip.MustParseAddrPort("192.168.0.101:0")}
 	for _, s := range []Service{

@@ -10,6 +10,10 @@ import (
 
 // Filter selects connections and finds their services.
 type Filter struct {
+	// ownOnly leaves out the connections that other directors have synchronized to this one. Sent back to a
+	// director that already serves, they would count as established again although they have ended there.
+	ownOnly bool
+
 	vips    []netip.Addr
 	targets map[netip.Addr][]target // by the address of the real server
 }

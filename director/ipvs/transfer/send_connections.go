@@ -42,7 +42,11 @@ const (
 
 // Send sends the connections to the multicast group of the daemon.
 func (l *Linux) Send(ctx context.Context, d syncd.Daemon, pick *Filter) (int, error) {
-	f, err := os.Open(connPath)
+	path := connPath
+	if pick.ownOnly {
+		path += "_sync" // has the origin of each connection before the last column
+	}
+	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil // the module ip_vs isn't loaded, so there are no connections
 	}
@@ -85,10 +89,19 @@ func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, p
 				return n, err
 			}
 		}
-		if alreadySynced(lines.Bytes(), timeouts) {
+		line := lines.Bytes()
+		if pick.ownOnly {
+			rest, left := cutLastField(line)
+			rest, origin := cutLastField(rest)
+			if string(origin) != "LOCAL" {
+				continue
+			}
+			line = append(rest, left...)
+		}
+		if alreadySynced(line, timeouts) {
 			continue
 		}
-		c, ok := parseConn(lines.Text())
+		c, ok := parseConn(string(line))
 		if !ok {
 			continue
 		}

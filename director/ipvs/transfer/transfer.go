@@ -190,7 +190,7 @@ func (k *Keeper) turn(ctx context.Context) time.Duration {
 	for name, g := range k.groups {
 		if !g.again.IsZero() && !now.Before(g.again) {
 			g.again = time.Time{}
-			k.sendConnections(ctx, s, name)
+			k.sendConnections(ctx, s, name, true)
 		}
 		if !g.again.IsZero() {
 			next = min(next, g.again.Sub(now))
@@ -289,7 +289,7 @@ func (k *Keeper) applyPhase(ctx context.Context, s Settings, w phaseChange) {
 	// has taken the addresses. Send the connections in that case, too.
 	if w.phase == Releasing || w.phase == Standby && was.phase != Standby && now.Before(was.left.Add(resetHoldTime)) {
 		g.again = now.Add(repeatInterval)
-		k.sendConnections(ctx, s, w.group)
+		k.sendConnections(ctx, s, w.group, w.phase != Releasing)
 	}
 }
 
@@ -304,14 +304,17 @@ func (k *Keeper) resettable(addrs []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return own[a] })
 }
 
-func (k *Keeper) sendConnections(ctx context.Context, s Settings, name string) {
+// sendConnections sends the connections of a group. late says that the next director may already serve.
+func (k *Keeper) sendConnections(ctx context.Context, s Settings, name string, late bool) {
 	if s.Sync == (syncd.Want{}) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	begun := time.Now()
-	n, err := k.sys.Send(ctx, s.Sync.Daemon(syncd.Master), NewFilter(s.Services, s.Groups[name]))
+	pick := NewFilter(s.Services, s.Groups[name])
+	pick.ownOnly = late
+	n, err := k.sys.Send(ctx, s.Sync.Daemon(syncd.Master), pick)
 	if err != nil {
 		k.log.Warn("recent connections not completely sent to the next director", "group", name, "sent", n, "err", err)
 		if ctx.Err() != nil { // the next attempt would get no further
