@@ -115,7 +115,8 @@ func (s *sharedAddresses) wants() (out []vip.Want) {
 		for _, a := range g.Addresses {
 			d := g.Details[a]
 			out = append(out, vip.Want{
-				Addr: netip.PrefixFrom(a, a.BitLen()), Interface: vip.Loopback, Lifetime: sharedLifetime, Label: d.Label, Routes: d.Routes, Rules: d.Rules,
+				Addr: netip.PrefixFrom(a, a.BitLen()), Interface: vip.Loopback, Lifetime: sharedLifetime,
+				Label: d.Label, Routes: d.Routes, Rules: d.Rules,
 			})
 		}
 	}

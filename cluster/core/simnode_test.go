@@ -353,7 +353,7 @@ func (n *node) probe(g, turn int) {
 	name := w.groups[g]
 	n.step(Asked{name, "eth0"})
 	answer := func(mac MAC) {
-		if !w.lost() && !w.lost() {
+		if asked := !w.lost(); asked && !w.lost() { // the request, and the answer
 			n.later(ms(1)/2, func() { n.step(Answered{name, "eth0", mac, false}) })
 		}
 	}

@@ -27,6 +27,7 @@ var (
 	walledLocal   = walledService{"local", "tcp", 7008, -1, ""}
 	walledChecked = walledService{"checked", "tcp", 7009, 0, `check = { type = "connect", path = "vip", interval = "1s", fall = 1 }`}
 
+	walledTunnel = walledService{"tun", "tcp", 7002, 1, `forward = "tun"`}
 	walledDirect = []walledService{walledDR, walledTunnel, walledUDP, walledMark, walledLocal}
 	walledMixed  = append(slices.Clip(walledDirect), walledNAT, walledUDPNAT, walledChecked)
 	walledAll    = append(slices.Clip(walledMixed), walledSNAT)

@@ -22,9 +22,8 @@ type walledService struct {
 }
 
 var (
-	walledDR     = walledService{"dr", "tcp", 7001, 0, ""}
-	walledTunnel = walledService{"tun", "tcp", 7002, 1, `forward = "tun"`}
-	walledNAT    = walledService{"nat", "tcp", 7003, 0, `forward = "nat"`}
+	walledDR  = walledService{"dr", "tcp", 7001, 0, ""}
+	walledNAT = walledService{"nat", "tcp", 7003, 0, `forward = "nat"`}
 )
 
 // walled is a farm whose first director has a firewall.
@@ -136,8 +135,10 @@ func (w *walled) serves(when string) {
 	for _, vip := range w.vips {
 		for _, s := range w.services {
 			lab.Eventually(w.t, 10*time.Second, when+": "+s.nameOn(vip)+" answers", func() bool { return w.answers(s, vip) })
-			if !w.answers(s, vip) || !w.answers(s, vip) {
-				w.t.Errorf("%s: %s answers only sometimes", when, s.nameOn(vip))
+			for range 2 {
+				if !w.answers(s, vip) {
+					w.t.Errorf("%s: %s answers only sometimes", when, s.nameOn(vip))
+				}
 			}
 		}
 	}
