@@ -2,8 +2,9 @@
 // configuration, the alerts for Prometheus and the dashboard for Grafana; see also cloud, discover and routing.
 //   - ipvsd.service: the rights, the memory limit and the restarts of the daemon
 //   - modules.conf: the kernel modules that are loaded at boot
-//   - postinst: what an installation or upgrade does: user, rights of the folders, failover, restart; prerm: what a
-//     removal stops and cleans up; postrm: what purge deletes
+//   - postinst: what an installation or upgrade does: user, failover, restart; prerm: what a removal stops and cleans
+//     up; postrm: what purge deletes
+//   - secure-directories: who owns which directory, also after an upgrade; before-start: the owner of the cluster key
 //   - nfpm.yaml: which files the package has and which packages it needs; package: builds it, and writes its changelog,
 //     licenses and completion for shells; deps: installs what tests need
 package deploy
