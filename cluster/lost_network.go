@@ -17,7 +17,7 @@ import (
 
 const (
 	lossGrace  = 400 * time.Millisecond // for a network manager to put things back, and for the others to report the same loss
-	lossHeard  = 300 * time.Millisecond // messages that arrive again may be the first sign that the loss is over
+	lossHeard  = 300 * time.Millisecond // messages or answers that arrive again may be the first sign that the loss is over
 	lossProbe  = 50 * time.Millisecond  // between two ARP requests
 	lossAnswer = 6 * lossProbe          // how long an answer counts
 )
@@ -39,6 +39,7 @@ type loss struct {
 	heirs   []witness     // the intact directors when the loss began, if this one held the group; without a link: not a neighbor
 	yielded time.Duration // when this director gave up the group without a message; 0: it has not
 	unheard time.Duration // when no intact director was heard, most recently
+	noHeir  time.Duration // when none of the heirs answered, most recently
 	faulty  bool
 }
 
@@ -274,8 +275,11 @@ type lossView struct {
 
 // update decides whether the director is faulty.
 func (s *loss) update(v lossView, now time.Duration, t core.Timers) bool {
+	if !v.heirAnswers {
+		s.noHeir = now
+	}
 	// Before Dead the others would not take over.
-	if v.holds && v.cutOff && v.heirAnswers && s.yielded == 0 && now >= s.since+max(t.Dead, lossGrace) {
+	if v.holds && v.cutOff && s.yielded == 0 && now >= max(s.since+max(t.Dead, lossGrace), s.noHeir+lossHeard) {
 		s.yielded = now
 	}
 	yielding := s.yielded > 0 && now < s.yielded+time.Second+24*t.Burst // twice the probes that a takeover needs

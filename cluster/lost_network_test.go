@@ -24,6 +24,9 @@ func TestLossIsAFault(t *testing.T) {
 		"the heir takes over, and dies": {
 			{399 * ms, heir, false}, {400 * ms, heir, true}, {time.Minute, taken, true}, {time.Hour, alone, false},
 		},
+		"the heir gets its address back, and this director may be about to notice its own": {
+			{time.Second, lossView{holds: true, cutOff: true}, false}, {1299 * ms, heir, false}, {1300 * ms, heir, true},
+		},
 		"the heir gets one chance": {
 			{400 * ms, heir, true}, {time.Second, alone, true}, {2 * time.Second, alone, false}, {time.Minute, heir, false},
 		},
