@@ -26,6 +26,7 @@ const (
 
 	deliveryInterval = 5 * time.Second // longer than syncd.Delay
 	originLines      = 1000            // read from the kernel's table; they are a sample of a larger one
+	fewClosed        = 5               // fewer closed connections prove nothing: they may be older than the sync daemons
 
 	syncCure = "let multicast to 224.0.0.81, UDP port 8848, pass the firewalls and switches between the directors " +
 		"(after a reboot, idle connections stay unknown until they have traffic)"
@@ -97,6 +98,9 @@ type delivery struct {
 // knows few of them, too, but it receives messages: without any, each of its connections would be about 5 s older.
 func (d delivery) next(sender, receiver origins) delivery {
 	old := origins{Own: share{min(sender.Own.All, d.sender.Own.All), sender.Own.Open}}
+	if old.Own.All < fewClosed {
+		old.Own.All = 0
+	}
 	receives := receiver.Seconds+3*uint32(receiver.Synced.All) > d.receiver.Seconds
 	return delivery{sender, receiver, d.sender.Own.All > 0 && receiver.lacks(old) && !receives}
 }

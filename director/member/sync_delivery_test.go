@@ -58,3 +58,13 @@ func TestDelivery(t *testing.T) {
 		}
 	}
 }
+
+// A connection that ended before the sync daemons ran is no sign that they don't work. An open one would break.
+func TestDeliveryOfFewConnections(t *testing.T) {
+	for own, want := range map[share]bool{{1, 0}: false, {fewClosed - 1, 0}: false, {fewClosed, 0}: true, {1, 1}: true} {
+		sender := origins{Own: own}
+		if got := (delivery{}).next(sender, origins{}).next(sender, origins{}).broken; got != want {
+			t.Errorf("%+v: broken is %t", own, got)
+		}
+	}
+}
