@@ -82,7 +82,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		}
 		limits := *w.limits.Load()
 		for d, end := range stop {
-			if limits[sourceOf(d)] != d.Max { // with another max, a source begins anew
+			if limits[sourceOf(d)] != d.Max { // with another max, a source is started again
 				end()
 				delete(stop, d)
 			}

@@ -399,7 +399,7 @@ func (w *fileWatch) content() string {
 	}
 	if stat.String() != w.stat {
 		for _, file := range files {
-			f, err := host.ReadFile(file, host.ReadOptions{Limit: maxFile})
+			f, err := host.ReadFile(file, host.ReadOptions{Limit: config.MaxFile})
 			fmt.Fprintf(&hashes, "%s %x %v\n", file, sha256.Sum256(f.Data), err)
 		}
 		w.stat, w.hashes = stat.String(), hashes.String()

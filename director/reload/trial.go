@@ -40,8 +40,6 @@ const (
 	trialSuffix     = ".trial"
 	rejectedSuffix  = ".rejected"
 	checkedSuffix   = ".checked"
-
-	maxFile = 64 << 20 // more than a configuration can have
 )
 
 // startTrial begins a trial of the current content of file; before is the previous
@@ -109,7 +107,7 @@ func endTrial(file string) error {
 func restoreConfirmed(file string) (kept string, err error) {
 	path := target(file)
 	var confirmed []byte
-	onTrial, err := host.ReadFile(path, host.ReadOptions{Limit: maxFile})
+	onTrial, err := host.ReadFile(path, host.ReadOptions{Limit: config.MaxFile})
 	tried := onTrial.Data
 	if err == nil {
 		confirmed, err = readOwn(path, confirmedSuffix)
@@ -185,7 +183,7 @@ func readOwn(path, suffix string) ([]byte, error) {
 		return nil, err
 	}
 	uid, _ := host.Owner(info)
-	f, err := host.ReadFile(side(path, suffix), host.ReadOptions{Limit: maxFile, NoLink: true})
+	f, err := host.ReadFile(side(path, suffix), host.ReadOptions{Limit: config.MaxFile, NoLink: true})
 	if err != nil {
 		return nil, err
 	}
