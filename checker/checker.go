@@ -197,6 +197,7 @@ type Result struct {
 	OK        bool          // the check succeeded
 	Void      bool          // the check failed for a local reason (no file descriptor, no permission); it does not count
 	NoAnswer  bool          // not one packet came back: the machine or the network may be down
+	Refused   bool          // nothing listens on the port, or no host has the address; overload causes neither
 	HasWeight bool          // the real server's agent requested a weight, in Percent
 	Percent   uint16        // requested weight in percent of the configured weight
 	Reason    string        // reason for the result, such as "status 503" or "connection refused"

@@ -111,7 +111,7 @@ func (p *dnsProbe) ask(ctx context.Context, d *datagrams) Result {
 	ctx, cancel := context.WithDeadline(ctx, d.until)
 	defer cancel()
 	if r = p.stream.check(ctx, d.t); !r.OK {
-		r.Reason = "over TCP, after a truncated answer: " + r.Reason
+		r.Reason, r.Refused = "over TCP, after a truncated answer: "+r.Reason, false
 	}
 	return r
 }

@@ -86,7 +86,7 @@ func (s *session) receiveFile(data *session) Result {
 	cut := errors.Is(data.err, errLongDialog)
 	if data.err != nil && !cut && !errors.Is(data.err, io.ErrUnexpectedEOF) {
 		r := data.failure()
-		r.Reason = "data connection: " + r.Reason
+		r.Reason, r.Refused = "data connection: "+r.Reason, false
 		return r
 	}
 	s.t.done("%d bytes of %s", len(file), s.spec.Request)

@@ -207,7 +207,7 @@ func TestRefused(t *testing.T) {
 	for _, typ := range []Type{Connect, HTTP, HTTPS} {
 		t.Run(string(typ), func(t *testing.T) {
 			inBothWays(t, Spec{Type: typ, Target: target}, func(t *testing.T, r Result) {
-				if r.OK || r.Void || r.Reason != "connection refused" {
+				if r.OK || r.Void || !r.Refused || r.Reason != "connection refused" {
 					t.Errorf("got %+v", r)
 				}
 			})
@@ -241,7 +241,7 @@ func TestConnectTimeout(t *testing.T) {
 	for _, typ := range []Type{Connect, HTTP, HTTPS} {
 		t.Run(string(typ), func(t *testing.T) {
 			inBothWays(t, Spec{Type: typ, Target: target, Timeout: quickTimeout}, func(t *testing.T, r Result) {
-				if r.OK || r.Reason != "timeout after 300ms while connecting" {
+				if r.OK || r.Refused || r.Reason != "timeout after 300ms while connecting" {
 					t.Errorf("got %+v", r)
 				}
 				if r.Duration < quickTimeout || r.Duration > quickTimeout+2*time.Second {

@@ -216,7 +216,7 @@ func (s *schedule) finish(o outcome) {
 	}
 	if r := &o.result; !r.OK && !r.Void && s.opts.Excuse != nil {
 		if why := s.opts.Excuse(r.Start); why != "" {
-			r.Void, r.Reason = true, why+": "+r.Reason
+			r.Void, r.Refused, r.Reason = true, false, why+": "+r.Reason
 		}
 	}
 	if !o.result.Void {
