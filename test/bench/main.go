@@ -44,6 +44,7 @@ type measurement struct {
 	name    string
 	run     func(*bench)
 	clocked bool // by the lab's virtual clock, which doesn't depend on how fast the lab is
+	debian  bool // on Debian's own kernel, whose clock counts instructions
 }
 
 // measurements returns all of them, in the order in which they run.
@@ -197,6 +198,8 @@ func runOne(ctx context.Context, m measurement) error {
 		start, r := time.Now(), newReport(os.Stdout)
 		err = benchThousands(r)
 		r.end(time.Since(start))
+	} else if m.debian {
+		err = onDebianKernel(ctx, results, m)
 	} else {
 		err = outside(ctx, dir, m)
 	}
