@@ -69,7 +69,7 @@ func (k *Keeper) post(o Order, now time.Time) {
 		}
 	}
 	k.pending.wants, k.pending.granted, k.pending.grants = slices.Clone(o.Wants), now, grants
-	k.pending.retain = slices.Clone(o.Retain)
+	k.pending.retain, k.pending.observe = slices.Clone(o.Retain), false
 }
 
 // applyOrder carries out the last order. It first removes the addresses to drop

@@ -78,6 +78,7 @@ type requests struct {
 	grants        map[netip.Addr]time.Time // when the lifetime of each wanted address was last renewed; nil: Set was never called
 	retain        []netip.Addr             // addresses to retain although they are not wanted, see Order.Retain
 	announceAgain map[netip.Addr]bool      // addresses from AnnounceThese; true: with the whole burst
+	observe       bool                     // see Observe
 }
 
 // New returns a Keeper for the network namespace of the process. It does
@@ -164,6 +165,12 @@ func (k *Keeper) Ping(ctx context.Context) error { return k.worker.Ping(ctx) }
 // Set is called again. It returns when they are removed, whether Run is running
 // or not.
 func (k *Keeper) Release(ctx context.Context) error {
+	k.mu.Lock()
+	observing := k.pending.observe
+	k.mu.Unlock()
+	if observing {
+		return nil
+	}
 	k.post(Order{}, time.Now())
 	return k.worker.Do(ctx, func() error {
 		k.applyOrder(nil)

@@ -93,7 +93,9 @@ func (k *Keeper) turn(now time.Time) {
 		m := k.takeRequests()
 		m.restart(l.tracks, now)
 		l.reconciled, l.reconcileAt = now, now.Add(resync)
-		if m.grants != nil {
+		if m.observe {
+			k.observe(m, now)
+		} else if m.grants != nil {
 			k.reconcile(m, now)
 		} else if err := k.sys.RemoveOrphans(k.log); err != nil {
 			k.log.Error("removing the routes of an earlier process failed, trying again", "err", err)

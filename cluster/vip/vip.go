@@ -129,6 +129,10 @@ const (
 	Own     State = "held, not ours" // the host has it as an address of its own, which ipvsd does not change
 	Failed  State = "failed"         // not held; Status.Err has the reason
 	Expired State = "lapsed"         // its lifetime ended because Set was not called again in time
+
+	// Only after Keeper.Observe:
+	Here State = "another program's, here"
+	Away State = "another program's, not here"
 )
 
 // Status is the status of one wanted address.

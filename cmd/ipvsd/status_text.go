@@ -176,6 +176,10 @@ func (r *renderer) addresses(list []status.Address) {
 	for _, a := range list {
 		s, text := stateStyle(a.State), a.State
 		switch {
+		case a.Unmanaged && a.State == status.AddressOwn:
+			text = "here, managed by another program"
+		case a.Unmanaged:
+			text = "not here, managed by another program"
 		case a.State == status.AddressAdded:
 			text = "added by ipvsd " + r.age(a.Since) + " ago"
 		case a.State == status.AddressOwn:

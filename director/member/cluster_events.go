@@ -171,6 +171,10 @@ func addressChanges(before, now []status.Address) []event.Event {
 			continue
 		case a.Error != "":
 			text = fmt.Sprintf("the address %s is %s: %s.", a.Address, a.State, a.Error)
+		case a.Unmanaged && a.State == status.AddressElsewhere:
+			text = fmt.Sprintf("the address %s is not on this machine; another program manages it.", a.Address)
+		case a.Unmanaged:
+			text = fmt.Sprintf("the address %s is on %s; another program manages it.", a.Address, a.Interface)
 		case a.State == status.AddressElsewhere:
 			text = fmt.Sprintf("the address %s is on %s.", a.Address, a.Holder)
 		case a.State == status.AddressAdded:

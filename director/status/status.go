@@ -244,7 +244,7 @@ const (
 	AddressOwn     = "own"     // this host has it, but ipvsd did not add it
 	AddressMissing = "missing" // clients cannot reach it; the error says why
 
-	AddressElsewhere = "elsewhere" // another director of the cluster holds it
+	AddressElsewhere = "elsewhere" // another director of the cluster holds it, or it is unmanaged and not on this host
 )
 
 // Address is one VIP.
@@ -258,6 +258,7 @@ type Address struct {
 	Repaired  uint64    `json:"repaired,omitempty"`  // how often ipvsd restored the address after something else removed it
 	Error     string    `json:"error,omitempty"`     // why the address is not available
 	Conflict  string    `json:"conflict,omitempty"`  // other machines that answer for the address, although this director has it
+	Unmanaged bool      `json:"unmanaged,omitempty"` // manage_addresses is false: another program decides whether this host has the address
 }
 
 // Doctor is the result of the latest `ipvsd doctor` run by the daemon
