@@ -15,7 +15,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0 // metrics registry, Go and process collectors
 	github.com/prometheus/client_model v0.6.3 // its data model, for OpenMetrics
 	github.com/prometheus/common v0.72.0 // exposition format; the version client_golang asks for
-	github.com/sirupsen/logrus v1.10.2 // indirect; moby/ipvs's logger; off CVE-2025-65637
+	github.com/sirupsen/logrus v1.10.2 // only to silence moby/ipvs's logger; this version is off CVE-2025-65637
 	github.com/spf13/cobra v1.10.2 // commands and completions without templates in the binary
 	github.com/spf13/pflag v1.0.9 // flags as values, for the pages made from cobra's tree
 	github.com/vishvananda/netlink v1.3.1 // addresses, links, generic netlink

@@ -6,7 +6,6 @@ import (
 	"os"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -15,10 +14,6 @@ import (
 
 // clock is the machine's uptime (CLOCK_BOOTTIME) with one timer. Unlike the clock of package
 // time, it continues while the machine is suspended.
-//
-// A timer of package time would wake the runtime's monitor thread for each advert. So would
-// ordinary system calls, see ReceiveFrom in package realserver/host. The raw ones fail only
-// for wrong arguments.
 type clock struct {
 	timer   *os.File        // a timerfd
 	raw     syscall.RawConn // of timer
@@ -41,14 +36,14 @@ func newClock() (clock, error) {
 
 func (clock) Uptime() time.Duration {
 	var t unix.Timespec
-	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&t)), 0)
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // it fails only for wrong arguments
 	return time.Duration(t.Nano())
 }
 
 func (c clock) WakeAt(uptime time.Duration) <-chan struct{} {
 	_ = c.raw.Control(func(fd uintptr) { // it fails once run has ended
 		t := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(uptime))}
-		_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, unix.TFD_TIMER_ABSTIME, uintptr(unsafe.Pointer(&t)), 0, 0, 0)
+		_ = unix.TimerfdSettime(int(fd), unix.TFD_TIMER_ABSTIME, &t, nil)
 	})
 	return c.expired
 }

@@ -191,10 +191,18 @@ func TestLeave(t *testing.T) {
 	}
 }
 
+// A Leave before Run has nobody to tell, and doesn't keep the director from joining.
 func TestLeaveBeforeRun(t *testing.T) {
 	inRig(t, 2, func(r *rig) {
-		a := r.start(0, nil)
-		a.Leave(context.Background())
+		g, err := New(Options{Name: "lb1", Listen: addrOf(0), Join: r.peer, Keys: r.keys, Transport: r.net.Transport(addrOf(0))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		g.Leave(context.Background())
+		if took := time.Since(began); took != 0 || g.left.Load() {
+			t.Errorf("Leave took %v and left=%v, want 0s and false", took, g.left.Load())
+		}
 	})
 }
 

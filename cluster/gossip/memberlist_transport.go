@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sys/unix"
@@ -96,7 +94,7 @@ func (n *network) control(network, _ string, c syscall.RawConn) error {
 func (n *network) readPackets() {
 	buf := make([]byte, 64<<10)
 	for {
-		size, from, err := n.receive(buf)
+		size, from, err := n.udp.ReadFromUDPAddrPort(buf)
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -116,19 +114,6 @@ func (n *network) readPackets() {
 	}
 }
 
-func (n *network) receive(buf []byte) (size int, from netip.AddrPort, err error) {
-	var addr unix.RawSockaddrInet6 // it has space for RawSockaddrInet4
-	closed := n.raw.Read(func(fd uintptr) bool {
-		size, err = host.ReceiveFrom(fd, buf, &addr)
-		return err != unix.EAGAIN
-	})
-	ip := netip.AddrFrom16(addr.Addr)
-	if addr.Family == unix.AF_INET {
-		ip = netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(&addr)).Addr)
-	}
-	return size, netip.AddrPortFrom(ip, host.NetworkOrder(addr.Port)), cmp.Or(closed, err)
-}
-
 // WriteTo sends a packet. If the buffer is full, the packet is lost: while the kernel can't
 // resolve a neighbor, it queues the packets to it, and they fill the buffer for all peers.
 func (n *network) WriteTo(b []byte, addr string) (time.Time, error) {
@@ -136,13 +121,12 @@ func (n *network) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	port := host.NetworkOrder(to.Port())
-	_ = n.raw.Write(func(fd uintptr) bool {
-		if to.Addr().Is4() {
-			err = host.SendTo(fd, b, &unix.RawSockaddrInet4{Family: unix.AF_INET, Port: port, Addr: to.Addr().As4()})
-		} else {
-			err = host.SendTo(fd, b, &unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: port, Addr: to.Addr().As16()})
-		}
+	var peer unix.Sockaddr = &unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()}
+	if to.Addr().Is4() {
+		peer = &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
+	}
+	_ = n.raw.Write(func(fd uintptr) bool { // package net would wait for room in the buffer
+		err = unix.Sendto(int(fd), b, unix.MSG_DONTWAIT, peer)
 		return true
 	})
 	if err != nil { // memberlist expects this type

@@ -113,19 +113,20 @@ func receiveHolderFrames(ctx context.Context, frames chan<- HolderFrame) error {
 	buf := make([]byte, 64)
 	for {
 		var n int
-		var from unix.RawSockaddrLinklayer
+		var sender unix.Sockaddr
 		closed := raw.Read(func(fd uintptr) bool {
-			n, err = host.ReceiveFrom(fd, buf, &from)
+			n, sender, err = unix.Recvfrom(int(fd), buf, unix.MSG_DONTWAIT)
 			return err != unix.EAGAIN
 		})
 		if err := cmp.Or(closed, err); err != nil {
 			return err
 		}
 		f, ok := decodeHolderFrame(buf[:n])
-		if !ok || from.Pkttype != unix.PACKET_HOST && from.Pkttype != unix.PACKET_BROADCAST {
+		from, _ := sender.(*unix.SockaddrLinklayer)
+		if !ok || from == nil || from.Pkttype != unix.PACKET_HOST && from.Pkttype != unix.PACKET_BROADCAST {
 			continue
 		}
-		f.Link, f.MAC = int(from.Ifindex), [6]byte(from.Addr[:6])
+		f.Link, f.MAC = from.Ifindex, [6]byte(from.Addr[:6])
 		select {
 		case frames <- f:
 		case <-ctx.Done():

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Announcement is another machine's claim that it has an address, received on
@@ -243,9 +242,9 @@ func (b *listenSocket) receive(raw syscall.RawConn, buf []byte) (c Announcement,
 // next parses the next frame in the socket's buffer. It returns false if that is not
 // another machine's claim to a watched address.
 func (b *listenSocket) next(fd uintptr, buf []byte) (c Announcement, ok bool, err error) {
-	var from unix.RawSockaddrLinklayer
-	n, err := host.ReceiveFrom(fd, buf, &from)
-	if err != nil || from.Family != unix.AF_PACKET || from.Pkttype == unix.PACKET_OUTGOING {
+	n, sender, err := unix.Recvfrom(int(fd), buf, unix.MSG_DONTWAIT)
+	from, _ := sender.(*unix.SockaddrLinklayer)
+	if from == nil || from.Pkttype == unix.PACKET_OUTGOING {
 		return c, false, err
 	}
 	if b.addrs[0].Is6() {

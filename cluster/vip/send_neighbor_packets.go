@@ -88,7 +88,7 @@ func (w *packetSender) send(l Link, etherType uint16, to [8]byte, payload []byte
 		}
 		w.open = true
 	}
-	return host.SendTo(uintptr(w.fd), payload, &unix.RawSockaddrLinklayer{Family: unix.AF_PACKET, Protocol: etherType, Ifindex: int32(l.Index), Halen: 6, Addr: to})
+	return unix.Sendto(w.fd, payload, unix.MSG_DONTWAIT, &unix.SockaddrLinklayer{Protocol: etherType, Ifindex: l.Index, Halen: 6, Addr: to})
 }
 
 // packetSocket opens a packet socket that receives nothing until it is bound

@@ -63,10 +63,9 @@ var arrows = map[string][]string{
 	"director/sysctl":       {"director/config", "director/table", "realserver/host"},
 	"docs/gen":              {"director/config", "director/config/convert"},
 	"realserver":            {"realserver/host"},
-	"test/bench":            {"checker", "director/api", "director/ipvs", "director/status", "director/table", "test/lab", "test/lab/quickstart"},
+	"test/bench":            {"checker", "director/api", "director/ipvs", "director/status", "director/table", "test/lab"},
 	"test/browser/director": {"cluster", "director/api", "director/event", "director/status"},
 	"test/demo":             {"cluster", "cmd/ipvsd/terminal", "deploy/routing", "director/api", "director/status", "director/table", "test/lab"},
-	"test/lab":              {"test/lab/quickstart"},
 	"test/lab/labexec":      {"test/lab"},
 }
 

@@ -2,15 +2,12 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"runtime"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -60,23 +57,11 @@ type daemonOptions struct {
 	file, socket, logFormat, logLevel string
 }
 
-// relaxTimers allows the kernel to end this process's sleeps 1 ms late, if there is only one
-// processor. Otherwise the runtime's monitor thread interrupts the others every 70 µs. The
-// timer for adverts stays exact. With more processors, the scheduler needs short sleeps.
-func relaxTimers() {
-	if runtime.GOMAXPROCS(0) == 1 {
-		// It fails with cgo, as in the race detector.
-		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)
-	}
-}
-
 func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	log, err := e.logger(o)
 	if err != nil {
 		return err
 	}
-	rand.Reader = host.Random{Reader: rand.Reader} // memberlist reads 12 bytes for each packet
-	relaxTimers()
 	repaired, err := host.FinishRewrites()
 	if len(repaired) > 0 {
 		log.Warn("completed files whose writing was interrupted", "files", repaired)

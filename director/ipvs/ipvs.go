@@ -18,12 +18,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"sync"
 	"time"
-	_ "unsafe" // for go:linkname
 
+	"github.com/sirupsen/logrus"
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/table"
@@ -54,12 +55,8 @@ type Table struct {
 	services services
 }
 
-// At its first use, moby/ipvs starts modprobe and looks up the ID of the IPVS family,
-// which it keeps. Table.Open has done both before, and modprobe would take longer than
-// all the rest of it. So Table.Open sets these variables of moby/ipvs.
-//
-//go:linkname mobyOnce github.com/moby/ipvs.ipvsOnce
-//go:linkname mobyFamily github.com/moby/ipvs.ipvsFamily
+// At its first use, moby/ipvs looks up the ID of the IPVS family, and keeps it for ever.
+// mobyFamily is that ID, so that we notice when the module was loaded again.
 var (
 	mobyOnce   sync.Once
 	mobyFamily int
@@ -110,7 +107,11 @@ func (t *Table) connect(ctx context.Context) error {
 	if err := t.reader.checkPermission(ctx); err != nil {
 		return err
 	}
-	mobyOnce.Do(func() { mobyFamily = int(t.reader.family) })
+	mobyOnce.Do(func() {
+		mobyFamily = int(t.reader.family)
+		// moby/ipvs runs modprobe although the module is loaded, and logs if that fails, as it does in a sandbox.
+		logrus.SetOutput(io.Discard)
+	})
 	if mobyFamily != int(t.reader.family) {
 		return fmt.Errorf("open IPVS: %w", table.ErrReloaded)
 	}

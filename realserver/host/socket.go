@@ -11,12 +11,10 @@ import (
 // ReceiveFrom receives a packet without waiting for one. The address is one of
 // unix.RawSockaddr….
 //
-// ReceiveFrom and SendTo never block, so they don't notify Go's scheduler of the system
-// call. That would wake the runtime's monitor thread for each packet, and this thread would
-// need more processor time than the rest of an idle director.
+// Deprecated: use unix.Recvfrom.
 func ReceiveFrom[Address any](socket uintptr, packet []byte, from *Address) (int, error) {
 	size := uint32(unsafe.Sizeof(*from))
-	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, socket, uintptr(unsafe.Pointer(unsafe.SliceData(packet))), uintptr(len(packet)),
+	n, _, errno := unix.Syscall6(unix.SYS_RECVFROM, socket, uintptr(unsafe.Pointer(unsafe.SliceData(packet))), uintptr(len(packet)),
 		unix.MSG_DONTWAIT, uintptr(unsafe.Pointer(from)), uintptr(unsafe.Pointer(&size)))
 	if errno != 0 {
 		return 0, errno
@@ -24,9 +22,11 @@ func ReceiveFrom[Address any](socket uintptr, packet []byte, from *Address) (int
 	return int(n), nil
 }
 
-// SendTo sends a packet. If the socket's buffer is full, it returns EAGAIN. See ReceiveFrom.
+// SendTo sends a packet. If the socket's buffer is full, it returns EAGAIN.
+//
+// Deprecated: use unix.Sendto.
 func SendTo[Address any](socket uintptr, packet []byte, to *Address) error {
-	_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, socket, uintptr(unsafe.Pointer(unsafe.SliceData(packet))), uintptr(len(packet)),
+	_, _, errno := unix.Syscall6(unix.SYS_SENDTO, socket, uintptr(unsafe.Pointer(unsafe.SliceData(packet))), uintptr(len(packet)),
 		unix.MSG_DONTWAIT, uintptr(unsafe.Pointer(to)), unsafe.Sizeof(*to))
 	if errno != 0 {
 		return errno
@@ -41,15 +41,12 @@ func NetworkOrder(port uint16) uint16 {
 	return binary.BigEndian.Uint16(b[:])
 }
 
-// Random reads from getrandom(2), as crypto/rand does, but it doesn't notify Go's scheduler,
-// see ReceiveFrom. If the kernel has no random bytes yet, it reads from Reader. Since Linux
-// 6.11, crypto/rand needs no system call either.
+// Random reads from getrandom(2).
+//
+// Deprecated: use crypto/rand.
 type Random struct{ io.Reader }
 
-func (r Random) Read(b []byte) (int, error) {
-	n, _, errno := unix.RawSyscall(unix.SYS_GETRANDOM, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.GRND_NONBLOCK)
-	if errno != 0 {
-		return r.Reader.Read(b)
-	}
-	return int(n), nil
+func (Random) Read(b []byte) (int, error) {
+	n, err := unix.Getrandom(b, 0)
+	return max(n, 0), err
 }

@@ -35,7 +35,6 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
-	"github.com/ipvsd/ipvsd/test/lab/quickstart"
 )
 
 // measurement is a part of the benchmark. Each has a lab of its own, and takes less
@@ -160,7 +159,6 @@ func main() {
 	if !lab.Inside() {
 		os.Exit(runAll(list))
 	}
-	_ = os.Unsetenv(quickstart.Variable) // it takes memory and changes how long a start takes
 	os.Exit(inside(o, list[0]))
 }
 

@@ -9,8 +9,6 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/ipvsd/ipvsd/test/lab/quickstart"
 )
 
 // labRun marks the inside of a lab and holds what its kernel calls.
@@ -164,7 +162,7 @@ func settleUML(dir string, mods modules) error {
 	}
 	// A script, because the kernel calls modprobe without our command.
 	mp := filepath.Join(labRun, "modprobe")
-	if err := os.WriteFile(mp, []byte("#!/usr/bin/env -S "+quickstart.Variable+"=1 "+filepath.Join(dir, "init")+" "+Command+"\n"), 0o755); err != nil {
+	if err := os.WriteFile(mp, []byte("#!/usr/bin/env -S "+filepath.Join(dir, "init")+" "+Command+"\n"), 0o755); err != nil {
 		return err
 	}
 	if err := os.WriteFile("/proc/sys/kernel/modprobe", []byte(mp), 0); err != nil {

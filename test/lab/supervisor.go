@@ -18,8 +18,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/ipvsd/ipvsd/test/lab/quickstart"
 )
 
 // way is how the lab is made.
@@ -131,7 +129,7 @@ func jobEnv(env []string, way way) []string {
 		}
 	}
 	if way == uml {
-		out = append(out, quickstart.Variable+"=1", "GODEBUG=multipathtcp=0") // Go tries MPTCP, and the lab kernel would look for its module each time
+		out = append(out, "GODEBUG=multipathtcp=0") // Go tries MPTCP, and the lab kernel would look for its module each time
 	}
 	return append(out, "PATH="+strings.TrimPrefix(path, ":"), envInside+"="+string(way))
 }
@@ -261,7 +259,7 @@ func umlCommand(dir string, o order) *exec.Cmd {
 		"lpj=36000000", // only for short delays of drivers; measuring it takes 0.2 s
 		"console=tty0", // user-mode-linux would add it at the end, where it would be an argument of init
 		"con=null", "con0=null,fd:1", "ssl=null", "ssl0=null,fd:3", "ssl1=null,fd:4",
-		"init="+filepath.Join(dir, "init"), quickstart.Variable+"=1", "--", Command, "init", dir)
+		"init="+filepath.Join(dir, "init"), "--", Command, "init", dir)
 	home := "/tmp"
 	if u, err := user.LookupId(strconv.Itoa(os.Getuid())); err == nil {
 		home = u.HomeDir

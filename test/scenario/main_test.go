@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/test/lab"
+	_ "github.com/ipvsd/ipvsd/test/lab/quickstart"
 )
 
 // binaryVar names the ipvsd binary under test to the tests inside the lab.
@@ -30,7 +31,7 @@ func buildBinary(dir string) error {
 		return nil
 	}
 	binary := filepath.Join(dir, "ipvsd")
-	for name, tags := range map[string]string{binary: "", binary + laterSuffix: "futureversion"} {
+	for name, tags := range map[string]string{binary: "quickstart", binary + laterSuffix: "quickstart,futureversion"} {
 		build := exec.Command("go", "build", "-tags", tags, "-o", name, "github.com/ipvsd/ipvsd/cmd/ipvsd")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {

@@ -1,15 +1,12 @@
 // Package quickstart makes programs start in half the time in the lab kernel. There, each page that a program touches for
 // the first time costs 0.3 ms, and a Go program touches thousands while it starts. So it maps all of its code, and some
-// memory, at once. It does nothing elsewhere.
+// memory, at once. That makes the code writable, so only tests import it, and ipvsd only with the build tag quickstart.
 package quickstart
 
 import (
 	"syscall"
 	"unsafe"
 )
-
-// Variable is the environment variable that says so. Without it, programs use as much memory as on other machines.
-const Variable = "IPVSD_LAB_QUICKSTART"
 
 // The addresses of a Go program: first its code and constants, then its variables.
 const firstCode = 4 << 20
@@ -23,9 +20,6 @@ const (
 )
 
 func init() {
-	if _, lab := syscall.Getenv(Variable); !lab {
-		return
-	}
 	var heap byte // the first stack is at the beginning of the heap
 	load(firstCode, uintptr(unsafe.Pointer(&firstVariable)), populateRead)
 	load(uintptr(unsafe.Pointer(&heap)), uintptr(unsafe.Pointer(&heap))+2<<20, populateWrite)
