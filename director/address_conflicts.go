@@ -21,7 +21,7 @@ func (d *Director) watchAddresses(ctx context.Context) {
 	held := func() map[netip.Addr]string {
 		out := map[netip.Addr]string{}
 		for _, a := range d.opts.Addresses.Status() {
-			if isHere(a) {
+			if isHere(a) && !a.Unmanaged {
 				out[addrOf(a)] = a.Interface
 			}
 		}

@@ -102,6 +102,8 @@ type Director struct {
 	CheckMarks     uint32 `toml:"check_marks"`     // first firewall mark reserved for checks; the constant CheckMarks is their number
 
 	InheritCapabilities bool `toml:"inherit_capabilities"` // programs that the file configures keep the director's capabilities
+
+	LeaveAddresses negated `toml:"manage_addresses"` // manage_addresses = false: another program owns the addresses
 }
 
 // Sysctl is the section [sysctl].

@@ -257,6 +257,7 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	cfg.Virtuals = readVirtuals(r, raw, &cfg)
 	cfg.CheckServices = checkServices(&cfg)
 	checkVIPs(r, raw)
+	checkLeftAddresses(r, raw)
 	vips := addresses(&cfg)
 	warnIdleHooks(r, raw, vips)
 	cfg.Cluster = readCluster(r, raw, vips)

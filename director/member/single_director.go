@@ -36,7 +36,13 @@ func WantedAddresses(cfg *config.Config) []vip.Want {
 // Single adds the virtual addresses of a director that has no cluster.
 type Single struct{ *vip.Keeper }
 
-func (k Single) Set(cfg *config.Config) { k.Keeper.Set(WantedAddresses(cfg)) }
+func (k Single) Set(cfg *config.Config) {
+	if cfg.Director.LeaveAddresses {
+		k.Observe(WantedAddresses(cfg))
+	} else {
+		k.Keeper.Set(WantedAddresses(cfg))
+	}
+}
 
 func (k Single) Status() []status.Address { return addressStatus(k.Snapshot()) }
 
@@ -59,6 +65,10 @@ func addressStatus(list []vip.Status) []status.Address {
 			a.State = status.AddressAdded
 		case vip.Own:
 			a.State = status.AddressOwn
+		case vip.Here:
+			a.State, a.Unmanaged = status.AddressOwn, true
+		case vip.Away:
+			a.State, a.Unmanaged = status.AddressElsewhere, true
 		}
 		out = append(out, a)
 	}
