@@ -1,0 +1,207 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/discovery"
+	"github.com/ipvsd/ipvsd/director/doctor"
+	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/member"
+	"github.com/ipvsd/ipvsd/director/reload"
+	"github.com/ipvsd/ipvsd/director/rollout"
+	"github.com/ipvsd/ipvsd/director/snat"
+)
+
+// directorProcess connects the parts of a running director, starts them and stops them in order.
+type directorProcess struct {
+	log          *slog.Logger
+	file, socket string
+	cfg          *config.Config // at the start
+	fileError    string         // why a reload would refuse cfg
+
+	// run sets the rest.
+	kernel   ipvs.Table
+	metrics  *api.Metrics
+	journal  *event.Journal
+	keeper   *vip.Keeper
+	member   *member.Member // nil for a single director
+	checks   *checker.Checker
+	lists    *discovery.Watcher
+	doctor   *doctor.PeriodicCheck
+	director *director.Director
+	server   *api.Server
+	reloader *reload.Reloader
+	rollout  *rollout.Rollout // nil for a single director
+}
+
+// run runs the director until stop ends, SIGUSR2 arrives or a part fails.
+func (p *directorProcess) run(stop context.Context) error {
+	// The loops continue after the first signal, so that the shutdown can be ordered.
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(stop))
+	defer cancel(nil)
+	defer p.kernel.Close()
+	if err := openKernel(ctx, &p.kernel, p.cfg); err != nil {
+		return err
+	}
+	if err := p.createDirector(); err != nil {
+		return err
+	}
+	if err := p.listen(); err != nil {
+		return err
+	}
+	p.log.Info("starting", "version", version, "file", p.cfg.File, "virtuals", len(p.cfg.Virtuals), "pid", os.Getpid())
+	return p.runLoops(ctx, cancel, stop)
+}
+
+// createDirector creates the director and the parts that it uses.
+func (p *directorProcess) createDirector() (err error) {
+	p.metrics = api.NewMetrics(version)
+	p.journal = event.New(event.Options{Dir: p.cfg.Director.StateDir, Log: p.log})
+	p.lists = discovery.New(p.cfg.Director.StateDir, p.log)
+	p.keeper = vip.New(p.log)
+	p.doctor = doctor.NewPeriodicCheck(p.log, p.metrics.Registerer(), func(ctx context.Context, wire bool) doctor.Facts {
+		return doctor.ThisMachine.Gather(ctx, doctor.Request{Config: p.director.Config(), PID: os.Getpid(), Network: wire})
+	})
+	parts := director.Options{
+		Kernel: &p.kernel, Log: p.log, Version: version, Journal: p.journal, Discovery: p.lists, SNAT: snat.Apply, WatchNetwork: true,
+		Firewall: firewall.NewKeeper(p.log), FileError: p.fileError, Addresses: member.Single{Keeper: p.keeper}, Doctor: p.doctor.Status,
+	}
+	excuse := p.keeper.Excuse
+	if p.cfg.Cluster != nil {
+		if p.member, err = member.NewMember(p.cfg, &p.kernel, p.journal, p.log); err != nil {
+			return err
+		}
+		parts.Addresses, parts.Cluster, excuse = p.member, p.member, p.member.Excuse
+	} else if err := member.RemoveResetFilters(); err != nil {
+		p.log.Warn("filters of an earlier standby may be left", "err", err)
+	}
+	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuse})
+	parts.Checks = p.checks
+	p.director = director.New(p.cfg, parts)
+	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
+	limitMemory(reals)
+	return nil
+}
+
+func (p *directorProcess) observe(id checker.ID, r checker.Result) {
+	if virtual := p.director.VirtualOf(id); virtual != "" { // otherwise the check belongs to a [[cluster.track]]
+		p.metrics.ObserveCheck(virtual, r.Duration.Seconds())
+	}
+}
+
+// listen opens the control socket and the HTTP port, and connects the operators' commands.
+func (p *directorProcess) listen() (err error) {
+	d, m := p.director, p.member
+	p.server, err = api.Listen(d, p.metrics, api.Options{Log: p.log, Socket: p.socket, HTTP: p.cfg.HTTP.Listen, Journal: p.journal})
+	if err != nil {
+		return err
+	}
+	p.reloader = reload.New(reload.Options{File: p.file, Running: p.cfg, Director: d, Prepare: p.prepareReload, Log: p.log})
+	commands := api.Commands{
+		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
+		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
+			return probe(ctx, d.Config(), &p.kernel, request, w)
+		},
+	}
+	if m != nil {
+		commands.Failover, commands.Rotate, commands.Withdraw = m.Failover, m.Rotate, d.Withdraw
+		p.rollout = rollout.New(rollout.Options{
+			File: p.file, Name: p.cfg.Cluster.Name, Reloader: p.reloader, Peers: m, Notes: d.SetFileNotes, Log: p.log,
+		})
+		commands.ApplyAll, commands.Confirm, commands.Rollback = p.rollout.Apply, p.rollout.Confirm, p.rollout.Rollback
+	}
+	p.server.Handle(commands)
+	return nil
+}
+
+func (p *directorProcess) prepareReload(ctx context.Context, next *config.Config) error {
+	if err := openKernel(ctx, &p.kernel, next); err != nil {
+		return err
+	}
+	return p.server.SetHTTPAddress(next.HTTP.Listen)
+}
+
+// release gives up the virtual addresses.
+func (p *directorProcess) release(ctx context.Context) error {
+	if p.member != nil {
+		return p.member.Stop(ctx)
+	}
+	return p.keeper.Release(ctx)
+}
+
+func (p *directorProcess) runLoops(ctx context.Context, cancel context.CancelCauseFunc, stop context.Context) error {
+	d, m, log := p.director, p.member, p.log
+	var loops, addresses sync.WaitGroup
+	stopOnError := func(name string, err error) { // the first error stops all loops
+		if err != nil {
+			cancel(fmt.Errorf("%s: %w", name, err))
+		}
+	}
+	run := func(name string, loop func(context.Context) error) { loops.Go(func() { stopOnError(name, loop(ctx)) }) }
+	// The cluster member ends last: hooks and mail may take longer than the lifetime of the addresses that it renews.
+	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
+	// afterTable starts a loop when the kernel's table is programmed.
+	afterTable := func(name string, loop func(context.Context) error) {
+		run(name, func(ctx context.Context) error {
+			select {
+			case <-d.Programmed():
+				return loop(ctx)
+			case <-ctx.Done():
+				return nil
+			}
+		})
+	}
+	run("checker", p.checks.Run)
+	run("discovery", p.lists.Run)
+	run("director", d.Run)
+	run("api", p.server.Run)
+	// No address is added before the table is programmed, so that no client arrives too early.
+	if m == nil {
+		afterTable("addresses", p.keeper.Run)
+	} else {
+		run("rollout", p.rollout.Run)
+		run("hooks", m.Hooks.Run)
+		addresses.Go(func() { stopOnError("addresses", m.Run(renewing)) })
+		afterTable("addresses", func(context.Context) error { m.Programmed(); return nil })
+	}
+	run("doctor", func(ctx context.Context) error { return p.doctor.Run(ctx, d.Programmed()) })
+	afterTable("notify", func(ctx context.Context) error { return notify(ctx, d, log) })
+
+	if p.reloader.Run(ctx, stop) {
+		log.Info("stopping for a restart, addresses and table stay")
+		cancel(fmt.Errorf("restart: %w", context.Canceled)) // with a cause, clean_stop has no effect
+	} else if context.Cause(ctx) == nil {
+		notifySystemd(daemon.SdNotifyStopping)
+		log.Info("stopping")
+		stopping, done := context.WithTimeout(ctx, 5*time.Second)
+		if err := p.release(stopping); err != nil {
+			log.Warn("releasing the addresses failed", "err", err)
+		}
+		done()
+	}
+	cancel(nil)
+	loops.Wait()
+	stopRenewing()
+	addresses.Wait()
+	if err := context.Cause(ctx); err != nil && !errors.Is(err, context.Canceled) {
+		return err
+	}
+	log.Info("stopped")
+	return nil
+}
