@@ -59,7 +59,6 @@ func expandRange(r *diagnostics, raw *rawVirtual) []rawVirtual {
 	if err != nil || err1 != nil || err2 != nil || first.BitLen() != last.BitLen() || last.Less(first) || lowest == 0 || highest < lowest {
 		return refuse("%q is not a range; write it like \"192.0.2.10-192.0.2.20:80\", \"[2001:db8::10-2001:db8::20]:80\" or \"192.0.2.10:8000-8010\"", text)
 	}
-	delete(r.texts, raw.line) // it has several virtual services
 	var list []rawVirtual
 	for addr := first; addr.IsValid() && !last.Less(addr); addr = addr.Next() {
 		for port := lowest; port <= highest; port++ {

@@ -137,7 +137,7 @@ func TestMarksCollide(t *testing.T) {
 			t.Errorf("marks %#x and %#x, want %#x and the next", marks[p], marks[q], own)
 		}
 		// Without p, q gets its own mark, but not in the configuration that still runs.
-		if _, _, err := readAgain("f", []byte(marked([]table.Pair{q}, "")), nil, cfg); err != nil || !maps.Equal(marksOf(t, cfg), marks) {
+		if _, _, err := LoadText("f", []byte(marked([]table.Pair{q}, "")), cfg); err != nil || !maps.Equal(marksOf(t, cfg), marks) {
 			t.Errorf("a reload changed the marks %v to %v, error %v", marks, marksOf(t, cfg), err)
 		}
 		return

@@ -56,9 +56,6 @@ type diagnostics struct {
 
 	here  *hostInfo // the machine whose files and addresses are checked; nil: none (Parse)
 	specs map[checker.Spec]*checkedSpec
-
-	texts  map[int][32]byte     // hashes of the [[virtual]] tables, by line
-	before map[[32]byte]Virtual // the virtual services of the previous version of the file
 }
 
 type keyPlace struct {
@@ -69,7 +66,7 @@ type keyPlace struct {
 func newDiagnostics(file string, here *hostInfo) *diagnostics {
 	return &diagnostics{
 		file: file, here: here, invalid: make(map[keyPlace]bool), prefixes: make(map[*position]string),
-		specs: make(map[checker.Spec]*checkedSpec), texts: make(map[int][32]byte), before: make(map[[32]byte]Virtual),
+		specs: make(map[checker.Spec]*checkedSpec),
 	}
 }
 

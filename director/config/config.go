@@ -82,8 +82,7 @@ type Config struct {
 	// real server.
 	CheckServices table.State
 
-	file   *Config // without the changes of WithReals; nil: there are none
-	others string  // the values of all keys outside [[virtual]]
+	file *Config // without the changes of WithReals; nil: there are none
 }
 
 // HTTP is the section [http].
@@ -159,8 +158,7 @@ type Virtual struct {
 	checks []check
 	method table.Forward
 
-	text            [32]byte // hash of the table below its header; zero: the same text may give another result
-	chosenScheduler bool     // the file names the scheduler
+	chosenScheduler bool // the file names the scheduler
 }
 
 // Real is one [[virtual.real]] with its health check.

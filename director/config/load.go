@@ -36,8 +36,8 @@ const MaxFile = 64 << 20
 // returns the configuration: a director starts with it, but doesn't reload it.
 func Load(path string) (*Config, []Warning, error) { return Reload(path, nil) }
 
-// Reload is like Load, but decodes only the [[virtual]] tables that are not in before, which
-// is the configuration that the file had until now, or nil.
+// Reload is like Load. If before, the configuration that the file had until now, is not nil, the file
+// can't be a pipe.
 func Reload(path string, before *Config) (*Config, []Warning, error) {
 	data, err := readFile(path, before == nil) // a pipe can be read only once
 	if err != nil {
@@ -47,8 +47,8 @@ func Reload(path string, before *Config) (*Config, []Warning, error) {
 }
 
 // LoadText is like Reload, for a text that is not yet in the file.
-func LoadText(path string, text []byte, before *Config) (*Config, []Warning, error) {
-	return readAgain(path, text, thisMachine(), before)
+func LoadText(path string, text []byte, _ *Config) (*Config, []Warning, error) {
+	return newDiagnostics(path, thisMachine()).read(text, true)
 }
 
 // ParseFile reads and validates a file for another machine, with the files that it
@@ -165,8 +165,6 @@ func (r *diagnostics) read(data []byte, include bool) (*Config, []Warning, error
 		cfg.IncludedHash = hex.EncodeToString(included.Sum(nil))
 		sum.Write([]byte(cfg.IncludedHash))
 	}
-	delete(tree, "virtual")
-	cfg.others = fmt.Sprintf("%#v", tree)
 	cfg.File, cfg.Text, cfg.Hash = r.file, data, hex.EncodeToString(sum.Sum(nil))
 	slices.SortFunc(r.warnings, func(a, b Warning) int { return cmp.Compare(a.Text, b.Text) })
 	warnings := r.sorted(r.warnings)
@@ -186,12 +184,6 @@ func (r *diagnostics) parse(data []byte, before int) (map[string]any, *position)
 	if !ok {
 		return nil, nil
 	}
-	text = withoutTables(text, func(line int, table string) bool {
-		hash := sha256.Sum256([]byte(table))
-		r.texts[before+line] = hash
-		_, same := r.before[hash]
-		return same
-	})
 	lines, tooDeep := indexFrom(text, before+1)
 	if tooDeep > 0 {
 		r.errorf(tooDeep, "nested more than %d levels deep; no key of this file needs that", maxDepth)

@@ -200,22 +200,20 @@ func TestNoTextBringsPrivileges(t *testing.T) {
 				refused++
 				continue
 			}
-			for _, before := range []*Config{running, nil} { // now, and after a restart
-				cfg, _, err := readAgain(first.File, text, nil, before)
-				if err != nil {
-					break
+			cfg, _, err := ParseText(first.File, text)
+			if err != nil {
+				continue
+			}
+			for what := range granted(cfg) {
+				if !allowed[what] {
+					t.Fatalf("%q came with\n%s", what, text)
 				}
-				for what := range granted(cfg) {
-					if !allowed[what] {
-						t.Fatalf("%q came with\n%s", what, text)
-					}
-				}
-				if cfg.Cluster.Name != "lb2" || cfg.HTTP != first.HTTP || cfg.Director.StateDir != first.Director.StateDir {
-					t.Fatalf("an own setting was changed by\n%s", text)
-				}
-				if running = cfg; before == nil && len(granted(cfg)) > 0 {
-					loaded++
-				}
+			}
+			if cfg.Cluster.Name != "lb2" || cfg.HTTP != first.HTTP || cfg.Director.StateDir != first.Director.StateDir {
+				t.Fatalf("an own setting was changed by\n%s", text)
+			}
+			if running = cfg; len(granted(cfg)) > 0 {
+				loaded++
 			}
 		}
 	})

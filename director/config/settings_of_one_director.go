@@ -156,8 +156,7 @@ func replaceLines(present, sent []byte, mine, theirs map[ownPlace]int) (text []b
 // SharedHash identifies the part of a file that all directors can share: it is
 // equal for files that differ only in the directors' own settings.
 func SharedHash(text []byte) string {
-	short := withoutTables(string(text), func(int, string) bool { return true })
-	places, _ := ownPlaces([]byte(short), false) // a file with errors is never sent
+	places, _ := ownPlaces(text, false) // a file with errors is never sent
 	own := map[int]bool{}
 	for _, line := range places.lines {
 		own[line] = true

@@ -69,17 +69,13 @@ func TestUnservable(t *testing.T) {
 			here.subnets = func() []netip.Prefix {
 				return []netip.Prefix{netip.MustParsePrefix("10.0.0.1/24"), netip.MustParsePrefix("10.1.0.1/16")}
 			}
-			var before *Config
-			for _, when := range []string{"start", "reload"} {
-				cfg, warnings, err := readAgain("a.toml", []byte(tt.file), here, before)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if tt.want == "" && len(warnings) > 0 ||
-					tt.want != "" && (len(warnings) != 1 || !strings.HasPrefix(warnings[0].String(), "a.toml"+tt.want)) {
-					t.Errorf("%s: warnings %q, want %q", when, warnings, tt.want)
-				}
-				before = cfg
+			_, warnings, err := newDiagnostics("a.toml", here).read([]byte(tt.file), true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if tt.want == "" && len(warnings) > 0 ||
+				tt.want != "" && (len(warnings) != 1 || !strings.HasPrefix(warnings[0].String(), "a.toml"+tt.want)) {
+				t.Errorf("warnings %q, want %q", warnings, tt.want)
 			}
 		})
 	}

@@ -58,10 +58,6 @@ type virtualReader struct {
 
 // read reads the virtual service with the tables below it. defaults is [check].
 func (b *virtualReader) read(defaults *rawCheck, cfg *Config) Virtual {
-	if same, ok := b.before[b.texts[b.raw.line]]; ok {
-		return b.unchanged(same, b.raw.line)
-	}
-	said := len(b.warnings) + len(b.problems)
 	b.Line, b.chosenScheduler = b.raw.line, b.raw.has("scheduler")
 	b.identify()
 	b.Service.Scheduler = b.scheduler()
@@ -100,10 +96,6 @@ func (b *virtualReader) read(defaults *rawCheck, cfg *Config) Virtual {
 		c := &b.checks[i]
 		c.own = &rawCheck{Source: c.own.Source}
 		c.raw = c.own
-	}
-	// Messages are repeated at each reload, the program of a hook may be gone, and Discover is completed later.
-	if len(b.warnings)+len(b.problems) == said && b.Discover == nil && !b.raw.has("hooks") {
-		b.text = b.texts[b.Line]
 	}
 	return b.Virtual
 }
