@@ -27,7 +27,7 @@ func benchConnections(b *bench) {
 	for i, what := range []string{"planned failover", "status", "sync of a new connection", "outage after a cut cable"} {
 		with, without := median(full.took[i]), median(none.took[i])
 		b.report.row(row{
-			what: what + ", a million connections in the table", ours: ms(with), peer: "without connections " + ms(without),
+			aside: i == 1 || i == 2, what: what + ", a million connections in the table", ours: ms(with), peer: "without connections " + ms(without),
 			ratio: quotient(with, without), bar: "≤ 50 ms more", pass: with <= without+50*time.Millisecond && full.failed == 0,
 		})
 	}

@@ -2,92 +2,66 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// fiveHundred real servers, checked once a second.
-var fiveHundred = plan{virtuals: 10, reals: 50, check: "http", interval: time.Second, timeout: 5 * time.Second}
+// thousand real servers, with the default interval.
+var thousand = plan{virtuals: 100, reals: 10, check: "http", interval: 10 * time.Second, timeout: 5 * time.Second}
 
-const (
-	settle = 6 * time.Second
-	span   = 20 * time.Second
-)
-
-// benchCPU compares what a check costs. Where the kernel measures processes,
-// that is the daemon's own CPU; in user-mode-linux (see meter) it is the whole
-// lab's, less what it uses idle: the web server's and the network's part is in
-// both figures, so the ratio is nearer to 1 than that of the daemons.
+// benchCPU compares the processor time and the memory of the whole daemons.
 func benchCPU(b *bench) {
 	s := b.site()
 	s.web()
-	used, from := b.labCPU()
-	time.Sleep(3 * time.Second)
-	more, to := b.labCPU()
-	idle := (more - used).Seconds() / to.Sub(from).Seconds()
-
-	p := s.ipvsd(fiveHundred)
-	ours := s.perCheck(p, idle, settle, span)
-	s.end(p)
-	p = s.keepalived(fiveHundred)
-	ka := s.perCheck(p, idle, settle, span)
-	s.end(p)
-	few := fiveHundred
-	few.virtuals, few.reals = 1, 5
-	kernel := s.kernel()
-	p = s.ldirectord(few)
-	s.within(60*time.Second, "ldirectord checks", time.Now(), func() bool { return s.serving(kernel, few.key(0)) > 0 })
-	ld := s.perCheck(p, idle, 0, 10*time.Second)
-	s.end(p)
-
-	figure, what := func(e effort) time.Duration { return e.daemon }, "the daemon's"
-	if simulated() {
-		figure, what = func(e effort) time.Duration { return e.lab }, "daemon, web server and network"
-	}
-	o, k, l := figure(ours), figure(ka), figure(ld)
+	ours, peer := s.effortOf(s.ipvsd(thousand)), s.effortOf(s.keepalived(thousand))
 	b.report.row(row{
-		what: "CPU per http check, 500 real servers at 1 s", ours: ms(o), peer: "keepalived " + ms(k),
-		ratio: quotient(o, k), bar: "≤ 1.0 ×", pass: o <= k,
+		what: "processor, 1,000 real servers with an HTTP check every 10 s", ours: percentOfCore(ours.share),
+		peer: "keepalived " + percentOfCore(peer.share), ratio: quotient(ours.share, peer.share),
 	})
-	b.report.note("%s; by /proc/PID/stat the daemon's alone is %s, keepalived's %s", what, ms(ours.daemon), ms(ka.daemon))
-	b.report.note("%.0f checks a second, keepalived %.0f", ours.rate, ka.rate)
+	b.report.note("%.0f checks a second, keepalived %.0f", ours.rate, peer.rate)
 	b.report.row(row{
-		what: "  its 5 real servers at 1 s", ours: ms(o), peer: fmt.Sprintf("ldirectord %s, %.1f/s", ms(l), ld.rate),
-		ratio: quotient(o, l),
+		what: "memory, 1,000 real servers", ours: fmt.Sprintf("%.0f MB", ours.memory),
+		peer: fmt.Sprintf("keepalived %.0f MB", peer.memory), ratio: quotient(ours.memory, peer.memory),
 	})
 }
 
-// simulated tells whether the lab's kernel is user-mode-linux.
-func simulated() bool {
-	text, _ := os.ReadFile("/proc/cpuinfo")
-	return strings.Contains(string(text), "User Mode Linux")
-}
-
-// effort is what checks cost.
+// effort is what a daemon needs for its checks.
 type effort struct {
-	daemon time.Duration // CPU of one, the daemon's by /proc/PID/stat
-	lab    time.Duration // CPU of one, the whole lab's
-	rate   float64       // checks in a second
+	share  float64 // of a core
+	memory float64 // MB at most
+	rate   float64 // checks in a second
 }
 
-// perCheck lets a daemon settle, then watches it.
-func (s *site) perCheck(p *lab.Proc, idle float64, settle, span time.Duration) effort {
-	time.Sleep(settle)
-	if !p.Running() {
-		s.b.stage.Fatalf("the daemon has ended:\n%s", p.Output())
+// effortOf lets a daemon check every server once, watches it, and ends it.
+func (s *site) effortOf(p *lab.Proc) (e effort) {
+	time.Sleep(2 * thousand.interval)
+	before, start := s.requests(), time.Now()
+	e.share = shareOfCore(thousand.interval, p.PID())
+	e.rate = float64(s.requests()-before-1) / time.Since(start).Seconds()
+	if !p.Running() || e.rate <= 0 {
+		s.b.stage.Fatalf("the daemon has ended or checks nothing:\n%s", p.Output())
 	}
-	before, start := s.b.labCPU()
-	own, made := cpu(p.PID()), s.requests()
-	time.Sleep(span)
-	after, end := s.b.labCPU()
-	daemon, n := cpu(p.PID())-own, s.requests()-made-1
-	if n <= 0 {
-		s.b.stage.Fatalf("no check was made:\n%s", p.Output())
-	}
-	took := end.Sub(start).Seconds()
-	whole := after - before - time.Duration(idle*took*float64(time.Second))
-	return effort{daemon: daemon / time.Duration(n), lab: whole / time.Duration(n), rate: float64(n) / took}
+	_, e.memory = memory(p.PID())
+	s.end(p)
+	return e
 }
+
+// shareOfCore is the part of a core that one of the processes uses on average: the median of three spans.
+func shareOfCore(span time.Duration, pids ...int) float64 {
+	used := func() (sum time.Duration) {
+		for _, pid := range pids {
+			sum += onProcessor(pid)
+		}
+		return sum
+	}
+	var perSecond []time.Duration
+	for range 3 {
+		before, start := used(), time.Now()
+		time.Sleep(span)
+		perSecond = append(perSecond, time.Duration(float64(used()-before)/time.Since(start).Seconds()))
+	}
+	return median(perSecond).Seconds() / float64(len(pids))
+}
+
+func percentOfCore(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }

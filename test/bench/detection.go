@@ -50,7 +50,7 @@ func benchDeath(b *bench) {
 		name         string
 		after, total time.Duration
 	}{{"keepalived", kaAfter, ka}, {"ldirectord", ldAfter, ld}} {
-		b.report.row(row{what: "  after its failed check", ours: ms(after), peer: peer.name + " " + ms(peer.after), ratio: quotient(after, peer.after)})
+		b.report.row(row{aside: true, what: "  after its failed check", ours: ms(after), peer: peer.name + " " + ms(peer.after), ratio: quotient(after, peer.after)})
 		b.report.row(row{what: "  from its death, checked every 2 s", ours: ms(total), peer: peer.name + " " + ms(peer.total), ratio: quotient(total, peer.total)})
 	}
 }

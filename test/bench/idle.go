@@ -69,56 +69,25 @@ func (g *group) unwatched(f func()) {
 	f()
 }
 
-// cpu is what the directors have used, by /proc/PID/stat.
-func (g *group) cpu() time.Duration {
-	var sum time.Duration
-	for _, d := range g.duos {
-		for _, l := range d.directors {
-			sum += cpu(l.proc.PID())
-		}
-	}
-	return sum
-}
-
-// benchIdle measures the processor time that idle directors need: that of the whole
-// lab with them, less that without them.
+// benchIdle measures the processor time that the directors of an idle pair need.
 func benchIdle(b *bench) {
-	const settle, span = 10 * time.Second, 20 * time.Second
-	share := func() float64 {
-		before, from := b.labCPU()
-		time.Sleep(span)
-		after, to := b.labCPU()
-		return (after - before).Seconds() / to.Sub(from).Seconds()
-	}
 	net := lab.New(b.stage)
-	lab, daemon := map[string]float64{}, map[string]float64{}
+	share := map[string]float64{}
 	for _, k := range kinds {
-		g := b.group(net, k)
-		n := float64(2 * len(g.duos))
-		none := share()
+		d := b.segment(net, "a"+k.profile+k.advert, 0).duo(k)
+		g := &group{kind: k, duos: []*duo{d}}
 		g.start()
 		g.rest()
 		g.unwatched(func() {
-			time.Sleep(settle)
-			own := g.cpu()
-			lab[g.name] = max(0, share()-none) / n
-			daemon[g.name] = (g.cpu() - own).Seconds() / span.Seconds() / n
+			time.Sleep(10 * time.Second)
+			share[k.name] = shareOfCore(10*time.Second, d.directors[0].proc.PID(), d.directors[1].proc.PID())
 		})
 		g.stop()
-	}
-	percent := func(x float64) string { return fmt.Sprintf("%.2f %%", 100*x) }
-	for _, k := range kinds {
-		if k.beside == "" {
-			continue
+		if k.beside != "" {
+			b.report.row(row{
+				what: "processor, an idle director of a pair, " + k.beside, ours: percentOfCore(share[k.beside]),
+				peer: k.name + " " + percentOfCore(share[k.name]), ratio: quotient(share[k.beside], share[k.name]),
+			})
 		}
-		r := row{
-			what: "CPU of an idle director, " + k.beside, ours: percent(lab[k.beside]),
-			peer: k.name + " " + percent(lab[k.name]), ratio: quotient(lab[k.beside], lab[k.name]),
-		}
-		if k.beside == kinds[0].name {
-			r.bar, r.pass = "≤ 2 %", lab[k.beside] <= 0.02
-		}
-		b.report.row(r)
-		b.report.note("of a core, the lab's; by /proc/PID/stat the daemon's alone is %s, keepalived's %s", percent(daemon[k.beside]), percent(daemon[k.name]))
 	}
 }

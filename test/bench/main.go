@@ -9,7 +9,8 @@
 // that was reached or not; 1 means that something could not be measured.
 //
 // In user-mode-linux, system calls and thread switches cost several times what
-// they cost on iron: compare figures within one run only.
+// they cost on iron. So processor time and memory are measured on Debian's own
+// kernel, or on this machine's where IPVS is not needed.
 //
 // The files with the measurements: table.go (changes of a large table), start.go, memory.go, cpu.go, idle.go,
 // scrape.go, detection.go (a dead web server), mixed_checks.go, thousands_of_checks.go, failover.go and faults.go (a
@@ -17,7 +18,7 @@
 // directors). The others help them:
 //   - topology.go: a director with thousands of servers; pair.go: two directors, ours or keepalived's
 //   - serve.go, fakeserver.go: the servers that are checked; addresswatch.go: who has an address, and when
-//   - pause.go, labcpu.go, proc.go: pauses of the lab and processor time; testing.go: errors
+//   - in_the_lab.go, debian_kernel.go: where a part runs; pause.go: pauses of the lab; proc.go: processes; testing.go: errors
 //   - report.go: the printed lines; page.go: the table in docs/performance.md
 package main
 
@@ -50,14 +51,14 @@ type measurement struct {
 func measurements() []measurement {
 	all := []measurement{
 		{name: native},
-		{name: "table", run: benchTable},
+		{name: "table", run: benchTable, debian: true},
 		{name: "start", run: benchStart},
 		{name: "death", run: benchDeath},
-		{name: "cpu", run: benchCPU},
+		{name: "cpu", run: benchCPU, debian: true},
 		{name: "mixed", run: benchMixed},
-		{name: "memory", run: benchMemory},
-		{name: "scrape", run: benchScrape},
-		{name: "idle", run: benchIdle},
+		{name: "memory", run: benchMemory, debian: true},
+		{name: "scrape", run: benchScrape, debian: true},
+		{name: "idle", run: benchIdle, debian: true},
 		{name: "scale", run: benchScale, clocked: true},
 		{name: "connections", run: benchConnections, clocked: true},
 		{name: "partition", run: benchPartition},
@@ -201,7 +202,7 @@ func runOne(ctx context.Context, m measurement) error {
 	} else {
 		err = outside(ctx, dir, m)
 	}
-	return errors.Join(err, updatePage(results))
+	return errors.Join(err, updatePage(m, results))
 }
 
 // inside runs a measurement in the lab.

@@ -10,28 +10,26 @@ import (
 // benchMemory has 10,000 real servers checked every 10 s, for two rounds and a
 // little.
 func benchMemory(b *bench) {
-	const most = 100
+	const most = 65
 	p := plan{virtuals: 1000, reals: 10, check: "http", interval: 10 * time.Second, timeout: 5 * time.Second}
 	s := b.site()
 	web := s.web()
 	now, high, rate := s.resident(s.ipvsd(p), s.requests)
 	ours := high
-	b.report.row(row{
-		what: "memory, 10,000 real servers checked", ours: fmt.Sprintf("%.0f MB", high), bar: "≤ 100 MB", pass: high <= most,
-	})
 	b.report.note("%.0f MB at the end, %.0f checks/s", now, rate)
 	b.stop(web)
 	mute := s.web("mute")
 	now, high, _ = s.resident(s.ipvsd(p), func() int { return 0 })
 	b.report.row(row{
-		what: "  and none of them answers", ours: fmt.Sprintf("%.0f MB", high), bar: "≤ 100 MB", pass: high <= most,
+		what: "memory, 10,000 real servers of which none answers", ours: fmt.Sprintf("%.0f MB", high), bar: "≤ 100 MB", pass: high <= 100,
 	})
 	b.report.note("%.0f MB at the end", now)
 	b.stop(mute)
 	s.web()
 	now, high, rate = s.resident(s.keepalived(p), s.requests)
 	b.report.row(row{
-		what: "  beside keepalived", ours: fmt.Sprintf("%.0f MB", ours), peer: fmt.Sprintf("keepalived %.0f MB", high), ratio: quotient(ours, high),
+		what: "memory, 10,000 real servers", ours: fmt.Sprintf("%.0f MB", ours), bar: "≤ 65 MB", pass: ours <= most,
+		peer: fmt.Sprintf("keepalived %.0f MB", high), ratio: quotient(ours, high),
 	})
 	b.report.note("%.0f MB at the end, %.0f checks/s", now, rate)
 }

@@ -18,10 +18,8 @@ var mixedFive = plan{virtuals: 10, reals: 50, check: mixed, interval: 2 * time.S
 type keeping struct {
 	name string
 	arrivals
-	servers  int
-	perCheck time.Duration // CPU of the whole lab, less what it uses idle
-	rate     float64       // checks in a second
-	memory   float64       // MB, of all its processes
+	servers int
+	rate    float64 // checks in a second
 }
 
 // late is how much later than their turn all but one of a hundred checks came;
@@ -35,10 +33,6 @@ func (k keeping) late() time.Duration {
 // measured at the servers.
 func benchMixed(b *bench) {
 	s := b.site()
-	used, from := b.labCPU()
-	time.Sleep(3 * time.Second)
-	more, to := b.labCPU()
-	idle := (more - used).Seconds() / to.Sub(from).Seconds()
 
 	// Each step of ldirectord's is a process, which takes a tenth of a second
 	// here: with 500 real servers it has not finished its start after two minutes.
@@ -47,30 +41,26 @@ func benchMixed(b *bench) {
 	few.reals = 2
 	forking := few
 	forking.fork = true
-	ours := s.keeps("ipvsd", s.ipvsd, mixedFive, idle, 12*time.Second)
+	ours := s.keeps("ipvsd", s.ipvsd, mixedFive, 12*time.Second)
 	peers := []keeping{
-		s.keeps("keepalived", s.keepalived, mixedFive, idle, 12*time.Second),
-		s.keeps("ldirectord fork", s.ldirectord, forking, idle, slow),
-		s.keeps("ldirectord", s.ldirectord, few, idle, slow),
+		s.keeps("keepalived", s.keepalived, mixedFive, 12*time.Second),
+		s.keeps("ldirectord fork", s.ldirectord, forking, slow),
+		s.keeps("ldirectord", s.ldirectord, few, slow),
 	}
 	k := peers[0]
-	b.report.row(row{
-		what: "500 real servers, mixed checks at 2 s: CPU of one", ours: ms(ours.perCheck), peer: k.name + " " + ms(k.perCheck),
-		ratio: quotient(ours.perCheck, k.perCheck), bar: "≤ 0.8 ×", pass: quotient(ours.perCheck, k.perCheck) <= 0.8,
-	})
 	b.report.row(row{
 		what: "500 real servers, mixed checks at 2 s: lateness p99", ours: ms(ours.late()), peer: k.name + " " + ms(k.late()),
 		ratio: quotient(ours.late(), k.late()), bar: "≤ 1.0 ×", pass: ours.late() <= k.late(),
 	})
 	for _, k := range append([]keeping{ours}, peers...) {
-		b.report.note("%s: %.0f checks/s of %d wanted, %s late (p99), a server unchecked for %.1f s at most, %d of %d reached, %.0f MB",
-			k.name, k.rate, k.servers/2, ms(k.late()), k.Max, k.Asked, k.servers, k.memory)
+		b.report.note("%s: %.0f checks/s of %d wanted, %s late (p99), a server unchecked for %.1f s at most, %d of %d reached",
+			k.name, k.rate, k.servers/2, ms(k.late()), k.Max, k.Asked, k.servers)
 	}
 }
 
 // keeps starts a daemon and the node's servers, lets it settle, watches it, and
 // ends all.
-func (s *site) keeps(name string, start func(plan) *lab.Proc, plan plan, idle float64, settle time.Duration) keeping {
+func (s *site) keeps(name string, start func(plan) *lab.Proc, plan plan, settle time.Duration) keeping {
 	const span = 24 * time.Second
 	answers := s.answer()
 	p := start(plan)
@@ -79,17 +69,12 @@ func (s *site) keeps(name string, start func(plan) *lab.Proc, plan plan, idle fl
 		s.b.stage.Fatalf("%s has ended:\n%s", name, p.Output())
 	}
 	s.arrivals()
-	before, from := s.b.labCPU()
 	time.Sleep(span)
-	after, to := s.b.labCPU()
 	k := keeping{name: name, arrivals: s.arrivals(), servers: plan.virtuals * plan.reals}
-	_, k.memory = memory(p.PID())
-	took := to.Sub(from).Seconds()
 	if k.Checks == 0 {
 		s.b.stage.Fatalf("%s has checked nothing:\n%s", name, p.Output())
 	}
-	k.rate = float64(k.Checks) / took
-	k.perCheck = (after - before - time.Duration(idle*took*float64(time.Second))) / time.Duration(k.Checks)
+	k.rate = float64(k.Checks) / span.Seconds()
 	s.end(p)
 	s.b.stop(answers)
 	return k

@@ -1,13 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,41 +15,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The results are kept in a table in this page. A later run replaces the rows that
-// it measures, and prints what became slower.
+// The results are kept in the first table of this page. A later run replaces the rows of the parts that
+// it measures, and prints what has changed.
 const resultsPage = "docs/performance.md"
-
-const resultsHead = `# Performance
-
-What ipvsd needs for the same work as other programs, each pair measured in one run. A ratio below 1 means that ipvsd
-needs less. Times in the test lab are longer than on real machines, so only the ratios count.
-
-` + "`make bench`" + ` measures everything and updates this table; ` + "`make bench PARTS=\"start memory\"`" + ` does a part of it, and
-` + "`go run ./test/bench -h`" + ` lists the parts. Each takes less than ten minutes. A run also prints what became slower since the
-last one.
-
-keepalived is ahead in three things:
-
-- **An idle director** needs more processor time. It sends ten adverts a second instead of one, to notice a dead machine
-  ten times sooner. Most of the cost is Go waking up, which the lab makes expensive: there, even reading the clock is a
-  system call. Runs on the same machine differ by up to 30 %.
-- **A killed or frozen process** costs clients about 50 ms. ipvsd takes an address only when the old director's kernel has
-  dropped it. keepalived has no outage, but leaves the address on both machines.
-- **After a failed check**, the real server is out about 2 ms later. ipvsd reads the kernel's table before it changes it.
-
-| what | ipvsd | compared with | ratio | measured | kernel | processor |
-|---|---|---|---|---|---|---|
-`
 
 // result is a row of the page.
 type result struct {
-	What, Ours, Peer, Ratio, Date, Kernel, Processor string
+	What, Ours, Peer, Ratio, Part, Kernel, Date string
 }
 
 // resultsVar names the file in which the lab leaves its results.
 const resultsVar = "BENCH_RESULTS"
 
-// keep leaves a row for the page, if it compares what less is better of.
+// keep leaves a row for the page, if it has a rival.
 func (r *report) keep(l row) {
 	switch {
 	case strings.HasPrefix(l.what, " "): // about a part of what an earlier row measured
@@ -59,7 +36,7 @@ func (r *report) keep(l row) {
 		r.whole, _, _ = strings.Cut(l.what, " (")
 		r.last = r.whole
 	}
-	if l.ratio == 0 && (l.ours != whole(0) || l.peer == "") || strings.HasPrefix(l.bar, "≥") {
+	if l.peer == "" || l.aside {
 		return
 	}
 	f, err := os.OpenFile(os.Getenv(resultsVar), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
@@ -67,71 +44,97 @@ func (r *report) keep(l row) {
 		return
 	}
 	defer f.Close()
-	var u unix.Utsname
-	_ = unix.Uname(&u)
+	ratio := "–" // one of the two figures is 0
+	if l.ratio > 0 && !math.IsInf(l.ratio, 0) {
+		ratio = strconv.FormatFloat(l.ratio, 'f', 2, 64)
+	}
 	_ = json.NewEncoder(f).Encode(result{
-		What: r.last, Ours: l.ours, Peer: l.peer, Ratio: strconv.FormatFloat(l.ratio, 'f', 2, 64),
-		Date: time.Now().Format(time.DateOnly), Kernel: unix.ByteSliceToString(u.Release[:]),
+		What: r.last, Ours: l.ours, Peer: l.peer, Ratio: ratio, Kernel: kernelName(), Date: time.Now().Format(time.DateOnly),
 	})
 }
 
-// updatePage replaces the rows that were measured again. It prints what became slower.
-func updatePage(results string) error {
-	measured, err := os.Open(results)
+// kernelName names the kernel on which this process runs.
+func kernelName() string {
+	var u unix.Utsname
+	_ = unix.Uname(&u)
+	var major, minor int
+	_, _ = fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.%d", &major, &minor)
+	kind := "Linux"
+	if text, _ := os.ReadFile("/proc/cpuinfo"); strings.Contains(string(text), "User Mode Linux") {
+		kind = "UML"
+	} else if strings.Contains(string(text), "QEMU TCG") {
+		kind = "qemu"
+	}
+	return fmt.Sprintf("%s %d.%d", kind, major, minor)
+}
+
+// updatePage replaces the rows of a part that was measured again.
+func updatePage(m measurement, results string) error {
+	file, err := os.Open(results)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // no measurement compares
 	} else if err != nil {
 		return err
 	}
-	defer measured.Close()
-	text, err := os.ReadFile(resultsPage)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	var rows []result
-	for line := range strings.Lines(string(text)) {
-		if c := strings.Split(strings.Trim(line, "| \n"), " | "); len(c) == 7 && c[0] != "what" {
-			rows = append(rows, result{c[0], c[1], c[2], c[3], c[4], c[5], c[6]})
-		}
-	}
-	old := len(rows)
-	for d := json.NewDecoder(measured); d.More(); {
-		var now result
+	defer file.Close()
+	var measured []result
+	for d := json.NewDecoder(file); d.More(); {
+		now := result{}
 		if err := d.Decode(&now); err != nil {
 			return err
 		}
-		now.Processor = processor()
-		rival, _, _ := strings.Cut(now.Peer, " ")
-		i := slices.IndexFunc(rows[:old], func(r result) bool { return r.What == now.What && strings.HasPrefix(r.Peer, rival) })
-		if i < 0 {
-			rows = append(rows, now)
-			continue
-		}
-		before, _ := strconv.ParseFloat(rows[i].Ratio, 64)
-		if ratio, _ := strconv.ParseFloat(now.Ratio, 64); ratio > 1.1*before {
-			fmt.Printf("SLOWER: %s: %s × that of %s, and %s on %s\n", now.What, now.Ratio, now.Peer, rows[i].Ratio, rows[i].Date)
-		}
-		rows[i] = now
+		now.Part = "`" + m.name + "`"
+		measured = append(measured, now)
 	}
-	var b strings.Builder
-	b.WriteString(resultsHead)
-	for _, r := range rows {
-		fmt.Fprintf(&b, "| %s |\n", strings.Join([]string{r.What, r.Ours, r.Peer, r.Ratio, r.Date, r.Kernel, r.Processor}, " | "))
+	text, err := os.ReadFile(resultsPage)
+	if err != nil || len(measured) == 0 {
+		return err
 	}
-	return os.WriteFile(resultsPage, []byte(b.String()), 0o644)
+	page, err := withRows(string(text), measured)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(resultsPage, []byte(page), 0o644)
 }
 
-// processor names this machine's processors.
-func processor() string {
-	f, err := os.Open("/proc/cpuinfo")
-	if err != nil {
-		return ""
+// withRows returns the page with the measured rows, all of one part, in the place of that part's old ones.
+func withRows(page string, measured []result) (string, error) {
+	const rule = "|---|---|---|---|---|---|---|\n"
+	head, rest, ok := strings.Cut(page, rule)
+	if !ok {
+		return "", errors.New(resultsPage + " has no table with seven columns")
 	}
-	defer f.Close()
-	for s := bufio.NewScanner(f); s.Scan(); {
-		if key, model, _ := strings.Cut(s.Text(), ":"); strings.TrimSpace(key) == "model name" {
-			return fmt.Sprintf("%d × %s", runtime.NumCPU(), strings.TrimSpace(model))
+	var rows []result
+	for strings.HasPrefix(rest, "|") {
+		var line string
+		line, rest, _ = strings.Cut(rest, "\n")
+		if c := strings.Split(strings.Trim(line, "| "), " | "); len(c) == 7 {
+			rows = append(rows, result{c[0], c[1], c[2], c[3], c[4], c[5], c[6]})
 		}
 	}
-	return ""
+	for _, now := range measured {
+		tellChange(rows, now)
+	}
+	rows = append(slices.DeleteFunc(rows, func(r result) bool { return r.Part == measured[0].Part }), measured...)
+	place := func(r result) int {
+		return slices.IndexFunc(measurements(), func(m measurement) bool { return m.name == strings.Trim(r.Part, "`") })
+	}
+	slices.SortStableFunc(rows, func(a, b result) int { return place(a) - place(b) })
+	var b strings.Builder
+	for _, r := range rows {
+		fmt.Fprintf(&b, "| %s |\n", strings.Join([]string{r.What, r.Ours, r.Peer, r.Ratio, r.Part, r.Kernel, r.Date}, " | "))
+	}
+	return head + rule + b.String() + rest, nil
+}
+
+// tellChange prints a row whose ratio is more than a tenth away from that of the last run.
+func tellChange(old []result, now result) {
+	rival, _, _ := strings.Cut(now.Peer, " ")
+	for _, r := range old {
+		before, _ := strconv.ParseFloat(r.Ratio, 64)
+		ratio, _ := strconv.ParseFloat(now.Ratio, 64)
+		if r.What == now.What && strings.HasPrefix(r.Peer, rival) && math.Abs(ratio-before) > before/10 {
+			fmt.Printf("CHANGED: %s: %s × that of %s, and %s on %s\n", now.What, now.Ratio, now.Peer, r.Ratio, r.Date)
+		}
+	}
 }

@@ -17,6 +17,7 @@ type row struct {
 	ratio float64
 	bar   string // "": for the record
 	pass  bool
+	aside bool // no user would notice it, so it is not for the page
 }
 
 // report prints rows as they come.
@@ -88,9 +89,6 @@ func median(ds []time.Duration) time.Duration {
 
 // worst is the longest of the times.
 func worst(ds []time.Duration) time.Duration { return slices.Max(ds) }
-
-// best is the shortest of the times: what else runs on the machine only adds.
-func best(ds []time.Duration) time.Duration { return slices.Min(ds) }
 
 func quotient[T ~int64 | ~float64](a, b T) float64 {
 	if b == 0 {

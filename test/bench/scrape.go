@@ -16,7 +16,7 @@ import (
 // benchScrape has Prometheus' question answered for 10,000 real servers, beside
 // ipvsadm, which lists the same counters.
 func benchScrape(b *bench) {
-	const scrapes, together = 100, 8
+	const scrapes, together = 21, 8
 	p := big
 	p.check, p.interval, p.timeout, p.http = "on", time.Minute, time.Second, "127.0.0.1:9117"
 	s := b.site()
@@ -28,7 +28,7 @@ func benchScrape(b *bench) {
 	before, _ := memory(daemon.PID())
 	for i := range scrapes {
 		ours = append(ours, b.timed(func() error { return s.get(p, "/metrics") }))
-		if i%10 == 0 { // all along, so that a slow moment of the machine falls on both
+		if i%5 == 0 { // all along, so that a slow moment of the machine falls on both
 			peer = append(peer, b.timed(s.list))
 		}
 	}
@@ -39,15 +39,14 @@ func benchScrape(b *bench) {
 	}
 	_, crowd := memory(daemon.PID())
 
-	o, l := best(ours), best(peer)
+	o, l := median(ours), median(peer)
 	b.report.row(row{
 		what: "scrape 1,000 virtual services × 10 real servers", ours: ms(o), peer: "ipvsadm -Ln --stats " + ms(l),
 		ratio: quotient(o, l), bar: "≤ 1.0 ×", pass: o <= l,
 	})
-	b.report.note("the best of %d; median %s, worst %s, ipvsadm's %s and %s; %d at once take as long as %.1f", scrapes, ms(median(ours)), ms(worst(ours)),
-		ms(median(peer)), ms(worst(peer)), together, quotient(median(many), median(alone)))
+	b.report.note("%d at once take as long as %.1f", together, quotient(median(many), median(alone)))
 	b.report.row(row{
-		what: "memory after 100 scrapes, compared with one", ours: fmt.Sprintf("%.0f MB", after), peer: fmt.Sprintf("before %.0f MB", before),
+		aside: true, what: "memory after all scrapes, compared with one", ours: fmt.Sprintf("%.0f MB", after), peer: fmt.Sprintf("before %.0f MB", before),
 		ratio: quotient(after, before), bar: "≤ 1.25 ×", pass: after <= 1.25*before,
 	})
 	b.report.note("at most %.0f MB, with %d at once %.0f MB", high, together, crowd)

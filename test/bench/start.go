@@ -30,7 +30,7 @@ func benchStart(b *bench) {
 		served = append(served, s.within(20*time.Second, "real servers in", start, in))
 		s.end(p)
 	}
-	r, d := best(ready), best(served)
+	r, d := median(ready), median(served)
 
 	var peer []time.Duration
 	for range rounds {
@@ -39,7 +39,7 @@ func benchStart(b *bench) {
 		peer = append(peer, s.within(20*time.Second, "keepalived's real servers in", start, in))
 		s.end(p)
 	}
-	ka := best(peer)
+	ka := median(peer)
 	start := time.Now()
 	p := s.ldirectord(small)
 	ld := s.within(60*time.Second, "ldirectord's real servers in", start, in)
