@@ -20,24 +20,25 @@ import (
 func (l *loop) applyLists() {
 	before := l.lists
 	l.lists = l.opts.Discovery.Lists()
-	cfg, refused := l.lists.Merge(l.cfg.FromFile())
-	l.recorder.recordSources(before)
-	l.recorder.recordFound(cfg, refused)
+	cfg, refused := l.lists.Merge(l.run.cfg.FromFile())
+	l.recorder.recordSources(before, l.lists)
+	l.recorder.recordRefused(l.refused, refused)
+	l.recorder.recordFound(l.overrides.Base(), cfg)
 	l.refused = refused
 	l.replaceConfig(cfg)
 }
 
 // recordSources records which sources fail or work again, and which lists have
 // lost more than half of their real servers.
-func (rec *recorder) recordSources(before discovery.Lists) {
+func (rec *recorder) recordSources(before, now discovery.Lists) {
 	seen := map[string]bool{}
-	for _, v := range rec.cfg.Virtuals {
+	for _, v := range rec.run.cfg.Virtuals {
 		if v.Discover == nil || seen[v.Discover.String()] {
 			continue
 		}
 		source := v.Discover.String()
 		seen[source] = true
-		was, is := before.Of(v), rec.lists.Of(v)
+		was, is := before.Of(v), now.Of(v)
 		e := event.Event{Pair: table.Pair{Service: v.Service.ServiceKey}, Kind: event.Discovery, Attrs: []any{"source", source}}
 		_, known := was.Held()
 		if n, until := is.Held(); n > 0 && until.After(known) {
@@ -61,16 +62,19 @@ func (rec *recorder) recordSources(before discovery.Lists) {
 	}
 }
 
-// recordFound records which real servers the sources have added, changed and
-// removed. It must run before the new configuration replaces l.cfg.
-func (rec *recorder) recordFound(next *config.Config, refused []config.Refusal) {
+// recordRefused logs the real servers that have become unusable.
+func (rec *recorder) recordRefused(before, refused []config.Refusal) {
 	for _, r := range refused {
-		if !slices.Contains(rec.refused, r) {
-			rec.opts.Log.Warn("real server in a list can't be used", "service", r.Service.String(), "real", r.Addr.String(), "source", r.Origin.Source, "reason", r.Reason)
+		if !slices.Contains(before, r) {
+			rec.log.Warn("real server in a list can't be used", "service", r.Service.String(), "real", r.Addr.String(), "source", r.Origin.Source, "reason", r.Reason)
 		}
 	}
+}
+
+// recordFound records which real servers the sources have added, changed and removed.
+func (rec *recorder) recordFound(previous, next *config.Config) {
 	before := map[table.ServiceKey][]config.Real{}
-	for _, v := range rec.overrides.Base().Virtuals {
+	for _, v := range previous.Virtuals {
 		before[v.Service.ServiceKey] = v.Reals
 	}
 	var events []event.Event
@@ -84,7 +88,7 @@ func (rec *recorder) recordFound(next *config.Config, refused []config.Refusal) 
 		}
 		add := func(r config.Real, after, what string) {
 			e := event.Event{Pair: table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}, Kind: event.Discovery, After: after, Cause: r.Origin.Source}
-			e.Message, e.Text = "real server "+after, fmt.Sprintf("%s %s: %s", rec.describe(e.Pair), what, r.Origin.Source)
+			e.Message, e.Text = "real server "+after, fmt.Sprintf("%s %s: %s", rec.run.describe(e.Pair), what, r.Origin.Source)
 			events = append(events, e)
 		}
 		for _, r := range v.Reals {

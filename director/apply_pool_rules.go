@@ -49,64 +49,143 @@ func (s weightInputs) servers(v config.Virtual, refuses func(table.Pair) bool) [
 	return out
 }
 
-// weights has the state of package pool. It updates the state and computes the
-// weights of the real servers.
+// weights computes the desired state from the verdicts, their history and the overrides.
 type weights struct {
-	*state
-	recorder *recorder
+	checks Checks // only read
+
+	verdicts Verdicts
+	percents percents
+	adopted  map[table.Pair]table.Real         // what the kernel had when this process first saw it
 	memory   map[table.ServiceKey]pool.History // only of virtual services whose rules need a history
 	next     time.Time                         // when a weight may change without a new event; zero: never
 	crowded  map[table.ServiceKey]bool         // virtual services with more real servers than buckets
+	want     DesiredState                      // the latest result
+
+	downHere    map[table.Pair]downHere // real servers that only this director sees down
+	otherTables differing               // directors whose kernels have other hash tables
+	otherReals  differing               // directors that discovered other real servers
 }
 
-func (w *weights) weightInputs() weightInputs {
-	return weightInputs{w.verdicts, w.adopted, w.overrides.Effects(), w.watches, w.percents, w.memory, time.Now(), w.downHere}
+func newWeights(checks Checks) *weights {
+	return &weights{
+		checks: checks, verdicts: Verdicts{}, adopted: map[table.Pair]table.Real{}, memory: map[table.ServiceKey]pool.History{},
+		want: newWanted(0), downHere: map[table.Pair]downHere{},
+	}
 }
 
-// updateAllHistory updates the histories of all virtual services. It drops
-// those of services that left the configuration or whose rules no longer need
-// one.
-func (w *weights) updateAllHistory() {
-	s := w.weightInputs()
+func (w *weights) inputs(run running, overrides override.Effects) weightInputs {
+	return weightInputs{w.verdicts, w.adopted, overrides, run.watches, w.percents, w.memory, time.Now(), w.downHere}
+}
+
+// adopt remembers the weights that the kernel has for the real servers that are in run but not in before.
+// It returns their number.
+func (w *weights) adopt(have table.State, before, run running) (n int) {
+	for pair := range run.watches {
+		if real, ok := have[pair.Service].Reals[pair.Real]; ok && before.watches[pair] == "" {
+			w.adopted[pair] = real
+			n++
+		}
+	}
+	return n
+}
+
+// forget drops what is known about a real server that left the configuration.
+func (w *weights) forget(pair table.Pair) {
+	delete(w.verdicts, pair)
+	delete(w.adopted, pair)
+}
+
+// updateVerdicts stores new verdicts, and drops the adopted weights of their real servers. It returns
+// the verdicts that they replace.
+func (w *weights) updateVerdicts(run running, states map[checker.ID]checker.State) (before Verdicts) {
+	before = Verdicts{}
+	for pair, id := range run.watches {
+		s, was := states[id], w.verdicts[pair]
+		if s == checker.Unknown && w.want.Waiting[pair.Service] {
+			// After a reboot, a file that all checks need can be missing. Better serve unchecked than not at all.
+			if status, _ := w.checks.Status(id); status.Void > 1 {
+				s = checker.Up
+			}
+		}
+		turnedOff := s == checker.Unknown && was == checker.Up // its check; the real server stays in service
+		if s != was && !turnedOff {
+			before[pair], w.verdicts[pair] = was, s
+			delete(w.adopted, pair)
+		}
+	}
+	return before
+}
+
+// decideAll returns the desired state of all virtual services. It drops the histories of those that
+// left the configuration or whose rules no longer need one.
+func (w *weights) decideAll(run running, overrides override.Effects) (DesiredState, []event.Event) {
+	s := w.inputs(run, overrides)
 	w.next = time.Time{}
 	maps.DeleteFunc(w.memory, func(key table.ServiceKey, _ pool.History) bool {
-		return !w.virtuals[key].Pool.Remembers()
+		return !run.virtuals[key].Pool.Remembers()
 	})
-	for _, v := range w.cfg.Virtuals {
-		w.updateHistory(v, s)
+	var events []event.Event
+	for _, v := range run.cfg.Virtuals {
+		events = append(events, w.updateHistory(run, v, s)...)
 	}
-	w.recordCrowded()
+	w.want = s.desired(run.cfg)
+	return w.want, append(events, w.updateCrowded(run.cfg)...)
 }
 
-// recordCrowded warns once about each virtual service whose hash table has become too
+// decideServices recomputes the virtual services of the given real servers. It returns the desired
+// state of those that have changed.
+func (w *weights) decideServices(run running, overrides override.Effects, reals []table.Pair) (DesiredState, []event.Event) {
+	s := w.inputs(run, overrides)
+	changed := DesiredState{State: table.State{}, Waiting: w.want.Waiting, Removed: w.want.Removed}
+	var events []event.Event
+	seen := map[table.ServiceKey]bool{}
+	for _, pair := range reals {
+		key := pair.Service
+		if seen[key] {
+			continue
+		}
+		seen[key] = true
+		old, waited := w.want.State[key], w.want.Waiting[key]
+		delete(w.want.Waiting, key)
+		events = append(events, w.updateHistory(run, run.virtuals[key], s)...)
+		w.want.add(run.virtuals[key], s)
+		if now := w.want.State[key]; !maps.Equal(old.Reals, now.Reals) || waited != w.want.Waiting[key] {
+			changed.State[key] = now
+		}
+	}
+	return changed, events
+}
+
+// updateCrowded returns one warning for each virtual service whose hash table has become too
 // small. The check of the file doesn't see discovered real servers.
-func (w *weights) recordCrowded() {
+func (w *weights) updateCrowded(cfg *config.Config) (events []event.Event) {
 	before := w.crowded
 	w.crowded = map[table.ServiceKey]bool{}
-	for _, v := range w.cfg.Virtuals {
+	for _, v := range cfg.Virtuals {
 		key, buckets := v.Service.ServiceKey, pool.Buckets(v.Service.Scheduler)
 		if buckets == 0 || len(v.Reals) <= buckets {
 			continue
 		}
 		if w.crowded[key] = true; !before[key] {
 			why := fmt.Sprintf("the scheduler %s has only %d buckets for %d real servers", v.Service.Scheduler, buckets, len(v.Reals))
-			w.recorder.add(event.Event{
+			events = append(events, event.Event{
 				Kind: event.Virtual, Pair: table.Pair{Service: key}, Level: slog.LevelWarn, Message: "some real servers get no clients",
 				Cause: why, Text: fmt.Sprintf("some real servers of %s get no clients: %s", v.Name, why),
 			})
 		}
 	}
+	return events
 }
 
-func (w *weights) updateHistory(v config.Virtual, s weightInputs) {
+func (w *weights) updateHistory(run running, v config.Virtual, s weightInputs) (out []event.Event) {
 	if !v.Pool.Remembers() {
-		return
+		return nil
 	}
 	key := v.Service.ServiceKey
 	var refuses func(table.Pair) bool
 	if v.Pool.FailOpen.Percent > 0 {
 		refuses = func(p table.Pair) bool {
-			status, _ := w.opts.Checks.Status(w.watches[p])
+			status, _ := w.checks.Status(run.watches[p])
 			return pool.RefusesConnections(status)
 		}
 	}
@@ -125,9 +204,10 @@ func (w *weights) updateHistory(v config.Virtual, s weightInputs) {
 		if e.Alarm {
 			about.Level = alarm
 		}
-		about.Text = fmt.Sprintf("%s%s: %s", w.describe(about.Pair), text, e.Why)
-		w.recorder.add(about)
+		about.Text = fmt.Sprintf("%s%s: %s", run.describe(about.Pair), text, e.Why)
+		out = append(out, about)
 	}
+	return out
 }
 
 // percents has the weights that the agents of real servers ask for, in percent of the
@@ -142,12 +222,12 @@ func (p percents) of(id checker.ID) uint16 {
 }
 
 // updatePercents returns the real servers whose agents ask for another weight.
-func (w *weights) updatePercents() (news []table.Pair) {
+func (w *weights) updatePercents(run running) (news []table.Pair) {
 	before := w.percents
-	if w.percents = w.opts.Checks.Percents(); len(before)+len(w.percents) == 0 {
+	if w.percents = w.checks.Percents(); len(before)+len(w.percents) == 0 {
 		return nil
 	}
-	for pair, id := range w.watches {
+	for pair, id := range run.watches {
 		if before.of(id) != w.percents.of(id) {
 			news = append(news, pair)
 		}

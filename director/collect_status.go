@@ -20,9 +20,7 @@ import (
 // view is the part of the loop's state that other goroutines can read. The loop publishes
 // a copy after each round, which is never modified.
 type view struct {
-	cfg     *config.Config
-	names   map[string]string         // of the virtual services, by ServiceKey.String
-	watches map[table.Pair]checker.ID // the real servers in the configuration, each with the ID of its check
+	running
 	config  status.Config
 	kernel  status.Kernel
 	refused []config.Refusal // the discovered real servers that can't be used
@@ -36,46 +34,27 @@ type view struct {
 	otherReals  differing                                      // directors that discovered other real servers
 }
 
-func (v *view) use(cfg *config.Config) {
-	if !sameReals(v.cfg, cfg) {
-		v.watches = map[table.Pair]checker.ID{}
-		for _, virtual := range cfg.Virtuals {
-			for _, r := range virtual.Reals {
-				pair := table.Pair{Service: virtual.Service.ServiceKey, Real: r.Addr}
-				v.watches[pair] = config.CheckID(pair)
-			}
-		}
-	}
-	v.cfg, v.names = cfg, make(map[string]string, len(cfg.Virtuals))
-	for _, virtual := range cfg.Virtuals {
-		v.names[virtual.Service.String()] = virtual.Name
-	}
-}
-
-// sameReals reports whether both configurations have the same real servers, in the same order.
-func sameReals(a, b *config.Config) bool {
-	return slices.EqualFunc(a.Virtuals, b.Virtuals, func(a, b config.Virtual) bool {
-		return a.Service.ServiceKey == b.Service.ServiceKey && slices.EqualFunc(a.Reals, b.Reals, func(a, b config.Real) bool { return a.Addr == b.Addr })
-	})
-}
-
 func (l *loop) publish() {
-	v := l.view
-	v.causes, v.directors, v.decisions = l.overrides.Causes(), l.sharing.directors, maps.Clone(l.want.Decisions)
-	v.colocated, v.downHere = maps.Clone(l.colocated), maps.Clone(l.downHere)
-	v.config.Notes, v.config.Reloads = l.overrides.RemovedReals(), maps.Clone(l.config.Reloads)
-	v.kernel.Drifts = maps.Clone(l.kernel.Drifts)
+	v := view{
+		running: l.run, config: l.configStatus, kernel: l.kernelStatus, refused: l.refused,
+		causes: l.overrides.Causes(), directors: l.sharing.directors, colocated: maps.Clone(l.reconciler.colocated),
+		decisions: maps.Clone(l.weights.want.Decisions), downHere: maps.Clone(l.weights.downHere),
+		otherTables: l.weights.otherTables, otherReals: l.weights.otherReals,
+	}
+	v.config.Notes, v.config.Reloads = l.overrides.RemovedReals(), maps.Clone(v.config.Reloads)
+	v.kernel.Drifts, v.kernel.Foreign, v.kernel.Leaving = maps.Clone(v.kernel.Drifts), l.reconciler.foreign, len(l.reconciler.leaving)
 	l.snapshot.Store(&v)
 }
 
 // Ready reports whether the kernel is programmed and every real server has had
 // its first verdict.
-func (d *Director) Ready() bool {
-	v := d.snapshot.Load()
+func (d *Director) Ready() bool { return d.snapshot.Load().isReady(d.opts.Checks) }
+
+func (v *view) isReady(checks Checks) bool {
 	if !v.kernel.Programmed {
 		return false
 	}
-	states := d.opts.Checks.States()
+	states := checks.States()
 	for _, virtual := range v.cfg.Virtuals {
 		for _, r := range virtual.Reals {
 			id := v.watches[table.Pair{Service: virtual.Service.ServiceKey, Real: r.Addr}]

@@ -44,7 +44,7 @@ func (d downHere) String() string {
 
 // compareDirectors applies a comparison with the directors that have the same address at
 // the same time. It returns the real servers whose weight may have to change.
-func (w *weights) compareDirectors(found member.Comparison, now time.Time) (changed []table.Pair) {
+func (w *weights) compareDirectors(run running, found member.Comparison, now time.Time) (changed []table.Pair, events []event.Event) {
 	for pair := range w.downHere {
 		if !slices.Contains(found.DownHere, pair) {
 			delete(w.downHere, pair)
@@ -56,32 +56,32 @@ func (w *weights) compareDirectors(found member.Comparison, now time.Time) (chan
 		d.upOn = found.Directors
 		switch {
 		case !known:
-			d.until = now.Add(w.noticeTime(pair))
+			d.until = now.Add(noticeTime(run, pair))
 			changed = append(changed, pair)
 		case !d.settled && !now.Before(d.until):
 			d.settled = true
 			changed = append(changed, pair)
-			w.recorder.add(event.Event{
+			events = append(events, event.Event{
 				Kind: event.Weight, Pair: pair, Cause: d.String(), Level: slog.LevelWarn, Message: "real server is down only for this director",
-				Text: fmt.Sprintf("%s is down only here: %s", w.describe(pair), d),
+				Text: fmt.Sprintf("%s is down only here: %s", run.describe(pair), d),
 			})
 		}
 		w.downHere[pair] = d
 	}
 	if w.otherTables.update(found.OtherTables, now, settleTime) {
-		w.recordDifference(w.otherTables.names, "hash tables", "a connection may get another real server there")
+		events = append(events, differenceEvent(w.otherTables.names, "hash tables", "a connection may get another real server there"))
 	}
 	if w.otherReals.update(found.OtherReals, now, listTime) {
-		w.recordDifference(w.otherReals.names, "discovered real servers", "their sources return different lists")
+		events = append(events, differenceEvent(w.otherReals.names, "discovered real servers", "their sources return different lists"))
 	}
-	return changed
+	return changed, events
 }
 
 // noticeTime returns how much later than this director another one may notice that a
 // real server has failed.
-func (w *weights) noticeTime(pair table.Pair) time.Duration {
+func noticeTime(run running, pair table.Pair) time.Duration {
 	longest := settleTime
-	for _, r := range w.virtuals[pair.Service].Reals {
+	for _, r := range run.virtuals[pair.Service].Reals {
 		if r.Addr == pair.Real {
 			r.AnyCheck(func(s checker.Spec) bool { longest = max(longest, s.Interval+s.Timeout); return false })
 		}
@@ -110,14 +110,14 @@ func (d *differing) update(found []string, now time.Time, settle time.Duration) 
 	return changed
 }
 
-func (w *weights) recordDifference(names []string, what, effect string) {
+func differenceEvent(names []string, what, effect string) event.Event {
 	e := event.Event{Kind: event.Member, After: "the same " + what, Message: "all directors have the same " + what + " again", Text: "all directors have the same " + what + " again"}
 	if len(names) > 0 {
 		others := strings.Join(names, " and ")
 		e.After, e.Level, e.Message, e.Attrs = "other "+what, slog.LevelWarn, what+" differ", []any{"directors", others}
 		e.Text = fmt.Sprintf("the %s of %s differ from those here: %s", what, others, effect)
 	}
-	w.recorder.add(e)
+	return e
 }
 
 // waitsForOthers reports whether a real server keeps its weight only because others see it up.

@@ -47,6 +47,12 @@ func newWanted(virtuals int) DesiredState {
 	}
 }
 
+// serves reports whether a real server of a virtual service gets new connections.
+func (w DesiredState) serves(v config.Virtual) bool {
+	reals := w.State[v.Service.ServiceKey].Reals
+	return slices.ContainsFunc(v.Reals, func(r config.Real) bool { return reals[r.Addr].Weight > 0 })
+}
+
 // Desired computes the table from the configuration, the verdicts and the
 // overrides.
 //
@@ -207,12 +213,12 @@ func Retain(want DesiredState, have table.Have, ours func(table.ServiceKey) bool
 // One that is still in the configuration was removed by its health check, with
 // quiescent = false, and does not answer. Virtual services that carry health
 // checks have no connections to finish.
-func (rc *reconciler) mayDrain(p table.Pair) bool {
-	if _, ok := rc.watches[p]; ok || rc.cfg.Director.RemovalGrace == 0 || rc.cfg.Director.IsCheckMark(p.Service) {
+func (rc *reconciler) mayDrain(run running, p table.Pair) bool {
+	if _, ok := run.watches[p]; ok || run.cfg.Director.RemovalGrace == 0 || run.cfg.Director.IsCheckMark(p.Service) {
 		return false
 	}
 	if _, ok := rc.leaving[p]; !ok {
-		rc.leaving[p] = time.Now().Add(rc.cfg.Director.RemovalGrace)
+		rc.leaving[p] = time.Now().Add(run.cfg.Director.RemovalGrace)
 	}
 	return time.Now().Before(rc.leaving[p])
 }

@@ -8,6 +8,8 @@
 //
 // The goroutine of Director.Run owns all mutable state. Other goroutines send it values through channels and read
 // immutable snapshots. An event only wakes the loop, which then compares the kernel's table with the desired state.
+// Each part of the loop (weights, reconciler, recorder, notifier, sharing) has its own state. It gets its inputs as
+// arguments and returns its results; only loop.round connects the parts.
 //   - loop.go: start, reload and stop (clean_stop), and service without checks if none can run; director.go: how often
 //     the whole table is compared, and how soon new verdicts are applied
 //   - desired_table.go: what becomes of real servers that are down or have no verdict yet after a start, and how long
@@ -122,6 +124,9 @@ type Options struct {
 	SysctlRoot string // "": /proc/sys
 	FileError  string // why a reload would refuse the configuration that New gets; "": it would not
 
+	// KeepZeroWeights makes the director keep a weight of 0 that another program sets, as ldirectord does.
+	KeepZeroWeights bool
+
 	// WatchNetwork lets the director use packet sockets to find out whether clients are served, and whether
 	// other machines answer for its VIPs. It needs CAP_NET_RAW.
 	WatchNetwork bool
@@ -182,10 +187,9 @@ func New(cfg *config.Config, opts Options) *Director {
 		d.replicator = override.NewReplicator(opts.Cluster, d.overrides, d.mergeOverrides, opts.Log)
 	}
 	v := &view{
-		cfg: &config.Config{}, refused: refused, kernel: status.Kernel{Drifts: map[string]uint64{}},
+		running: running{}.with(cfg), refused: refused, kernel: status.Kernel{Drifts: map[string]uint64{}},
 		config: status.Config{File: cfg.File, Hash: cfg.Hash, Loaded: d.started, Error: opts.FileError, Reloads: map[string]uint64{"ok": 0, "refused": 0}},
 	}
-	v.use(cfg)
 	d.snapshot.Store(v)
 	d.fileNotes.Store(new([]string))
 	d.clientFailures.Store(new(clientFailures))
@@ -214,7 +218,7 @@ func (d *Director) SetFileNotes(notes []string) { d.fileNotes.Store(&notes) }
 // RejectReload records that a new configuration was refused. The running one
 // stays in effect.
 func (d *Director) RejectReload(ctx context.Context, err error, why string) {
-	_ = d.do(ctx, func(l *loop) { l.recorder.recordRejectedReload(err, why) }, nil)
+	_ = d.do(ctx, func(l *loop) { l.rejectReload(err, why) }, nil)
 }
 
 // do has the loop run a command and waits for it.
@@ -286,7 +290,7 @@ func (d *Director) Run(ctx context.Context) error {
 		beside.Go(func() { d.opts.Firewall.Watch(ctx) })
 	}
 	l := newLoop(d)
-	if err := l.start(ctx); err != nil {
+	if err := l.start(ctx, d.started); err != nil {
 		return err
 	}
 	next := time.Now()  // time of the next full round
@@ -298,7 +302,7 @@ func (d *Director) Run(ctx context.Context) error {
 		var c command
 		select {
 		case <-ctx.Done():
-			if d.opts.Cluster != nil && l.reconciler.dependsOnRole() {
+			if d.opts.Cluster != nil && l.reconciler.dependsOnRole(l.run.cfg, d.opts.Cluster.Roles()) {
 				// The VIPs may just have moved to another director.
 				last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 				_ = l.round(last, true) // its errors are logged
@@ -306,7 +310,7 @@ func (d *Director) Run(ctx context.Context) error {
 			}
 			return l.stop(ctx)
 		case <-groupsChanged:
-			if !l.reconciler.dependsOnRole() {
+			if !l.reconciler.dependsOnRole(l.run.cfg, d.opts.Cluster.Roles()) {
 				continue
 			}
 		case <-firewallChanged:
@@ -330,13 +334,13 @@ func (d *Director) Run(ctx context.Context) error {
 			full = !time.Now().Before(next) // always for the first round
 		case <-timer.C:
 		case <-l.health.Compare.C:
-			l.health.CompareReals(l.cfg, d.opts.Checks.States())
+			l.health.CompareReals(l.run.cfg, d.opts.Checks.States())
 			continue
 		}
-		l.reconciler.done = nil
+		l.done = nil
 		began := time.Now()
 		err := l.round(ctx, full)
-		l.recorder.flushEvents()
+		l.flushEvents()
 		if !full {
 			// With thousands of real servers, a round takes longer than a check. The
 			// verdicts of the pause share one round.
@@ -359,16 +363,16 @@ func (d *Director) Run(ctx context.Context) error {
 
 // allChecks returns what the checker has to check: the real servers and the
 // [[cluster.track]] conditions.
-func (l *loop) allChecks() []checker.Watch {
-	out := make([]checker.Watch, 0, len(l.watches))
-	for _, v := range l.cfg.Virtuals {
+func (run running) allChecks() []checker.Watch {
+	out := make([]checker.Watch, 0, len(run.watches))
+	for _, v := range run.cfg.Virtuals {
 		for _, r := range v.Reals {
-			id := l.watches[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
+			id := run.watches[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
 			out = append(out, checker.Watch{ID: id, Spec: r.Check, Addr: r.Addr.Addr(), Rise: r.Rise, Fall: r.Fall})
 			for _, c := range r.Further {
 				out = append(out, checker.Watch{ID: id, Spec: &c.Spec, Rise: c.Rise, Fall: c.Fall})
 			}
 		}
 	}
-	return append(out, member.TrackWatches(l.cfg)...)
+	return append(out, member.TrackWatches(run.cfg)...)
 }

@@ -152,21 +152,26 @@ func (c colocation) ownReals(v config.Virtual) []table.Real {
 	return out
 }
 
+// setRoles sets the state of the groups, and the addresses of this machine.
+func (rc *reconciler) setRoles(roles []cluster.GroupRole, own map[netip.Addr]bool) {
+	rc.colocation = newColocation(roles, own)
+}
+
 // dependsOnRole reports whether the weights may depend on the state of the
 // groups. If they don't, a takeover causes no full round, which takes long for a
 // large table.
-func (rc *reconciler) dependsOnRole() bool {
+func (rc *reconciler) dependsOnRole(cfg *config.Config, roles []cluster.GroupRole) bool {
 	before := rc.colocation
-	now := newColocation(rc.opts.Cluster.Roles(), before.own)
-	return slices.ContainsFunc(rc.cfg.Virtuals, func(v config.Virtual) bool { return before.concerns(v) || now.concerns(v) })
+	now := newColocation(roles, before.own)
+	return slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return before.concerns(v) || now.concerns(v) })
 }
 
 // colocate adjusts the weights in want if directors are also real servers. It
 // updates the reasons.
-func (rc *reconciler) colocate(want table.State) {
-	rc.colocation.overrides = rc.overrides.Effects()
+func (rc *reconciler) colocate(t target, want table.State) {
+	rc.colocation.overrides = t.overrides
 	for key, e := range want {
-		v, ok := rc.virtuals[key]
+		v, ok := t.run.virtuals[key]
 		if !ok {
 			continue
 		}

@@ -16,8 +16,7 @@ import (
 // sharing passes on to the cluster what decides whether this director holds the
 // groups with holders = "all".
 type sharing struct {
-	*state
-	recorder  *recorder
+	cluster   Cluster                      // nil: a single director
 	groups    []config.Group               // with holders = "all"
 	directors map[string]override.Override // operators' requests, by director
 	published cluster.Serving
@@ -31,12 +30,12 @@ func (s *sharing) use(cfg *config.Config) {
 
 // publish informs the cluster if something has changed. drained has the real servers
 // whose drain is over here, but perhaps not on other directors.
-func (s *sharing) publish(drained []table.Pair) {
-	if s.opts.Cluster == nil || len(s.groups) == 0 {
+func (s *sharing) publish(run running, f findings, drained []table.Pair) {
+	if s.cluster == nil || len(s.groups) == 0 {
 		return
 	}
-	now := cluster.Serving{Problems: servingProblems(s.cfg, s.groups, s.verdicts), Isolated: s.isolated()}
-	if o := s.directors[s.name()]; o.Wish == override.Withdraw {
+	now := cluster.Serving{Problems: servingProblems(run.cfg, s.groups, f.verdicts), Isolated: isolated(run, f)}
+	if o := s.directors[run.directorName()]; o.Wish == override.Withdraw {
 		now.Withdrawn = withdrawalText(o)
 	}
 	for _, p := range drained {
@@ -45,21 +44,21 @@ func (s *sharing) publish(drained []table.Pair) {
 	slices.Sort(now.Drained)
 	if !reflect.DeepEqual(now, s.published) {
 		s.published = now
-		s.opts.Cluster.SetServing(now)
+		s.cluster.SetServing(now)
 	}
 }
 
 // isolated reports whether no real server is up, and none that has just failed
 // answers in any way. Then the network of this director is at fault rather than the
 // real servers.
-func (s *sharing) isolated() bool {
-	for _, state := range s.verdicts {
+func isolated(run running, f findings) bool {
+	for _, state := range f.verdicts {
 		if state != checker.Down {
 			return false
 		}
 	}
-	for _, id := range s.watches {
-		status, _ := s.opts.Checks.Status(id)
+	for _, id := range run.watches {
+		status, _ := f.check(id)
 		if !status.Last.NoAnswer && time.Since(status.Since) < settleTime {
 			return false
 		}

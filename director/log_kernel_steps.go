@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -16,28 +17,41 @@ import (
 // the log has only a summary.
 const maxLoggedSteps = 200
 
-func (rec *recorder) logSteps(done []table.Step, repairs map[table.Pair]string, at time.Time) {
-	many := len(done) > maxLoggedSteps
-	if many {
-		rec.opts.Log.Info("kernel steps", "count", len(done), "first", done[0].String())
+// repairs is the prefix of the reason for a step that reverts a change that
+// ipvsd did not make.
+const repairs = "repair: "
+
+// recordApplied logs the changes of other programs and the steps, and keeps them for the journal.
+func (rec *recorder) recordApplied(f findings, a applied) {
+	maps.DeleteFunc(rec.drifted, func(_ table.Pair, at time.Time) bool { return a.began.Sub(at) >= driftLogInterval })
+	repaired := map[table.Pair]string{}
+	for _, d := range a.drift {
+		repaired[d.Pair] = repairs + string(d.Kind)
+		rec.recordDrift(d, a.began)
 	}
-	for _, s := range done {
+	many := len(a.steps) > maxLoggedSteps
+	if many {
+		rec.log.Info("kernel steps", "count", len(a.steps), "first", a.steps[0].String())
+	}
+	for _, s := range a.steps {
 		level, reason := slog.LevelInfo, ""
-		if many || rec.isMinor(s) {
+		if many || rec.isMinor(f, a, s) {
 			level = slog.LevelDebug
 		}
-		if !many || rec.opts.Log.Enabled(context.Background(), level) { // computing so many reasons would take too long
-			reason = rec.stepReason(s, repairs)
-			rec.opts.Log.Log(context.Background(), level, "kernel step", "step", s.String(), "reason", reason)
+		if !many || rec.log.Enabled(context.Background(), level) { // computing so many reasons would take too long
+			if reason = repaired[s.Pair()]; reason == "" {
+				reason = rec.stepReason(f, a, s)
+			}
+			rec.log.Log(context.Background(), level, "kernel step", "step", s.String(), "reason", reason)
 		}
-		rec.recordStep(s, reason, at)
+		rec.recordStep(f, a, s, reason)
 	}
 }
 
 // isMinor reports whether a step is one of many similar weight changes: because of
 // the first verdicts of many real servers, or within a slow start, where only the
 // first and the last step are logged at info level.
-func (rec *recorder) isMinor(s table.Step) bool {
+func (rec *recorder) isMinor(f findings, a applied, s table.Step) bool {
 	if s.Op != table.EditReal {
 		return false
 	}
@@ -45,20 +59,17 @@ func (rec *recorder) isMinor(s table.Step) bool {
 		return s.Real.Weight > 0
 	}
 	pair := s.Pair()
-	return rec.programmed[pair.Service].Reals[pair.Real].Weight > 0 &&
-		assignment(rec.want.Decisions, rec.virtuals[pair.Service], pair.Real).Rising
+	return a.before[pair.Service].Reals[pair.Real].Weight > 0 &&
+		assignment(f.want.Decisions, rec.run.virtuals[pair.Service], pair.Real).Rising
 }
 
-func (rec *recorder) stepReason(s table.Step, repairs map[table.Pair]string) string {
+func (rec *recorder) stepReason(f findings, a applied, s table.Step) string {
 	pair := s.Pair()
-	if why, ok := repairs[pair]; ok {
-		return why
-	}
-	if _, ok := rec.cfg.CheckServices[pair.Service]; ok && s.Op != table.DeleteReal {
+	if _, ok := rec.run.cfg.CheckServices[pair.Service]; ok && s.Op != table.DeleteReal {
 		return "used by a health check with path vip"
 	}
-	_, held := rec.programmed[pair.Service].Reals[pair.Real]
-	if s.Ordered && rec.watches[pair] != "" && (held || s.Op == table.DeleteReal) {
+	_, held := a.before[pair.Service].Reals[pair.Real]
+	if s.Ordered && rec.run.watches[pair] != "" && (held || s.Op == table.DeleteReal) {
 		return "all directors need the same hash table"
 	}
 	switch s.Op {
@@ -67,26 +78,26 @@ func (rec *recorder) stepReason(s table.Step, repairs map[table.Pair]string) str
 	case table.DeleteService:
 		return "removed from the configuration"
 	}
-	if c, ok := rec.overrides.Causes()[pair]; ok {
+	if c, ok := f.causes[pair]; ok {
 		return c.String()
 	}
-	if why, ok := rec.colocated[pair.Service][pair.Real]; ok {
+	if why, ok := f.colocated[pair.Service][pair.Real]; ok {
 		return why
 	}
-	if id, ok := rec.watches[pair]; ok {
-		status, _ := rec.opts.Checks.Status(id)
+	if id, ok := rec.run.watches[pair]; ok {
+		status, _ := f.check(id)
 		if status.State == checker.Unknown {
 			return "no verdict yet"
 		}
 		why := fmt.Sprintf("%s: %s", status.State, status.Last.Reason)
-		if sh := assignment(rec.want.Decisions, rec.virtuals[pair.Service], pair.Real); sh.Why != "" {
+		if sh := assignment(f.want.Decisions, rec.run.virtuals[pair.Service], pair.Real); sh.Why != "" {
 			why += "; " + sh.Why
 		}
 		return why
 	}
-	if v, ok := rec.virtuals[pair.Service]; ok && v.Fallback != nil && v.Fallback.Addr == pair.Real {
+	if v, ok := rec.run.virtuals[pair.Service]; ok && v.Fallback != nil && v.Fallback.Addr == pair.Real {
 		if s.Op == table.AddReal {
-			return "fallback: " + cmp.Or(rec.want.Decisions[pair.Service].Why, "no real server is up")
+			return "fallback: " + cmp.Or(f.want.Decisions[pair.Service].Why, "no real server is up")
 		}
 		return "fallback: a real server is up"
 	}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -17,136 +17,107 @@ import (
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/member"
-	"github.com/ipvsd/ipvsd/director/notify"
-	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/snat"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// state is what the parts of the director's loop work on. Only the goroutine of
-// Run uses it.
-type state struct {
-	*Director
-	view
-	virtuals   map[table.ServiceKey]config.Virtual // the virtual services in the configuration
-	verdicts   Verdicts                            // the latest verdicts
-	percents   percents
-	adopted    map[table.Pair]table.Real // what the kernel had when this process first saw it
-	want       DesiredState              // the latest desired state
-	programmed table.State               // as last programmed, without the services in which a step failed
-	lists      discovery.Lists           // as last merged into cfg
-}
-
-// serviceName returns the configured name of a virtual service, or its address
-// if it is no longer in the configuration.
-func (s *state) serviceName(key table.ServiceKey) string {
-	return cmp.Or(s.virtuals[key].Name, key.String())
-}
-
-// describe returns the name of a real server or virtual service for use in a
-// sentence.
-func (s *state) describe(p table.Pair) string {
-	if !p.Real.IsValid() {
-		return s.serviceName(p.Service)
-	}
-	return p.Real.String() + " of " + s.serviceName(p.Service)
-}
-
-// isServed reports whether a real server of a virtual service gets new connections.
-func (s *state) isServed(v config.Virtual) bool {
-	reals := s.want.State[v.Service.ServiceKey].Reals
-	return slices.ContainsFunc(v.Reals, func(r config.Real) bool { return reals[r.Addr].Weight > 0 })
-}
-
-// name returns this director's name: the one in [cluster], or the host name.
-func (s *state) name() string {
-	if s.cfg.Cluster != nil {
-		return s.cfg.Cluster.Name
-	}
-	name, _ := os.Hostname()
-	return name
-}
-
-// loop is the director's event loop. It wakes the parts that it consists of;
-// only the goroutine of Run uses them.
+// loop is the director's event loop. It passes the results of each part to the next one; the parts don't know
+// each other. Only the goroutine of Run uses it.
 type loop struct {
-	*state
-	recorder   *recorder
+	opts           Options
+	snapshot       *atomic.Pointer[view] // where the loop publishes its state
+	programmedOnce chan struct{}
+
+	run          running
+	lists        discovery.Lists  // as last merged into the configuration
+	refused      []config.Refusal // the discovered real servers that can't be used
+	configStatus status.Config
+	kernelStatus status.Kernel
+	drained      []table.Pair // see override.Manager.CheckDrains
+	done         []table.Step // carried out since the loop last woke
+
+	overrides  *override.Manager
 	weights    *weights
-	notifier   *notifier
 	reconciler *reconciler
-	health     *member.Health
+	recorder   *recorder
+	notifier   *notifier
 	sharing    *sharing
+	health     *member.Health
 	sysctls    *sysctl.Keeper
 }
 
 func newLoop(d *Director) *loop {
-	s := &state{
-		Director:   d,
-		view:       *d.snapshot.Load(),
-		verdicts:   Verdicts{},
-		want:       newWanted(0),
-		adopted:    map[table.Pair]table.Real{},
-		programmed: table.State{},
-		lists:      d.opts.Discovery.Lists(),
-	}
-	// Published maps are never modified, including those of the first snapshot.
-	s.config.Reloads, s.kernel.Drifts = maps.Clone(s.config.Reloads), maps.Clone(s.kernel.Drifts)
-	s.colocated, s.downHere = map[table.ServiceKey]map[netip.AddrPort]string{}, map[table.Pair]downHere{}
-	d.overrides.Describe = s.describe
-	r := &recorder{state: s, drifted: map[table.Pair]time.Time{}}
+	first := d.snapshot.Load()
 	l := &loop{
-		state:      s,
-		recorder:   r,
-		weights:    &weights{state: s, recorder: r, memory: map[table.ServiceKey]pool.History{}},
-		notifier:   &notifier{state: s, recorder: r, sentReals: map[checker.ID]checker.State{}, sentVirtuals: map[table.ServiceKey]bool{}},
-		reconciler: &reconciler{state: s, recorder: r, leaving: map[table.Pair]time.Time{}, hashed: table.State{}, hasSNAT: snat.MayExist(d.opts.SysctlRoot)},
+		opts: d.opts, snapshot: &d.snapshot, programmedOnce: d.programmedOnce,
+		lists: d.opts.Discovery.Lists(), refused: first.refused, configStatus: first.config, kernelStatus: first.kernel,
+
+		overrides:  d.overrides,
+		weights:    newWeights(d.opts.Checks),
+		reconciler: newReconciler(d.opts.Kernel, d.opts.SNAT, d.opts.SysctlRoot, d.opts.Log),
+		recorder:   newRecorder(d.opts.Log, d.opts.Journal),
+		notifier:   newNotifier(d.hooks, d.mailer, d.isResponsible, d.opts.Version),
+		sharing:    &sharing{cluster: d.opts.Cluster},
 		health:     member.NewHealth(d.opts.Cluster),
-		sharing:    &sharing{state: s, recorder: r},
 		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),
 	}
-	l.setConfig(s.cfg)
+	// Published maps are never modified, including those of the first snapshot.
+	l.configStatus.Reloads, l.kernelStatus.Drifts = maps.Clone(first.config.Reloads), maps.Clone(first.kernel.Drifts)
+	l.overrides.Describe = func(p table.Pair) string { return l.run.describe(p) }
+	l.use(first.running)
 	return l
 }
 
-// setConfig makes cfg the running configuration, in memory only.
-func (l *loop) setConfig(cfg *config.Config) {
-	l.view.use(cfg)
-	l.virtuals = make(map[table.ServiceKey]config.Virtual, len(cfg.Virtuals))
-	for _, v := range cfg.Virtuals {
-		l.virtuals[v.Service.ServiceKey] = v
+// use makes run the running configuration, in memory only.
+func (l *loop) use(run running) {
+	l.run = run
+	l.recorder.use(run)
+	l.health.Use(run.cfg)
+	l.sharing.use(run.cfg)
+}
+
+// findings are what the loop has found out and decided so far. They are the input of the parts that
+// report, which only read them.
+type findings struct {
+	verdicts  Verdicts
+	percents  percents
+	want      DesiredState
+	effects   override.Effects
+	causes    map[table.Pair]override.Cause
+	colocated map[table.ServiceKey]map[netip.AddrPort]string
+	check     func(checker.ID) (checker.Status, bool)
+}
+
+func (l *loop) findings() findings {
+	return findings{
+		verdicts: l.weights.verdicts, percents: l.weights.percents, want: l.weights.want,
+		effects: l.overrides.Effects(), causes: l.overrides.Causes(), colocated: l.reconciler.colocated, check: l.opts.Checks.Status,
 	}
-	l.health.Use(cfg)
-	l.sharing.use(cfg)
 }
 
 // start adopts the real servers in the kernel and starts the health checks. It
 // does so even if ctx has ended, because a clean stop right after the start
 // needs to know which virtual services are ours.
-func (l *loop) start(ctx context.Context) error {
+func (l *loop) start(ctx context.Context, started time.Time) error {
 	have, err := l.opts.Kernel.Read(context.WithoutCancel(ctx))
 	if err != nil {
 		return fmt.Errorf("read the kernel's table: %w", err)
 	}
-	l.reconciler.owned, err = readCreatedServices(l.cfg.Director.StateDir)
-	if err != nil {
-		l.opts.Log.Warn("record of own virtual services unreadable, only those in the configuration are managed", "err", err)
-	}
-	if l.reconciler.owned.unknown > 0 {
-		l.opts.Log.Warn("record of own virtual services has unreadable entries, possibly of a later version; they stay in the kernel",
-			"services", l.reconciler.owned.unknown)
-	}
+	cfg := l.run.cfg
+	l.reconciler.loadOwned(cfg.Director.StateDir)
 	l.recorder.add(event.Event{ // the command logs the start
-		Kind: event.Daemon, Time: l.started, After: event.Started,
-		Text: fmt.Sprintf("ipvsd %s started with %s and %d virtual services", l.opts.Version, l.cfg.File, len(l.cfg.Virtuals)),
+		Kind: event.Daemon, Time: started, After: event.Started,
+		Text: fmt.Sprintf("ipvsd %s started with %s and %d virtual services", l.opts.Version, cfg.File, len(cfg.Virtuals)),
 	})
 	l.overrides.Load(ctx)
-	if cfg := l.overrides.Config(); cfg != l.cfg {
-		l.setConfig(cfg)
+	if changed := l.overrides.Config(); changed != cfg {
+		l.use(l.run.with(changed))
 	}
 	l.updateOverrides()
-	l.adopt(have, nil)
+	l.adopt(have, running{})
 	l.configureParts()
 	return nil
 }
@@ -154,30 +125,19 @@ func (l *loop) start(ctx context.Context) error {
 // configureParts passes the running configuration to the checker, the address
 // keeper and the other parts.
 func (l *loop) configureParts() {
-	l.opts.Checks.Set(l.allChecks()) // first, so that the next round already has verdicts
+	l.opts.Checks.Set(l.run.allChecks()) // first, so that the next round already has verdicts
 	l.keepSettings()
-	loadFTPModule(l.cfg, l.opts.Log)
+	loadFTPModule(l.run.cfg, l.opts.Log)
 	if l.opts.Addresses != nil {
-		l.opts.Addresses.Set(l.cfg)
+		l.opts.Addresses.Set(l.run.cfg)
 	}
-	l.opts.Discovery.Set(l.cfg)
-	l.notifier.configureNotifications()
+	l.opts.Discovery.Set(l.run.cfg)
+	l.notifier.use(l.run)
 }
 
-// adopt remembers the weights that the kernel has for real servers that are new
-// in the configuration.
-func (l *loop) adopt(have table.Have, before map[table.Pair]checker.ID) {
-	n := 0
-	for pair := range l.watches {
-		if _, ok := before[pair]; ok {
-			continue
-		}
-		if real, ok := have.State[pair.Service].Reals[pair.Real]; ok {
-			l.adopted[pair] = real
-			n++
-		}
-	}
-	if n > 0 {
+// adopt keeps the weights that the kernel has for the real servers that are new in the configuration.
+func (l *loop) adopt(have table.Have, before running) {
+	if n := l.weights.adopt(have.State, before, l.run); n > 0 {
 		l.opts.Log.Info("adopted real servers from the kernel, their weights stay until the first verdict", "reals", n)
 	}
 }
@@ -190,27 +150,31 @@ func (l *loop) applyReload(file *config.Config, why string) {
 	cfg, refused := l.opts.Discovery.Lists().Merge(file)
 	l.refused = refused
 	l.replaceConfig(cfg)
-	l.config.File, l.config.Hash, l.config.Loaded, l.config.Error = file.File, file.Hash, time.Now(), ""
-	l.config.Reloads["ok"]++
+	l.configStatus.File, l.configStatus.Hash, l.configStatus.Loaded, l.configStatus.Error = file.File, file.Hash, time.Now(), ""
+	l.configStatus.Reloads["ok"]++
 	l.notifier.notifyReload()
+}
+
+// rejectReload records why a new configuration was refused.
+func (l *loop) rejectReload(err error, why string) {
+	l.configStatus.Error = err.Error()
+	l.configStatus.Reloads["refused"]++
+	l.recorder.recordRejectedReload(err, why)
 }
 
 // replaceConfig replaces the running configuration. cfg does not have the changes
 // of `ipvsd real`.
 func (l *loop) replaceConfig(cfg *config.Config) {
-	running, before := l.cfg, l.watches
+	before := l.run
 	l.overrides.SetConfig(cfg)
-	l.setConfig(l.overrides.Config())
-	if !sameReals(running, l.cfg) {
-		for pair, id := range before {
-			if l.watches[pair] == "" {
-				delete(l.verdicts, pair)
-				delete(l.adopted, pair)
-				delete(l.notifier.sentReals, id)
-				l.hooks.Enqueue(notify.HookRun{Object: string(id)})
+	l.use(before.with(l.overrides.Config()))
+	if !sameReals(before.cfg, l.run.cfg) {
+		for pair, id := range before.watches {
+			if l.run.watches[pair] == "" {
+				l.weights.forget(pair)
+				l.notifier.forget(id)
 			}
 		}
-		maps.DeleteFunc(l.colocated, func(key table.ServiceKey, _ map[netip.AddrPort]string) bool { _, ok := l.virtuals[key]; return !ok })
 		have, err := l.opts.Kernel.Read(context.Background())
 		if err != nil {
 			l.opts.Log.Warn("reading the kernel's table for a new configuration failed, no real servers adopted", "err", err)
@@ -220,64 +184,129 @@ func (l *loop) replaceConfig(cfg *config.Config) {
 	l.configureParts()
 }
 
-// round compares the kernel with the desired state and applies the difference.
-// A full round covers the whole table; any other only the virtual services
-// whose desired state has changed since the last round.
-//
-// round returns an error only if no later round can succeed.
-func (l *loop) round(ctx context.Context, full bool) error {
-	if full && l.overrides.Config() != l.cfg {
+// round takes the latest verdicts, brings the kernel's table in line with them, and reports the changes.
+// It returns an error only if no later round can succeed.
+func (l *loop) round(ctx context.Context, full bool) (err error) {
+	if full && l.overrides.Config() != l.run.cfg {
 		l.replaceConfig(l.overrides.Base())
 	}
 	states := l.opts.Checks.States()
-	news := l.applyVerdicts(states)
-	defer l.notifier.notifyChanges(news, full)
-	defer func() { l.sharing.publish(l.reconciler.drained) }()
-	l.health.Publish(l.cfg, states, len(news) > 0)
-	differing := l.weights.compareDirectors(l.health.CompareDirectors(states), time.Now())
-	var want DesiredState
-	var keys []table.ServiceKey
-	var snatErr error
+	before := l.weights.updateVerdicts(l.run, states)
+	news := slices.SortedFunc(maps.Keys(before), table.Pair.Compare)
+	l.recorder.recordVerdicts(l.findings(), news, before)
+	news = append(news, l.weights.updatePercents(l.run)...)
+
+	l.health.Publish(l.run.cfg, states, len(news) > 0)
+	differing, events := l.weights.compareDirectors(l.run, l.health.CompareDirectors(states), time.Now())
+	l.recorder.add(events...)
+
 	if full {
-		l.keepSettings()
-		l.overrides.Save()
-		l.updateOverrides()
-		l.weights.updateAllHistory()
-		want = l.weights.weightInputs().desired(l.cfg)
-		l.want = want
-		snatErr = l.reconciler.applySNAT(snat.Rules(l.cfg)) // before a new virtual service forwards connections
+		err = l.programAll(ctx)
 	} else {
-		if keys = l.updateServices(append(differing, news...)); len(keys) == 0 {
-			l.publish()
-			return nil
-		}
-		want = DesiredState{State: subset(l.want.State, keys), Waiting: l.want.Waiting, Removed: l.want.Removed}
+		err = l.programServices(ctx, append(differing, news...))
 	}
-	err := cmp.Or(l.reconciler.reconcile(ctx, want, keys), snatErr)
-	l.health.SetHashTables(l.reconciler.hashTables)
 	switch {
 	case ctx.Err() != nil:
-		return nil
+		err = nil
 	case errors.Is(err, table.ErrReloaded):
+	case full && err == nil && l.overrides.Outdated():
+		err = l.round(ctx, true) // a drain is over: remove its real server now
+	default:
+		err = nil // it is in the status, and the next full round tries again
+		l.publish()
+	}
+
+	l.sharing.publish(l.run, l.findings(), l.drained)
+	l.recorder.add(l.notifier.notifyChanges(l.findings(), news, full)...)
+	return err
+}
+
+// programAll compares the whole table with the desired one and applies the difference.
+func (l *loop) programAll(ctx context.Context) error {
+	l.keepSettings()
+	l.overrides.Save()
+	l.updateOverrides()
+	want, events := l.weights.decideAll(l.run, l.overrides.Effects())
+	l.recorder.add(events...)
+
+	snatErr := l.reconciler.applySNAT(snat.Rules(l.run.cfg)) // before a new virtual service forwards connections
+	have, readErr := l.reconciler.readAll(ctx, want.State, l.overrides.IsDraining)
+	err := readErr
+	if readErr == nil {
+		l.drained = l.overrides.CheckDrains(have, want.State, l.opts.Cluster, time.Now())
+		if l.opts.Cluster != nil {
+			own, _ := l.opts.OwnAddresses() // none before the network is up
+			l.reconciler.setRoles(l.opts.Cluster.Roles(), own)
+		}
+		var a applied
+		a, err = l.reconciler.reconcileAll(ctx, target{l.run, want, l.overrides.Effects()}, have)
+		l.recordApplied(a, have)
+	}
+	l.health.SetHashTables(l.reconciler.hashTables)
+
+	switch err = cmp.Or(err, snatErr); {
+	case endsLoop(ctx, err):
 		return err
 	case err != nil:
-		l.recorder.recordKernelError(err)
-		l.kernel.Error = err.Error()
-		if full && !errors.Is(err, errReadTable) {
-			l.markProgrammed()
-		}
-	case full:
-		if l.kernel.Error != "" {
+		l.setKernelError(err)
+	default:
+		if l.kernelStatus.Error != "" {
 			l.recorder.recordKernelRecovered()
 		}
-		l.kernel.Error, l.kernel.Synced, l.kernel.Programmed = "", time.Now(), true
+		l.kernelStatus.Error, l.kernelStatus.Synced, l.kernelStatus.Programmed = "", time.Now(), true
+	}
+	if readErr == nil {
 		l.markProgrammed()
 	}
-	if full && err == nil && l.overrides.Outdated() {
-		return l.round(ctx, true) // a drain is over: remove its real server now
+	return err
+}
+
+// programServices is like programAll for the virtual services of the given real servers. It leaves the kernel
+// alone if their desired state is as it was.
+func (l *loop) programServices(ctx context.Context, reals []table.Pair) error {
+	want, events := l.weights.decideServices(l.run, l.overrides.Effects(), reals)
+	l.recorder.add(events...)
+	if len(want.State) == 0 {
+		return nil
 	}
-	l.publish()
-	return nil
+	have, err := l.reconciler.readServices(ctx, want.State)
+	if err == nil {
+		var a applied
+		a, err = l.reconciler.reconcileServices(ctx, target{l.run, want, l.overrides.Effects()}, have)
+		l.recordApplied(a, have)
+	}
+	if err != nil && !endsLoop(ctx, err) {
+		l.setKernelError(err)
+	}
+	return err
+}
+
+// endsLoop reports whether no further round follows one that ended with err.
+func endsLoop(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || errors.Is(err, table.ErrReloaded)
+}
+
+// recordApplied counts and records what the reconciler has found in the table have, and what it has done.
+func (l *loop) recordApplied(a applied, have table.Have) {
+	for _, d := range a.drift {
+		l.kernelStatus.Drifts[string(d.Kind)]++
+	}
+	l.done = append(l.done, a.steps...)
+	l.recorder.recordApplied(l.findings(), a)
+	l.recorder.add(l.overrides.Expired(a.steps, have, l.opts.Cluster, time.Now())...)
+}
+
+func (l *loop) setKernelError(err error) {
+	l.recorder.recordKernelError(err, l.kernelStatus.Error)
+	l.kernelStatus.Error = err.Error()
+}
+
+// flushEvents writes the events since the loop last woke to the journal.
+func (l *loop) flushEvents() {
+	if !l.recorder.ready && l.snapshot.Load().isReady(l.opts.Checks) {
+		l.recorder.recordReady()
+	}
+	l.recorder.flush(l.findings())
 }
 
 // markProgrammed closes programmedOnce after the table was programmed for the
@@ -289,59 +318,11 @@ func (l *loop) markProgrammed() {
 	default:
 		close(l.programmedOnce)
 		text := "the kernel's table was programmed"
-		if l.kernel.Error != "" {
+		if l.kernelStatus.Error != "" {
 			text += ", but not all of it"
 		}
 		l.recorder.add(event.Event{WholeRound: true, Kind: event.Daemon, After: event.Programmed, Text: text})
 	}
-}
-
-// applyVerdicts stores and records new verdicts, and drops the adopted weights
-// of their real servers. It returns the real servers with a new verdict or a
-// new agent weight.
-func (l *loop) applyVerdicts(states map[checker.ID]checker.State) []table.Pair {
-	var news []table.Pair
-	before := map[table.Pair]checker.State{}
-	for pair, id := range l.watches {
-		s, was := states[id], l.verdicts[pair]
-		if s == checker.Unknown && l.want.Waiting[pair.Service] {
-			// After a reboot, a file that all checks need can be missing. Better serve unchecked than not at all.
-			if status, _ := l.opts.Checks.Status(id); status.Void > 1 {
-				s = checker.Up
-			}
-		}
-		turnedOff := s == checker.Unknown && was == checker.Up // its check; the real server stays in service
-		if s != was && !turnedOff {
-			before[pair], l.verdicts[pair] = was, s
-			delete(l.adopted, pair)
-			news = append(news, pair)
-		}
-	}
-	l.recorder.recordVerdicts(news, before)
-	return append(news, l.weights.updatePercents()...)
-}
-
-// updateServices recomputes the desired state of the virtual services of the
-// given real servers. It returns the services whose desired state has changed.
-func (l *loop) updateServices(news []table.Pair) []table.ServiceKey {
-	var keys []table.ServiceKey
-	s := l.weights.weightInputs()
-	seen := map[table.ServiceKey]bool{}
-	for _, pair := range news {
-		key := pair.Service
-		if seen[key] {
-			continue
-		}
-		seen[key] = true
-		old, waited := l.want.State[key], l.want.Waiting[key]
-		delete(l.want.Waiting, key)
-		l.weights.updateHistory(l.virtuals[key], s)
-		l.want.add(l.virtuals[key], s)
-		if !maps.Equal(old.Reals, l.want.State[key].Reals) || waited != l.want.Waiting[key] {
-			keys = append(keys, key)
-		}
-	}
-	return keys
 }
 
 // nextDelay returns the time until the next full round.
@@ -358,22 +339,23 @@ func (l *loop) nextDelay() time.Duration {
 // stop removes our virtual services if clean_stop is set, unless ctx ended for a
 // restart or a failure.
 func (l *loop) stop(ctx context.Context) (err error) {
-	clean := l.cfg.Director.CleanStop && context.Cause(ctx) == context.Canceled
-	defer func() { l.recorder.recordStop(clean, err) }()
+	clean := l.run.cfg.Director.CleanStop && context.Cause(ctx) == context.Canceled
+	defer func() {
+		l.recorder.recordStop(clean, err)
+		l.flushEvents()
+	}()
 	if !clean {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	have, err := l.opts.Kernel.Read(ctx)
+	a, failed, err := l.reconciler.removeAll(ctx)
 	if err != nil {
-		return fmt.Errorf("clean stop: read the kernel's table: %v", err)
+		return fmt.Errorf("clean stop: %v", err)
 	}
-	steps := table.Plan(have.State, table.State{}, l.reconciler.owned.has)
-	done, failed := table.Execute(ctx, have.State, steps, l.opts.Kernel.Do)
-	l.opts.Log.Info("clean stop", "steps", len(done), "failed", len(failed))
-	for _, s := range done {
-		l.recorder.recordStep(s, "clean stop", time.Now())
+	l.opts.Log.Info("clean stop", "steps", len(a.steps), "failed", len(failed))
+	for _, s := range a.steps {
+		l.recorder.recordStep(l.findings(), a, s, "clean stop")
 	}
 	if err := l.reconciler.applySNAT(nil); err != nil {
 		return fmt.Errorf("clean stop: %v", err)
@@ -387,23 +369,23 @@ func (l *loop) stop(ctx context.Context) (err error) {
 		return fmt.Errorf("clean stop: %s", failureText(failed))
 	}
 	l.notifier.notifyCleanStop()
-	return l.reconciler.owned.set(map[table.ServiceKey]bool{})
+	return l.reconciler.disown()
 }
 
 func (l *loop) updateOverrides() {
-	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.verdicts[p].String() })...)
-	l.kernel.Draining = l.overrides.Draining()
-	l.sharing.updateDirectors()
+	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.weights.verdicts[p].String() })...)
+	l.kernelStatus.Draining = l.overrides.Draining()
+	l.recorder.add(l.sharing.updateDirectors(l.overrides.Directors())...)
 }
 
 // keepSettings repairs the sysctls, after the rules that IPVS needs behind the firewall:
 // without those, net.ipv4.vs.conntrack can break direct routing.
 func (l *loop) keepSettings() {
-	l.sysctls.Keep(l.cfg, l.opts.Firewall != nil && l.opts.Firewall.Keep(l.cfg))
+	l.sysctls.Keep(l.run.cfg, l.opts.Firewall != nil && l.opts.Firewall.Keep(l.run.cfg))
 }
 
 // followFirewall restores our rules after a change of nftables, such as "flush ruleset".
 func (l *loop) followFirewall() {
 	l.keepSettings()
-	_ = l.reconciler.applySNAT(snat.Rules(l.cfg)) // the next full round reports an error
+	_ = l.reconciler.applySNAT(snat.Rules(l.run.cfg)) // the next full round reports an error
 }

@@ -13,10 +13,10 @@ import (
 // Override carries out a request of `ipvsd drain`, `disable` or `enable`.
 func (d *Director) Override(ctx context.Context, w override.Request) override.Response {
 	return d.carryOut(ctx, w.Wish, func(l *loop) ([]table.Pair, error) {
-		key, pairs, err := override.FindReals(l.cfg, w.Real, w.Virtual)
+		key, pairs, err := override.FindReals(l.run.cfg, w.Real, w.Virtual)
 		isIn := func(p table.Pair) bool { return !l.overrides.IsOut(p) }
 		if err == nil && (w.Wish != override.Drain || slices.ContainsFunc(pairs, isIn)) { // a drain would put real servers that are out back into the table
-			l.overrides.Add(w, key, l.name())
+			l.overrides.Add(w, key, l.run.directorName())
 		}
 		return pairs, err
 	})
@@ -25,8 +25,8 @@ func (d *Director) Override(ctx context.Context, w override.Request) override.Re
 // ChangeReal carries out a request of `ipvsd real`. uid is the user who sent it.
 func (d *Director) ChangeReal(ctx context.Context, q override.RealRequest, uid int) override.Response {
 	return d.carryOut(ctx, q.Action, func(l *loop) ([]table.Pair, error) {
-		q.MayAdd = host.IsOwner(l.cfg.File, uid)
-		pair, err := l.overrides.ChangeReal(q, l.name())
+		q.MayAdd = host.IsOwner(l.run.cfg.File, uid)
+		pair, err := l.overrides.ChangeReal(q, l.run.directorName())
 		return []table.Pair{pair}, err
 	})
 }
@@ -43,7 +43,7 @@ func (d *Director) carryOut(ctx context.Context, wish override.Action, add func(
 			a.Error = problem.Error()
 		}
 		for _, p := range pairs {
-			if l.isServed(l.virtuals[p.Service]) && !slices.Contains(served, p.Service) {
+			if l.weights.want.serves(l.run.virtuals[p.Service]) && !slices.Contains(served, p.Service) {
 				served = append(served, p.Service)
 			}
 		}
@@ -67,19 +67,19 @@ func (d *Director) carryOut(ctx context.Context, wish override.Action, add func(
 // fillResponse adds the steps of the round after a request to the response,
 // with warnings and notes for the operator.
 func (l *loop) fillResponse(a *override.Response, wish override.Action, served []table.ServiceKey) {
-	for _, s := range l.reconciler.done {
+	for _, s := range l.done {
 		a.Steps = append(a.Steps, s.String())
 	}
-	if l.kernel.Error != "" {
-		a.Warnings = append(a.Warnings, "the kernel's table differs from the desired state: "+l.kernel.Error)
+	if l.kernelStatus.Error != "" {
+		a.Warnings = append(a.Warnings, "the kernel's table differs from the desired state: "+l.kernelStatus.Error)
 	}
 	if err := l.overrides.SaveError(); err != "" {
 		a.Warnings = append(a.Warnings, "not saved, a restart would lose it: "+err)
 	}
 	for _, key := range served {
-		v := l.virtuals[key]
+		v := l.run.virtuals[key]
 		switch {
-		case l.isServed(v) || wish == override.Enable || wish == override.AddReal:
+		case l.weights.want.serves(v) || wish == override.Enable || wish == override.AddReal:
 			continue
 		case v.Fallback != nil:
 			a.Warnings = append(a.Warnings, fmt.Sprintf("%s has no other real server that is up: new clients go to the fallback %s", v.Name, v.Fallback.Addr))
@@ -97,7 +97,7 @@ func (l *loop) fillResponse(a *override.Response, wish override.Action, served [
 func (l *loop) warnAboutDrains(a *override.Response, keys []table.ServiceKey) {
 	const template host.Sysctl = "net/ipv4/vs/expire_quiescent_template"
 	for _, key := range keys {
-		v := l.virtuals[key]
+		v := l.run.virtuals[key]
 		if v.Service.Timeout > 0 {
 			if on, err := template.Get(l.opts.SysctlRoot); err != nil || on != "1" {
 				a.Warnings = append(a.Warnings, v.Name+" is persistent and net.ipv4.vs.expire_quiescent_template isn't 1: its clients keep coming back to this real server")

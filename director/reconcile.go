@@ -4,120 +4,164 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
-// errReadTable means that the kernel's table could not be read, so that no step
-// was carried out.
-var errReadTable = errors.New("read the kernel's table")
-
-// reconciler changes the kernel's table to the desired state.
+// reconciler changes the kernel's table and its rules for source NAT to the desired state.
 type reconciler struct {
-	*state
-	recorder *recorder
-	owned    *createdServices
-	leaving  map[table.Pair]time.Time // deadlines of the real servers that left the configuration
-	retained int                      // number of real servers that the last round kept although the configuration lacks them
+	kernel     table.Kernel
+	setSNAT    func([]snat.Rule) (changed bool, err error)
+	sysctlRoot string
+	log        *slog.Logger
 
-	colocation colocation   // as of the last full round; a change of the groups causes one
-	done       []table.Step // carried out since the loop last woke
-	hashTables uint64       // as of the last full round; see table.SumHashed
-	hashed     table.State  // see table.RecordWeights
-	drained    []table.Pair // see override.Manager.CheckDrains
+	owned      *createdServices
+	programmed table.State              // as last programmed, without the services in which a step failed
+	hashed     table.State              // see table.RecordWeights
+	leaving    map[table.Pair]time.Time // deadlines of the real servers that left the configuration
+	retained   int                      // number of real servers that the last round kept although the configuration lacks them
+	foreign    int                      // number of virtual services of other programs, as of the last full round
+	hashTables uint64                   // as of the last full round; see table.SumHashed
+
+	colocation colocation                                     // as of the last full round; a change of the groups causes one
+	colocated  map[table.ServiceKey]map[netip.AddrPort]string // why weights in the kernel differ from the desired ones
 
 	snat    []snat.Rule // as last applied
 	hasSNAT bool        // the kernel may have rules of ours
 }
 
-// reconcile changes the kernel's table to the desired state: the virtual
-// services in keys, or the whole table if keys is nil.
-func (rc *reconciler) reconcile(ctx context.Context, wanted DesiredState, keys []table.ServiceKey) error {
-	have, err := rc.read(ctx, wanted.State, keys)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errReadTable, err)
+func newReconciler(kernel table.Kernel, setSNAT func([]snat.Rule) (bool, error), sysctlRoot string, log *slog.Logger) *reconciler {
+	return &reconciler{
+		kernel: kernel, setSNAT: setSNAT, sysctlRoot: sysctlRoot, log: log, hasSNAT: snat.MayExist(sysctlRoot),
+		programmed: table.State{}, hashed: table.State{}, leaving: map[table.Pair]time.Time{},
+		colocated: map[table.ServiceKey]map[netip.AddrPort]string{},
 	}
-	expect := rc.programmed
-	if keys != nil {
-		expect = subset(expect, keys)
-	}
-	repairs := rc.drift(expect, have.State)
-	if keys == nil {
-		rc.drained = rc.overrides.CheckDrains(have, rc.want.State, rc.opts.Cluster, time.Now())
-	}
+}
 
-	owned := maps.Clone(rc.owned.owned)
-	for key := range wanted.State {
-		owned[key] = true
-	}
-	ours := func(k table.ServiceKey) bool { return owned[k] }
-	want, retained := Retain(wanted, have, ours, rc.mayDrain)
-	if keys == nil {
-		maps.DeleteFunc(rc.leaving, func(p table.Pair, _ time.Time) bool { return !retained[p] })
-		rc.kernel.Foreign = 0
-		for key := range have.State {
-			if !owned[key] {
-				rc.kernel.Foreign++
-			}
+// target is the input of the reconciler: a desired state, and what it was computed from.
+type target struct {
+	run       running
+	want      DesiredState
+	overrides override.Effects
+}
+
+// applied is what the reconciler has found and done.
+type applied struct {
+	before       table.State       // the virtual services that it compared, as last programmed
+	drift        []table.Deviation // from before, by other programs
+	steps        []table.Step      // those that succeeded
+	began, ended time.Time
+}
+
+// reconcileAll changes the whole table, which is have.
+func (rc *reconciler) reconcileAll(ctx context.Context, t target, have table.Have) (applied, error) {
+	clear(rc.colocated)
+	want, retained := rc.prepare(t, have)
+	maps.DeleteFunc(rc.leaving, func(p table.Pair, _ time.Time) bool { return !retained[p] })
+	rc.foreign = 0
+	for key := range have.State {
+		if !rc.owned.has(key) {
+			rc.foreign++
 		}
 	}
-	if rc.opts.Cluster != nil {
-		if keys == nil {
-			own, _ := rc.opts.OwnAddresses() // none before the network is up
-			rc.colocation = newColocation(rc.opts.Cluster.Roles(), own)
-		}
-		rc.colocate(want)
+	shared := maps.Clone(want) // the sum must stay that of earlier versions
+	maps.DeleteFunc(shared, func(k table.ServiceKey, _ table.Entry) bool { return !t.run.virtuals[k].HeldByAll })
+	rc.hashTables = table.SumHashed(table.RecallWeights(have.State, rc.hashed), shared)
+
+	before := rc.programmed
+	rc.programmed = make(table.State, len(want))
+	a, err := rc.apply(ctx, t.run.cfg, before, have.State, want)
+	if err == nil {
+		err = rc.setTimeouts(ctx, t.run.cfg.IPVS.Timeouts())
 	}
-	rc.retained = len(retained)
-	rc.kernel.Leaving = len(rc.leaving)
+	if err == nil { // services that are neither in the configuration nor in the kernel are no longer ours
+		rc.saveOwned(keysOf(want))
+	}
+	return a, err
+}
+
+// reconcileServices changes only the virtual services in t, which the kernel has as in have.
+func (rc *reconciler) reconcileServices(ctx context.Context, t target, have table.Have) (applied, error) {
+	want, _ := rc.prepare(t, have)
+	return rc.apply(ctx, t.run.cfg, subset(rc.programmed, slices.Collect(maps.Keys(want))), have.State, want)
+}
+
+// prepare records the virtual services of t as ours. It returns them as the kernel of this director needs
+// them, and the real servers among them that stay although t lacks them.
+func (rc *reconciler) prepare(t target, have table.Have) (table.State, map[table.Pair]bool) {
+	owned := keysOf(t.want.State)
+	maps.Copy(owned, rc.owned.owned)
 	rc.saveOwned(owned)
+	want, retained := Retain(t.want, have, rc.owned.has, func(p table.Pair) bool { return rc.mayDrain(t.run, p) })
+	rc.retained = len(retained)
+	rc.colocate(t, want)
+	return want, retained
+}
 
-	recalled := table.RecallWeights(have.State, rc.hashed)
-	if keys == nil {
-		shared := maps.Clone(want) // the sum must stay that of earlier versions
-		maps.DeleteFunc(shared, func(k table.ServiceKey, _ table.Entry) bool { return !rc.virtuals[k].HeldByAll })
-		rc.hashTables = table.SumHashed(recalled, shared)
-	}
-	steps := table.Plan(recalled, want, ours)
-	restore := rc.keepConnections(steps)
-	done, failed := table.Execute(ctx, have.State, steps, rc.opts.Kernel.Do)
+// apply carries out the steps from have to want.
+func (rc *reconciler) apply(ctx context.Context, cfg *config.Config, before, have, want table.State) (applied, error) {
+	a := applied{before: before, drift: table.Drift(before, have), began: time.Now()}
+	recalled := table.RecallWeights(have, rc.hashed)
+	steps := table.Plan(recalled, want, rc.owned.has)
+	restore := rc.keepConnections(cfg, steps)
+	done, failed := table.Execute(ctx, have, steps, rc.kernel.Do)
 	restore()
+	a.steps, a.ended = done, time.Now()
 	table.RecordWeights(rc.hashed, recalled, want, done)
-	rc.recorder.logSteps(done, repairs, time.Now())
-	rc.done = append(rc.done, done...)
-	rc.recorder.add(rc.overrides.Expired(done, have, rc.opts.Cluster, time.Now())...)
-	for key := range expect {
-		delete(rc.programmed, key)
-	}
 	maps.Copy(rc.programmed, want)
 	for _, f := range failed {
 		delete(rc.programmed, f.Step.Service.ServiceKey)
 		if errors.Is(f.Err, table.ErrReloaded) {
-			return f.Err
+			return a, f.Err
 		}
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf("%s of %d failed: %s", table.Count(len(failed), "step"), len(steps), failureText(failed))
+		return a, fmt.Errorf("%s of %d failed: %s", table.Count(len(failed), "step"), len(steps), failureText(failed))
 	}
-	if keys == nil {
-		if err := rc.setTimeouts(ctx); err != nil {
-			return err
-		}
-		// Services that are neither in the configuration nor in the kernel are
-		// no longer ours.
-		rest := make(map[table.ServiceKey]bool, len(want))
-		for key := range want {
-			rest[key] = true
-		}
-		rc.saveOwned(rest)
-	}
-	return nil
+	return a, nil
 }
+
+// removeAll deletes our virtual services from the kernel.
+func (rc *reconciler) removeAll(ctx context.Context) (applied, []table.Failure, error) {
+	have, err := rc.kernel.Read(ctx)
+	if err != nil {
+		return applied{}, nil, readError(err)
+	}
+	done, failed := table.Execute(ctx, have.State, table.Plan(have.State, table.State{}, rc.owned.has), rc.kernel.Do)
+	return applied{before: rc.programmed, steps: done, ended: time.Now()}, failed, nil
+}
+
+func keysOf(s table.State) map[table.ServiceKey]bool {
+	keys := make(map[table.ServiceKey]bool, len(s))
+	for key := range s {
+		keys[key] = true
+	}
+	return keys
+}
+
+// loadOwned reads which virtual services earlier processes have created.
+func (rc *reconciler) loadOwned(stateDir string) {
+	var err error
+	if rc.owned, err = readCreatedServices(stateDir); err != nil {
+		rc.log.Warn("record of own virtual services unreadable, only those in the configuration are managed", "err", err)
+	}
+	if rc.owned.unknown > 0 {
+		rc.log.Warn("record of own virtual services has unreadable entries, possibly of a later version; they stay in the kernel",
+			"services", rc.owned.unknown)
+	}
+}
+
+// disown records that no virtual service is ours.
+func (rc *reconciler) disown() error { return rc.owned.set(map[table.ServiceKey]bool{}) }
 
 // saveOwned records which virtual services are ours. An error is only logged, once, because
 // traffic comes first: without the file, only a service that leaves the configuration while
@@ -125,67 +169,68 @@ func (rc *reconciler) reconcile(ctx context.Context, wanted DesiredState, keys [
 func (rc *reconciler) saveOwned(keys map[table.ServiceKey]bool) {
 	logged := rc.owned.unsaved
 	if err := rc.owned.set(keys); err != nil && !logged {
-		rc.opts.Log.Warn("saving the record of own virtual services failed", "err", err)
+		rc.log.Warn("saving the record of own virtual services failed", "err", err)
 	}
 }
 
 // keepConnections prepares the kernel for steps that delete a real server and add it
 // again at once, see table.Readds. The caller must call restore after them.
-func (rc *reconciler) keepConnections(steps []table.Step) (restore func()) {
+func (rc *reconciler) keepConnections(cfg *config.Config, steps []table.Step) (restore func()) {
 	const expire host.Sysctl = "net/ipv4/vs/expire_nodest_conn"
-	if !table.Readds(steps) || !rc.cfg.Sysctl.Manage {
+	if !table.Readds(steps) || !cfg.Sysctl.Manage {
 		return func() {}
 	}
-	old, err := expire.Get(rc.opts.SysctlRoot)
+	old, err := expire.Get(rc.sysctlRoot)
 	if err == nil {
-		err = expire.Set(rc.opts.SysctlRoot, "0")
+		err = expire.Set(rc.sysctlRoot, "0")
 	}
 	if err != nil {
-		rc.opts.Log.Warn("connections may break while real servers are put into the order of all directors", "err", err)
+		rc.log.Warn("connections may break while real servers are put into the order of all directors", "err", err)
 		return func() {}
 	}
 	return func() {
-		if err := expire.Set(rc.opts.SysctlRoot, old); err != nil {
-			rc.opts.Log.Warn("sysctl not restored", "key", expire.String(), "new", old, "err", err)
+		if err := expire.Set(rc.sysctlRoot, old); err != nil {
+			rc.log.Warn("sysctl not restored", "key", expire.String(), "new", old, "err", err)
 		}
 	}
 }
 
-func (rc *reconciler) setTimeouts(ctx context.Context) error {
-	want := rc.cfg.IPVS.Timeouts()
+func (rc *reconciler) setTimeouts(ctx context.Context, want table.Timeouts) error {
 	if want == (table.Timeouts{}) {
 		return nil
 	}
-	have, err := rc.opts.Kernel.Timeouts(ctx)
+	have, err := rc.kernel.Timeouts(ctx)
 	if err != nil || want.Or(have) == have || have == (table.Timeouts{}) { // the last: a kernel without IPVS
 		return err
 	}
-	if err := rc.opts.Kernel.SetTimeouts(ctx, want.Or(have)); err != nil {
+	if err := rc.kernel.SetTimeouts(ctx, want.Or(have)); err != nil {
 		return err
 	}
-	rc.opts.Log.Info("timeouts of connections set", "old", have, "new", want.Or(have))
+	rc.log.Info("timeouts of connections set", "old", have, "new", want.Or(have))
 	return nil
 }
 
-// read returns what a round compares: the virtual services in keys, or the
-// whole table if keys is nil. For the whole table, it reads counters only for
-// services with a real server that is unwanted or drains, because only such
-// real servers may have connections to finish.
-func (rc *reconciler) read(ctx context.Context, want table.State, keys []table.ServiceKey) (table.Have, error) {
-	if keys != nil {
-		return rc.opts.Kernel.Read(ctx, keys...)
-	}
-	state, err := rc.opts.Kernel.ReadState(ctx)
+// readServices reads the virtual services in want from the kernel.
+func (rc *reconciler) readServices(ctx context.Context, want table.State) (table.Have, error) {
+	have, err := rc.kernel.Read(ctx, slices.Collect(maps.Keys(want))...)
+	return have, readError(err)
+}
+
+// readAll reads the whole table. It reads counters only for services with a real server that is unwanted
+// or drains, because only such real servers may have connections to finish.
+func (rc *reconciler) readAll(ctx context.Context, want table.State, drains func(table.Pair) bool) (table.Have, error) {
+	state, err := rc.kernel.ReadState(ctx)
 	if err != nil {
-		return table.Have{}, err
+		return table.Have{}, readError(err)
 	}
+	var keys []table.ServiceKey
 	for key, held := range state {
 		if _, ok := want[key]; !ok && !rc.owned.has(key) {
 			continue // not created by ipvsd
 		}
 		for addr := range held.Reals {
 			_, wanted := want[key].Reals[addr]
-			if !wanted || rc.overrides.IsDraining(table.Pair{Service: key, Real: addr}) {
+			if !wanted || drains(table.Pair{Service: key, Real: addr}) {
 				keys = append(keys, key)
 				break
 			}
@@ -194,43 +239,33 @@ func (rc *reconciler) read(ctx context.Context, want table.State, keys []table.S
 	if keys == nil {
 		return table.Have{State: state}, nil
 	}
-	have, err := rc.opts.Kernel.Read(ctx, keys...)
+	have, err := rc.kernel.Read(ctx, keys...)
 	have.State = state
-	return have, err
+	return have, readError(err)
 }
 
-// repairs is the prefix of the reason for a step that reverts a change that
-// ipvsd did not make.
-const repairs = "repair: "
-
-// drift records and counts the differences between the kernel's table and what
-// we last programmed. It returns the reason for each repair.
-func (rc *reconciler) drift(expect, have table.State) map[table.Pair]string {
-	reasons := map[table.Pair]string{}
-	maps.DeleteFunc(rc.recorder.drifted, func(_ table.Pair, at time.Time) bool { return time.Since(at) >= driftLogInterval })
-	for _, d := range table.Drift(expect, have) {
-		rc.kernel.Drifts[string(d.Kind)]++
-		reasons[d.Pair] = repairs + string(d.Kind)
-		rc.recorder.recordDrift(d)
+func readError(err error) error {
+	if err == nil {
+		return nil
 	}
-	return reasons
+	return fmt.Errorf("read the kernel's table: %w", err)
 }
 
 // applySNAT gives the kernel the nftables rules that the configuration needs.
 func (rc *reconciler) applySNAT(rules []snat.Rule) error {
-	if rc.opts.SNAT == nil || len(rules) == 0 && !rc.hasSNAT {
+	if rc.setSNAT == nil || len(rules) == 0 && !rc.hasSNAT {
 		return nil
 	}
 	rc.hasSNAT = true // even after an error there may be rules
-	changed, err := rc.opts.SNAT(rules)
+	changed, err := rc.setSNAT(rules)
 	if err != nil {
 		return fmt.Errorf("snat: %w", err)
 	}
 	switch {
 	case changed && len(rules) > 0 && slices.Equal(rules, rc.snat):
-		rc.opts.Log.Warn("nftables rules for snat restored, another program changed them", "rules", len(rules))
+		rc.log.Warn("nftables rules for snat restored, another program changed them", "rules", len(rules))
 	case changed:
-		rc.opts.Log.Info("nftables rules for snat replaced", "rules", len(rules))
+		rc.log.Info("nftables rules for snat replaced", "rules", len(rules))
 	}
 	rc.snat, rc.hasSNAT = rules, len(rules) > 0
 	return nil

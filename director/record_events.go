@@ -18,15 +18,25 @@ import (
 )
 
 // recorder collects the events and steps since the loop last woke. Each event
-// is logged at once; flushEvents writes them to the journal together with the
+// is logged at once; flush writes them to the journal together with the
 // steps that they caused.
 type recorder struct {
-	*state
+	log     *slog.Logger
+	journal *event.Journal
+	run     running
+
 	events  []*event.Event
 	steps   []appliedStep
 	drifted map[table.Pair]time.Time // when each drift was last recorded, so that repeated changes don't fill the journal
 	ready   bool                     // the ready event was recorded
 }
+
+func newRecorder(log *slog.Logger, journal *event.Journal) *recorder {
+	return &recorder{log: log, journal: journal, drifted: map[table.Pair]time.Time{}}
+}
+
+// use sets the configuration whose names the events have.
+func (rec *recorder) use(run running) { rec.run = run }
 
 // driftLogInterval is the minimum time between two journal entries for the same
 // drift.
@@ -67,13 +77,13 @@ func logAttrs(e *event.Event) []any {
 func (rec *recorder) add(events ...event.Event) {
 	for _, e := range events {
 		if e.Message != "" {
-			rec.opts.Log.Log(context.Background(), e.Level, e.Message, append(e.Attrs, logAttrs(&e)...)...)
+			rec.log.Log(context.Background(), e.Level, e.Message, append(e.Attrs, logAttrs(&e)...)...)
 		}
 		if e.Time.IsZero() {
 			e.Time = time.Now()
 		}
 		if e.Pair.Service != (table.ServiceKey{}) {
-			e.Virtual = rec.serviceName(e.Pair.Service)
+			e.Virtual = rec.run.serviceName(e.Pair.Service)
 		}
 		if e.Pair.Real.IsValid() {
 			e.Real = e.Pair.Real.String()
@@ -82,31 +92,32 @@ func (rec *recorder) add(events ...event.Event) {
 	}
 }
 
-// recordStep keeps a step for the journal. It must run before l.programmed is
-// updated.
-func (rec *recorder) recordStep(s table.Step, reason string, at time.Time) {
-	t := appliedStep{Step: s, reason: reason, before: -1, after: -1, at: at}
+// recordStep keeps one of the steps in a for the journal.
+func (rec *recorder) recordStep(f findings, a applied, s table.Step, reason string) {
+	t := appliedStep{Step: s, reason: reason, before: -1, after: -1, at: a.ended}
 	pair := s.Pair()
-	if held, ok := rec.programmed[pair.Service].Reals[pair.Real]; ok {
+	if held, ok := a.before[pair.Service].Reals[pair.Real]; ok {
 		t.before = int64(held.Weight)
 	}
 	if s.Op == table.AddReal || s.Op == table.EditReal {
 		t.after = int64(s.Real.Weight)
 	}
-	_, byAgent := rec.percents[rec.watches[pair]]
-	t.minor = rec.isMinor(s) || strings.HasPrefix(reason, repairs) || byAgent && t.before > 0 && t.after > 0
+	_, byAgent := f.percents[rec.run.watches[pair]]
+	t.minor = rec.isMinor(f, a, s) || strings.HasPrefix(reason, repairs) || byAgent && t.before > 0 && t.after > 0
 	rec.steps = append(rec.steps, t)
 }
 
-// flushEvents writes the collected events to the journal, each with the steps
+func (rec *recorder) recordReady() {
+	rec.ready = true
+	rec.add(event.Event{
+		Kind: event.Daemon, After: event.Ready,
+		Text: "the director is ready: the kernel is programmed, and every real server has had its first verdict",
+	})
+}
+
+// flush writes the collected events to the journal, each with the steps
 // that it explains.
-func (rec *recorder) flushEvents() {
-	if !rec.ready && rec.Ready() {
-		rec.ready = true
-		rec.add(event.Event{
-			Kind: event.Daemon, After: event.Ready, Text: "the director is ready: the kernel is programmed, and every real server has had its first verdict",
-		})
-	}
+func (rec *recorder) flush(f findings) {
 	if len(rec.events)+len(rec.steps) == 0 {
 		return
 	}
@@ -130,13 +141,13 @@ func (rec *recorder) flushEvents() {
 			rest = append(rest, t)
 		}
 	}
-	rec.recordOtherSteps(rest, own)
+	rec.recordOtherSteps(f, rest, own)
 	entries := make([]event.Event, len(rec.events))
 	for i, e := range rec.events {
-		entries[i] = rec.complete(e)
+		entries[i] = rec.complete(f, e)
 	}
 	rec.events, rec.steps = nil, nil
-	rec.opts.Journal.Record(entries...)
+	rec.journal.Record(entries...)
 }
 
 // causeOf returns the event that explains a step, or nil. That is an event
@@ -151,7 +162,7 @@ func (rec *recorder) causeOf(own map[table.Pair]*event.Event, t appliedStep) *ev
 	if service == nil {
 		return nil
 	}
-	f := rec.virtuals[pair.Service].Fallback
+	f := rec.run.virtuals[pair.Service].Fallback
 	if service.Kind == event.Drift || f != nil && f.Addr == pair.Real {
 		return service
 	}
@@ -176,7 +187,7 @@ func addStep(e *event.Event, t appliedStep) {
 
 // recordOtherSteps records events for the steps that no event explains, such as
 // a weight that a pool rule changed, or a retry.
-func (rec *recorder) recordOtherSteps(rest []appliedStep, own map[table.Pair]*event.Event) {
+func (rec *recorder) recordOtherSteps(f findings, rest []appliedStep, own map[table.Pair]*event.Event) {
 	if len(rest) > maxLoggedSteps {
 		e := event.Event{Kind: event.Kernel, Text: "the kernel's table was updated: " + table.Count(len(rest), "step")}
 		for _, t := range rest {
@@ -190,10 +201,10 @@ func (rec *recorder) recordOtherSteps(rest []appliedStep, own map[table.Pair]*ev
 		if own[pair] == nil {
 			e := event.Event{Kind: event.Weight, Cause: t.reason, Time: t.at, Pair: pair}
 			if pair.Real.IsValid() {
-				e.Cause = rec.weightCause(t, own)
-				e.Text = rec.describe(pair) + ": " + e.Cause
+				e.Cause = rec.weightCause(f, t, own)
+				e.Text = rec.run.describe(pair) + ": " + e.Cause
 			} else {
-				e.Kind, e.Text = event.Kernel, rec.describe(pair)+" was programmed: "+t.reason
+				e.Kind, e.Text = event.Kernel, rec.run.describe(pair)+" was programmed: "+t.reason
 			}
 			rec.add(e)
 			own[pair] = rec.events[len(rec.events)-1]
@@ -205,10 +216,10 @@ func (rec *recorder) recordOtherSteps(rest []appliedStep, own map[table.Pair]*ev
 // weightCause returns why a weight changed without a new verdict on the real
 // server: because of a pool rule, or because another real server of the virtual
 // service changed.
-func (rec *recorder) weightCause(t appliedStep, own map[table.Pair]*event.Event) string {
+func (rec *recorder) weightCause(f findings, t appliedStep, own map[table.Pair]*event.Event) string {
 	pair := t.Pair()
-	v := rec.virtuals[pair.Service]
-	sh := assignment(rec.want.Decisions, v, pair.Real)
+	v := rec.run.virtuals[pair.Service]
+	sh := assignment(f.want.Decisions, v, pair.Real)
 	switch {
 	case t.Ordered:
 		return t.reason
@@ -227,12 +238,12 @@ func (rec *recorder) weightCause(t appliedStep, own map[table.Pair]*event.Event)
 }
 
 // complete returns the journal entry of an event whose steps are known.
-func (rec *recorder) complete(e *event.Event) event.Event {
+func (rec *recorder) complete(f findings, e *event.Event) event.Event {
 	if c := e.Weight; c != nil && c.Before == c.After {
 		e.Weight = nil
 	} else if c != nil {
 		e.Text += "; " + weightText(*c)
-		if sh := assignment(rec.want.Decisions, rec.virtuals[e.Pair.Service], e.Pair.Real); sh.Why != "" && !strings.Contains(e.Text, sh.Why) {
+		if sh := assignment(f.want.Decisions, rec.run.virtuals[e.Pair.Service], e.Pair.Real); sh.Why != "" && !strings.Contains(e.Text, sh.Why) {
 			e.Text += " (" + sh.Why + ")"
 		}
 	}
@@ -257,7 +268,7 @@ func weightText(c event.Change) string {
 	return fmt.Sprintf("weight %d to %d", c.Before, c.After)
 }
 
-// recordStop writes the last journal entry of this process. clean: it was to empty the kernel's table.
+// recordStop records the last journal entry of this process. clean: it was to empty the kernel's table.
 func (rec *recorder) recordStop(clean bool, err error) {
 	e := event.Event{WholeRound: true, Kind: event.Daemon, After: event.Stopped, Text: "the director stopped; the kernel's table stays as it is"}
 	switch {
@@ -267,15 +278,14 @@ func (rec *recorder) recordStop(clean bool, err error) {
 		e.Text = "the director stopped and removed its virtual services from the kernel, because [director] clean_stop is true"
 	}
 	rec.add(e)
-	rec.flushEvents()
 }
 
 // recordReload records what a new configuration changes. It must run before the
-// new configuration replaces l.cfg.
+// new configuration is in use.
 func (rec *recorder) recordReload(next *config.Config, why string) {
-	changes := config.Diff(rec.cfg.FromFile(), next)
+	changes := config.Diff(rec.run.cfg.FromFile(), next)
 	for _, line := range changes {
-		rec.opts.Log.Info("reload", "change", line)
+		rec.log.Info("reload", "change", line)
 	}
 	text := "the file " + next.File + " was read again (" + why + "); it changes "
 	switch len(changes) {
@@ -288,27 +298,25 @@ func (rec *recorder) recordReload(next *config.Config, why string) {
 	}
 	rec.add(event.Event{
 		WholeRound: true,
-		Kind:       event.Reload, Before: rec.cfg.Hash, After: event.Loaded, Cause: why, Details: changes, Text: text,
+		Kind:       event.Reload, Before: rec.run.cfg.Hash, After: event.Loaded, Cause: why, Details: changes, Text: text,
 	})
 }
 
 // recordRejectedReload records why a new configuration was refused. The command
 // logs it.
 func (rec *recorder) recordRejectedReload(err error, why string) {
-	rec.config.Error = err.Error()
-	rec.config.Reloads["refused"]++
 	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
 	text := fmt.Sprintf("the file was read again (%s) and refused for %s (%s); the previous configuration stays in use", why, table.Count(len(lines), "error"), lines[0])
 	rec.add(event.Event{
-		Kind: event.Reload, Before: rec.cfg.Hash, After: event.Refused, Cause: why, Details: lines, Text: text,
+		Kind: event.Reload, Before: rec.run.cfg.Hash, After: event.Refused, Cause: why, Details: lines, Text: text,
 	})
 }
 
-func (rec *recorder) recordVerdicts(news []table.Pair, before map[table.Pair]checker.State) {
+func (rec *recorder) recordVerdicts(f findings, news []table.Pair, before Verdicts) {
 	if len(news) > maxLoggedSteps {
 		var sum [checker.Down + 1]int
 		for _, pair := range news {
-			sum[rec.verdicts[pair]]++
+			sum[f.verdicts[pair]]++
 		}
 		rec.add(event.Event{
 			Level: slog.LevelInfo, Message: "real servers have new verdicts", Attrs: []any{"count", len(news)},
@@ -318,21 +326,20 @@ func (rec *recorder) recordVerdicts(news []table.Pair, before map[table.Pair]che
 		})
 		return
 	}
-	slices.SortFunc(news, table.Pair.Compare)
 	for _, pair := range news {
-		state := rec.verdicts[pair]
+		state := f.verdicts[pair]
 		if state == checker.Up && rec.startsMany() {
 			continue
 		}
-		status, _ := rec.opts.Checks.Status(rec.watches[pair])
+		status, _ := f.check(rec.run.watches[pair])
 		now := state.String()
-		if state == checker.Up && status.State == checker.Unknown { // see applyVerdicts
+		if state == checker.Up && status.State == checker.Unknown { // see updateVerdicts
 			now = "in service unchecked"
 		}
 		e := event.Event{
 			Pair: pair,
 			Kind: event.Verdict, Time: status.Since, Before: before[pair].String(), After: state.String(), Cause: status.Last.Reason,
-			Text: fmt.Sprintf("%s is %s: %s", rec.describe(pair), now, status.Last.Reason),
+			Text: fmt.Sprintf("%s is %s: %s", rec.run.describe(pair), now, status.Last.Reason),
 		}
 		if e.Checks = max(status.Streak, -status.Streak); e.Checks > 1 {
 			e.Text += fmt.Sprintf(", in %d checks in a row", e.Checks)
@@ -347,15 +354,15 @@ func (rec *recorder) recordVerdicts(news []table.Pair, before map[table.Pair]che
 // startsMany reports whether this process still waits for the first verdicts of many
 // real servers. Those that are up then get no entries of their own, which would
 // replace all older ones in the journal.
-func (rec *recorder) startsMany() bool { return !rec.ready && len(rec.watches) > maxLoggedSteps }
+func (rec *recorder) startsMany() bool { return !rec.ready && len(rec.run.watches) > maxLoggedSteps }
 
 // recordKernelError logs an error of the kernel, unless it is the same as before. Only
 // the first one in a row goes into the journal.
-func (rec *recorder) recordKernelError(err error) {
-	if rec.kernel.Error != err.Error() {
-		rec.opts.Log.Error("kernel table differs from the desired state", "err", err)
+func (rec *recorder) recordKernelError(err error, before string) {
+	if before != err.Error() {
+		rec.log.Error("kernel table differs from the desired state", "err", err)
 	}
-	if rec.kernel.Error == "" {
+	if before == "" {
 		rec.add(event.Event{
 			Kind: event.Kernel, After: "refused", Text: fmt.Sprintf("the kernel's table differs from the desired state, retrying: %v", err),
 		})
@@ -372,34 +379,17 @@ func (rec *recorder) recordKernelRecovered() {
 
 // recordDrift logs a change to the kernel's table that ipvsd did not make. The
 // journal gets the same change at most once per driftLogInterval.
-func (rec *recorder) recordDrift(d table.Deviation) {
+func (rec *recorder) recordDrift(d table.Deviation, now time.Time) {
 	e := event.Event{
 		Pair: d.Pair,
-		Kind: event.Drift, Before: d.Before, After: d.After, Cause: string(d.Kind),
-		Text: fmt.Sprintf("another program changed %s in the kernel: %s became %s", rec.describe(d.Pair), d.Before, d.After),
+		Kind: event.Drift, Time: now, Before: d.Before, After: d.After, Cause: string(d.Kind),
+		Text: fmt.Sprintf("another program changed %s in the kernel: %s became %s", rec.run.describe(d.Pair), d.Before, d.After),
 	}
-	rec.opts.Log.Warn("another program changed the kernel's table", logAttrs(&e)...)
-	if now := time.Now(); now.Sub(rec.drifted[d.Pair]) >= driftLogInterval {
+	rec.log.Warn("another program changed the kernel's table", logAttrs(&e)...)
+	if now.Sub(rec.drifted[d.Pair]) >= driftLogInterval {
 		rec.drifted[d.Pair] = now
 		rec.add(e)
 	}
-}
-
-func (rec *recorder) recordServiceChange(n stateChange, s serviceSummary) {
-	e := event.Event{
-		Pair: table.Pair{Service: n.virtual.Service.ServiceKey},
-		Kind: event.Virtual, Level: slog.LevelWarn, Before: upWord(!n.up), After: upWord(n.up), Cause: n.reason,
-	}
-	switch {
-	case n.up:
-		e.Level, e.Text = slog.LevelInfo, n.virtual.Name+" is up again: "+s.serving
-	case s.fallback != "":
-		e.After, e.Text = status.StateFallback, fmt.Sprintf("%s is served by its fallback %s: %s", n.virtual.Name, s.fallback, n.reason)
-	default:
-		e.Text = n.virtual.Name + " has no active real server: " + n.reason
-	}
-	e.Message = "virtual service is " + e.After
-	rec.add(e)
 }
 
 // clusterEventsDelay is the time from a change to the snapshot of the addresses and the

@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/notify"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -19,10 +22,22 @@ import (
 // The state of a real server is its verdict; a virtual service is up while a
 // configured real server has weight.
 type notifier struct {
-	*state
-	recorder     *recorder
+	hooks         *notify.Hooks
+	mailer        *notify.Mailer
+	isResponsible func(table.ServiceKey) bool
+	version       string
+	run           running
+
+	reloaded     bool
 	sentReals    map[checker.ID]checker.State
 	sentVirtuals map[table.ServiceKey]bool // whether it is up; without an entry, its state is not known yet
+}
+
+func newNotifier(hooks *notify.Hooks, mailer *notify.Mailer, isResponsible func(table.ServiceKey) bool, version string) *notifier {
+	return &notifier{
+		hooks: hooks, mailer: mailer, isResponsible: isResponsible, version: version,
+		sentReals: map[checker.ID]checker.State{}, sentVirtuals: map[table.ServiceKey]bool{},
+	}
 }
 
 // stateChange is one change of state, for hooks and mail.
@@ -62,24 +77,30 @@ func (d *Director) isResponsible(key table.ServiceKey) bool {
 	return d.opts.Cluster == nil || d.opts.Cluster.IsResponsible(key)
 }
 
-// configureNotifications applies the notification settings of the running
-// configuration.
-func (nt *notifier) configureNotifications() {
+// forget drops the state and the pending hook of a real server that left the configuration.
+func (nt *notifier) forget(id checker.ID) {
+	delete(nt.sentReals, id)
+	nt.hooks.Enqueue(notify.HookRun{Object: string(id)})
+}
+
+// use applies the notification settings of the running configuration.
+func (nt *notifier) use(run running) {
+	nt.run = run
 	for key := range nt.sentVirtuals {
-		if _, ok := nt.virtuals[key]; !ok {
+		if _, ok := nt.run.virtuals[key]; !ok {
 			delete(nt.sentVirtuals, key)
 			nt.hooks.Enqueue(notify.HookRun{Object: key.String()})
 		}
 	}
-	e := nt.cfg.Email
+	e := nt.run.cfg.Email
 	if !slices.Contains(e.Only, config.Running) {
 		e.Repeat = 0
 	}
 	password := func() (string, error) { return checker.ReadSecret(e.PasswordFile) }
-	nt.mailer.Set(notify.MailSettings{Email: e, Password: password, Director: nt.name(), Version: nt.opts.Version})
+	nt.mailer.Set(notify.MailSettings{Email: e, Password: password, Director: nt.run.directorName(), Version: nt.version})
 	nt.mailer.SetRecipients(func(key table.ServiceKey, real netip.AddrPort) []string {
-		v, ok := nt.virtuals[key]
-		if !ok || real.IsValid() && nt.watches[table.Pair{Service: key, Real: real}] == "" {
+		v, ok := nt.run.virtuals[key]
+		if !ok || real.IsValid() && nt.run.watches[table.Pair{Service: key, Real: real}] == "" {
 			return nil
 		}
 		return nt.mailTo(v)
@@ -87,15 +108,16 @@ func (nt *notifier) configureNotifications() {
 }
 
 func (nt *notifier) mailTo(v config.Virtual) []string {
-	if len(nt.cfg.Email.Only) == 0 {
+	if len(nt.run.cfg.Email.Only) == 0 {
 		return nil
 	}
 	return v.Email
 }
 
 // notifyChanges sends new states to hooks and mail: those of the real servers
-// in news, and those of their virtual services, or of all if all is set.
-func (nt *notifier) notifyChanges(news []table.Pair, all bool) {
+// in news, and those of their virtual services, or of all if all is set. It returns
+// the changes of virtual services as events.
+func (nt *notifier) notifyChanges(f findings, news []table.Pair, all bool) (events []event.Event) {
 	seen := map[table.ServiceKey]bool{}
 	sums := map[table.ServiceKey]serviceSummary{}
 	var changes []notify.Change
@@ -105,10 +127,10 @@ func (nt *notifier) notifyChanges(news []table.Pair, all bool) {
 		}
 		key := n.virtual.Service.ServiceKey
 		if _, ok := sums[key]; !ok {
-			sums[key] = nt.summary(n.virtual)
+			sums[key] = summary(f, n.virtual)
 		}
 		if !n.real.IsValid() {
-			nt.recorder.recordServiceChange(n, sums[key])
+			events = append(events, serviceEvent(n, sums[key]))
 		}
 		nt.hooks.Enqueue(nt.hookCall(n, sums[key]))
 		state := map[bool]notify.State{true: notify.Up, false: notify.Down}[n.up]
@@ -116,16 +138,34 @@ func (nt *notifier) notifyChanges(news []table.Pair, all bool) {
 	}
 	for _, pair := range news {
 		seen[pair.Service] = true
-		send(nt.realNotice(pair))
+		send(nt.realNotice(f, pair))
 	}
-	for _, v := range nt.cfg.Virtuals {
+	for _, v := range nt.run.cfg.Virtuals {
 		if all || seen[v.Service.ServiceKey] {
-			send(nt.virtualNotice(v))
+			send(nt.virtualNotice(f, v))
 		}
 	}
 	if len(changes) > 0 {
 		nt.mailer.Enqueue(changes...)
 	}
+	return events
+}
+
+func serviceEvent(n stateChange, s serviceSummary) event.Event {
+	e := event.Event{
+		Pair: table.Pair{Service: n.virtual.Service.ServiceKey},
+		Kind: event.Virtual, Level: slog.LevelWarn, Before: upWord(!n.up), After: upWord(n.up), Cause: n.reason,
+	}
+	switch {
+	case n.up:
+		e.Level, e.Text = slog.LevelInfo, n.virtual.Name+" is up again: "+s.serving
+	case s.fallback != "":
+		e.After, e.Text = status.StateFallback, fmt.Sprintf("%s is served by its fallback %s: %s", n.virtual.Name, s.fallback, n.reason)
+	default:
+		e.Text = n.virtual.Name + " has no active real server: " + n.reason
+	}
+	e.Message = "virtual service is " + e.After
+	return e
 }
 
 // phase returns the director's phase for a notification. known means that the
@@ -134,7 +174,7 @@ func (nt *notifier) phase(known bool) config.Phase {
 	switch {
 	case known:
 		return config.Running
-	case nt.config.Reloads["ok"] > 0:
+	case nt.reloaded:
 		return config.Reloading
 	}
 	return config.Starting
@@ -143,28 +183,28 @@ func (nt *notifier) phase(known bool) config.Phase {
 // realNotice returns the change of a real server's verdict since the last
 // notification, if there is one. A first verdict is reported only if it is
 // down.
-func (nt *notifier) realNotice(pair table.Pair) (stateChange, bool) {
-	now, id := nt.verdicts[pair], nt.watches[pair]
+func (nt *notifier) realNotice(f findings, pair table.Pair) (stateChange, bool) {
+	now, id := f.verdicts[pair], nt.run.watches[pair]
 	before, known := nt.sentReals[id]
 	if now == checker.Unknown || now == before {
 		return stateChange{}, false
 	}
 	nt.sentReals[id] = now
-	status, _ := nt.opts.Checks.Status(id)
+	status, _ := f.check(id)
 	n := stateChange{
-		virtual: nt.virtuals[pair.Service], real: pair.Real, up: now == checker.Up, phase: nt.phase(known),
+		virtual: nt.run.virtuals[pair.Service], real: pair.Real, up: now == checker.Up, phase: nt.phase(known),
 		reason: status.Last.Reason, since: status.Since,
 	}
 	return n, known || !n.up
 }
 
 // virtualNotice is like realNotice for a virtual service.
-func (nt *notifier) virtualNotice(v config.Virtual) (stateChange, bool) {
+func (nt *notifier) virtualNotice(f findings, v config.Virtual) (stateChange, bool) {
 	key := v.Service.ServiceKey
-	if _, ok := nt.want.State[key]; !ok || nt.want.Waiting[key] {
+	if _, ok := f.want.State[key]; !ok || f.want.Waiting[key] {
 		return stateChange{}, false
 	}
-	up := nt.isServed(v)
+	up := f.want.serves(v)
 	before, known := nt.sentVirtuals[key]
 	if known && up == before {
 		return stateChange{}, false
@@ -172,20 +212,20 @@ func (nt *notifier) virtualNotice(v config.Virtual) (stateChange, bool) {
 	nt.sentVirtuals[key] = up
 	n := stateChange{virtual: v, up: up, phase: nt.phase(known), reason: "a real server is active", since: time.Now()}
 	if !up {
-		n.reason = nt.outageReason(v)
+		n.reason = outageReason(f, v)
 	}
 	return n, known || !up
 }
 
-func (nt *notifier) outageReason(v config.Virtual) string {
+func outageReason(f findings, v config.Virtual) string {
 	held := 0
 	for _, r := range v.Reals {
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-		if nt.verdicts[pair] == checker.Up && nt.overrides.Effects()[pair] != 0 {
+		if f.verdicts[pair] == checker.Up && f.effects[pair] != 0 {
 			held++
 		}
 	}
-	switch d := nt.want.Decisions[v.Service.ServiceKey]; {
+	switch d := f.want.Decisions[v.Service.ServiceKey]; {
 	case len(v.Reals) == 0:
 		return "it has no real server"
 	case held > 0:
@@ -203,12 +243,12 @@ type serviceSummary struct {
 	fallback string // address of the fallback if it serves
 }
 
-func (nt *notifier) summary(v config.Virtual) serviceSummary {
+func summary(f findings, v config.Virtual) serviceSummary {
 	s := serviceSummary{all: len(v.Reals)}
-	entry := nt.want.State[v.Service.ServiceKey]
+	entry := f.want.State[v.Service.ServiceKey]
 	var names []string
 	for _, r := range v.Reals {
-		if nt.verdicts[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}] == checker.Up {
+		if f.verdicts[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}] == checker.Up {
 			s.up++
 		}
 		if entry.Reals[r.Addr].Weight > 0 {
@@ -229,7 +269,7 @@ func (nt *notifier) summary(v config.Virtual) serviceSummary {
 	default:
 		s.serving += config.JoinNames(names) + " serve"
 	}
-	if open := nt.want.Decisions[v.Service.ServiceKey].FailOpen; open != "" {
+	if open := f.want.Decisions[v.Service.ServiceKey].FailOpen; open != "" {
 		s.serving += "; " + open
 	}
 	return s
@@ -252,13 +292,13 @@ func (nt *notifier) hookCall(n stateChange, s serviceSummary) notify.HookRun {
 		call.Event, call.Object = "real_"+call.State, table.Pair{Service: key, Real: n.real}.String()
 	}
 	command := map[string]string{"real_up": h.RealUp, "real_down": h.RealDown, "virtual_up": h.VirtualUp, "virtual_down": h.VirtualDown}[call.Event]
-	call.Program = notify.HookProgram(nt.cfg, command, nt.cfg.Hooks.RetryPolicy)
+	call.Program = notify.HookProgram(nt.run.cfg, command, nt.run.cfg.Hooks.RetryPolicy)
 	call.Env = []string{
 		"IPVSD_STATE=" + call.State, "IPVSD_PHASE=" + string(n.phase), "IPVSD_REASON=" + n.reason,
 		"IPVSD_VIRTUAL=" + n.virtual.Name, "IPVSD_VIRTUAL_ADDRESS=" + address, "IPVSD_PROTOCOL=" + key.Protocol.String(),
 		"IPVSD_REAL=" + real, "IPVSD_UP=" + strconv.Itoa(s.up), "IPVSD_ALL=" + strconv.Itoa(s.all),
 		"IPVSD_FALLBACK=" + s.fallback, "IPVSD_COMMENT=" + n.virtual.Comment,
-		"IPVSD_NAME=" + nt.name(), "IPVSD_ACTIVE=" + active,
+		"IPVSD_NAME=" + nt.run.directorName(), "IPVSD_ACTIVE=" + active,
 	}
 	return call
 }
@@ -267,20 +307,21 @@ func (nt *notifier) mail(n stateChange, state notify.State, serving string) noti
 	return notify.Change{
 		To: nt.mailTo(n.virtual), Service: n.virtual.Service.ServiceKey, Name: n.virtual.Name, Comment: n.virtual.Comment,
 		Real: n.real, State: state, Reason: n.reason, Since: n.since, Serving: serving,
-		Muted: !slices.Contains(nt.cfg.Email.Only, n.phase),
+		Muted: !slices.Contains(nt.run.cfg.Email.Only, n.phase),
 	}
 }
 
 func (nt *notifier) notifyReload() {
+	nt.reloaded = true
 	nt.hooks.Enqueue(notify.HookRun{
-		Event: "reload", Object: "file", State: nt.cfg.Hash,
-		Program: notify.HookProgram(nt.cfg, nt.cfg.Hooks.Reload, nt.cfg.Hooks.RetryPolicy),
-		Env:     []string{"IPVSD_FILE=" + nt.cfg.File, "IPVSD_HASH=" + nt.cfg.Hash, "IPVSD_NAME=" + nt.name()},
+		Event: "reload", Object: "file", State: nt.run.cfg.Hash,
+		Program: notify.HookProgram(nt.run.cfg, nt.run.cfg.Hooks.Reload, nt.run.cfg.Hooks.RetryPolicy),
+		Env:     []string{"IPVSD_FILE=" + nt.run.cfg.File, "IPVSD_HASH=" + nt.run.cfg.Hash, "IPVSD_NAME=" + nt.run.directorName()},
 	})
 }
 
 func (nt *notifier) notifyCleanStop() {
-	for _, v := range nt.cfg.Virtuals {
+	for _, v := range nt.run.cfg.Virtuals {
 		n := stateChange{virtual: v, phase: config.Stopping, reason: "ipvsd was stopped, and [director] clean_stop = true", since: time.Now()}
 		nt.mailer.Enqueue(nt.mail(n, notify.Removed, ""))
 	}

@@ -29,7 +29,7 @@ func (d *Director) Withdraw(ctx context.Context, q override.DirectorRequest) ove
 		return a
 	}
 	err := d.do(ctx, func(l *loop) {
-		l.overrides.Add(override.Request{Wish: q.Wish, By: q.By, Reason: q.Reason}, override.Key{Director: a.Director}, l.name())
+		l.overrides.Add(override.Request{Wish: q.Wish, By: q.By, Reason: q.Reason}, override.Key{Director: a.Director}, l.run.directorName())
 	}, func(l *loop) {
 		if err := l.overrides.SaveError(); err != "" {
 			a.Warnings = append(a.Warnings, "not saved, a restart would lose it: "+err)
@@ -104,10 +104,10 @@ func withdrawalWarnings(c *cluster.Status, name string, wish override.Action, wr
 	return out
 }
 
-// updateDirectors reads the operators' requests for directors and records the changes.
-func (s *sharing) updateDirectors() {
+// updateDirectors stores the operators' requests for directors and returns the changes.
+func (s *sharing) updateDirectors(directors map[string]override.Override) (events []event.Event) {
 	before := s.directors
-	s.directors = s.overrides.Directors()
+	s.directors = directors
 	for _, name := range slices.Sorted(maps.Keys(s.directors)) {
 		o, old := s.directors[name], before[name]
 		e := event.Event{Kind: event.Operator, Cause: o.Cause(), Attrs: []any{"director", name}}
@@ -121,8 +121,9 @@ func (s *sharing) updateDirectors() {
 		default:
 			continue
 		}
-		s.recorder.add(e)
+		events = append(events, e)
 	}
+	return events
 }
 
 // withdrawalText describes an operator's request that withdraws a director.

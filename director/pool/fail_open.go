@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/ipvsd/ipvsd/checker"
 )
 
@@ -127,6 +125,5 @@ func RefusesConnections(status checker.Status) bool {
 	if len(status.Checks) > 0 {
 		status = status.Checks[checker.Decisive(status.Checks)]
 	}
-	why := status.Last.Reason
-	return !status.Last.OK && (why == unix.ECONNREFUSED.Error() || why == unix.EHOSTUNREACH.Error())
+	return !status.Last.OK && status.Last.Refused
 }
