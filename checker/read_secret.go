@@ -36,14 +36,21 @@ func ReadSecret(file string) (string, error) {
 
 // password returns the password of the Spec, or "" if there is none. Each check reads the
 // file again, so that a new password does not need a reload.
-func (s *Spec) password() (string, error) { return secretOf("password file", s.PasswordFile) }
+func (s *Spec) password() (string, error) { return s.Password.or("password file", s.PasswordFile) }
 
 // secret returns the shared secret of the Spec, in the same way as password.
-func (s *Spec) secret() (string, error) { return secretOf("secret file", s.SecretFile) }
+func (s *Spec) secret() (string, error) { return s.Secret.or("secret file", s.SecretFile) }
 
-func secretOf(what, file string) (string, error) {
-	if file == "" {
-		return "", nil
+// Secret is a password in memory. It is never printed.
+type Secret string
+
+func (Secret) String() string   { return "…" }
+func (Secret) GoString() string { return "…" }
+
+// or returns the secret, or else that in the file.
+func (s Secret) or(what, file string) (string, error) {
+	if s != "" || file == "" {
+		return string(s), nil
 	}
 	text, err := ReadSecret(file)
 	if err != nil {

@@ -113,6 +113,9 @@ type Spec struct {
 	PasswordFile string
 	SecretFile   string
 
+	// The secrets themselves, if their file is an ldirectord.cf. It isn't read then.
+	Password, Secret Secret `json:"-"`
+
 	// Used by http, https and http_proxy.
 	Method      string // GET, HEAD, POST, …
 	VirtualHost string // Host header; "": address of the target
@@ -128,6 +131,7 @@ type Spec struct {
 	ServerName string // name for SNI and certificate verification; "": VirtualHost, or else the target's address
 	CAFile     string // PEM file with CA certificates; "": the system's CA certificates
 	Insecure   bool   // do not verify the certificate
+	AnyName    bool   `json:",omitempty"` // verify who signed the certificate, but not its name, as ldirectord does
 	MinTLS     uint16 // minimum TLS version, one of tls.VersionTLS…; 0: Go's default
 	ClientCert string // PEM file with the client certificate; ClientKey is the file with its key
 	ClientKey  string

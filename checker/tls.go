@@ -48,7 +48,7 @@ func (v *problems) tls(s Spec) {
 // does not resume sessions, because a resumed handshake contains no certificate, and an
 // expired one would not be noticed.
 func newTLSClient(spec *Spec, env *env) *tlsClient {
-	return &tlsClient{
+	c := &tlsClient{
 		spec:  spec,
 		files: &env.files,
 		config: &tls.Config{
@@ -59,6 +59,22 @@ func newTLSClient(spec *Spec, env *env) *tlsClient {
 			CurvePreferences:   []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521},
 		},
 	}
+	if spec.AnyName && !c.config.InsecureSkipVerify {
+		c.config.InsecureSkipVerify, c.config.VerifyConnection = true, verifyChain
+	}
+	return c
+}
+
+// verifyChain verifies a certificate with the system's authorities, whichever name it has.
+func verifyChain(state tls.ConnectionState) error {
+	sent := x509.NewCertPool()
+	for _, cert := range state.PeerCertificates[1:] {
+		sent.AddCert(cert)
+	}
+	if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Intermediates: sent}); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+	}
+	return nil
 }
 
 // serverName returns the name to verify. It is also sent as SNI, unless it is an IP

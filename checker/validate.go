@@ -218,6 +218,9 @@ func (v *problems) absolute(field, path string) {
 // machine when it is called.
 func (s Spec) ValidateFiles() []Problem {
 	var v problems
+	if s.Password+s.Secret != "" {
+		s.PasswordFile, s.SecretFile = "", ""
+	}
 	program, _, _ := strings.Cut(s.Command, "\x00")
 	for _, f := range []struct {
 		key, path string

@@ -88,6 +88,7 @@ func (e *env) prepareProbe(cfg *config.Config, virtual string) error {
 			s := c.Spec
 			specs[checker.Spec{
 				Command: s.Command, PasswordFile: s.PasswordFile, SecretFile: s.SecretFile, ClientCert: s.ClientCert, ClientKey: s.ClientKey,
+				Password: s.Password, Secret: s.Secret,
 			}] = true
 		}
 	}

@@ -364,6 +364,8 @@ func checkValue(c *checker.Spec, f checker.Field) string {
 		return strconv.Quote(path) + "\x00" + query
 	case "send", "headers":
 		return "\x00" + strconv.Quote(f.Value(c).String())
+	case "password_file", "secret_file":
+		return strconv.Quote(f.Value(c).String()) + "\x00" + string(c.Password+c.Secret)
 	case "status":
 		if c.Status == "" && (c.Type == checker.HTTP || c.Type == checker.HTTPS) {
 			return `"200-299"`
