@@ -22,6 +22,7 @@
 //   - collect_errors.go: the order of all errors, and numbers out of range; positions.go: the lines of the keys
 //   - load.go: a file that is missing, too large or not UTF-8; whether the cluster key and maintenance_dir exist;
 //     include.go: which files are included; config.go: the file's usual path
+//   - converted.go: an ldirectord.cf as the file
 //   - diff.go: what a reload changes, in words, without secrets; unchanged_virtuals.go: what it doesn't read again;
 //     find_by_name.go: how a command may name a server
 //   - reals_changed_at_runtime.go: which settings real servers from `ipvsd real` and from discovery get
@@ -73,6 +74,8 @@ type Config struct {
 	VIPs     []VIP     `toml:"vip"`
 	Virtuals []Virtual // in the order of the file
 
+	Ldirectord *Ldirectord // nil: File is ipvsd's own, not an ldirectord.cf
+
 	// Note is a recommendation that "ipvsd config check" prints, or nil. The file
 	// is fine without it.
 	Note *Problem
@@ -83,6 +86,11 @@ type Config struct {
 	CheckServices table.State
 
 	file *Config // without the changes of WithReals; nil: there are none
+}
+
+// StaysAtStop reports whether a virtual service is an exception to CleanStop.
+func (c *Config) StaysAtStop(key table.ServiceKey) bool {
+	return c.Ldirectord != nil && c.Ldirectord.Stays[key]
 }
 
 // HTTP is the section [http].
