@@ -25,19 +25,19 @@ type view struct {
 	kernel  status.Kernel
 	refused []config.Refusal // the discovered real servers that can't be used
 
-	causes      map[table.Pair]override.Cause                  // the overrides in effect
-	directors   map[string]override.Override                   // operators' requests, by director
-	decisions   map[table.ServiceKey]pool.Decision             // see DesiredState.Decisions
-	colocated   map[table.ServiceKey]map[netip.AddrPort]string // why weights in the kernel differ from the desired ones, see colocation
-	downHere    map[table.Pair]downHere                        // real servers that only this director sees down
-	otherTables differing                                      // directors whose kernels have other hash tables
-	otherReals  differing                                      // directors that discovered other real servers
+	causes      map[table.Pair]override.Cause      // the overrides in effect
+	directors   map[string]override.Override       // operators' requests, by director
+	decisions   map[table.ServiceKey]pool.Decision // see DesiredState.Decisions
+	adjusted    adjustments
+	downHere    map[table.Pair]downHere // real servers that only this director sees down
+	otherTables differing               // directors whose kernels have other hash tables
+	otherReals  differing               // directors that discovered other real servers
 }
 
 func (l *loop) publish() {
 	v := view{
 		running: l.run, config: l.configStatus, kernel: l.kernelStatus, refused: l.refused,
-		causes: l.overrides.Causes(), directors: l.sharing.directors, colocated: maps.Clone(l.reconciler.colocated),
+		causes: l.overrides.Causes(), directors: l.sharing.directors, adjusted: maps.Clone(l.reconciler.adjusted),
 		decisions: maps.Clone(l.weights.want.Decisions), downHere: maps.Clone(l.weights.downHere),
 		otherTables: l.weights.otherTables, otherReals: l.weights.otherReals,
 	}
@@ -154,7 +154,7 @@ func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Ha
 			rs.WeightReason, rs.Passing, rs.Damped = a.Why, a.Passing, a.Damped
 			setTime(&rs.WeightUntil, a.Until)
 		}
-		if why, ok := snapshot.colocated[key][r.Addr]; ok {
+		if why, ok := snapshot.adjusted[key][r.Addr]; ok {
 			rs.WeightReason, rs.Passing = why, true
 		}
 		if d, ok := snapshot.downHere[pair]; ok {

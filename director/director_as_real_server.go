@@ -113,13 +113,7 @@ func withhold(e table.Entry, reason string, selected func(netip.AddrPort) bool) 
 	if !served || len(why) == 0 {
 		return e, nil
 	}
-	e.Reals = maps.Clone(e.Reals)
-	for a := range why {
-		r := e.Reals[a]
-		r.Weight = 0
-		e.Reals[a] = r
-	}
-	return e, why
+	return withoutWeight(e, why), why
 }
 
 // group returns the group with the address of a virtual service. A firewall mark
@@ -164,23 +158,4 @@ func (rc *reconciler) dependsOnRole(cfg *config.Config, roles []cluster.GroupRol
 	before := rc.colocation
 	now := newColocation(roles, before.own)
 	return slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return before.concerns(v) || now.concerns(v) })
-}
-
-// colocate adjusts the weights in want if directors are also real servers. It
-// updates the reasons.
-func (rc *reconciler) colocate(t target, want table.State) {
-	rc.colocation.overrides = t.overrides
-	for key, e := range want {
-		v, ok := t.run.virtuals[key]
-		if !ok {
-			continue
-		}
-		adjusted, why := rc.colocation.adjust(v, e)
-		want[key] = adjusted
-		if len(why) > 0 {
-			rc.colocated[key] = why
-		} else {
-			delete(rc.colocated, key)
-		}
-	}
 }

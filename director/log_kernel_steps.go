@@ -81,7 +81,7 @@ func (rec *recorder) stepReason(f findings, a applied, s table.Step) string {
 	if c, ok := f.causes[pair]; ok {
 		return c.String()
 	}
-	if why, ok := f.colocated[pair.Service][pair.Real]; ok {
+	if why, ok := f.adjusted[pair.Service][pair.Real]; ok {
 		return why
 	}
 	if id, ok := rec.run.watches[pair]; ok {

@@ -41,6 +41,7 @@ type loop struct {
 
 	overrides  *override.Manager
 	weights    *weights
+	zeros      *manualZeros
 	reconciler *reconciler
 	recorder   *recorder
 	notifier   *notifier
@@ -57,6 +58,7 @@ func newLoop(d *Director) *loop {
 
 		overrides:  d.overrides,
 		weights:    newWeights(d.opts.Checks),
+		zeros:      &manualZeros{enabled: d.opts.KeepZeroWeights, kept: map[table.ServiceKey]map[netip.AddrPort]bool{}},
 		reconciler: newReconciler(d.opts.Kernel, d.opts.SNAT, d.opts.SysctlRoot, d.opts.Log),
 		recorder:   newRecorder(d.opts.Log, d.opts.Journal),
 		notifier:   newNotifier(d.hooks, d.mailer, d.isResponsible, d.opts.Version),
@@ -82,19 +84,19 @@ func (l *loop) use(run running) {
 // findings are what the loop has found out and decided so far. They are the input of the parts that
 // report, which only read them.
 type findings struct {
-	verdicts  Verdicts
-	percents  percents
-	want      DesiredState
-	effects   override.Effects
-	causes    map[table.Pair]override.Cause
-	colocated map[table.ServiceKey]map[netip.AddrPort]string
-	check     func(checker.ID) (checker.Status, bool)
+	verdicts Verdicts
+	percents percents
+	want     DesiredState
+	effects  override.Effects
+	causes   map[table.Pair]override.Cause
+	adjusted adjustments
+	check    func(checker.ID) (checker.Status, bool)
 }
 
 func (l *loop) findings() findings {
 	return findings{
 		verdicts: l.weights.verdicts, percents: l.weights.percents, want: l.weights.want,
-		effects: l.overrides.Effects(), causes: l.overrides.Causes(), colocated: l.reconciler.colocated, check: l.opts.Checks.Status,
+		effects: l.overrides.Effects(), causes: l.overrides.Causes(), adjusted: l.reconciler.adjusted, check: l.opts.Checks.Status,
 	}
 }
 
@@ -146,6 +148,7 @@ func (l *loop) adopt(have table.Have, before running) {
 // discovered real servers.
 func (l *loop) applyReload(file *config.Config, why string) {
 	l.recorder.recordReload(file, why)
+	l.endManualZeros("the file was reloaded", func(table.Pair) bool { return true })
 	l.opts.Discovery.Set(file) // gives new sources their first list
 	cfg, refused := l.opts.Discovery.Lists().Merge(file)
 	l.refused = refused
@@ -173,6 +176,7 @@ func (l *loop) replaceConfig(cfg *config.Config) {
 			if l.run.watches[pair] == "" {
 				l.weights.forget(pair)
 				l.notifier.forget(id)
+				l.recorder.add(l.zeros.end(before, "it left the configuration", pair)...)
 			}
 		}
 		have, err := l.opts.Kernel.Read(context.Background())
@@ -194,6 +198,7 @@ func (l *loop) round(ctx context.Context, full bool) (err error) {
 	before := l.weights.updateVerdicts(l.run, states)
 	news := slices.SortedFunc(maps.Keys(before), table.Pair.Compare)
 	l.recorder.recordVerdicts(l.findings(), news, before)
+	l.recorder.add(l.zeros.end(l.run, "it has a new verdict", news...)...)
 	news = append(news, l.weights.updatePercents(l.run)...)
 
 	l.health.Publish(l.run.cfg, states, len(news) > 0)
@@ -238,8 +243,9 @@ func (l *loop) programAll(ctx context.Context) error {
 			own, _ := l.opts.OwnAddresses() // none before the network is up
 			l.reconciler.setRoles(l.opts.Cluster.Roles(), own)
 		}
+		l.findManualZeros(have.State)
 		var a applied
-		a, err = l.reconciler.reconcileAll(ctx, target{l.run, want, l.overrides.Effects()}, have)
+		a, err = l.reconciler.reconcileAll(ctx, l.target(want), have)
 		l.recordApplied(a, have)
 	}
 	l.health.SetHashTables(l.reconciler.hashTables)
@@ -271,14 +277,19 @@ func (l *loop) programServices(ctx context.Context, reals []table.Pair) error {
 	}
 	have, err := l.reconciler.readServices(ctx, want.State)
 	if err == nil {
+		l.findManualZeros(have.State)
 		var a applied
-		a, err = l.reconciler.reconcileServices(ctx, target{l.run, want, l.overrides.Effects()}, have)
+		a, err = l.reconciler.reconcileServices(ctx, l.target(want), have)
 		l.recordApplied(a, have)
 	}
 	if err != nil && !endsLoop(ctx, err) {
 		l.setKernelError(err)
 	}
 	return err
+}
+
+func (l *loop) target(want DesiredState) target {
+	return target{l.run, want, l.overrides.Effects(), l.zeros.kept}
 }
 
 // endsLoop reports whether no further round follows one that ended with err.

@@ -18,6 +18,9 @@ func (d *Director) Override(ctx context.Context, w override.Request) override.Re
 		if err == nil && (w.Wish != override.Drain || slices.ContainsFunc(pairs, isIn)) { // a drain would put real servers that are out back into the table
 			l.overrides.Add(w, key, l.run.directorName())
 		}
+		if w.Wish == override.Enable {
+			l.endManualZeros("ipvsd enable", func(p table.Pair) bool { return slices.Contains(pairs, p) })
+		}
 		return pairs, err
 	})
 }

@@ -32,8 +32,8 @@ type reconciler struct {
 	foreign    int                      // number of virtual services of other programs, as of the last full round
 	hashTables uint64                   // as of the last full round; see table.SumHashed
 
-	colocation colocation                                     // as of the last full round; a change of the groups causes one
-	colocated  map[table.ServiceKey]map[netip.AddrPort]string // why weights in the kernel differ from the desired ones
+	colocation colocation // as of the last full round; a change of the groups causes one
+	adjusted   adjustments
 
 	snat    []snat.Rule // as last applied
 	hasSNAT bool        // the kernel may have rules of ours
@@ -43,7 +43,7 @@ func newReconciler(kernel table.Kernel, setSNAT func([]snat.Rule) (bool, error),
 	return &reconciler{
 		kernel: kernel, setSNAT: setSNAT, sysctlRoot: sysctlRoot, log: log, hasSNAT: snat.MayExist(sysctlRoot),
 		programmed: table.State{}, hashed: table.State{}, leaving: map[table.Pair]time.Time{},
-		colocated: map[table.ServiceKey]map[netip.AddrPort]string{},
+		adjusted: adjustments{},
 	}
 }
 
@@ -52,6 +52,7 @@ type target struct {
 	run       running
 	want      DesiredState
 	overrides override.Effects
+	zeros     map[table.ServiceKey]map[netip.AddrPort]bool // see manualZeros
 }
 
 // applied is what the reconciler has found and done.
@@ -64,7 +65,7 @@ type applied struct {
 
 // reconcileAll changes the whole table, which is have.
 func (rc *reconciler) reconcileAll(ctx context.Context, t target, have table.Have) (applied, error) {
-	clear(rc.colocated)
+	clear(rc.adjusted)
 	want, retained := rc.prepare(t, have)
 	maps.DeleteFunc(rc.leaving, func(p table.Pair, _ time.Time) bool { return !retained[p] })
 	rc.foreign = 0
@@ -103,7 +104,7 @@ func (rc *reconciler) prepare(t target, have table.Have) (table.State, map[table
 	rc.saveOwned(owned)
 	want, retained := Retain(t.want, have, rc.owned.has, func(p table.Pair) bool { return rc.mayDrain(t.run, p) })
 	rc.retained = len(retained)
-	rc.colocate(t, want)
+	rc.adjust(t, want)
 	return want, retained
 }
 
@@ -128,6 +129,16 @@ func (rc *reconciler) apply(ctx context.Context, cfg *config.Config, before, hav
 		return a, fmt.Errorf("%s of %d failed: %s", table.Count(len(failed), "step"), len(steps), failureText(failed))
 	}
 	return a, nil
+}
+
+// accept takes a weight that another program has set as programmed, so that it is no drift.
+func (rc *reconciler) accept(p table.Pair, weight uint32) {
+	e := rc.programmed[p.Service]
+	if real, ok := e.Reals[p.Real]; ok {
+		real.Weight, e.Reals = weight, maps.Clone(e.Reals)
+		e.Reals[p.Real] = real
+		rc.programmed[p.Service] = e
+	}
 }
 
 // removeAll deletes our virtual services from the kernel.
