@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -29,8 +30,13 @@ can change the file, root gives up its rights for those of that user.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f := readConfig(file)
-			load := config.ParseText
-			if !other {
+			var load loader
+			switch {
+			case f.isLdirectord(): // whose programs run with the rights of the caller
+				load = ldirectord.Loader{OtherMachine: other}.LoadText
+			case other:
+				load = config.ParseText
+			default:
 				load = f.rights(directorRights(cmd.Context())).LoadText
 			}
 			cfg, err := e.load(f, load)
@@ -68,8 +74,8 @@ can change the file, root gives up its rights for those of that user.`,
 }
 
 func fileFlag(c *cobra.Command, file *string) {
-	c.Flags().StringVarP(file, "config", "c", config.DefaultFile, "the configuration file")
-	_ = c.MarkFlagFilename("config", "toml") // fails only if the flag does not exist
+	c.Flags().StringVarP(file, "config", "c", config.DefaultFile, "the configuration file: ipvsd's own, or ldirectord's FILE.cf")
+	_ = c.MarkFlagFilename("config", "toml", "cf") // fails only if the flag does not exist
 }
 
 // configFile is a configuration file that was read. Nothing has been done with it yet.
@@ -116,7 +122,24 @@ func (f configFile) load(validate loader) (*config.Config, []config.Warning, err
 }
 
 // here validates a file for this machine.
-func (f configFile) here() loader { return f.rights(config.Rights{}).LoadText }
+func (f configFile) here() loader {
+	if f.isLdirectord() {
+		return ldirectord.Loader{}.LoadText
+	}
+	return f.rights(config.Rights{}).LoadText
+}
+
+func (f configFile) isLdirectord() bool { return ldirectord.IsFile(f.path, f.text) }
+
+// directorLoader returns the function with which a director reads its file at the start, and the one
+// for reloads, which is nil for ipvsd's own format.
+func directorLoader(path string) (first, again func(string) (*config.Config, []config.Warning, error)) {
+	f, _ := host.ReadFile(path, host.ReadOptions{Limit: 1 << 20, Head: true}) // the loader reports errors
+	if ldirectord.IsFile(path, f.Data) {
+		return ldirectord.Loader{}.Load, ldirectord.Loader{}.Load
+	}
+	return config.Load, nil
+}
 
 // load is like f.load, and reports as report does.
 func (e *env) load(f configFile, validate loader) (*config.Config, error) {

@@ -2,11 +2,9 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
 	"os/user"
@@ -14,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -65,7 +62,7 @@ can't be read.`,
 			if err != nil {
 				return err
 			}
-			opts := importOptions(cmd.Context())
+			opts := convert.Lookups(cmd.Context())
 			opts.Directors = directors
 			return e.importFiles(opts, convert.Format(from), secrets, files)
 		},
@@ -238,25 +235,4 @@ func createSecret(path, text string) error {
 		gid, _ = strconv.Atoi(u.Gid)
 	}
 	return host.WriteFileAs(path, []byte(text+"\n"), 0o600, uid, gid)
-}
-
-// importOptions returns options that read files and resolve names on this machine.
-func importOptions(ctx context.Context) convert.Options {
-	return convert.Options{
-		Glob: filepath.Glob,
-		Port: func(name, protocol string) (uint16, bool) {
-			port, err := net.DefaultResolver.LookupPort(ctx, cmp.Or(protocol, "ip"), name)
-			return uint16(port), err == nil
-		},
-		Host: func(name string, v6 bool) (netip.Addr, error) {
-			network := map[bool]string{false: "ip4", true: "ip6"}[v6]
-			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-			defer cancel()
-			list, err := net.DefaultResolver.LookupNetIP(ctx, network, strings.TrimSuffix(name, "."))
-			if err != nil || len(list) == 0 {
-				return netip.Addr{}, fmt.Errorf("resolve %s: %v", name, err)
-			}
-			return list[0].Unmap(), nil
-		},
-	}
 }

@@ -4,6 +4,7 @@
 //     be, and what follows if the old file can't be restored; trial.go: the copies of the file during a trial
 //   - steps_of_apply_all.go: this director's part in `ipvsd apply --all`, and what it refuses (package rollout directs
 //     all)
+//   - ldirectord_file.go: autoreload and callback of an ldirectord.cf
 package reload
 
 import (
@@ -65,6 +66,9 @@ type Options struct {
 	Director Director
 	Prepare  func(context.Context, *config.Config) error // opens what the configuration needs: the kernel's table, the HTTP port
 	Log      *slog.Logger
+
+	Load       func(file string) (*config.Config, []config.Warning, error) // reads File; nil: it has ipvsd's own format
+	NoCallback bool                                                        // never run the callback of an ldirectord.cf
 }
 
 // Director runs the configuration.
@@ -80,7 +84,8 @@ type Reloader struct {
 	o        Options
 	running  *config.Config
 	watch    fileWatch
-	trial    *trial // nil: the running file is confirmed
+	onDisk   fileWatch // of an ldirectord.cf: unlike watch, a reload doesn't reset it
+	trial    *trial    // nil: the running file is confirmed
 	checked  *checkedFile
 	requests chan func(context.Context) // of operators, for the goroutine of Run
 	state    atomic.Pointer[State]
@@ -92,6 +97,9 @@ func New(o Options) *Reloader {
 	r := &Reloader{o: o, running: o.Running, requests: make(chan func(context.Context)), changed: worker.NewSignal()}
 	r.watch.files = func() []string { return append([]string{o.File}, r.running.Included()...) }
 	r.watch.reset()
+	if r.onDisk = r.watch; o.Running.Ldirectord != nil { // it may have changed while its names were resolved
+		r.onDisk.loaded = fileContent(o.File, o.Running.Text, nil)
+	}
 	r.state.Store(&State{File: config.SharedHash(o.Running.Text), Rejected: rejectedHash(o.File)})
 	r.dropChecked()
 	t, err := currentTrial(o.File)
@@ -110,9 +118,11 @@ func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
 	defer signal.Stop(signals)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	callbacks := r.startCallbacks(ctx)
+	defer callbacks.stop()
 	for {
 		look := tick.C
-		if r.trial == nil && r.checked == nil && !r.running.Director.AutoReload {
+		if r.trial == nil && r.checked == nil && !r.running.Director.AutoReload && r.running.Ldirectord == nil {
 			look = nil
 		}
 		select {
@@ -135,7 +145,9 @@ func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
 			if r.checked != nil && time.Since(r.checked.at) > forgetChecked {
 				r.dropChecked()
 			}
-			if r.running.Director.AutoReload && r.watch.settled() {
+			if r.running.Ldirectord != nil {
+				r.watchLdirectord(ctx, callbacks)
+			} else if r.running.Director.AutoReload && r.watch.settled() {
 				_ = r.reload(ctx, "the file changed", false)
 			}
 		}
@@ -157,7 +169,11 @@ func (r *Reloader) reload(ctx context.Context, why string, rollback bool) error 
 // read also refuses a file that needs a restart. Only a rollback may remove everything.
 func (r *Reloader) read(rollback bool) (*config.Config, []config.Warning, error) {
 	r.watch.reset()
-	cfg, warnings, err := config.Reload(r.o.File, r.running)
+	load := r.o.Load
+	if load == nil {
+		load = func(file string) (*config.Config, []config.Warning, error) { return config.Reload(file, r.running) }
+	}
+	cfg, warnings, err := load(r.o.File)
 	for _, w := range warnings {
 		r.o.Log.Warn("reload", "warning", w.String())
 	}
@@ -175,6 +191,9 @@ func (r *Reloader) read(rollback bool) (*config.Config, []config.Warning, error)
 // likely, the file is empty or incomplete by mistake.
 func (r *Reloader) emptied(next *config.Config) error {
 	if len(next.Virtuals)+len(next.VIPs) == 0 && len(r.running.Virtuals)+len(r.running.VIPs) > 0 {
+		if next.Ldirectord != nil {
+			return config.Errors{{File: r.o.File, Text: "the new file has no virtual service; if this is intended, restart the director"}}
+		}
 		return errors.New("the new file has no [[virtual]] and no [[vip]]; if this is intended, restart the director")
 	}
 	return nil
@@ -283,7 +302,7 @@ func (r *Reloader) Apply(ctx context.Context, q Request) (Result, error) {
 func (r *Reloader) Confirm(ctx context.Context, q Request) (Result, error) {
 	return r.do(ctx, func(_ context.Context, a *Result) error {
 		if r.trial == nil {
-			return errors.New("confirm: no file is on trial")
+			return r.noTrial("confirm")
 		}
 		if err := r.endTrial(q.By); err != nil {
 			return err
@@ -297,7 +316,7 @@ func (r *Reloader) Confirm(ctx context.Context, q Request) (Result, error) {
 func (r *Reloader) Rollback(ctx context.Context, q Request) (Result, error) {
 	return r.do(ctx, func(ctx context.Context, a *Result) error {
 		if r.trial == nil {
-			return errors.New("rollback: no file is on trial")
+			return r.noTrial("rollback")
 		}
 		before := r.running
 		if err := r.restore(ctx, "rollback by "+q.By); err != nil {
@@ -312,6 +331,9 @@ func (r *Reloader) Rollback(ctx context.Context, q Request) (Result, error) {
 func (r *Reloader) apply(ctx context.Context, w Request, a *Result) error {
 	if r.trial != nil && w.Confirm > 0 {
 		return fmt.Errorf("apply: %w", r.onTrial())
+	}
+	if r.running.Ldirectord != nil && w.Confirm > 0 {
+		return r.noTrial("apply --confirm")
 	}
 	why := "apply by " + w.By
 	cfg, warnings, err := r.read(false)
@@ -355,6 +377,15 @@ func (r *Reloader) apply(ctx context.Context, w Request, a *Result) error {
 	return nil
 }
 
+// noTrial is the error for a command that needs a trial.
+func (r *Reloader) noTrial(command string) error {
+	if r.running.Ldirectord != nil {
+		return fmt.Errorf("%s: %s is ldirectord's file, which ipvsd never writes, so it can't be on trial; edit it, and run \"ipvsd apply\"",
+			command, r.o.File)
+	}
+	return errors.New(command + ": no file is on trial")
+}
+
 // onTrial is the error for a change during a trial.
 func (r *Reloader) onTrial() error {
 	return fmt.Errorf("%s is already on trial until %s; run \"ipvsd confirm\" or \"ipvsd rollback\" first", r.o.File, r.trial.Deadline.Local().Format(time.TimeOnly))
@@ -388,21 +419,26 @@ func (w *fileWatch) settled() bool {
 
 func (w *fileWatch) reset() { w.loaded = w.content() }
 
-// content returns the name and hash of each file. It reads them only if a size or time differs.
+// content returns the name and hash of each file. It reads them only if an inode, a size or a time differs.
 func (w *fileWatch) content() string {
 	files := w.files()
 	var stat, hashes strings.Builder
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil {
-			fmt.Fprintln(&stat, file, info.Size(), info.ModTime().UnixNano())
+			s, _ := info.Sys().(*syscall.Stat_t)
+			fmt.Fprintln(&stat, file, s.Dev, s.Ino, s.Size, s.Mtim, s.Ctim)
 		}
 	}
 	if stat.String() != w.stat {
 		for _, file := range files {
 			f, err := host.ReadFile(file, host.ReadOptions{Limit: config.MaxFile})
-			fmt.Fprintf(&hashes, "%s %x %v\n", file, sha256.Sum256(f.Data), err)
+			hashes.WriteString(fileContent(file, f.Data, err))
 		}
 		w.stat, w.hashes = stat.String(), hashes.String()
 	}
 	return w.hashes
+}
+
+func fileContent(file string, text []byte, err error) string {
+	return fmt.Sprintf("%s %x %v\n", file, sha256.Sum256(text), err)
 }

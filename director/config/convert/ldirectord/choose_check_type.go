@@ -3,6 +3,7 @@ package ldirectord
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,8 @@ type checkChoice struct {
 	interval time.Duration
 	timeout  time.Duration
 	fall     int64
+
+	servers map[netip.AddrPort]real // by their address in the kernel's table
 }
 
 // takes lists the directives that each type uses. ldirectord ignores the others
@@ -80,7 +83,7 @@ func (pl *checkChoice) connect() {
 	pl.kind = checker.Connect
 	if pl.v.protocol == "udp" {
 		pl.kind, pl.why = checker.Ping, "udp has no connections"
-		pl.remark(pl.v.own("checktype").line, "checktype: with protocol=udp ldirectord pings instead of connecting; so does the output")
+		pl.remark(pl.v.own("checktype").line, "|checktype: with protocol=udp ldirectord pings instead of connecting; so does the output")
 	}
 }
 
@@ -98,7 +101,7 @@ func (pl *checkChoice) unchecked() {
 	v, line := pl.v, pl.v.line
 	if pl.ratio > 0 && v.protocol == "tcp" {
 		pl.kind, pl.ratio = checker.Connect, 0
-		pl.remark(v.own("checktype").line, "checktype: no service is known for a negotiate check, so ldirectord only connects; so does the output")
+		pl.remark(v.own("checktype").line, "checktype: no service is known for a negotiate check, so ldirectord only connects|; so does the output")
 		return
 	}
 	why := "it knows no service of port " + v.port
@@ -108,7 +111,7 @@ func (pl *checkChoice) unchecked() {
 		why = "a firewall mark without a service"
 	}
 	pl.kind, pl.ratio, pl.why = checker.On, 0, "never checked by ldirectord: "+why
-	pl.remark(line, "ldirectord never checks these servers (%s), so they always count as up; so does the output, with type = \"on\". Better give [virtual.check] a type, such as \"connect\", and a port if there is none", why)
+	pl.remark(line, "ldirectord never checks these servers (%s), so they always count as up|; so does the output, with type = \"on\". Better give [virtual.check] a type, such as \"connect\", and a port if there is none|; better write checktype=connect, or a service", why)
 }
 
 // neverPasses detects checks that can never succeed. With ldirectord such a
@@ -141,7 +144,7 @@ func (pl *checkChoice) neverPasses() {
 
 func (pl *checkChoice) setOff(why string) {
 	pl.kind, pl.why, pl.ratio = checker.Off, why, 0
-	pl.noteDropped(pl.v.line, "%s, so the servers are always down. The output has type = \"off\"; write the type and what is missing in [virtual.check]", why)
+	pl.cannotRun(pl.v.line, "%s, so the servers are always down|. The output has type = \"off\"; write the type and what is missing in [virtual.check]|; add it", why)
 }
 
 // differsFromLdirectord handles checks that work differently in ipvsd.
@@ -150,10 +153,12 @@ func (pl *checkChoice) differsFromLdirectord() {
 	case checker.HTTPProxy:
 		if request == nil || !strings.HasPrefix(strings.TrimPrefix(request.text, "/"), "http://") {
 			pl.kind, pl.ratio, pl.why = checker.Connect, 0, "request has no http:// URL to fetch through the proxy"
-			pl.noteDropped(pl.v.line, `ldirectord requests the proxy's own address; ipvsd needs a whole URL. The output only connects: write type = "http_proxy" and request = "http://…" there`)
+			pl.cannotRun(pl.v.line, `|ldirectord requests the proxy's own address; ipvsd needs a whole URL. The output only connects: write type = "http_proxy" and request = "http://…" there`+
+				`|the check of http_proxy needs a whole URL to fetch through the proxy; write request="http://…"`)
 		}
 	case checker.Oracle:
-		pl.noteDropped(pl.v.line, "ldirectord logs in to Oracle and runs a query; ipvsd only checks that the listener knows the service")
+		pl.cannotRun(pl.v.line, "ldirectord logs in to Oracle and runs a query; ipvsd only checks that the listener knows the service"+
+			"||; write checktype=external with a program that logs in, or checktype=connect")
 	}
 }
 

@@ -1,6 +1,9 @@
 package ldirectord
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // reading is the result of parsing a value.
 type reading struct {
@@ -9,7 +12,9 @@ type reading struct {
 	bad  bool // the value is unusable
 
 	refused bool   // ldirectord rejects the line
-	misread string // how ldirectord silently misreads the value, and what the output has instead
+	misread string // how ldirectord silently misreads the value
+	instead string // what the output of an import has then
+	theirs  string // the value for ldirectord, if text is another one
 }
 
 // where says where a directive may occur.
@@ -113,16 +118,34 @@ func (p *parsed) read(i *item, v *virtual) {
 	}
 	switch {
 	case i.bad && i.refused:
-		p.noteDropped(i.line, "%s: ldirectord rejects %s; it was left out", i.name, value)
+		p.noteDropped(i.line, "%s: ldirectord rejects %s|; it was left out", i.name, value)
 	case i.bad:
-		p.noteDropped(i.line, "%s: %s has no effect; it was left out", i.name, value)
+		p.noteDropped(i.line, "%s: %s has no effect|; it was left out", i.name, value)
 	case i.refused && i.name == "service" && i.text == unknownService:
-		p.noteDropped(i.line, "service: ldirectord rejects %s, which is none of its services; the output only connects to the real servers", value)
+		p.noteDropped(i.line, "service: ldirectord rejects %s, which is none of its services|; the output only connects to the real servers", value)
 	case i.refused:
-		p.remark(i.line, "%s: ldirectord rejects the form of this value: quotes, spaces, capitals or a comment; it was read as %s", i.name, text)
+		p.remark(i.line, "%s: ldirectord rejects the form of this value: quotes, spaces, capitals or a comment|; it was read as %s|; %s", i.name, text, s.cure(i))
 	case i.misread != "":
-		p.remark(i.line, "%s: %s", i.name, i.misread)
+		p.remark(i.line, "%s: %s|%s", i.name, i.misread, i.instead)
 	}
+	if p.loading && i.theirs != "" {
+		i.text = i.theirs
+	}
+}
+
+// cure says how to write a value whose form ldirectord rejects.
+func (s spec) cure(i *item) string {
+	value := i.text
+	if s.quiet {
+		value = "…"
+	}
+	if s.read(i.text, i.text, global).refused {
+		value = `"` + value + `"`
+	}
+	if strings.Contains(i.text, "#") {
+		return "a # begins a comment, also in quotes"
+	}
+	return fmt.Sprintf("write %s=%s and nothing after it", i.name, shorten(value))
 }
 
 // fits validates what depends on the section.
@@ -130,7 +153,7 @@ func (p *parsed) fits(i *item, v *virtual) {
 	switch i.name {
 	case "fallback", "fallback6":
 		if right := withIPv6Suffix("fallback", v.v6); i.name != right {
-			p.remark(i.line, "in a %s it must be %s; ldirectord rejects this line. It was read as that", v.name, right)
+			p.remark(i.line, "in a %s it must be %s; ldirectord rejects this line|. It was read as that", v.name, right)
 			i.name = right
 		}
 	case "protocol":

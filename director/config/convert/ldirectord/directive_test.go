@@ -220,7 +220,7 @@ func TestReal(t *testing.T) {
 		{line: `real=10.0.0.1:80 gate "a" , "b"`, has: `receive = "b"`, note: "at the end is not valid", refused: true},
 		{line: `real=10.0.0.1:80 gate "a","b" 7`, has: "weight = 7\n  request = \"/a\"", note: "probably means"},
 		{line: `real=10.0.0.1:80 gate "/a 5 b","c"`, has: `request = "/a%205%20b"`, note: "at the end is not valid", refused: true},
-		{line: `real=10.0.0.1:80 gate "http://192.0.2.9/x","y"`, has: `request = "/x"`, note: "instead of the real server", lost: true},
+		{line: `real=10.0.0.1:80 gate "http://192.0.2.9/x","y"`, has: `check = { address = "192.0.2.9:80", virtualhost = "10.0.0.1" }`, note: "instead of the real server"},
 		{line: "real=10.0.0.1:80 gate l:5 u:9", has: "upper_threshold = 9\n  lower_threshold = 5"},
 		{line: `real=10.0.0.1:80 gate "l:5" "u:9"`, has: "upper_threshold = 9\n  lower_threshold = 5", note: "probably means"},
 		{line: "real=10.0.0.1:80 gate u:9 l:5", has: "upper_threshold = 9\n  lower_threshold = 5", note: "probably means"},

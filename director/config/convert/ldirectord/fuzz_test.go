@@ -45,7 +45,7 @@ func TestGenerated(t *testing.T) {
 	for n := range uint64(400) {
 		data := generated(rand.New(rand.NewPCG(7, n)), float64(n%4)/25)
 		r := imported(t, string(data), testOptions())
-		p := parse(convert.File{Name: "x", Data: data}, testOptions())
+		p := parse(convert.File{Name: "x", Data: data}, testOptions(), false)
 		if got := len(r.Doc.Arrays("virtual")); got != len(p.virtuals) {
 			t.Errorf("%d virtual services in the output of\n%s", got, data)
 		}

@@ -88,7 +88,7 @@ func golden(t *testing.T, file, got string) {
 // assumes that files named by directives exist.
 func Accepts(f convert.File, opts convert.Options) (first convert.Note, ok bool) {
 	ok = true
-	for _, n := range parse(f, opts).notes {
+	for _, n := range parse(f, opts, false).notes {
 		if strings.Contains(n.Text, "ldirectord rejects") && (ok || n.Line < first.Line) {
 			first, ok = n, false
 		}

@@ -16,13 +16,18 @@
 //     server that is there twice; write_mail_and_hooks.go: also maintenancedir
 //   - write_general_sections.go: [director], the most common times in [check], and what counts if several files differ
 //   - unsupported.go: directives without a counterpart
+//
+// A director can also run with the old file. load.go converts it in memory, and adds what has no key; notes.go decides
+// which notes are errors then.
 package ldirectord
 
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 )
@@ -30,10 +35,25 @@ import (
 // Convert imports files. The global directives of each file apply only to its
 // own virtual services.
 func Convert(files []convert.File, opts convert.Options) convert.Result {
-	b := &builder{opts: opts, doc: new(emit.Document), names: make(map[string]bool), places: make(map[*emit.Table]convert.Position)}
+	var list []*parsed
 	for _, f := range files {
-		p := parse(f, opts)
-		b.files = append(b.files, p)
+		list = append(list, parse(f, opts, false))
+	}
+	b := build(list, opts)
+	var notes convert.Notes
+	for _, p := range list {
+		notes = append(notes, p.notes...)
+	}
+	convert.DisableInvalid(b.doc, func(t *emit.Table, what string) {
+		notes.Dropped(cmp.Or(b.places[t], convert.Position{File: files[0].Name}), "%s", what)
+	})
+	return convert.Result{Doc: b.doc, Notes: convert.Sort(notes, files), Secrets: b.secrets}
+}
+
+// build writes the document.
+func build(files []*parsed, opts convert.Options) *builder {
+	b := &builder{opts: opts, files: files, doc: new(emit.Document), names: map[string]bool{}, places: map[*emit.Table]convert.Position{}}
+	for _, p := range files {
 		b.doc.Comment(fmt.Sprintf("Imported from ldirectord's %s by \"ipvsd config import\".", p.name))
 		b.doc.Comment(trimmed(p.head)...)
 		b.director(p)
@@ -50,18 +70,13 @@ func Convert(files []convert.File, opts convert.Options) convert.Result {
 		b.doc.Comment(p.leftovers(p.globals)...)
 	}
 	for _, pl := range b.plans {
-		w := &virtualWriter{b, pl, b.doc.Array("virtual")}
+		w := &virtualWriter{builder: b, checkChoice: pl, t: b.doc.Array("virtual")}
 		w.write()
 	}
-	var notes convert.Notes
 	for _, p := range b.files {
 		b.doc.End(trimmed(p.tail)...)
-		notes = append(notes, p.notes...)
 	}
-	convert.DisableInvalid(b.doc, func(t *emit.Table, what string) {
-		notes.Dropped(cmp.Or(b.places[t], convert.Position{File: files[0].Name}), "%s", what)
-	})
-	return convert.Result{Doc: b.doc, Notes: convert.Sort(notes, files), Secrets: b.secrets}
+	return b
 }
 
 // parsed is a file after parsing.
@@ -72,7 +87,14 @@ type parsed struct {
 	tail     []string
 	globals  items
 	virtuals []*virtual
+	execute  []string // the values of all execute lines
+	hosts    map[hostQuery]netip.Addr
 	notes    convert.Notes
+
+	// A director loads the file, and nobody reads the output. It gets these instead of notes.
+	loading              bool
+	rejected, unrunnable []config.Problem
+	warnings             []config.Warning
 }
 
 // item is a directive and its comments.
@@ -82,8 +104,21 @@ type item struct {
 	value string // the rest of the line, as ldirectord reads it
 	full  string // value including the part that ldirectord cuts off at a #
 	sorry fallbackServer
+	latin bool // the line isn't UTF-8, and was read as Latin-1
 	emit.Comments
 	reading
+}
+
+// bytes returns the value as the file has it.
+func (i *item) bytes() string {
+	if !i.latin {
+		return i.text
+	}
+	var b []byte
+	for _, c := range i.text {
+		b = append(b, byte(c))
+	}
+	return string(b)
 }
 
 // items are the last directives of each name, in the order of the file.
@@ -131,18 +166,6 @@ type realLine struct {
 	*item
 	server
 	ok bool
-}
-
-func (p *parsed) at(line int) convert.Position { return convert.Position{File: p.name, Line: line} }
-
-// noteDropped and remark add notes. If ldirectord stops at the line, the text has
-// "ldirectord rejects".
-func (p *parsed) noteDropped(line int, format string, args ...any) {
-	p.notes.Dropped(p.at(line), format, args...)
-}
-
-func (p *parsed) remark(line int, format string, args ...any) {
-	p.notes.Info(p.at(line), format, args...)
 }
 
 // global returns a global directive, or nil if it is missing or invalid.

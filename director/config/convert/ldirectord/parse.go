@@ -2,6 +2,8 @@ package ldirectord
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -20,15 +22,16 @@ const blanks = " \t\r\f\v"
 // reader parses the lines of a file.
 type reader struct {
 	*parsed
-	cur     *virtual // the section of the last lines, even if ldirectord would not accept them there
-	inside  bool     // ldirectord is in that section, too
-	pending []string // comments that belong to the next directive
-	began   bool     // a directive was seen
-	last    *item    // the virtual line if it was the last line, else nil
+	cur     *virtual     // the section of the last lines, even if ldirectord would not accept them there
+	inside  bool         // ldirectord is in that section, too
+	pending []string     // comments that belong to the next directive
+	began   bool         // a directive was seen
+	latin   map[int]bool // the lines that aren't UTF-8
+	last    *item        // the virtual line if it was the last line, else nil
 }
 
-func parse(f convert.File, opts convert.Options) *parsed {
-	r := &reader{parsed: &parsed{name: f.Name, opts: opts}}
+func parse(f convert.File, opts convert.Options, loading bool) *parsed {
+	r := &reader{parsed: &parsed{name: f.Name, opts: opts, loading: loading, hosts: map[hostQuery]netip.Addr{}}, latin: map[int]bool{}}
 	text := r.decode(f.Data)
 	if text != "" {
 		for i, line := range strings.Split(strings.TrimSuffix(text, "\n"), "\n") {
@@ -37,7 +40,7 @@ func parse(f convert.File, opts convert.Options) *parsed {
 	}
 	r.tail = r.pending
 	if r.last != nil {
-		r.remark(r.last.line, "the last line of the file is a virtual, which ldirectord rejects as a duplicate of itself")
+		r.remark(r.last.line, "the last line of the file is a virtual, which ldirectord rejects as a duplicate of itself||; add its real servers, or remove it")
 	}
 	r.finish()
 	return r.parsed
@@ -47,7 +50,7 @@ func parse(f convert.File, opts convert.Options) *parsed {
 func (r *reader) decode(data []byte) string {
 	text := string(data)
 	if bare, ok := strings.CutPrefix(text, "\uFEFF"); ok {
-		r.remark(1, "ldirectord rejects the byte order mark at the start of the file; it was left out")
+		r.remark(1, "ldirectord rejects the byte order mark at the start of the file|; it was left out|; save the file without one")
 		text = bare
 	}
 	if utf8.ValidString(text) {
@@ -60,8 +63,8 @@ func (r *reader) decode(data []byte) string {
 			for j := range len(l) {
 				runes[j] = rune(l[j])
 			}
-			lines[i] = string(runes)
-			r.remark(i+1, "this line isn't UTF-8; its characters were read as Latin-1 (ISO 8859-1)")
+			lines[i], r.latin[i+1] = string(runes), true
+			r.remark(i+1, "|this line isn't UTF-8; its characters were read as Latin-1 (ISO 8859-1)")
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -90,7 +93,7 @@ func (r *reader) line(n int, text string) {
 	}
 	switch {
 	case trimmed == "" && in == section:
-		r.remark(n, "ldirectord rejects an empty line that starts with spaces; it was left out")
+		r.remark(n, "ldirectord rejects an empty line that starts with spaces|; it was left out|; remove them")
 	case trimmed == "":
 		r.gap()
 	case m != nil && allowed(m[1], in):
@@ -108,18 +111,19 @@ func (r *reader) guess(n int, trimmed string, indented bool) {
 		m = append(noEqual().FindStringSubmatch(trimmed), "", "", "")
 	}
 	name := strings.ToLower(m[1])
-	in, as := global, "a global directive"
+	in, as, cure := global, "a global directive", fmt.Sprintf("write %s=… at the start of the line", name)
 	switch {
 	case allowed(name, heading):
 		in, as = heading, "a new virtual service"
 	case r.cur != nil && allowed(name, section) && (indented || equal && !allowed(name, global)):
 		in, as = section, fmt.Sprintf("part of the virtual service in line %d", r.cur.line)
+		cure = fmt.Sprintf("write %s=… after 4 spaces or a tab, with no empty line or global directive between it and line %d", name, r.cur.line)
 	case !allowed(name, global) || !equal && indented:
-		r.noteDropped(n, "this is not a directive; ldirectord rejects this line. It was left out")
+		r.noteDropped(n, "this is not a directive; ldirectord rejects this line|. It was left out|. Write NAME=VALUE with a name from its manual, or begin a comment with #")
 		r.began = true
 		return
 	}
-	r.remark(n, "ldirectord rejects this line because of its spelling or indentation; it was read as %s", as)
+	r.remark(n, "ldirectord rejects this line because of its spelling or indentation|; it was read as %s|; %s", as, cure)
 	r.enter(n, in, name, m[2], trimmed)
 }
 
@@ -151,7 +155,7 @@ func (r *reader) enter(n int, in where, name, value, text string) {
 	if !ok {
 		full = value
 	}
-	i := &item{line: n, name: name, value: value, full: strings.Trim(full, blanks)}
+	i := &item{line: n, name: name, value: value, full: strings.Trim(full, blanks), latin: r.latin[n]}
 	i.Above = r.pending
 	_, i.After = splitComment(i.full)
 	r.pending, r.began = nil, true
@@ -178,6 +182,9 @@ func (r *reader) enter(n int, in where, name, value, text string) {
 		r.read(i, nil)
 		if name == "fallback" || name == "fallback6" {
 			r.fallback(i, name == "fallback6", "tcp", "udp")
+		}
+		if file := unquote(value); name == "execute" && file != "" && !slices.Contains(r.execute, file) {
+			r.execute = append(r.execute, file)
 		}
 		r.globals.add(i)
 	}

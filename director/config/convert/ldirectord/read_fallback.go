@@ -52,7 +52,7 @@ func (p *parsed) fallback(i *item, v6 bool, protocols ...string) {
 	before, _, _ := strings.Cut(i.value, s.host)
 	if s.host == "" || s.host == "[]" {
 		s.host = map[bool]string{false: "127.0.0.1", true: "::1"}[v6]
-		p.remark(i.line, "%s: there is no host; ldirectord uses its own machine, %s; so does the output", i.name, s.host)
+		p.remark(i.line, "%s: there is no host; ldirectord uses its own machine, %s|; so does the output", i.name, s.host)
 	}
 	var err error
 	if s.addr, err = p.resolve(s.host, v6); why == "" && err != nil {
@@ -60,11 +60,9 @@ func (p *parsed) fallback(i *item, v6 bool, protocols ...string) {
 	}
 	i.sorry = s
 	if why = cmp.Or(why, p.fallbackPort(s, protocols)); why == "" {
-		if s.addr.note != "" {
-			p.remark(i.line, "%s: %s", i.name, s.addr.note)
-		}
+		p.remarkOn(i.line, i.name+": ", s.addr)
 		if strings.Trim(before, blanks) != "" {
-			p.remark(i.line, "%s: ldirectord reads the last two words, %s %s; so does the output", i.name, s.host, s.forward)
+			p.remark(i.line, "%s: ldirectord reads the last two words, %s %s|; so does the output", i.name, s.host, s.forward)
 		}
 		return
 	}
@@ -72,12 +70,12 @@ func (p *parsed) fallback(i *item, v6 bool, protocols ...string) {
 	meant.forward = cmp.Or(methodAliases[meant.forward], meant.forward)
 	protocol := strings.TrimPrefix(protocols[0], "fwm")
 	if meant.addr, err = p.resolve(meant.host, v6); err != nil || methods[meant.forward] == "" || p.fallbackPort(meant, []string{protocol}) != "" {
-		p.noteDropped(i.line, "%s: %s; ldirectord rejects this line. It was left out", i.name, why)
+		p.noteDropped(i.line, "%s: %s; ldirectord rejects this line|. It was left out", i.name, why)
 		i.bad = true
 		return
 	}
 	i.sorry = meant
-	p.remark(i.line, "%s: %s; ldirectord rejects this line. It was read as %s %s", i.name, why, meant.host, meant.forward)
+	p.remark(i.line, "%s: %s; ldirectord rejects this line|. It was read as %s %s", i.name, why, meant.host, meant.forward)
 }
 
 // methodAliases maps the forwarding methods of other programs to ldirectord's.

@@ -125,7 +125,7 @@ func lenientReal(value string) (s server, odd string, ok bool) {
 // interpretation, and adds a note if they differ.
 func (p *parsed) real(i *item, v *virtual) (server, bool) {
 	if (i.name == "real6") != v.v6 {
-		p.remark(i.line, "in a %s it must be %s; ldirectord rejects this line. It was read as that", v.name, withIPv6Suffix("real", v.v6))
+		p.remark(i.line, "in a %s it must be %s; ldirectord rejects this line|. It was read as that", v.name, withIPv6Suffix("real", v.v6))
 	}
 	strict, at, refused := strictReal(i.value)
 	if refused == "" {
@@ -135,20 +135,35 @@ func (p *parsed) real(i *item, v *virtual) (server, bool) {
 	sane := understood && p.resolvable(meant, v) == ""
 	switch {
 	case refused != "" && sane:
-		p.remark(i.line, "%s; ldirectord rejects this line. It was read as %s", refused, meant)
+		p.remark(i.line, "%s; ldirectord rejects this line|. It was read as %s|. Did you mean %[2]s?", refused, meant)
 	case refused != "":
-		p.noteDropped(i.line, "%s; ldirectord rejects this line. The real server is in the output as a comment", refused)
+		p.noteDropped(i.line, "%s; ldirectord rejects this line|. The real server is in the output as a comment", refused)
+	case sane && !same(strict, meant) && p.loading:
+		return p.asLdirectord(i.line, strict, meant), true
 	case sane && !same(strict, meant):
 		p.remark(i.line, "ldirectord reads %s; the output has what it probably means: %s", strict, meant)
 	case sane && odd != "":
-		p.remark(i.line, "ldirectord ignores %s and reads the number after it as the weight; so does the output", odd)
+		p.remark(i.line, "ldirectord ignores %s and reads the number after it as the weight|; so does the output", odd)
 	case !sane && (at > 0 || !understood):
-		p.remark(i.line, "ldirectord reads %s; so does the output", strict)
+		p.remark(i.line, "ldirectord reads %s|; so does the output", strict)
 	}
 	if refused == "" && !sane {
 		return strict, true
 	}
 	return meant, sane
+}
+
+// asLdirectord returns the server that a director gets for a line that ldirectord misreads: the same one as ldirectord,
+// because that has the clients now. Only the check is the one that is written.
+func (p *parsed) asLdirectord(line int, strict, meant server) server {
+	if strict.request == "" && strings.HasPrefix(meant.request, "/") {
+		strict.request, strict.receive, strict.lower, strict.upper = meant.request, meant.receive, meant.lower, meant.upper
+		p.remark(line, "ldirectord ignores the rest of the line from a request on that begins with /; ipvsd uses it as it is written")
+	}
+	if !same(strict, meant) {
+		p.remark(line, "ldirectord reads %s, and so does ipvsd; did you mean %s?", strict, meant)
+	}
+	return strict
 }
 
 // resolvable says why ldirectord stops at a line with valid syntax, or returns
@@ -170,7 +185,7 @@ func (p *parsed) resolvable(s server, v *virtual) string {
 		return err.Error()
 	case v.v6:
 		return "ranges of IPv6 addresses are not supported"
-	case to.Less(from.Addr):
+	case to.IsValid() && to.Less(from.Addr):
 		return fmt.Sprintf("the range from %s to %s is reversed", s.from, s.to)
 	}
 	return ""

@@ -79,7 +79,7 @@ func number(least int64) func(value, full string, in where) reading {
 		r := reading{text: strconv.FormatInt(n, 10), num: n, bad: text == "" || n < least}
 		r.refused = r.bad && (text == "" || text == "0") // ldirectord accepts "00"
 		if !seconds().MatchString(plain) {
-			r.misread = fmt.Sprintf("ldirectord reads %q as %d, its first digits; so does the output", shorten(plain), n)
+			r.misread, r.instead = fmt.Sprintf("ldirectord reads %q as %d, its first digits", shorten(plain), n), "; so does the output"
 		}
 		return r
 	}
@@ -112,7 +112,10 @@ var inQuotes = convert.Pattern(`^"(.*)"`)
 // rejected is the result for a value without a meaning.
 var rejected = reading{bad: true, refused: true}
 
-const cutAtHash = "ldirectord cuts the line at the #, also in quotes; the output has all of it"
+// cutAtHash is the result for a value with a #.
+func cutAtHash(meant, theirs string) reading {
+	return reading{text: meant, theirs: theirs, misread: "ldirectord cuts the line at the #, also in quotes", instead: "; the output has all of it"}
+}
 
 // quoted parses the text between the first and the last quote of the line.
 func quoted(empty bool) func(value, full string, in where) reading {
@@ -120,7 +123,7 @@ func quoted(empty bool) func(value, full string, in where) reading {
 		m, meant := inQuotes().FindStringSubmatch(value), unquote(full)
 		switch {
 		case m != nil && m[1] != meant && in == section && strings.Contains(meant, "#") && strings.HasPrefix(full, `"`):
-			return reading{text: meant, misread: cutAtHash}
+			return cutAtHash(meant, m[1])
 		case m != nil && (m[1] != "" || empty):
 			return reading{text: m[1]}
 		case m != nil || meant == "":
@@ -142,7 +145,7 @@ func command(value, full string, in where) reading {
 	case text == "":
 		return rejected
 	case in == section && strings.Contains(meant, "#") && meant != text:
-		return reading{text: meant, misread: cutAtHash}
+		return cutAtHash(meant, text)
 	}
 	return reading{text: cmp.Or(meant, text)}
 }
@@ -178,11 +181,17 @@ func letters(value, _ string, _ where) reading {
 	case text == meant:
 		return reading{text: text}
 	case strings.HasSuffix(meant, "-port") || strings.HasSuffix(meant, "-fallback"):
-		return reading{text: text, misread: fmt.Sprintf("ldirectord reads %q as %q, its first letters; so does the output. For the flag write scheduler_flags = [%q]", meant, text, meant)}
+		return reading{
+			text: text, misread: fmt.Sprintf("ldirectord reads %q as %q, its first letters", meant, text),
+			instead: fmt.Sprintf("; so does the output. For the flag write scheduler_flags = [%q]", meant),
+		}
 	case !word:
 		lower = text
 	}
-	return reading{text: lower, misread: fmt.Sprintf("ldirectord reads %q as %q, the first letters in lower case; the output has %q", shorten(meant), text, lower)}
+	return reading{
+		text: lower, theirs: text, misread: fmt.Sprintf("ldirectord reads %q as %q, the first letters in lower case", shorten(meant), text),
+		instead: fmt.Sprintf("; the output has %q", lower),
+	}
 }
 
 func method(value, _ string, _ where) reading {
@@ -194,7 +203,7 @@ func virtualHost(value, _ string, _ where) reading {
 	text, _, _ := strings.Cut(strings.TrimPrefix(value, `"`), `"`)
 	r := reading{text: strings.Trim(text, blanks)}
 	if r.text != text {
-		r.misread = "ldirectord also sends the spaces around it; the output has none"
+		r.misread, r.instead = "ldirectord also sends the spaces around it", "; the output has none"
 	}
 	return r
 }
@@ -205,7 +214,8 @@ func checkType(value, full string, in where) reading {
 	if n := run(value, digits); n != "" {
 		r := number(0)(n, n, in)
 		if plain := unquote(value); plain != n {
-			r.misread = fmt.Sprintf("ldirectord reads %q as the number %s because of the digit: it makes a negotiate check after so many connects. So does the output", shorten(plain), r.text)
+			r.misread = fmt.Sprintf("ldirectord reads %q as the number %s because of the digit: it makes a negotiate check after so many connects", shorten(plain), r.text)
+			r.instead = ". So does the output"
 		}
 		return r
 	}
@@ -225,7 +235,10 @@ func oneOf(value string, list []string, chars string) reading {
 	case !slices.Contains(list, meant):
 		return reading{text: got, bad: !accepted, refused: !accepted}
 	case accepted && meant != got:
-		return reading{text: meant, misread: fmt.Sprintf("ldirectord reads the first word of %q, which is %q; %q is in the output", value, got, meant)}
+		return reading{
+			text: meant, theirs: got, misread: fmt.Sprintf("ldirectord reads the first word of %q, which is %q", value, got),
+			instead: fmt.Sprintf("; %q is in the output", meant),
+		}
 	}
 	return reading{text: meant, refused: !accepted}
 }

@@ -10,7 +10,38 @@ import (
 // address is the result of resolving a host.
 type address struct {
 	netip.Addr
-	note string // remark about the resolution, or ""
+	odd   string // the unusual numbers that the file has for it, or ""
+	named bool   // the file has a host name
+}
+
+// remarkOn adds a note, which begins with about, if the file doesn't have the address itself.
+func (p *parsed) remarkOn(line int, about string, a address) {
+	switch {
+	case a.odd != "":
+		p.remark(line, "%sldirectord reads %s as the address %s, because numbers may be left out, octal or hexadecimal|; so does the output",
+			about, a.odd, a.Addr)
+	case a.named:
+		p.remark(line, "|%sipvsd needs addresses; the output has the one that this name has now", about)
+	}
+}
+
+// hostQuery is a name and the family of its address.
+type hostQuery struct {
+	name string
+	v6   bool
+}
+
+// lookup resolves each name once, so that it has one address in the whole file.
+func (p *parsed) lookup(name string, v6 bool) netip.Addr {
+	a, known := p.hosts[hostQuery{name, v6}]
+	if !known {
+		var err error
+		if a, err = p.opts.LookupHost(name, v6); err != nil {
+			a = netip.Addr{}
+		}
+		p.hosts[hostQuery{name, v6}] = a
+	}
+	return a
 }
 
 // resolve resolves a host like getaddrinfo: first as a numeric address in all
@@ -29,16 +60,21 @@ func (p *parsed) resolve(host string, v6 bool) (a address, err error) {
 	case err == nil && ip.Is6() != v6:
 		return a, fmt.Errorf("%s is not an %s address", host, family)
 	case err == nil && !v6 && ip.String() != inner:
-		return address{ip, fmt.Sprintf("ldirectord reads %s as the address %s, because numbers may be left out, octal or hexadecimal; so does the output", inner, ip)}, nil
+		return address{Addr: ip, odd: inner}, nil
 	case err == nil:
 		return address{Addr: ip}, nil
 	case strings.Trim(inner, ".") == "":
 		return a, fmt.Errorf("there is no host in %q", host)
+	case p.loading && p.opts.Host == nil: // only the syntax is checked
+		return address{named: true}, nil
 	}
-	if ip, err = p.opts.LookupHost(inner, v6); err != nil || !ip.IsValid() {
+	if ip = p.lookup(inner, v6); !ip.IsValid() {
+		if p.loading {
+			return a, fmt.Errorf("%s can't be resolved to an %s address", shorten(inner), family)
+		}
 		return a, fmt.Errorf("this name can't be resolved to an %s address", family)
 	}
-	return address{ip, "ipvsd needs addresses; the output has the one that this name has now"}, nil
+	return address{Addr: ip, named: true}, nil
 }
 
 // aton parses an IPv4 address in the forms of inet_aton: up to four numbers,

@@ -21,16 +21,16 @@ func (p *parsed) identify(v *virtual) {
 		v.host, v.port = m[1], m[2]
 	} else if v.mark = leadDigit().FindString(v.value); v.mark != "" {
 		if value != v.mark {
-			p.remark(v.line, "the port is missing, and ldirectord reads %q as the firewall mark %s; so does the output. For an address write address = \"ADDRESS:PORT\" there, and [ADDRESS]:PORT for IPv6", shorten(value), v.mark)
+			p.remark(v.line, "the port is missing, and ldirectord reads %q as the firewall mark %s|; so does the output. For an address write address = \"ADDRESS:PORT\" there, and [ADDRESS]:PORT for IPv6|; for an address write ADDRESS:PORT", shorten(value), v.mark)
 		}
 	} else if m := sixPort().FindStringSubmatch(v.value); m != nil {
 		v.host, v.port = m[1], m[2]
 		if !v.v6 {
-			p.remark(v.line, "an IPv6 address needs virtual6; ldirectord rejects this line. It was read as virtual6")
+			p.remark(v.line, "an IPv6 address needs virtual6; ldirectord rejects this line|. It was read as virtual6")
 			v.v6 = true
 		}
 	} else if m := hostPort().FindStringSubmatch(value); m != nil {
-		p.remark(v.line, "the address of a virtual must be without quotes; ldirectord rejects this line. The quotes were left out")
+		p.remark(v.line, "the address of a virtual must be without quotes; ldirectord rejects this line|. The quotes were left out")
 		v.host, v.port = m[1], m[2]
 	} else {
 		v.host = value
@@ -40,7 +40,7 @@ func (p *parsed) identify(v *virtual) {
 
 // leaveOut adds a note about a virtual service that ldirectord rejects.
 func (p *parsed) leaveOut(v *virtual, format string, args ...any) {
-	p.noteDropped(v.line, "%s; ldirectord rejects this line. The virtual service is in the output as a comment", fmt.Sprintf(format, args...))
+	p.noteDropped(v.line, "%s; ldirectord rejects this line|. The virtual service is in the output as a comment", fmt.Sprintf(format, args...))
 	v.off = true
 }
 
@@ -59,6 +59,9 @@ func (p *parsed) finish() {
 	for _, v := range p.virtuals {
 		p.complete(v)
 		id := v.protocol + "/" + v.addr.String() + "/" + v.port
+		if v.addr.named && !v.addr.IsValid() {
+			id += "/" + withIPv6Suffix(v.host, v.v6)
+		}
 		if v.host == "" {
 			id = "mark/" + withIPv6Suffix("", v.v6) + "/" + v.mark
 		}
@@ -102,9 +105,8 @@ func (p *parsed) locate(v *virtual) {
 	var err error
 	if v.addr, err = p.resolve(v.host, v.v6); err != nil {
 		p.leaveOut(v, "%v", err)
-	} else if v.addr.note != "" {
-		p.remark(v.line, "%s", v.addr.note)
 	}
+	p.remarkOn(v.line, "", v.addr)
 	var ok bool
 	if v.number, ok = p.servicePort(v.port, v.protocol); !ok {
 		p.leaveOut(v, "%s is not a port of %s", v.port, v.protocol)

@@ -21,7 +21,7 @@ func (p *parsed) leftovers(list items) (comments []string) {
 	for _, i := range list {
 		comments, i.Above = append(comments, i.Above...), nil
 		switch instead, ok := withoutKey[i.name]; {
-		case !ok || i.bad:
+		case !ok || i.bad || p.loading:
 		case instead == "":
 			p.notes.Unneeded(p.at(i.line), i.name)
 		default:

@@ -3,6 +3,7 @@ package ldirectord
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ var hostName = convert.Pattern(`^[A-Za-z0-9._:\[\]-]*[A-Za-z0-9\]]$`)
 
 func (w *virtualWriter) check(reals []real) {
 	port, portItem := w.checkPort(reals)
+	w.port = port
 	if (w.kind == checker.Connect || w.kind == checker.SimpleTCP) && port == 0 && w.v.host == "" {
 		w.noPort(reals)
 	}
@@ -53,8 +55,10 @@ func (pl *checkChoice) implicitTLS(reals []real) {
 	if pl.kind != checker.SMTP || len(reals) == 0 || pl.v.own("checkport") != nil || slices.ContainsFunc(reals, other) {
 		return
 	}
-	pl.kind = checker.SMTPS
-	pl.remark(pl.v.line, `port 465 speaks TLS from the first byte, which ldirectord's smtp doesn't: it always counts the servers as down. The output has type = "smtps"`)
+	if !pl.loading {
+		pl.kind = checker.SMTPS
+	}
+	pl.remark(pl.v.line, `port 465 speaks TLS from the first byte, which ldirectord's smtp doesn't: it always counts the servers as down|. The output has type = "smtps"|; write checktype=connect`)
 }
 
 // noPort sets the check to off if no real server has a port for a connect
@@ -104,19 +108,19 @@ func (w *virtualWriter) texts(c *emit.Table, reals []real) {
 	for _, name := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "secret", "database"} {
 		usual := v.service == "none" || v.service == unknownService || name == "httpmethod" && !head
 		if i := v.own(name); i != nil && !w.takes(name) && !usual {
-			w.remark(i.line, "%s: ldirectord ignores it in a check of this type; it was left out", name)
+			w.remark(i.line, "%s: ldirectord ignores it in a check of this type|; it was left out", name)
 		}
 	}
 	if i := w.used("virtualhost"); i != nil && i.text != "" {
 		if hostName().MatchString(i.text) {
 			put(c, "virtualhost", i.text, i)
 		} else {
-			w.noteDropped(i.line, "virtualhost: %q is not a host name; it was left out", shorten(i.text))
+			w.cannotRun(i.line, "virtualhost: %q is not a host name|; it was left out", shorten(i.text))
 		}
 	}
 	if head && w.takes("httpmethod") {
 		if v.own("receive") != nil || slices.ContainsFunc(reals, func(r real) bool { return r.receive != "" }) {
-			w.remark(method.line, "httpmethod: the answer to HEAD has no body to compare with receive, so ldirectord always counts the servers as down; the output has GET")
+			w.neverUp(method.line, "httpmethod: the answer to HEAD has no body to compare with receive, so ldirectord always counts the servers as down|; the output has GET|; write GET")
 		} else {
 			put(c, "method", "HEAD", method)
 		}
@@ -151,8 +155,7 @@ func (pl *checkChoice) request(i *item, text string, own bool) string {
 		return bare
 	case whole && pl.kind == checker.HTTPProxy:
 		text = bare
-	case whole && own:
-		pl.noteDropped(i.line, "ldirectord sends the request to %s instead of the real server; the output has the path only, which is requested from the real server", bare)
+	case own && strings.HasPrefix(bare, string(pl.kind)+"://"): // ownCheck writes the host
 		_, text, _ = strings.Cut(after, "/")
 		text = "/" + text
 	default:
@@ -160,7 +163,7 @@ func (pl *checkChoice) request(i *item, text string, own bool) string {
 	}
 	encoded := strings.NewReplacer(" ", "%20", "\t", "%09").Replace(text)
 	if encoded != text {
-		pl.remark(i.line, "the request %q is sent as %s", text, encoded)
+		pl.remark(i.line, "|the request %q is sent as %s", text, encoded)
 	}
 	return encoded
 }
@@ -176,7 +179,7 @@ func (w *virtualWriter) receive(t *emit.Table, i *item, perl string) {
 	}
 	re2, problem := pattern(perl, slices.Contains([]checker.Type{checker.HTTP, checker.HTTPS, checker.HTTPProxy, checker.FTP}, w.kind))
 	if problem != "" {
-		w.noteDropped(i.line, "receive: %s; the output accepts any answer until you write another pattern", problem)
+		w.cannotRun(i.line, "receive: %s|; the output accepts any answer until you write another pattern|; write another pattern", problem)
 		put(t, key, perl, i).Disable().Note("not a valid regular expression (RE2)")
 		return
 	}
@@ -192,14 +195,14 @@ func (w *virtualWriter) logins(c *emit.Table) {
 		case w.kind != checker.SIP:
 			put(c, "login", text, i)
 		case strings.ContainsAny(text, " \t<>\""):
-			w.noteDropped(i.line, "login: %q is not a SIP user; it was left out", text)
+			w.cannotRun(i.line, "login: %q is not a SIP user|; it was left out", text)
 		case !strings.Contains(text, "@"):
 			put(c, "request", "sip:"+text, i)
 		default:
 			put(c, "login", text, i)
 		}
 	} else if i := w.used("passwd"); i != nil {
-		w.remark(i.line, "passwd: ldirectord ignores it without a login; it was left out")
+		w.remark(i.line, "passwd: ldirectord ignores it without a login|; it was left out")
 		return
 	}
 	if i := w.used("database"); i != nil {
@@ -215,7 +218,7 @@ func (w *virtualWriter) logins(c *emit.Table) {
 		i.After = ""
 		put(c, s.key, path, i)
 		if !w.opts.SecretsWritten {
-			w.noteDropped(i.line, "%s: ipvsd reads secrets from files; import with --secrets DIR, which writes them, or write the file that %s in the output names, mode 0600", s.name, s.key)
+			w.noteDropped(i.line, "|%s: ipvsd reads secrets from files; import with --secrets DIR, which writes them, or write the file that %s in the output names, mode 0600", s.name, s.key)
 		}
 	}
 }
@@ -234,10 +237,10 @@ func (w *virtualWriter) login(i *item) string {
 			return i.text
 		}
 	case checker.LDAP, checker.LDAPS:
-		w.remark(i.line, "login: without passwd ldirectord binds anonymously; it was left out")
+		w.remark(i.line, "login: without passwd ldirectord binds anonymously|; it was left out")
 		return ""
 	}
-	w.noteDropped(i.line, "login: it needs passwd, which is missing; it was left out, so the check doesn't log in")
+	w.cannotRun(i.line, "login: it needs passwd, which is missing|; it was left out, so the check doesn't log in")
 	return ""
 }
 
@@ -256,6 +259,9 @@ func (v *virtual) label() string {
 	return label
 }
 
+// perl runs the checks of the type external-perl.
+const perl = "/usr/bin/perl"
+
 // command writes the program of an external check.
 func (w *virtualWriter) command(c *emit.Table) {
 	if w.kind != checker.External {
@@ -264,14 +270,17 @@ func (w *virtualWriter) command(c *emit.Table) {
 	i, text := w.v.own("checkcommand"), "/bin/true"
 	if i != nil {
 		text = i.text
-		w.noteDropped(i.line, "%s", convert.NeedsRoot)
+		w.noteDropped(i.line, "|%s", convert.NeedsRoot)
 	}
 	if kind := w.v.own("checktype"); kind.text == "external-perl" {
-		w.remark(kind.line, "checktype: ldirectord runs the file in its own process; the output starts perl for each check")
-		put(c, "command", []string{"/usr/bin/perl", text}, i)
+		w.remark(kind.line, "|checktype: ldirectord runs the file in its own process; the output starts perl for each check")
+		put(c, "command", []string{perl, text}, i)
 		return
 	}
 	words := strings.Fields(text)
+	if w.loading {
+		words = []string{text}
+	}
 	if len(words) > 1 {
 		w.remark(i.line, "checkcommand: ldirectord reads all of it as the path of one program, which doesn't exist, and counts the servers as down; the output has a program with arguments")
 	}
@@ -288,6 +297,9 @@ func (w *virtualWriter) certificate(c *emit.Table) {
 	case checker.LDAPS:
 		c.Set("verify", false).Note("as ldirectord does")
 	case checker.HTTPS, checker.IMAPS, checker.POPS, checker.SMTPS:
+		if w.loading { // see complete
+			return
+		}
 		if c.Get("virtualhost") != nil {
 			w.remark(w.v.line, "ldirectord verifies a certificate, but not the name in it; the output also verifies that it has the name in virtualhost")
 			return
@@ -300,7 +312,7 @@ func (w *virtualWriter) certificate(c *emit.Table) {
 // checkPort returns the port that ldirectord checks: checkport, else the port of the real server in the file, else the
 // default port of the service. It is 0 if ipvsd checks the same one by default.
 func (w *virtualWriter) checkPort(reals []real) (port uint16, from *item) {
-	if w.kind != checker.Connect && !slices.Contains(services, string(w.kind)) {
+	if !w.hasPort() {
 		return 0, nil
 	}
 	reals = usable(reals)
@@ -337,13 +349,45 @@ func (pl *checkChoice) portAdvice(r real, port uint16) {
 	theirs, ours := r.checked(pl.v), cmp.Or(port, r.here(pl.v))
 	switch {
 	case theirs == ours && r.written == 0 && theirs != pl.v.number && pl.v.number != 0:
-		pl.remark(r.line, "the server has no port, so ldirectord checks it on the default port of %s, %d, not on the virtual service's; so does the output", pl.v.service, theirs)
+		pl.remark(r.line, "the server has no port, so ldirectord checks it on the default port of %s, %d, not on the virtual service's|; so does the output", pl.v.service, theirs)
 	case theirs == 0 && pl.v.service == unknownService:
 	case theirs == 0 && ours != 0:
-		pl.remark(r.line, "without a port ldirectord can't check the server and always counts it as down; the output has a check on port %d", ours)
-	case theirs != ours:
-		pl.noteDropped(r.line, "ldirectord checks this server on port %d; the output has one check port for all servers of the virtual service, %d", theirs, ours)
+		pl.remark(r.line, "without a port ldirectord can't check the server and always counts it as down|; the output has a check on port %d|; ipvsd checks port %[1]d", ours)
 	}
+}
+
+// ownCheck writes what the check of one real server has differently: its port, or all of a URL that replaces the server.
+func (w *virtualWriter) ownCheck(e *emit.Table, r real) {
+	if u := w.ownURL(r); u != nil {
+		a, err := w.resolve(u.Hostname(), w.v.v6)
+		port, ok := w.servicePort(cmp.Or(u.Port(), u.Scheme), "tcp")
+		if err != nil || !ok {
+			w.cannotRun(r.line, "ldirectord sends the request to %s, which can't be resolved|; in the output it goes to the real server", shorten(u.Host))
+			return
+		}
+		w.remark(r.line, "ldirectord sends the request to %s instead of the real server|; so does the output", shorten(u.Host))
+		check := emit.Inline{{Key: "address", Value: withPort(a.Addr, port)}}
+		if w.v.own("virtualhost") == nil {
+			check = append(check, emit.Pair{Key: "virtualhost", Value: checker.HostText(r.addr)})
+		}
+		e.Set("check", check)
+	} else if port := r.checked(w.v); w.hasPort() && w.v.own("checkport") == nil && port != 0 && port != cmp.Or(w.port, r.here(w.v)) {
+		e.Set("check", emit.Inline{{Key: "port", Value: port}})
+	}
+}
+
+// ownURL returns the request of a real server if it replaces the server's address, or nil.
+func (pl *checkChoice) ownURL(r real) *url.URL {
+	u, err := url.Parse(strings.TrimPrefix(r.request, "/"))
+	if err != nil || pl.kind != checker.HTTP && pl.kind != checker.HTTPS || u.Scheme != string(pl.kind) {
+		return nil
+	}
+	return u
+}
+
+// hasPort reports whether the check uses a port.
+func (pl *checkChoice) hasPort() bool {
+	return pl.kind == checker.Connect || slices.Contains(services, string(pl.kind))
 }
 
 // checked returns the port that ldirectord checks, or 0.

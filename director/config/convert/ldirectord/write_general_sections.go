@@ -24,6 +24,12 @@ type builder struct {
 }
 
 func (b *builder) director(p *parsed) {
+	if p.loading { // the exceptions are in config.Ldirectord
+		t, auto := b.doc.Table("director"), p.global("autoreload")
+		t.Set("autoreload", auto != nil && auto.text == "yes")
+		t.Set("clean_stop", p.cleansUp(new(virtual)) || slices.ContainsFunc(p.virtuals, p.cleansUp))
+		return
+	}
 	if p.global("cleanstop") == nil { // ldirectord's default is yes
 		b.once(p, "director", "clean_stop", true, &item{name: "cleanstop"})
 	}
@@ -46,7 +52,7 @@ func (b *builder) once(p *parsed, table, key string, value any, i *item) {
 		b.places[t] = p.at(i.line)
 		put(t, key, value, i)
 	} else if fmt.Sprint(was.Value()) != fmt.Sprint(value) {
-		p.noteDropped(i.line, "%s: ipvsd has one value for all virtual services; the output has %s = %v", i.name, key, was.Value())
+		p.noteDropped(i.line, "%s: ipvsd has one value for all virtual services|; the output has %s = %v|; it uses %[3]v", i.name, key, was.Value())
 	}
 }
 

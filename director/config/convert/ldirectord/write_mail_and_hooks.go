@@ -19,9 +19,9 @@ func (b *builder) notifications(p *parsed) {
 	if i := p.global("maintenancedir"); i != nil {
 		if strings.HasPrefix(i.text, "/") {
 			b.once(p, "director", "maintenance_dir", i.text, i)
-			p.remark(i.line, "maintenancedir: files named after addresses work as before. For a file named after a host, ldirectord looks up the name of each real server's address, with or without its domain; ipvsd looks up the addresses of the file's name, once a minute. A port in a file's name is the one in the kernel's table")
+			p.remark(i.line, "|maintenancedir: files named after addresses work as before. For a file named after a host, ldirectord looks up the name of each real server's address, with or without its domain; ipvsd looks up the addresses of the file's name, once a minute. A port in a file's name is the one in the kernel's table")
 		} else {
-			p.noteDropped(i.line, "maintenancedir: %q doesn't begin with /; it was left out", i.text)
+			p.noteDropped(i.line, "maintenancedir: %q doesn't begin with /|; it was left out", i.text)
 		}
 	}
 	b.callback(p)
@@ -37,7 +37,7 @@ func (b *builder) notifications(p *parsed) {
 		if from, ok := convert.MailAddress(i.text); ok {
 			b.once(p, "email", "from", from, i)
 		} else {
-			p.noteDropped(i.line, "emailalertfrom: %q is not a mail address; it was left out", i.text)
+			p.noteDropped(i.line, "emailalertfrom: %q is not a mail address|; it was left out", i.text)
 		}
 	}
 	for _, name := range sectionMail {
@@ -68,7 +68,7 @@ func (b *builder) mailSetting(p *parsed, i *item) {
 	switch i.name {
 	case "smtp":
 		if strings.Contains(i.text, "+") {
-			p.noteDropped(i.line, "smtp: %q is not a host; it was left out", i.text)
+			p.noteDropped(i.line, "smtp: %q is not a host|; it was left out", i.text)
 			return
 		}
 		b.once(p, "email", "smtp", i.text+":25", i)
@@ -77,7 +77,7 @@ func (b *builder) mailSetting(p *parsed, i *item) {
 			return
 		}
 		if i.num < 10 {
-			p.remark(i.line, "emailalertfreq: ipvsd repeats a mail every 10 s at the most, and so does the output")
+			p.remark(i.line, "emailalertfreq: ipvsd repeats a mail every 10 s at the most|, and so does the output")
 		}
 		b.once(p, "email", "repeat", secondsOf(max(i.num, 10)), i)
 	case "emailalertstatus":
@@ -99,7 +99,7 @@ func (p *parsed) addresses(i *item) []string {
 		switch {
 		case strings.TrimSpace(text) == "":
 		case !ok:
-			p.noteDropped(i.line, "emailalert: %q is not a mail address; it was left out", strings.TrimSpace(text))
+			p.noteDropped(i.line, "emailalert: %q is not a mail address|; it was left out", strings.TrimSpace(text))
 		default:
 			out = append(out, a)
 		}
@@ -111,7 +111,7 @@ func (p *parsed) addresses(i *item) []string {
 // configuration file as its only argument.
 func (b *builder) callback(p *parsed) {
 	i := p.global("callback")
-	if i == nil || strings.TrimSpace(i.text) == "" {
+	if i == nil || strings.TrimSpace(i.text) == "" || p.loading {
 		return
 	}
 	if len(strings.Fields(i.text)) > 1 {
@@ -143,7 +143,7 @@ func (w *virtualWriter) hooks() {
 	if v := w.v; v.host != "" {
 		where, protocol = netip.AddrPortFrom(v.addr.Addr, v.number).String(), v.protocol
 	}
-	w.noteDropped(i.line, "%s", convert.NeedsRoot)
+	w.noteDropped(i.line, "|%s", convert.NeedsRoot)
 	h := w.t.Table("hooks")
 	w.places[h] = w.at(i.line)
 	command := shell(i.text)

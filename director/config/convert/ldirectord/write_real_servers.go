@@ -51,6 +51,10 @@ func (w *virtualWriter) reals() []real {
 			list = append(list, r)
 		}
 	}
+	w.servers = make(map[netip.AddrPort]real, len(seen))
+	for addr, at := range seen {
+		w.servers[addr] = list[at]
+	}
 	return list
 }
 
@@ -62,15 +66,13 @@ func (w *virtualWriter) expand(i realLine) []real {
 		return []real{r}
 	}
 	from, _ := w.resolve(s.from, w.v.v6)
-	if from.note != "" {
-		w.remark(i.line, "%s", from.note)
-	}
+	w.remarkOn(i.line, "", from)
 	r.addr = from.Addr
 	r.written, _ = w.servicePort(s.port, "")
 	r.port = r.written
 	if r.forward != "nat" && r.port != w.v.number {
 		if r.port != 0 && w.v.host != "" {
-			w.remark(i.line, "with %s the kernel keeps the port of the virtual service, %d, and ignores %d; the output has no port", s.forward, w.v.number, r.port)
+			w.remark(i.line, "with %s the kernel keeps the port of the virtual service, %d, and ignores %d|; the output has no port", s.forward, w.v.number, r.port)
 		}
 		r.port = 0
 	}
@@ -81,7 +83,7 @@ func (w *virtualWriter) expand(i realLine) []real {
 	to, _ := w.resolve(s.to, false)
 	for r.addr != to.Addr {
 		if len(list) == maxRange {
-			w.noteDropped(i.line, "the range has more than %d servers; the output has the first of them", maxRange)
+			w.cannotRun(i.line, "the range has more than %d servers|; the output has the first of them", maxRange)
 			break
 		}
 		r.addr = r.addr.Next()
@@ -125,7 +127,7 @@ func (w *virtualWriter) real(r real) {
 	put(e, "address", address, r.item)
 	weight, err := strconv.ParseUint(weightOf(r.server), 10, 16) // the largest one if it is out of range
 	if err != nil {
-		w.noteDropped(r.line, "weight %s is more than 65535; the output has 65535", weightOf(r.server))
+		w.noteDropped(r.line, "weight %s is more than 65535|; the output has 65535|; ipvsd uses 65535", weightOf(r.server))
 	}
 	e.Set("weight", int(weight))
 	if method := w.t.Get("forward"); r.forward != "" && (method == nil || method.Value() != r.forward) {
@@ -135,6 +137,7 @@ func (w *virtualWriter) real(r real) {
 		return
 	}
 	w.ownTexts(e, r)
+	w.ownCheck(e, r)
 	w.thresholds(e, r)
 }
 
@@ -152,7 +155,7 @@ func (w *virtualWriter) ownTexts(e *emit.Table, r real) {
 	case r.request == "" && r.receive == "":
 		return
 	case !w.takes("request"):
-		w.remark(r.line, "a check of type %q has no request; the real server's own was left out", string(w.kind))
+		w.remark(r.line, "a check of type %q has no request|; the real server's own was left out|; the real server's own has no effect", string(w.kind))
 		return
 	}
 	w.setRequest(e, r.item, w.request(r.item, r.request, true))
@@ -166,10 +169,10 @@ func (w *virtualWriter) thresholds(e *emit.Table, r real) {
 	upper, _ := strconv.ParseUint(r.upper, 10, 31)
 	switch {
 	case lower > 0 && upper == 0:
-		w.remark(r.line, "ipvsadm refuses a lower threshold without an upper one, so ldirectord never adds this server; it was left out")
+		w.remark(r.line, "ipvsadm refuses a lower threshold without an upper one, so ldirectord never adds this server|; it was left out|; ipvsd adds it without the threshold")
 		lower = 0
 	case lower > upper:
-		w.noteDropped(r.line, "the lower threshold %d is above the upper one, %d; it was left out", lower, upper)
+		w.noteDropped(r.line, "the lower threshold %d is above the upper one, %d|; it was left out|; it has no effect", lower, upper)
 		lower = 0
 	}
 	if upper > 0 {

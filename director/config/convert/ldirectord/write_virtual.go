@@ -18,7 +18,8 @@ import (
 type virtualWriter struct {
 	*builder
 	*checkChoice
-	t *emit.Table
+	t    *emit.Table
+	port uint16 // of the checks; 0: that of each real server
 }
 
 func (w *virtualWriter) write() {
@@ -48,7 +49,7 @@ func (w *virtualWriter) write() {
 		if v.protocol == "udp" {
 			put(t, "one_packet", true, i)
 		} else {
-			w.remark(i.line, "ops: ldirectord uses it with protocol=udp only and ignores it here; it was left out")
+			w.remark(i.line, "ops: ldirectord uses it with protocol=udp only and ignores it here|; it was left out")
 		}
 	}
 	quiescent := w.either(v, "quiescent")
@@ -90,7 +91,7 @@ func (w *virtualWriter) scheduler() {
 		name = i.text
 	}
 	if !slices.Contains(table.Schedulers, name) {
-		w.noteDropped(i.line, "scheduler: %q is not one of %s; the output has ldirectord's default, wrr", name, table.Schedulers)
+		w.cannotRun(i.line, "scheduler: %q is not one of %s|; the output has ldirectord's default, wrr", name, table.Schedulers)
 		name = "wrr"
 	}
 	put(w.t, "scheduler", name, i)
@@ -101,7 +102,7 @@ func (w *virtualWriter) scheduler() {
 	for f := range strings.SplitSeq(i.text, ",") {
 		scheduler, _, _ := strings.Cut(f, "-")
 		if known := slices.Contains([]string{"sh-fallback", "sh-port", "mh-fallback", "mh-port", "flag-1", "flag-2", "flag-3"}, f); !known || scheduler != "flag" && scheduler != name {
-			w.noteDropped(i.line, "schedflags: %q is not a flag of the scheduler %s; it was left out", f, name)
+			w.noteDropped(i.line, "schedflags: %q is not a flag of the scheduler %s|; it was left out|; it has no effect", f, name)
 			continue
 		}
 		flags = append(flags, f)
@@ -118,16 +119,16 @@ func (w *virtualWriter) persistence() {
 	i, mask := w.v.own("persistent"), w.v.own("netmask")
 	if i == nil || i.num == 0 {
 		if i != nil {
-			w.remark(i.line, "persistent: with 0 ipvsadm refuses the whole virtual service; the output has no persistence")
+			w.remark(i.line, "persistent: with 0 ipvsadm refuses the whole virtual service|; the output has no persistence|; ipvsd adds it without persistence")
 		}
 		if mask != nil {
-			w.remark(mask.line, "netmask: without persistent ldirectord ignores it; it was left out")
+			w.remark(mask.line, "netmask: without persistent ldirectord ignores it|; it was left out")
 		}
 		return
 	}
 	d := secondsOf(i.num)
 	if d > maxPersistence {
-		w.noteDropped(i.line, "persistent: the kernel supports 31 days at the most; the output has that")
+		w.noteDropped(i.line, "persistent: the kernel supports 31 days at the most|; the output has that|; ipvsd uses that")
 		d = maxPersistence
 	}
 	put(w.t, "persistence", d, i)
@@ -137,7 +138,7 @@ func (w *virtualWriter) persistence() {
 	if length, ok := convert.MaskBits(mask.text, map[bool]int{false: 32, true: 128}[w.v.v6]); ok {
 		put(w.t, "persistence_netmask", length, mask)
 	} else {
-		w.noteDropped(mask.line, "netmask: %s is not a netmask; it was left out", mask.text)
+		w.cannotRun(mask.line, "netmask: %s is not a netmask|; it was left out", mask.text)
 	}
 }
 
@@ -150,18 +151,18 @@ func (w *virtualWriter) fallback(reals []real) {
 		return
 	}
 	if v.host == "" && !own {
-		w.remark(i.line, "%s: ldirectord can't use it for a firewall mark, because it calls ipvsadm without an address; the output has it for the firewall mark in line %d, too", name, v.line)
+		w.remark(i.line, "%s: ldirectord can't use it for a firewall mark, because it calls ipvsadm without an address|; the output has it for the firewall mark in line %d, too|; ipvsd uses it for that in line %[2]d", name, v.line)
 	}
 	addr, forward := i.sorry.addr.Addr, methods[i.sorry.forward]
 	port, _ := w.servicePort(i.sorry.port, v.protocol)
 	if port != 0 && port != v.number && forward != "nat" {
 		if v.host != "" && own {
-			w.remark(i.line, "%s: with %s the kernel keeps the port of the virtual service, %d; the output has no port", name, i.sorry.forward, v.number)
+			w.remark(i.line, "%s: with %s the kernel keeps the port of the virtual service, %d|; the output has no port", name, i.sorry.forward, v.number)
 		}
 		port = 0
 	}
 	if slices.ContainsFunc(reals, func(r real) bool { return r.addr == addr && (r.port == port || r.port|port == v.number) }) {
-		w.noteDropped(i.line, "%s: %s is a real server of the same virtual service; it was left out", name, addr)
+		w.noteDropped(i.line, "%s: %s is a real server of the same virtual service|; it was left out|, so it is no fallback there", name, addr)
 		return
 	}
 	put(w.t, "fallback", emit.Inline{{Key: "address", Value: withPort(addr, port)}, {Key: "forward", Value: forward}}, i)
@@ -178,7 +179,7 @@ func (w *virtualWriter) comment() {
 	switch {
 	case text == "":
 	case len(text) > most || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }):
-		w.noteDropped(i.line, "comment: it is too long, or has unprintable characters; it was left out")
+		w.noteDropped(i.line, "comment: it is too long, or has unprintable characters|; it was left out")
 	default:
 		put(w.t, "comment", text, i)
 	}

@@ -1,0 +1,76 @@
+package reload
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker/command"
+)
+
+// callbackTimeout ends a callback that hangs, such as an scp to a machine that is down.
+const callbackTimeout = 10 * time.Minute
+
+// watchLdirectord does what ldirectord does when the content of its file has changed. The callback also runs without
+// autoreload, after a signal, and for a file with errors.
+func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
+	if !r.onDisk.settled() {
+		return
+	}
+	r.onDisk.loaded = r.onDisk.last
+	if _, err := os.Stat(r.o.File); err != nil {
+		r.o.Log.Warn("the file is gone, the running configuration stays", "err", err)
+		return
+	}
+	r.o.Log.Info("the file has changed on disk", "file", r.o.File)
+	if r.running.Director.AutoReload {
+		_ = r.reload(ctx, "the file changed", false)
+	}
+	if program := r.running.Ldirectord.Callback; program != "" && !r.o.NoCallback {
+		select {
+		case c.next <- program:
+		default: // the one that waits will see the new file
+		}
+	}
+}
+
+// callbacks runs one callback at a time, so that no reload waits for it.
+type callbacks struct {
+	next chan string
+	stop func()
+}
+
+func (r *Reloader) startCallbacks(ctx context.Context) callbacks {
+	ctx, cancel := context.WithCancel(ctx)
+	next, done := make(chan string, 1), make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case program := <-next:
+				if err := runCallback(ctx, program, r.o.File); err != nil {
+					r.o.Log.Warn("the callback failed", "program", program, "err", err)
+				}
+			}
+		}
+	}()
+	return callbacks{next, func() { cancel(); <-done }}
+}
+
+func runCallback(ctx context.Context, program, file string) error {
+	file, err := filepath.Abs(file) // programs run in /
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
+	defer cancel()
+	end, err := command.Run(ctx, command.Command{Argv: []string{"/usr/bin/env", program, file}}) // env also runs a script without #!
+	if err == nil && !end.State.Success() {
+		err = fmt.Errorf("%s: %s", end.State, end.Output)
+	}
+	return err
+}
