@@ -42,12 +42,12 @@ func (g *group) dropIfUnsafe() bool {
 		g.loseTo(Standby, Reason{Code: LeaseLapsed, Age: g.lapsed}, c.cfg.Timers.Dead)
 		return true
 	}
-	if limit := upLimit + c.addressTime(); !g.up && c.after(g.claimed+limit) {
+	if limit := upLimit + c.addressTime(); !g.up && c.dueOrWake(g.claimed+limit) {
 		g.fail("not up after " + limit.String())
 		return true
 	}
 	if c.cfg.Quorum == Majority {
-		if until, n := g.leasedUntil(); c.after(until) {
+		if until, n := g.leasedUntil(); c.dueOrWake(until) {
 			g.loseTo(Standby, Reason{Code: QuorumLost, N: n, Of: c.directors()}, c.cfg.Timers.Interval)
 			return true
 		}
@@ -100,7 +100,7 @@ func (g *group) renew() {
 		return
 	}
 	due := c.renewNow || g.lifetime != c.lifetime() && !c.alone()
-	if !due && !c.after(max(g.renewed+g.lifetime/4, min(c.renewAt, g.renewed+g.lifetime/2))) {
+	if !due && !c.dueOrWake(max(g.renewed+g.lifetime/4, min(c.renewAt, g.renewed+g.lifetime/2))) {
 		return
 	}
 	for _, o := range c.groups {
@@ -109,7 +109,7 @@ func (g *group) renew() {
 			c.do(Hold{Group: o.name, Lifetime: o.lifetime, Renew: true})
 		}
 	}
-	c.after(g.renewed + g.lifetime/4)
+	c.wakeAt(g.renewed + g.lifetime/4)
 }
 
 // announce announces the VIPs again, except right after a stall: until then

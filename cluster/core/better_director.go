@@ -62,11 +62,11 @@ func (g *group) preempt() bool {
 		g.betterThanHolder.active = false
 		return false
 	}
-	synced := c.connectionsSynced || c.after(c.startedAt+c.cfg.SyncTimeout)
-	if g.betterThanHolder.lasted(c, true, c.cfg.PreemptDelay) && synced && c.after(g.requestAt) {
+	synced := c.connectionsSynced || c.dueOrWake(c.startedAt+c.cfg.SyncTimeout)
+	if g.betterThanHolder.lasted(c, true, c.cfg.PreemptDelay) && synced && c.dueOrWake(g.requestAt) {
 		g.requestAt = c.now + time.Second
 		c.send(p.name, KindRequest, g, s.Term).Node = c.cfg.Name
-		c.after(g.requestAt)
+		c.wakeAt(g.requestAt)
 	}
 	g.decide(Reason{Code: PreemptWaits, Node: p.name})
 	return true

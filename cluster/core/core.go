@@ -107,14 +107,18 @@ func (c *Core) Step(now time.Duration, in Input) []Action {
 	return c.actions
 }
 
-// after reports whether the time t has come. If not, it sets the deadline of
-// the next Step to t or earlier.
-func (c *Core) after(t time.Duration) bool {
-	if c.now >= t {
-		return true
+// wakeAt sets the deadline of the next Step to t or earlier, if t is in the future.
+func (c *Core) wakeAt(t time.Duration) {
+	if t > c.now {
+		c.next = min(c.next, t)
 	}
-	c.next = min(c.next, t)
-	return false
+}
+
+// dueOrWake reports whether the time t has come, and otherwise asks for a Step at t. A call that && or || skips asks for
+// none, so the conditions before it must be ones whose change causes a Step.
+func (c *Core) dueOrWake(t time.Duration) bool {
+	c.wakeAt(t)
+	return c.now >= t
 }
 
 func (c *Core) do(a Action) { c.actions = append(c.actions, a) }
@@ -176,13 +180,13 @@ func (c *Core) advertise() {
 	if c.leavesSent > 0 {
 		return
 	}
-	if c.advertNow || c.after(c.advertAt) {
+	if c.advertNow || c.dueOrWake(c.advertAt) {
 		c.advertNow = false
 		c.advertAt = c.now + c.cfg.Timers.Interval
 		if slices.ContainsFunc(c.peers, c.follows) {
 			c.advertAt += c.cfg.Timers.Interval / 8 // the holder's advert comes first
 		}
-		c.after(c.advertAt)
+		c.wakeAt(c.advertAt)
 		c.sendState(KindAdvert, "")
 	}
 }
@@ -207,11 +211,11 @@ func (c *Core) ping() {
 			whom = append(whom, p)
 		}
 	}
-	if !all && len(whom) == 0 || !c.after(c.burstAt) {
+	if !all && len(whom) == 0 || !c.dueOrWake(c.burstAt) {
 		return
 	}
 	c.burstAt = c.now + c.cfg.Timers.Burst
-	c.after(c.burstAt)
+	c.wakeAt(c.burstAt)
 	if all {
 		c.sendState(KindPing, "")
 		return

@@ -93,7 +93,7 @@ func (s *condition) lasted(c *Core, is bool, d time.Duration) bool {
 	if !s.active {
 		s.active, s.at = true, c.now
 	}
-	return c.after(s.at + d)
+	return c.dueOrWake(s.at + d)
 }
 
 func newGroup(c *Core, cfg Group) *group {
@@ -152,13 +152,13 @@ func (g *group) listen() bool {
 		switch {
 		case c.cfg.Directors == 1 && len(c.peers) == 0:
 			return g.to(Candidate, Reason{Code: OnlyDirector})
-		case g.adopt && c.after(c.startedAt+adoptAfter):
+		case g.adopt && c.dueOrWake(c.startedAt+adoptAfter):
 			return g.to(Candidate, Reason{Code: Adopted})
 		case !quorum && !g.adopt && g.everyoneListened():
 			return g.to(Candidate, Reason{Code: AllHeard})
 		}
 	}
-	if !c.after(c.startedAt + c.cfg.StartHold) {
+	if !c.dueOrWake(c.startedAt + c.cfg.StartHold) {
 		g.decide(Reason{Code: Listening})
 		return false
 	}
@@ -172,7 +172,7 @@ func (g *group) listen() bool {
 // two intervals.
 func (g *group) everyoneListened() bool {
 	c := g.c
-	return c.count(func(p *peer) bool { return c.isCurrent(p) && c.after(p.since+2*c.cfg.Timers.Interval) }) >= c.cfg.Directors
+	return c.count(func(p *peer) bool { return c.isCurrent(p) && c.dueOrWake(p.since+2*c.cfg.Timers.Interval) }) >= c.cfg.Directors
 }
 
 // recover handles the Faulty state: it waits until the fault is over, and then
@@ -186,7 +186,7 @@ func (g *group) recover() bool {
 	if !g.healthy {
 		wait = 0 // this director was not ready yet; there was no fault to recover from
 	}
-	if !g.c.after(g.faultAt + wait) {
+	if !g.c.dueOrWake(g.faultAt + wait) {
 		return false
 	}
 	g.healthy = true
@@ -198,7 +198,7 @@ func (g *group) recover() bool {
 func (g *group) hardFault() (Reason, bool) {
 	r, bad := Reason{}, false
 	if g.brokenTo > 0 {
-		if g.c.after(g.brokenTo) {
+		if g.c.dueOrWake(g.brokenTo) {
 			g.brokenTo = 0
 		} else {
 			r, bad = g.broken, true

@@ -88,7 +88,7 @@ func (g *group) release() bool {
 		return true
 	}
 	if h.shownAt > 0 {
-		if !c.after(h.shownAt + c.overlap()) {
+		if !c.dueOrWake(h.shownAt + c.overlap()) {
 			g.decide(Reason{Code: SuccessorHas, Node: h.to.name})
 			return false
 		}
@@ -123,16 +123,16 @@ func (g *group) release() bool {
 	case h.target == Faulty:
 		limit = h.at + unhealthyTimeout
 	}
-	if c.after(limit) {
+	if c.dueOrWake(limit) {
 		return g.giveUp()
 	}
-	if c.after(h.retry) { // also after the successor accepted: its answer may be lost
+	if c.dueOrWake(h.retry) { // also after the successor accepted: its answer may be lost
 		h.retry = c.now + repeatInterval
 		c.advertNow = true // the voters must know that the group is being handed over
 		m := c.send(h.to.name, KindHandover, g, g.handed)
 		m.Node, m.Operator = h.to.name, h.operator
 	}
-	c.after(h.retry)
+	c.wakeAt(h.retry)
 	g.decide(Reason{Code: Awaiting, Node: h.to.name})
 	return false
 }
@@ -143,7 +143,7 @@ func (g *group) successorIsUp() bool {
 		return g.to(h.target, Reason{Code: SuccessorHas, Node: h.to.name})
 	}
 	h.shownAt = g.c.now
-	g.c.after(h.shownAt + g.c.overlap())
+	g.c.wakeAt(h.shownAt + g.c.overlap())
 	return false
 }
 

@@ -116,10 +116,10 @@ func (g *group) operate() {
 	switch {
 	case holder != "" && holder != o.from && up && (o.to == "" || o.to == holder):
 		g.endOperation(true, Reason{Code: HolderKnown, Node: holder})
-	case c.after(o.until):
+	case c.dueOrWake(o.until):
 		g.force = false
 		g.endOperation(false, Reason{Code: FailoverFailed, Text: "timed out"})
-	case g.otherHolder != nil && !g.state.Holds() && g.otherHolder.name == o.from && c.after(o.retry):
+	case g.otherHolder != nil && !g.state.Holds() && g.otherHolder.name == o.from && c.dueOrWake(o.retry):
 		o.retry = c.now + c.cfg.Timers.Interval
 		m := c.send(g.otherHolder.name, KindRequest, g, g.lastHolder.term)
 		m.Node, m.Operator = o.to, true
@@ -155,7 +155,7 @@ func (c *Core) stop() {
 	if !c.stopping || slices.ContainsFunc(c.groups, func(g *group) bool { return g.state.Holds() }) {
 		return
 	}
-	if c.leavesSent > leaveRepeats || !c.after(c.leaveAt) {
+	if c.leavesSent > leaveRepeats || !c.dueOrWake(c.leaveAt) {
 		return
 	}
 	if c.leavesSent == 0 {
@@ -167,5 +167,5 @@ func (c *Core) stop() {
 	}
 	c.do(Send{Message: c.message(KindLeave)})
 	c.leaveAt = c.now + repeatInterval
-	c.after(c.leaveAt)
+	c.wakeAt(c.leaveAt)
 }

@@ -92,7 +92,7 @@ func (c *Core) dead(p *peer) time.Duration {
 
 // alive reports whether p was heard recently.
 func (c *Core) alive(p *peer) bool {
-	return p != nil && !p.left && p.boot != 0 && !c.after(p.heard+c.suspect(p))
+	return p != nil && !p.left && p.boot != 0 && !c.dueOrWake(p.heard+c.suspect(p))
 }
 
 // late reports whether p's next advert is overdue, until p counts as dead.
@@ -101,7 +101,7 @@ func (c *Core) late(p *peer) bool {
 		return false
 	}
 	overdue := max(c.cfg.Timers.overdue(), Timers{Interval: ms(int(p.adv.Interval))}.overdue())
-	return c.after(p.heard+overdue) && !c.after(p.heard+c.dead(p))
+	return c.dueOrWake(p.heard+overdue) && !c.dueOrWake(p.heard+c.dead(p))
 }
 
 // inDoubt reports whether a director is silent, but not yet dead. A move that can wait

@@ -123,7 +123,7 @@ func (g *group) confirmTimeout() time.Duration {
 // confirmed reports whether a process has recently confirmed that it holds the VIPs.
 func (g *group) confirmed() bool {
 	at := g.probe.proofs.confirmedAt
-	return at > 0 && !g.c.after(at+g.confirmTimeout())
+	return at > 0 && !g.c.dueOrWake(at+g.confirmTimeout())
 }
 
 // reliesOnConfirmations reports whether a process has confirmed that it holds the VIPs without
@@ -155,12 +155,12 @@ func (g *group) possibleHolders() (verified, old bool) {
 func (g *group) disproved() bool {
 	c, p := g.c, &g.probe.proofs
 	at, fence := g.lastSign()
-	if !g.probe.on || p.since == 0 || !c.after(max(at+g.confirmTimeout(), p.since+askAtLeast)) {
+	if !g.probe.on || p.since == 0 || !c.dueOrWake(max(at+g.confirmTimeout(), p.since+askAtLeast)) {
 		return false
 	}
 	verified, old := g.possibleHolders()
 	if verified {
-		return p.pingAt == 0 || c.after(min(p.pingAt+pingMemory, at+fence))
+		return p.pingAt == 0 || c.dueOrWake(min(p.pingAt+pingMemory, at+fence))
 	}
 	return !old && p.noMachine >= switchVerdicts
 }
@@ -169,7 +169,7 @@ func (g *group) disproved() bool {
 func (g *group) examine() {
 	c, p := g.c, &g.probe.proofs
 	at, _ := g.lastSign()
-	if !p.neighbor || g.unanswered() || !c.after(max(at+examineAfter, p.examineAt)) {
+	if !p.neighbor || g.unanswered() || !c.dueOrWake(max(at+examineAfter, p.examineAt)) {
 		return
 	}
 	if _, old := g.possibleHolders(); old {

@@ -68,7 +68,7 @@ func (c *Core) fresh(p *peer, m *Message) bool {
 		return false
 	}
 	known := slices.Contains(p.old[:], m.Boot)
-	if p.boot != 0 && (known || !c.after(p.heard+c.dead(p))) && !c.proven(p, m) {
+	if p.boot != 0 && (known || !c.dueOrWake(p.heard+c.dead(p))) && !c.proven(p, m) {
 		return false
 	}
 	if known && (p.dup == 0 || c.now-p.dup > time.Minute) {

@@ -51,13 +51,13 @@ func (g *group) assess() (State, Reason) {
 	silent := h.silent()
 	age := c.now - h.heard
 	switch {
-	case silent && !c.after(h.heard+h.suspect):
+	case silent && !c.dueOrWake(h.heard+h.suspect):
 		return Standby, Reason{Code: NotYetDead, Node: h.name}
 	case who != nil && silent && holder == h.name:
 		return Suspect, Reason{Code: PeerHears, Node: who.name}
 	case who != nil:
 		return Standby, Reason{Code: HolderActive, Node: holder}
-	case silent && !c.after(h.heard+g.claimBackoff.factor(c.now)*h.dead):
+	case silent && !c.dueOrWake(h.heard+g.claimBackoff.factor(c.now)*h.dead):
 		return Suspect, Reason{Code: HolderSilent, Node: h.name, Age: age}
 	case g.adopt:
 		return Candidate, Reason{Code: Adopted}
@@ -73,7 +73,7 @@ func (g *group) assess() (State, Reason) {
 			return Suspect, why
 		}
 	}
-	if !c.after(g.holdTo) {
+	if !c.dueOrWake(g.holdTo) {
 		return g.waiting(silent), Reason{Code: Holding}
 	}
 	if n := c.living(); c.cfg.Quorum == Majority && n < c.majority() {
@@ -139,7 +139,7 @@ func (g *group) restartedHolder() *peer {
 			continue
 		}
 		// Right after its start, a director may not know yet which VIPs are left.
-		if s.Flags&Adopting != 0 || s.State == Init && !g.c.after(p.since+g.c.cfg.Timers.Interval) {
+		if s.Flags&Adopting != 0 || s.State == Init && !g.c.dueOrWake(p.since+g.c.cfg.Timers.Interval) {
 			return p
 		}
 	}
@@ -164,7 +164,7 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 	if p := c.peerAt(mac); p != nil {
 		who = p.name
 	}
-	if silent && at > h.heard+h.fence && g.probe.on && !c.after(at+h.dead) {
+	if silent && at > h.heard+h.fence && g.probe.on && !c.dueOrWake(at+h.dead) {
 		// The holder's process is alive: nothing else renews its VIPs. A short
 		// time without answers proves as little as a short time without adverts.
 		return g.heldRemote(who), false
@@ -173,7 +173,7 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 		if !silent {
 			return Reason{Code: UnknownHolder, MAC: mac}, false
 		}
-		if c.after(h.heard + h.fence) {
+		if c.dueOrWake(h.heard + h.fence) {
 			return g.heldRemote(who), false
 		}
 		return Reason{Code: WireAnswers, Node: who, MAC: mac}, false
@@ -190,7 +190,7 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 // drop them anyway.
 func (g *group) expiring() bool {
 	at, fence := g.lastSign()
-	return g.c.cfg.Quorum == Majority || !g.lastHolder.silent() && !g.confirmed() || g.c.after(at+(fence-fenceMargin)*3/4)
+	return g.c.cfg.Quorum == Majority || !g.lastHolder.silent() && !g.confirmed() || g.c.dueOrWake(at+(fence-fenceMargin)*3/4)
 }
 
 // witnessed reports whether a witness has answered, if the policy requires one.
@@ -226,7 +226,7 @@ func (g *group) askPace() {
 	if g.lastHolder.gone == "" && g.lastHolder.name != "" {
 		long = g.lastHolder.fence
 	}
-	switch late := c.after(g.suspectAt + long + fenceMargin); {
+	switch late := c.dueOrWake(g.suspectAt + long + fenceMargin); {
 	case g.probe.undecided(c.probesNeeded()):
 	case late:
 		every = max(3*every, ms(50))
@@ -251,7 +251,7 @@ func (g *group) waitRank(why Reason) bool {
 		if g.lastHolder.name == "" {
 			step *= 4 // all directors have just started, at slightly different times
 		}
-		if !c.after(g.permitAt + time.Duration(n)*step) {
+		if !c.dueOrWake(g.permitAt + time.Duration(n)*step) {
 			g.decide(Reason{Code: RankWait, N: n})
 			return false
 		}

@@ -21,7 +21,7 @@ func (g *group) yieldToRival() bool {
 	}
 	s := p.holds(g.id)
 	own, other := g.standing(), p.standing(s)
-	if g.planned && p.name == g.from && s.Term < g.term && (s.State == Releasing || !c.after(g.claimed+c.cfg.Timers.Suspect)) {
+	if g.planned && p.name == g.from && s.Term < g.term && (s.State == Releasing || !c.dueOrWake(g.claimed+c.cfg.Timers.Suspect)) {
 		g.longOverlap = c.overlap() > 2*overlap // the first repetitions follow a short one anyway
 		return false                            // p is handing the group over to us
 	}
@@ -30,7 +30,7 @@ func (g *group) yieldToRival() bool {
 		if s.State == Releasing {
 			return false
 		}
-		if g.rival == p.name && c.cfg.Quorum != Majority && c.after(g.rivalAt+c.cfg.Timers.Interval) || own.term < other.term {
+		if g.rival == p.name && c.cfg.Quorum != Majority && c.dueOrWake(g.rivalAt+c.cfg.Timers.Interval) || own.term < other.term {
 			// The rival does not receive our messages. Other directors will send
 			// it the higher term.
 			g.highestTerm++

@@ -27,13 +27,13 @@ type grant struct {
 
 // bound reports whether this director voted for a director other than node.
 func (g *group) bound(node string) bool {
-	return g.grant.node != "" && g.grant.node != node && !g.c.after(g.grant.at+g.grant.dead)
+	return g.grant.node != "" && g.grant.node != node && !g.c.dueOrWake(g.grant.at+g.grant.dead)
 }
 
 // askVotes starts a vote unless our own vote is given to another director.
 func (g *group) askVotes(why Reason) bool {
 	c := g.c
-	if !c.after(c.startedAt+c.cfg.StartHold) && !g.adopt {
+	if !c.dueOrWake(c.startedAt+c.cfg.StartHold) && !g.adopt {
 		g.decide(Reason{Code: Listening})
 		return false
 	}
@@ -45,7 +45,7 @@ func (g *group) askVotes(why Reason) bool {
 		g.decide(Reason{Code: GrantGiven, Node: g.lastHolder.name})
 		return false
 	}
-	if !c.after(g.voteBackoffUntil) {
+	if !c.dueOrWake(g.voteBackoffUntil) {
 		g.decide(Reason{Code: BackOff})
 		return false
 	}
@@ -91,7 +91,7 @@ func (g *group) collectVotes() bool {
 		g.vote = voted // the votes are the first lease
 		return true
 	}
-	if c.after(v.at + g.voteLimit()) {
+	if c.dueOrWake(v.at + g.voteLimit()) {
 		g.abort()
 		r := Reason{Code: VoteFailed, N: n, Of: c.directors()}
 		if v.planned {
@@ -102,11 +102,11 @@ func (g *group) collectVotes() bool {
 		g.voteBackoffUntil = c.now + time.Duration(c.rng.Int64N(int64(4*g.voteLimit())))
 		return g.to(Candidate, r)
 	}
-	if c.after(v.retry) {
+	if c.dueOrWake(v.retry) {
 		v.retry = c.now + c.voteLimit()/4
 		c.send("", KindVote, g, v.term).Planned = v.planned
 	}
-	c.after(v.retry)
+	c.wakeAt(v.retry)
 	g.decide(g.reason)
 	return false
 }
@@ -137,7 +137,7 @@ func (g *group) considerVote() {
 	}
 	again := g.grant == grant{m.From, m.Boot, m.Term, g.grant.at, g.grant.dead}
 	switch {
-	case !c.after(c.startedAt + c.cfg.StartHold), p.advSeq == 0:
+	case !c.dueOrWake(c.startedAt + c.cfg.StartHold), p.advSeq == 0:
 		return // an earlier process of this director may have given its vote
 	case m.Term <= max(g.voted, g.holderTerm) && !again:
 		return
@@ -164,11 +164,12 @@ func (g *group) considerVote() {
 func (g *group) boundToHolder(candidate string) bool {
 	c := g.c
 	for _, p := range c.peers {
-		if p.holds(g.id) != nil && !c.after(p.heard+c.dead(p)) && p.name != candidate {
+		if p.holds(g.id) != nil && !c.dueOrWake(p.heard+c.dead(p)) && p.name != candidate {
 			return true
 		}
 	}
-	return g.lastHolder.name != "" && g.lastHolder.gone == "" && g.lastHolder.name != candidate && !c.after(g.lastHolder.heard+g.lastHolder.dead)
+	return g.lastHolder.name != "" && g.lastHolder.gone == "" && g.lastHolder.name != candidate &&
+		!c.dueOrWake(g.lastHolder.heard+g.lastHolder.dead)
 }
 
 // stillServed reports whether the VIPs of a silent holder answer here. The
@@ -250,7 +251,7 @@ func (g *group) unconfirmedFor(d time.Duration) bool {
 		return false
 	}
 	until, _ := g.confirmedUntil(d, 0)
-	return g.c.after(until)
+	return g.c.dueOrWake(until)
 }
 
 // directors returns the number of configured directors, or of present ones if that

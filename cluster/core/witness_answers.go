@@ -74,7 +74,7 @@ func (c *Core) ignores(a *Advert) (is bool) {
 // director's own network: since its adverts stopped, or since its confirmations did.
 func (g *group) witnessFrom() time.Duration {
 	t, at := g.c.cfg.Timers, g.probe.proofs.confirmedAt
-	if overdue := at + (t.Suspect+t.Dead)/2; at > 0 && g.probe.on && g.c.after(overdue) {
+	if overdue := at + (t.Suspect+t.Dead)/2; at > 0 && g.probe.on && g.c.dueOrWake(overdue) {
 		return overdue
 	}
 	return g.suspectAt
@@ -99,7 +99,7 @@ func (c *Core) askWitnesses() {
 		}
 		if (g.state == Suspect || g.isolation.active) && !c.witnessReplies.since(from) {
 			d := c.cfg.Timers.Burst
-			if c.after(from + reachMemory) {
+			if c.dueOrWake(from + reachMemory) {
 				d = c.cfg.Timers.Interval
 			}
 			if every == 0 || d < every {
