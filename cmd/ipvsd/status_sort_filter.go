@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -92,10 +91,6 @@ func serviceRank(v *status.Virtual) rank {
 		all.severity, all.active = max(all.severity, r.severity), all.active+r.active
 	}
 	return all
-}
-
-func severity(state string) int {
-	return slices.Index([]terminal.Style{terminal.Green, terminal.Dim, terminal.Yellow, terminal.Red}, stateStyle(state))
 }
 
 func (o sortOrder) compare(x, y rank) int {

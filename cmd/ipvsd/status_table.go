@@ -153,21 +153,35 @@ func (r *renderer) certificate(real *status.Real) (text string, soon bool) {
 	return "cert ends in " + span(left), left < 14*24*time.Hour
 }
 
-// stateStyle returns the style of a state of a real server, a virtual service, an address, a
-// director or a group.
-func stateStyle(state string) terminal.Style {
+// The severities of states, from the best to the worst.
+const (
+	sevNeutral = iota - 1
+	sevGood
+	sevIdle
+	sevUnsettled
+	sevFailed
+)
+
+// severity rates a state of a real server, a virtual service, an address, a director or a group.
+func severity(state string) int {
 	switch state {
 	case status.StateUp, status.AddressAdded, "alive", "active", "releasing":
-		return terminal.Green
+		return sevGood
 	case status.StateDown, status.AddressMissing, "dead", "absent", "silent", "fault":
-		return terminal.Red
+		return sevFailed
 	case status.StateUnknown, status.StateFallback, status.StateDraining, status.StateMaintenance, "init", "suspect", "candidate", "voting":
-		return terminal.Yellow
+		return sevUnsettled
 	case status.StateLeaving, status.StateUnchecked, status.StateDrained, status.StateDisabled, "left":
-		return terminal.Dim
+		return sevIdle
 	}
-	return terminal.Plain
+	return sevNeutral
 }
+
+var severityStyles = map[int]terminal.Style{
+	sevNeutral: terminal.Plain, sevGood: terminal.Green, sevIdle: terminal.Dim, sevUnsettled: terminal.Yellow, sevFailed: terminal.Red,
+}
+
+func stateStyle(state string) terminal.Style { return severityStyles[severity(state)] }
 
 // reasonStyle returns the style of a reason; it does not highlight good states.
 func reasonStyle(state terminal.Style) terminal.Style {

@@ -113,6 +113,9 @@ func role(st *status.Status) string {
 			return fmt.Sprintf("active for %d of %d groups", active, len(c.Groups))
 		}
 	}
+	if len(st.Addresses) > 0 && st.Addresses[0].Unmanaged {
+		return "addresses left to another program"
+	}
 	if st.Active {
 		return "active"
 	}
@@ -342,7 +345,7 @@ func clusterProblems(c *cluster.Status) []string {
 		}
 	}
 	for i := range c.Members {
-		if m := &c.Members[i]; stateStyle(m.State) == terminal.Red {
+		if m := &c.Members[i]; severity(m.State) == sevFailed {
 			list = append(list, strings.TrimSuffix(fmt.Sprintf("director %s is %s: %s", cmp.Or(m.Name, m.Address), m.State, m.Error), ": "))
 		}
 	}
