@@ -68,6 +68,8 @@ type Keeper struct {
 	snapshot []Status
 	gap      gap
 
+	claims claims
+
 	loop loop // only accessed by the owner of worker
 }
 
@@ -177,6 +179,7 @@ func (k *Keeper) Release(ctx context.Context) error {
 		if failed := cmp.Or(k.loop.readErr, strings.Join(k.loop.left, "; ")); failed != "" {
 			return errors.New(failed)
 		}
+		k.claims.end()
 		return nil
 	})
 }

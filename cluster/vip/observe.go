@@ -19,6 +19,7 @@ func (k *Keeper) Observe(wants []Want) {
 func (k *Keeper) observe(m requests, now time.Time) {
 	l := &k.loop
 	l.admit(m, now)
+	k.claims.view(nil) // ends the claims to the addresses that stay
 	l.stable, l.left, l.readErr = nil, nil, ""
 	kernel, err := k.sys.Read()
 	if l.retry(now, err != nil); err != nil {

@@ -30,7 +30,8 @@ type loop struct {
 	stable      *reading  // the last reading, if it needed no change and no event has followed
 	retained    int       // how many addresses of an earlier process are undecided
 	losses      Losses
-	lacking     []string // the interfaces that lacked their own address at the last reading
+	lacking     []string            // the interfaces that lacked their own address at the last reading
+	others      map[netip.Addr]bool // the addresses of other directors on this machine at the last reading
 }
 
 // reading is the kernel's state as it was read for some wanted addresses.
@@ -53,6 +54,7 @@ type track struct {
 	schedule schedule
 	repairs  int // repairs with at most repairResetTime between them
 	repaired time.Time
+	foreign  bool // another program has added the address, so it may also take it away
 }
 
 // If another program keeps removing an address, the first quickRepairs repairs
@@ -157,7 +159,7 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 		a := s.Addr.Addr()
 		t := l.tracks[a]
 		k.setStatus(t, kernel, s, errs[a], added[a], now)
-		failing = failing || t.err != "" && !t.inConflict()
+		failing = failing || t.err != "" && !t.inConflict() && !t.foreign
 		if s.err != nil {
 			l.reconcileBy(now.Add(placementRetry))
 		}
@@ -210,7 +212,7 @@ func (k *Keeper) surround(kernel KernelState, placements []placement, added map[
 		}
 	}
 	corrected := k.rearrange(kernel.Held, held, errs)
-	for a, err := range k.sys.Route(routing{kernel, k.log, held, added, k.loop.retained > 0}) {
+	for a, err := range k.sys.Route(routing{kernel, k.log, held, added, k.loop.retained > 0, len(k.loop.others) > 0}) {
 		errs[a] = cmp.Or(errs[a], err)
 	}
 	lost := k.loop.losses.Update(kernel, all)
@@ -239,6 +241,9 @@ func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
 		now = r.at
 	}
 	kernel, err := k.sys.Read()
+	if err == nil {
+		kernel.Held, l.others = k.claims.view(kernel.Held)
+	}
 	unfound := func(s placement) bool { return s.err != nil }
 	if err == nil && slices.ContainsFunc(kernel.placements(wants, l.last), unfound) {
 		kernel.Defaults, err = k.sys.Defaults(kernel.Links)
@@ -326,6 +331,7 @@ func (k *Keeper) apply(kernel KernelState, steps []Step, now time.Time) (errs ma
 		}
 		if s.Op == Add {
 			added[a] = true
+			k.claims.added(a)
 		}
 		if t := k.loop.tracks[a]; s.Op != Change || t == nil || t.status.Lifetime <= 0 { // renewals are frequent
 			k.log.Info("address changed", "step", s.String())
@@ -334,9 +340,12 @@ func (k *Keeper) apply(kernel KernelState, steps []Step, now time.Time) (errs ma
 	return errs, added
 }
 
+var errForeign = errors.New("another program had added it and has removed it, so ipvsd doesn't add it; " +
+	"if that program moves it, set manage_addresses = false in [director], otherwise restart ipvsd")
+
 // mayAdd returns an error if an address must not be added now: because its
-// interface is missing or down, because another program keeps removing it, or
-// because another machine has it.
+// interface is missing or down, because it is another program's or one keeps
+// removing it, or because another machine has it.
 func (k *Keeper) mayAdd(kernel KernelState, s Step, now time.Time) error {
 	if s.Op != Add {
 		return nil
@@ -346,6 +355,9 @@ func (k *Keeper) mayAdd(kernel KernelState, s Step, now time.Time) error {
 		return fmt.Errorf("%s: %v", s.doing(), kernel.Problem(s.Interface))
 	}
 	t := k.loop.tracks[s.Addr.Addr()]
+	if t.foreign {
+		return errForeign
+	}
 	if again := t.repaired.Add(slowRepair); t.repairs >= quickRepairs && now.Before(again) {
 		k.loop.reconcileBy(again)
 		return fmt.Errorf("%s: another program keeps removing it", s.doing())
@@ -379,6 +391,14 @@ func (k *Keeper) setStatus(t *track, kernel KernelState, s placement, failed err
 	default:
 		t.setState(Waiting, now)
 		err = s.err
+	}
+	switch t.status.State {
+	case Own:
+		// A real server has the address on its loopback interface all the time. In a cluster, the election decides.
+		on, _ := kernel.Link(t.status.Interface)
+		t.foreign = t.foreign || !on.Loopback && t.want.Lifetime <= 0 && !k.loop.others[s.Addr.Addr()]
+	case Holding:
+		t.foreign = false
 	}
 	t.err = ""
 	if err != nil {

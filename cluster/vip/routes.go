@@ -27,6 +27,7 @@ type routing struct {
 	wants []Want              // the addresses that this machine has
 	added map[netip.Addr]bool // those of them that were added just now
 	keep  bool                // remove nothing: it may belong to an address of an earlier process
+	share bool                // another director has addresses here: remove only what this process has wanted
 }
 
 // router keeps the routes and rules of the VIPs. They have the protocol host.RouteProtocol, and no others are removed.
@@ -35,6 +36,12 @@ type router struct {
 	loaded bool
 	routes []host.Route // that the kernel may have
 	rules  bool         // the kernel may have some
+	wanted map[any]bool // the routes and rules that this process has ever wanted
+}
+
+// spares reports whether a route or rule that is not wanted must stay.
+func (r *router) spares(q routing, routeOrRule any) bool {
+	return q.keep || q.share && !r.wanted[routeOrRule]
 }
 
 // entry is a route or rule that an address needs.
@@ -46,6 +53,9 @@ type entry[T any] struct {
 
 // Route applies the request. It returns the first error of each address. Errors of removing have the zero address.
 func (r *router) Route(q routing) map[netip.Addr]error {
+	if r.wanted == nil {
+		r.wanted = map[any]bool{}
+	}
 	errs := map[netip.Addr]error{}
 	fail := func(a netip.Addr, err error) { errs[a] = cmp.Or(errs[a], err) }
 	if err := r.load(q.Links); err != nil {
@@ -73,9 +83,15 @@ func (r *router) Route(q routing) map[netip.Addr]error {
 			rules = append(rules, entry[host.Rule]{rule, a, strings.TrimSpace(text)})
 		}
 	}
+	for _, e := range routes {
+		r.wanted[e.value] = true
+	}
+	for _, e := range rules {
+		r.wanted[e.value] = true
+	}
 	r.setRoutes(q, routes, fail)
 	if r.rules || len(rules) > 0 {
-		r.rules = setRules(q, rules, fail)
+		r.rules = r.setRules(q, rules, fail)
 	}
 	return errs
 }
@@ -176,7 +192,7 @@ func (r *router) setRoutes(q routing, wanted []entry[host.Route], fail func(neti
 		if needed[route] || needed[anyDev] {
 			continue
 		}
-		if q.keep && !again {
+		if r.spares(q, route) && !again {
 			r.routes = append(r.routes, route)
 			continue
 		}
@@ -263,7 +279,7 @@ func (r *router) load(links []Link) error {
 }
 
 // setRules adds the missing rules and removes ipvsd's other ones. It reports whether any may be left.
-func setRules(q routing, wanted []entry[host.Rule], fail func(netip.Addr, error)) (left bool) {
+func (r *router) setRules(q routing, wanted []entry[host.Rule], fail func(netip.Addr, error)) (left bool) {
 	found, err := bothFamilies(netlink.RuleList)
 	if err != nil {
 		fail(netip.Addr{}, fmt.Errorf("read rules: %w", err))
@@ -278,12 +294,12 @@ func setRules(q routing, wanted []entry[host.Rule], fail func(netip.Addr, error)
 			continue
 		}
 		rule := ruleOf(n)
-		if _, ok := present[rule]; !ok {
+		if !r.wanted[rule] {
 			rule.Priority = 0 // the kernel may have chosen it
 		}
 		if _, ok := present[rule]; ok {
 			present[rule] = true
-		} else if q.keep {
+		} else if r.spares(q, rule) {
 			left = true
 		} else if err := netlink.RuleDel(&n); err != nil && !errors.Is(err, unix.ENOENT) {
 			left = true

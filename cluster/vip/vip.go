@@ -8,6 +8,7 @@
 // The package recognizes its own addresses by their metric, which is Mark. The kernel stores the metric with the
 // address since Linux 4.18, so a new process finds the addresses that a killed one left behind. An address without
 // this metric belongs to the host and is never removed.
+//   - claims.go: which of the marked addresses are this director's; observe.go: addresses that another program manages
 //   - announce.go: how often the neighbors are told where an address is, at first and later
 //   - send_neighbor_packets.go: with which packets (ARP requests and replies); neighbor_packet_format.go: their bytes
 //   - address_conflict.go: asks, before it adds an address, whether another machine has it, for how long, and when

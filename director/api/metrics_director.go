@@ -48,7 +48,7 @@ var addressFamilies = []struct {
 	value func(*status.Address) uint64
 }{
 	{
-		"ipvsd_address_present", gauge, "1 if this machine has the virtual address, 0 if it is missing. No value if another director of the cluster holds it.",
+		"ipvsd_address_present", gauge, "1 if this machine has the virtual address, 0 if it is missing. No value if another director of the cluster holds it, or if another program manages it and it is not here.",
 		func(a *status.Address) uint64 { return boolValue(a.State != status.AddressMissing) },
 	},
 	{

@@ -50,7 +50,7 @@ func ipvsPrograms(f *Facts) (out []Finding) {
 			Fix: programCure[name],
 		}
 		if name == "keepalived" {
-			x.Reason += "; a keepalived that only manages addresses must run with --vrrp"
+			x.Reason += "; a keepalived that only manages addresses must run with --vrrp, and the director with manage_addresses = false"
 		}
 		out = append(out, x)
 	}
@@ -74,7 +74,7 @@ func (p Process) usesIPVS(kube bool) bool {
 	case "keepalived":
 		return !slices.ContainsFunc(p.Args, func(a string) bool { return a == "-P" || a == "--vrrp" })
 	}
-	return true
+	return programCure[p.Name] != ""
 }
 
 // wantedSockets returns the sockets that the configuration file asks for.
@@ -186,13 +186,16 @@ func parseArgs(data []byte) []string {
 	return strings.Split(strings.TrimRight(string(data), "\x00"), "\x00")
 }
 
-// nameOf returns the name under which programCure lists a process, or "" if it does not.
+// nameOf returns the name under which programCure or addressManagers lists a process, or "" if they do not.
 // It tries the kernel's name of the process (for a script, the name of the script), then
 // the first argument.
 func nameOf(comm string, args []string) string {
 	for _, text := range append([]string{comm}, args[:min(1, len(args))]...) {
-		if words := strings.Fields(text); len(words) > 0 && programCure[path.Base(words[0])] != "" {
-			return path.Base(words[0])
+		if words := strings.Fields(text); len(words) > 0 {
+			name := strings.TrimSuffix(path.Base(words[0]), ":") // "heartbeat: master control process"
+			if programCure[name] != "" || addressManagers[name] != "" {
+				return name
+			}
 		}
 	}
 	return ""
@@ -213,11 +216,19 @@ func (s Sources) of(pid int, name string) string {
 	return filepath.Join(s.Proc, strconv.Itoa(pid), name)
 }
 
-// processes finds the programs of programCure that run in the same network namespace,
+// isDropIn reports whether a process named ldirectord is ipvsd. The original is run by Perl, and has one thread. Only root
+// sees the executable, but all users see the threads.
+func (s Sources) isDropIn(pid int) bool {
+	threads, _ := os.ReadDir(s.of(pid, "task"))
+	executable, _ := os.Readlink(s.of(pid, "exe"))
+	return len(threads) > 1 && !strings.HasPrefix(path.Base(executable), "perl")
+}
+
+// processes finds the programs of nameOf that run in the same network namespace,
 // because each namespace has its own IPVS table.
 func (s Sources) processes(f *Facts) {
 	if _, err := os.Stat(s.of(1, "comm")); err != nil {
-		f.unknown("other programs", errors.New("/proc hides the processes of other users (systemd's ProtectProc does so)"), "owner")
+		f.unknown("other programs", errors.New("/proc hides the processes of other users (systemd's ProtectProc does so)"), "owner", "address-owner")
 	}
 	here, _ := os.Readlink(filepath.Join(s.Proc, "thread-self/ns/net"))
 	for _, pid := range s.pids() {
@@ -228,7 +239,7 @@ func (s Sources) processes(f *Facts) {
 		cmdline, _ := os.ReadFile(s.of(pid, "cmdline"))
 		args := parseArgs(cmdline)
 		name := nameOf(string(comm), args)
-		if name == "" {
+		if name == "" || name == "ldirectord" && s.isDropIn(pid) {
 			continue
 		}
 		if there, err := os.Readlink(s.of(pid, "ns/net")); err == nil && there != here {

@@ -12,6 +12,7 @@
 //   - ecmp_groups.go: addresses that all directors have: which one sends mail, when drains end; refuses to move them
 //   - cluster_status.go: data for `ipvsd status`, such as the reasons for a lower priority (cmd/ipvsd prints them)
 //   - single_director.go: which addresses the file asks for, also in a cluster; adds them without one
+//   - address_record.go: which addresses in the kernel a new process takes over
 package member
 
 import (
@@ -98,6 +99,7 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 		return nil, fmt.Errorf("[cluster]: %w", err)
 	}
 	m.Node = node
+	node.Claim(managedAddresses(cfg), earlierAddresses(cfg.Director.StateDir))
 	return m, nil
 }
 
@@ -232,6 +234,7 @@ func (m *Member) Set(cfg *config.Config) {
 	m.cfg.Store(cfg)
 	o := ClusterOptions(cfg)
 	o.Log = m.log
+	claimAddresses(cfg, m.Node.Claim)
 	if err := m.Node.Reload(o); err != nil {
 		m.log.Error("new cluster settings refused, the previous ones stay in use", "err", err)
 	}

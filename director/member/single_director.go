@@ -37,6 +37,7 @@ func WantedAddresses(cfg *config.Config) []vip.Want {
 type Single struct{ *vip.Keeper }
 
 func (k Single) Set(cfg *config.Config) {
+	claimAddresses(cfg, k.Claim)
 	if cfg.Director.LeaveAddresses {
 		k.Observe(WantedAddresses(cfg))
 	} else {

@@ -1,0 +1,53 @@
+package doctor
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// addressManagers maps the process name of a program that moves addresses between machines to the name that users know.
+var addressManagers = map[string]string{
+	"pacemakerd":        "Pacemaker",
+	"pacemaker-remoted": "Pacemaker",
+	"heartbeat":         "heartbeat",
+	"keepalived":        "keepalived",
+}
+
+// addressPrograms reports the programs that may move the addresses that the director keeps.
+func addressPrograms(f *Facts) (out []Finding) {
+	if len(f.places) == 0 || f.Config.Director.LeaveAddresses {
+		return nil
+	}
+	pids := map[string][]string{}
+	for _, p := range f.Processes {
+		reported := p.usesIPVS(false) && !f.onlyAddresses() // by ipvsPrograms
+		if name := addressManagers[p.Name]; name != "" && p.movesAddresses() && !reported {
+			pids[name] = append(pids[name], strconv.Itoa(p.PID))
+		}
+	}
+	for name, list := range pids {
+		fix := "if it has the virtual addresses, set manage_addresses = false in [director]"
+		if f.Config.Cluster != nil || len(f.Config.VIPs) > 0 {
+			fix += ", and remove [cluster] and [[vip]]"
+		}
+		out = append(out, Finding{
+			Object: name,
+			Reason: "runs here (pid " + strings.Join(list, ", ") + "); if it moves an address that the director has added, " +
+				"the director adds it again, and two machines answer for it",
+			Fix: fix,
+		})
+	}
+	return out
+}
+
+// movesAddresses reports whether the program, with its arguments, may do so.
+func (p Process) movesAddresses() bool {
+	switch p.Name {
+	case "keepalived":
+		return !slices.ContainsFunc(p.Args, func(a string) bool { return a == "-C" || a == "--check" })
+	case "heartbeat": // Elastic has a monitor of that name
+		return !strings.Contains(strings.Join(p.Args, " "), "path.home")
+	}
+	return true
+}

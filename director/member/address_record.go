@@ -1,0 +1,90 @@
+package member
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// addressRecord is the file in the state directory that lists the addresses that a director manages. With it, the next process
+// removes those that left the configuration meanwhile, and none that a stopped director with another state directory has left.
+type addressRecord struct {
+	Addresses []netip.Addr `json:"addresses"`
+}
+
+func addressRecordIn(stateDir string) string { return filepath.Join(stateDir, "addresses.json") }
+
+func readAddressRecord(stateDir string) ([]netip.Addr, error) {
+	var record addressRecord
+	file, err := host.ReadFile(addressRecordIn(stateDir), host.ReadOptions{Limit: 16 << 20})
+	if err == nil {
+		err = json.Unmarshal(file.Data, &record)
+	}
+	return record.Addresses, err
+}
+
+// managedAddresses returns the addresses that a director with this configuration may add.
+func managedAddresses(cfg *config.Config) []netip.Addr {
+	list := []netip.Addr{}
+	if !cfg.Director.LeaveAddresses {
+		for _, w := range WantedAddresses(cfg) {
+			list = append(list, w.Addr.Addr())
+		}
+	}
+	return list
+}
+
+// earlierAddresses returns the addresses that an earlier process may have left. A release without the record is known by its list
+// of virtual services. It took all marked addresses for its own.
+func earlierAddresses(stateDir string) []netip.Addr {
+	list, err := readAddressRecord(stateDir)
+	if _, unused := os.Stat(filepath.Join(stateDir, "services.json")); errors.Is(err, fs.ErrNotExist) && unused == nil {
+		return markedAddresses()
+	}
+	return list
+}
+
+func markedAddresses() (list []netip.Addr) {
+	kernel, _ := vip.Read() // the keeper reports this error
+	for _, h := range kernel.Held {
+		if h.Managed {
+			list = append(list, h.Addr.Addr())
+		}
+	}
+	return list
+}
+
+// claimAddresses passes the addresses of a configuration to claim, and records them.
+func claimAddresses(cfg *config.Config, claim func(configured, earlier []netip.Addr)) {
+	dir, managed := cfg.Director.StateDir, managedAddresses(cfg)
+	claim(managed, earlierAddresses(dir))
+	if recorded, err := readAddressRecord(dir); dir == "" || err == nil && slices.Equal(recorded, managed) {
+		return
+	}
+	if data, err := json.Marshal(addressRecord{managed}); err == nil {
+		// The director reports a state directory that it can't write. The addresses in the file are adopted without the record, too.
+		_ = host.WriteFile(addressRecordIn(dir), append(data, '\n'), 0o600)
+	}
+}
+
+// RemoveAddresses removes the addresses, routes and rules that a killed director with this state directory has left. Without a
+// record there, these are all of ipvsd's that no running director has.
+func RemoveAddresses(ctx context.Context, stateDir string, log *slog.Logger) error {
+	left, err := readAddressRecord(stateDir)
+	if err != nil {
+		left = markedAddresses()
+	}
+	keeper := vip.New(log)
+	keeper.Claim(nil, left)
+	return keeper.Release(ctx)
+}
