@@ -16,11 +16,14 @@ var arrows = map[string][]string{
 	"cluster/gossip": {"cluster/worker", "realserver/host"},
 	"cluster/vip":    {"cluster/worker", "realserver/host"},
 	"cmd/ipvsd": {
+		"cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog",
 		"checker", "cluster", "cluster/gossip", "cluster/vip", "cmd/ipvsd/terminal", "director", "director/api", "director/config",
 		"director/config/convert", "director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",
 		"director/discovery", "director/doctor", "director/event", "director/firewall", "director/ipvs", "director/member", "director/override", "director/reload", "director/rollout",
 		"director/snat", "director/status", "director/table", "realserver", "realserver/host", "test/demo", "test/lab",
 	},
+	"cmd/ipvsd/internal/instance": {"realserver/host"},
+	"cmd/ipvsd/internal/ldlog":    {"checker", "cluster/worker", "director/config", "director/notify", "director/table", "realserver/host"},
 	"director": {
 		"checker", "cluster", "cluster/core", "cluster/worker", "director/config", "director/discovery", "director/event", "director/firewall", "director/member",
 		"director/internal/served",

@@ -25,6 +25,9 @@ func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
 		return
 	}
 	r.o.Log.Info("the file has changed on disk", "file", r.o.File)
+	if r.o.Changed != nil {
+		r.o.Changed(r.running.Director.AutoReload)
+	}
 	if r.running.Director.AutoReload {
 		_ = r.reload(ctx, "the file changed", false)
 	}

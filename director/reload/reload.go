@@ -69,6 +69,8 @@ type Options struct {
 
 	Load       func(file string) (*config.Config, []config.Warning, error) // reads File; nil: it has ipvsd's own format
 	NoCallback bool                                                        // never run the callback of an ldirectord.cf
+
+	Changed func(reloads bool) // is told when an ldirectord.cf has changed on disk, before the reload; may be nil
 }
 
 // Director runs the configuration.
