@@ -1,22 +1,21 @@
 package member
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
+	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 const (
@@ -24,9 +23,11 @@ const (
 	// the receiver lacks its connections, otherwise 0, and then the sender's name. The reply has the origins.
 	msgOrigins = 'n'
 
-	deliveryInterval = 5 * time.Second // longer than syncd.Delay
-	originLines      = 1000            // read from the kernel's table; they are a sample of a larger one
-	fewClosed        = 5               // fewer closed connections prove nothing: they may be older than the sync daemons
+	deliveryInterval = 5 * time.Second       // longer than syncd.Delay
+	originLines      = 1000                  // read from the kernel's table; they are a sample of a larger one
+	originTime       = 10 * time.Millisecond // limits the sample, too
+	originPause      = 500                   // times the duration of a measurement, until the next one if all is well
+	fewClosed        = 5                     // fewer closed connections prove nothing: they may be older than the sync daemons
 
 	syncCure = "let multicast to 224.0.0.81, UDP port 8848, pass the firewalls and switches between the directors " +
 		"(after a reboot, idle connections stay unknown until they have traffic)"
@@ -50,29 +51,31 @@ func (o origins) lacks(sender origins) bool {
 }
 
 // flows is a set of open connections.
-type flows map[string]bool
+type flows map[flow]bool
 
-// countOrigins reads a table in the format of /proc/net/ip_vs_conn_sync, and returns its own open connections, too. These
+type flow struct {
+	protocol        table.Protocol
+	client, virtual netip.AddrPort
+}
+
+// countOrigins counts the entries of the kernel's table, and returns its own open connections, too. These
 // count as open only if they are among earlier ones: a short connection has ended before another director gets it. udp says
 // whether all UDP flows are synchronized.
-func countOrigins(r io.Reader, earlier flows, udp bool) (o origins, open flows, err error) {
+func countOrigins(list conns.Entries, earlier flows, udp bool) (o origins, open flows, err error) {
 	open = flows{}
-	lines := bufio.NewScanner(r)
-	for n := 0; lines.Scan(); n++ {
-		if n > originLines { // the first line has the titles
+	n := 0
+	for e, err := range list {
+		if n++; n > originLines || errors.Is(err, context.DeadlineExceeded) {
 			o.Synced = share{originLines, originLines}
 			break
+		} else if err != nil {
+			return o, open, err
 		}
-		f := strings.Fields(lines.Text())
-		if len(f) < 10 {
-			continue
-		}
-		flow, state := strings.Join(f[:5], " "), f[7]
+		flow, state := flow{e.Protocol, e.Client, e.Virtual}, e.State
 		isOpen := state == "ESTABLISHED" || state == "UDP" && udp
 		switch {
-		case f[8] == "SYNC":
-			left, _ := strconv.ParseUint(f[9], 10, 22) // at most 48 days, so that the sum fits
-			o.Seconds += uint32(left)
+		case e.Synced:
+			o.Seconds += uint32(min(e.Left, 1<<22)) // at most 48 days, so that the sum fits
 			if o.Synced.All++; isOpen {
 				o.Synced.Open++
 			}
@@ -85,7 +88,7 @@ func countOrigins(r io.Reader, earlier flows, udp bool) (o origins, open flows, 
 			o.Own.All++
 		}
 	}
-	return o, open, lines.Err()
+	return o, open, nil
 }
 
 // delivery is what an active director has found out about another director.
@@ -125,19 +128,16 @@ func (m *Member) newSyncDelivery() *syncDelivery {
 func (s *syncDelivery) name() string { return s.cfg.Load().Cluster.Name }
 
 // count returns the origins on this director. With remember, it is one of the regular measurements.
-func (s *syncDelivery) count(remember bool) (origins, error) {
-	f, err := os.Open("/proc/thread-self/net/ip_vs_conn_sync")
-	if err != nil {
-		return origins{}, err
-	}
-	defer f.Close()
+func (s *syncDelivery) count(ctx context.Context, remember bool) (origins, error) {
+	ctx, cancel := context.WithTimeout(ctx, originTime)
+	defer cancel()
 	s.mu.Lock()
 	earlier := s.open[1]
 	if time.Since(s.measured) < time.Second {
 		earlier = s.open[0]
 	}
 	s.mu.Unlock()
-	o, open, err := countOrigins(f, earlier, s.cfg.Load().Sysctl.Manage)
+	o, open, err := countOrigins(conns.ListOrigins(ctx), earlier, s.cfg.Load().Sysctl.Manage)
 	if remember {
 		s.mu.Lock()
 		s.open, s.measured = [2]flows{s.open[1], open}, time.Now()
@@ -146,11 +146,11 @@ func (s *syncDelivery) count(remember bool) (origins, error) {
 	return o, err
 }
 
-func (s *syncDelivery) reply(_ context.Context, request []byte) []byte {
+func (s *syncDelivery) reply(ctx context.Context, request []byte) []byte {
 	if len(request) > 2 {
 		s.set(string(request[2:]), s.name(), request[1] == 1)
 	}
-	o, err := s.count(false)
+	o, err := s.count(ctx, false)
 	if err != nil {
 		return nil
 	}
@@ -161,7 +161,7 @@ func (s *syncDelivery) reply(_ context.Context, request []byte) []byte {
 // ask returns the origins on a director, which may be this one. It fails for a release without this request.
 func (s *syncDelivery) ask(ctx context.Context, director string) (origins, error) {
 	if director == s.name() {
-		return s.count(false)
+		return s.count(ctx, false)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -183,16 +183,26 @@ func (s *syncDelivery) ask(ctx context.Context, director string) (origins, error
 
 func (s *syncDelivery) run(ctx context.Context) {
 	var last map[string]delivery
-	for worker.Sleep(ctx, deliveryInterval) {
+	quiet := "" // the traffic counters when this director had no connections
+	for pause := deliveryInterval; worker.Sleep(ctx, pause); {
 		var here origins
+		began := time.Now()
 		if wantsSync(s.cfg.Load()) && s.Active() {
-			here, _ = s.count(true) // without IPVS there are none
+			if traffic := conns.Traffic(); traffic != quiet {
+				if here, _ = s.count(ctx, true); here.Own.All == 0 { // without IPVS there are none
+					quiet = traffic
+				}
+			}
 		}
+		pause = min(max(deliveryInterval, originPause*time.Since(began)), time.Minute)
 		now := map[string]delivery{}
 		for _, p := range s.Peers() {
 			if p.Alive && here.Own.All > 0 {
 				if there, err := s.ask(ctx, p.Name); err == nil {
 					now[p.Name] = last[p.Name].next(here, there)
+					if there.lacks(here) {
+						pause = deliveryInterval
+					}
 				}
 			}
 			if s.set(s.name(), p.Name, now[p.Name].broken) && p.Alive {

@@ -1,17 +1,26 @@
 package member
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func TestCountOrigins(t *testing.T) {
 	const rest = " D2F0 C0A80069 0050"
-	line := func(client, state string) string { return client + rest + " C0A80065 0050 " + state + " 57\n" }
+	line := func(client, state string) string {
+		return strings.Replace(client, " ", " 0A0000", 1) + rest + " C0A80065 0050 " + state + " 57\n"
+	}
 	const titles = "Pro FromIP   FPrt ToIP     TPrt DestIP   DPrt State       Origin Expires\n"
 	few := line("TCP 01", "ESTABLISHED LOCAL") + line("TCP 02", "ESTABLISHED LOCAL") + line("TCP 03", "FIN_WAIT LOCAL") +
 		line("TCP 04", "SYN_RECV LOCAL") + line("UDP 05", "UDP LOCAL") + line("TCP 06", "ESTABLISHED SYNC") + line("TCP 07", "CLOSE SYNC") + "\n"
-	earlier, enough := flows{"TCP 01" + rest: true, "TCP 03" + rest: true}, share{originLines, originLines}
+	from := func(client string) flow {
+		return flow{table.TCP, netip.MustParseAddrPort(client + ":54000"), netip.MustParseAddrPort("192.168.0.105:80")}
+	}
+	earlier, enough := flows{from("10.0.0.1"): true, from("10.0.0.3"): true}, share{originLines, originLines}
 	for _, tt := range []struct {
 		name, table string
 		udp         bool
@@ -24,7 +33,7 @@ func TestCountOrigins(t *testing.T) {
 		{"large", strings.Repeat(line("TCP 03", "FIN_WAIT LOCAL"), 2000), true, origins{Own: share{originLines, 0}, Synced: enough}, 0},
 		{"flood", strings.Repeat(line("TCP 04", "SYN_RECV LOCAL"), 2000), true, origins{Synced: enough}, 0},
 	} {
-		got, open, err := countOrigins(strings.NewReader(titles+tt.table), earlier, tt.udp)
+		got, open, err := countOrigins(conns.Scan(strings.NewReader(titles+tt.table)), earlier, tt.udp)
 		if got != tt.want || len(open) != tt.open || err != nil {
 			t.Errorf("%s: %+v, %v, %v; want %+v and %d open", tt.name, got, open, err, tt.want, tt.open)
 		}

@@ -1,11 +1,15 @@
 package served
 
 import (
+	"context"
+	"io"
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -23,34 +27,37 @@ func TestFindConnections(t *testing.T) {
 		at("[2001:db8::10]:80"): {at("[2001:db8::1]:4")},
 	}}
 	find := func(text string, late bool) lookup {
-		return findConnections(strings.NewReader(text), a, table.Timeouts{TCP: 900, TCPFin: 120}, 2*time.Second, func() bool { return late })
+		r := io.Reader(strings.NewReader(text))
+		if late {
+			r = io.MultiReader(r, iotest.ErrReader(context.DeadlineExceeded))
+		}
+		l, err := findConnections(conns.Scan(r), a, table.Timeouts{TCP: 900, TCPFin: 120}, 2*time.Second)
+		if err != nil {
+			t.Error(err)
+		}
+		return l
 	}
 	got := find(exampleTable, false)
 	if !got.whole || len(got.found) != 2 || got.found[flow{at("198.51.100.1:1"), webAddr}] != (connection{realServer(1), "SYN_RECV", 59}) ||
 		got.found[flow{at("[2001:db8::1]:4"), at("[2001:db8::10]:80")}].real != realServer(2) {
 		t.Errorf("want the first and the last connection, but not the old one and UDP: %+v", got)
 	}
-	if got := find(strings.Repeat("other\n", maxLines)+exampleTable, false); got.whole || len(got.found) > 0 {
+	const other = "TCP C6336402 0001 C000020A 0050 0A000001 0050 SYN_RECV 59\n"
+	if got := find(strings.Repeat(other, maxLines)+exampleTable, false); got.whole || len(got.found) > 0 {
 		t.Errorf("read beyond the limit of lines: %+v", got)
 	}
-	if got := find(strings.Repeat("other\n", 100)+exampleTable, true); got.whole || len(got.found) > 0 {
-		t.Errorf("read beyond the limit of time: %+v", got)
+	if got := find(exampleTable, true); got.whole || len(got.found) != 2 {
+		t.Errorf("at the limit of time, want a sample: %+v", got)
 	}
 }
 
 func FuzzParsers(f *testing.F) {
-	for line := range strings.Lines(exampleTable) {
-		f.Add([]byte(line))
-	}
 	f.Add(append([]byte{0x45}, make([]byte, 39)...))
 	f.Add(append([]byte{0x4f}, make([]byte, 39)...))
 	f.Add(append([]byte{0x60}, make([]byte, 59)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if s, ok := parseSegment(b); ok && (!s.from.IsValid() || !s.to.IsValid() || s.reset && s.size != 0) {
 			t.Errorf("segment %+v", s)
-		}
-		if flow, c, ok := parseConnection(string(b)); ok && (!flow.to.IsValid() || c.state == "") {
-			t.Errorf("connection %+v %+v", flow, c)
 		}
 	})
 }

@@ -14,9 +14,9 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -60,6 +60,8 @@ type Watcher struct {
 	last    time.Time // of the last round
 	busy    bool      // the last round had something to examine
 	judge   judge
+
+	nextRead time.Time // of the kernel's table, unless clients seem to fail
 }
 
 // Pause returns the time until the next round.
@@ -91,7 +93,7 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 		return w.judge.failures(), fmt.Errorf("read the kernel's counters: %w", err)
 	}
 	r.services = services()
-	if w.judge.needsTable(r) {
+	if (w.judge.hasWork() || !r.now.Before(w.nextRead)) && w.judge.needsTable(r) {
 		r.table, err = w.readTable(ctx, r.arrivals, began)
 	}
 	w.judge.update(r)
@@ -104,11 +106,9 @@ func (w *Watcher) readTable(ctx context.Context, a arrivals, since time.Time) (l
 	if err != nil {
 		return lookup{}, fmt.Errorf("read the kernel's timeouts: %w", err)
 	}
-	f, err := os.Open(connectionsFile)
-	if err != nil {
-		return lookup{}, fmt.Errorf("read the kernel's connections: %w", err)
-	}
-	defer f.Close()
-	deadline := time.Now().Add(maxReadTime)
-	return findConnections(f, a, timeouts, time.Since(since), func() bool { return time.Now().After(deadline) }), nil
+	ctx, cancel := context.WithTimeout(ctx, maxReadTime)
+	defer cancel()
+	began := time.Now()
+	defer func() { w.nextRead = began.Add(min(readPause*time.Since(began), forgetAfter)) }()
+	return findConnections(conns.List(ctx), a, timeouts, time.Since(since))
 }

@@ -3,11 +3,9 @@ package transfer
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/hex"
 	"net/netip"
-	"strconv"
-	"strings"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -53,56 +51,20 @@ func (c conn) established() bool {
 // templateStates are the states of persistence templates (IP_VS_CTPL_S_*).
 var templateStates = map[string]uint16{"NONE": 0, "ASSURED": 1}
 
-var protocols = map[string]table.Protocol{"TCP": table.TCP, "UDP": table.UDP, "SCTP": table.SCTP, "IP": 0}
-
-// parseConn parses a line of /proc/net/ip_vs_conn, such as
-//
-//	TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED     897
-//
-// ok is false for connections with data of a persistence engine and for lines
-// that it can't parse.
-func parseConn(line string) (c conn, ok bool) {
-	f := strings.Fields(line)
-	if len(f) != 9 {
+// connOf returns false for an entry that a message can't carry: one with data of a persistence engine, with a real
+// server of the other IP version, or in an unknown state.
+func connOf(e conns.Entry) (c conn, ok bool) {
+	c = conn{proto: e.Protocol, client: e.Client, virtual: e.Virtual, real: e.Real, template: e.Client.Port() == 0, left: uint32(e.Left)}
+	if is4 := e.Client.Addr().Is4(); e.Engine || e.Virtual.Addr().Is4() != is4 || e.Real.Addr().Is4() != is4 {
 		return c, false
 	}
-	c.proto, ok = protocols[f[0]]
-	if !ok {
-		return c, false
-	}
-	for i, to := range []*netip.AddrPort{&c.client, &c.virtual, &c.real} {
-		if *to, ok = parseAddr(f[1+2*i], f[2+2*i]); !ok || to.Addr().Is4() != c.client.Addr().Is4() {
-			return c, false
-		}
-	}
-	left, err := strconv.ParseUint(f[8], 10, 32)
-	if err != nil {
-		return c, false
-	}
-	c.left = uint32(left)
-	if c.template = c.client.Port() == 0; c.template {
-		c.state, ok = templateStates[f[7]]
+	if c.template {
+		c.state, ok = templateStates[e.State]
 		return c, ok
 	}
-	s, ok := states[c.proto][f[7]]
+	s, ok := states[c.proto][e.State]
 	c.state, c.active = s.number, s.active
 	return c, ok
-}
-
-func parseAddr(addr, port string) (ap netip.AddrPort, ok bool) {
-	n, err := strconv.ParseUint(port, 16, 16)
-	if err != nil {
-		return ap, false
-	}
-	if len(addr) == 8 {
-		b, err := hex.DecodeString(addr)
-		if err != nil {
-			return ap, false
-		}
-		return netip.AddrPortFrom(netip.AddrFrom4([4]byte(b)), uint16(n)), true
-	}
-	a, err := netip.ParseAddr(strings.Trim(addr, "[]"))
-	return netip.AddrPortFrom(a, uint16(n)), err == nil && a.Is6() && a.Zone() == ""
 }
 
 // The layout of messages, version 1 (ip_vs_sync.c): a header, followed by the

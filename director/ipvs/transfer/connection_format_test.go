@@ -5,14 +5,26 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
+
+func parseConn(line string) (conn, bool) {
+	e, parsed := conns.Parse(line)
+	c, ok := connOf(e)
+	return c, parsed && ok
+}
+
+func listOf(text string) conns.Entries { return conns.Scan(strings.NewReader(text)) }
 
 func TestParseConn(t *testing.T) {
 	ap := netip.MustParseAddrPort
@@ -111,7 +123,7 @@ func TestCarry(t *testing.T) {
 	told := "TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED     700\n"
 	foreign := "TCP C0A80001 D431 C0A80069 01BB C0A80065 01BB ESTABLISHED     897\n"
 	out, timeouts := &datagrams{}, table.Timeouts{TCP: 900, TCPFin: 120}
-	n, err := sendSelected(context.Background(), strings.NewReader("Pro FromIP\n"+strings.Repeat(ours, 100)+others+told+foreign), out, 1,
+	n, err := sendSelected(listOf("Pro FromIP\n"+strings.Repeat(ours, 100)+others+told+foreign), out, 1,
 		NewFilter(services, []netip.Addr{vip}), timeouts)
 	if err != nil || n != 100 || out.conns != 100 || out.n != 3 {
 		t.Errorf("%d connections, %d in %d datagrams, %v", n, out.conns, out.n, err)
@@ -120,7 +132,7 @@ func TestCarry(t *testing.T) {
 	late.ownOnly = true
 	const withOrigin = "TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED %-6s     897\n"
 	both := fmt.Sprintf(withOrigin+withOrigin+withOrigin, "SYNC", "LOCAL", "SYNC")
-	if n, err := sendSelected(context.Background(), strings.NewReader(both), &datagrams{}, 1, late, timeouts); err != nil || n != 1 {
+	if n, err := sendSelected(listOf(both), &datagrams{}, 1, late, timeouts); err != nil || n != 1 {
 		t.Errorf("of one own connection and two of the next director: %d, %v", n, err)
 	}
 	keepsPort := table.Real{Addr: netip.MustParseAddrPort("192.168.0.101:0")}
@@ -130,13 +142,19 @@ func TestCarry(t *testing.T) {
 		{Key: table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.106:0")), Reals: []table.Real{keepsPort}},
 	} {
 		filter := NewFilter([]Service{s}, []netip.Addr{netip.MustParseAddr("192.168.0.106")})
-		if n, err := sendSelected(context.Background(), strings.NewReader(others), &datagrams{}, 1, filter, timeouts); err != nil || n != 1 {
+		if n, err := sendSelected(listOf(others), &datagrams{}, 1, filter, timeouts); err != nil || n != 1 {
 			t.Errorf("of %s to %s: %d, %v", s.Key, s.Reals[0].Addr, n, err)
 		}
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := sendSelected(ctx, strings.NewReader(strings.Repeat(ours, 1000)), out, 1, NewFilter(services, []netip.Addr{vip}), timeouts); err == nil {
+	overdue := NewFilter(services, []netip.Addr{vip})
+	overdue.halfOpenFrom = time.Now().Add(-time.Second)
+	var sent bytes.Buffer
+	n, err = sendSelected(listOf(ours+strings.Replace(ours, "ESTABLISHED", "SYN_RECV", 1)), &sent, 1, overdue, timeouts)
+	if err != nil || n != 1 || hex.EncodeToString(sent.Bytes()[12:18]) != "00000100"+"0003" {
+		t.Errorf("want only the half-open connection, as inactive: %d in %x, %v", n, sent.Bytes(), err)
+	}
+	cut := conns.Scan(io.MultiReader(strings.NewReader(ours), iotest.ErrReader(context.DeadlineExceeded)))
+	if n, err := sendSelected(cut, out, 1, NewFilter(services, []netip.Addr{vip}), timeouts); err == nil || n != 1 {
 		t.Error("no error for what was not sent")
 	}
 }
@@ -159,7 +177,8 @@ func TestAlreadySynced(t *testing.T) {
 		{"TIME_WAIT       118", usual, false},
 		{"SYN_RECV         20", usual, false},
 	} {
-		if got := alreadySynced([]byte("TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 "+c.end), c.timeouts); got != c.want {
+		e, _ := conns.Parse("TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 " + c.end)
+		if got := alreadySynced(e, c.timeouts); got != c.want {
 			t.Errorf("%s with %+v: %t", c.end, c.timeouts, got)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -13,6 +14,10 @@ type Filter struct {
 	// ownOnly leaves out the connections that other directors have synchronized to this one. Sent back to a
 	// director that already serves, they would count as established again although they have ended there.
 	ownOnly bool
+
+	// halfOpenFrom is the time from which only half-open connections are selected; zero: never. The sync daemon
+	// doesn't send them at all. It is about to send the others.
+	halfOpenFrom time.Time
 
 	vips    []netip.Addr
 	targets map[netip.Addr][]target // by the address of the real server

@@ -1,8 +1,6 @@
 package transfer
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,17 +8,17 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"strconv"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Linux implements System. Only the goroutine of Run may use it.
+// Linux implements System. Send may run beside the other methods, which only the goroutine of Run may use.
 type Linux struct {
 	Kernel table.Kernel // has the timeout of TCP connections
 
@@ -32,7 +30,6 @@ type Linux struct {
 }
 
 const (
-	connPath   = "/proc/thread-self/net/ip_vs_conn"
 	datagram   = 1472 // maximum payload: an Ethernet frame without the headers
 	burst      = 32   // datagrams before a pause, so that the receiver's buffer doesn't overflow
 	burstPause = time.Millisecond
@@ -42,30 +39,21 @@ const (
 
 // Send sends the connections to the multicast group of the daemon.
 func (l *Linux) Send(ctx context.Context, d syncd.Daemon, pick *Filter) (int, error) {
-	path := connPath
+	list := conns.List
 	if pick.ownOnly {
-		path += "_sync" // has the origin of each connection before the last column
+		list = conns.ListOrigins
 	}
-	f, err := os.Open(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return 0, nil // the module ip_vs isn't loaded, so there are no connections
-	}
-	if err != nil {
-		return 0, fmt.Errorf("read connections: %v", err)
-	}
-	defer f.Close()
 	out, err := dial(ctx, d)
 	if err != nil {
 		return 0, err
 	}
 	defer out.Close()
 	timeouts, _ := l.Kernel.Timeouts(ctx) // on an error they are 0, and only TIME_WAIT is skipped
-	return sendSelected(ctx, f, out, d.SyncID, pick, timeouts)
+	return sendSelected(list(ctx), out, d.SyncID, pick, timeouts)
 }
 
-// sendSelected sends the selected connections from r, a table in the format of
-// /proc/net/ip_vs_conn. timeouts are those of the kernel.
-func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, pick *Filter, timeouts table.Timeouts) (n int, err error) {
+// sendSelected sends the selected connections of the list. timeouts are those of the kernel.
+func sendSelected(list conns.Entries, w io.Writer, syncID uint8, pick *Filter, timeouts table.Timeouts) (n int, err error) {
 	m := message{syncID: syncID}
 	sent, flushed := 0, time.Now()
 	flush := func() error {
@@ -82,66 +70,52 @@ func sendSelected(ctx context.Context, r io.Reader, w io.Writer, syncID uint8, p
 		}
 		return nil
 	}
-	lines := bufio.NewScanner(r)
-	for ctx.Err() == nil && lines.Scan() {
-		if m.full() || time.Since(flushed) > repeatInterval { // the clients wait, and a large table takes long
+	for e, err := range list {
+		if errors.Is(err, os.ErrNotExist) {
+			return 0, nil // the module ip_vs isn't loaded, so there are no connections
+		} else if err != nil {
+			return n, fmt.Errorf("not all connections were sent: %w", errors.Join(err, flush()))
+		}
+		now := time.Now()
+		if m.full() || now.Sub(flushed) > repeatInterval { // the clients wait, and a large table takes long
 			if err := flush(); err != nil {
 				return n, err
 			}
 		}
-		line := lines.Bytes()
-		if pick.ownOnly {
-			rest, left := cutLastField(line)
-			rest, origin := cutLastField(rest)
-			if string(origin) != "LOCAL" {
-				continue
-			}
-			line = append(rest, left...)
-		}
-		if alreadySynced(line, timeouts) {
+		overdue := !pick.halfOpenFrom.IsZero() && now.After(pick.halfOpenFrom)
+		if pick.ownOnly && e.Synced || overdue && e.State != "SYN_RECV" || alreadySynced(e, timeouts) {
 			continue
 		}
-		c, ok := parseConn(string(line))
+		c, ok := connOf(e)
 		if !ok {
 			continue
 		}
-		to, ok := pick.wants(c)
-		if !ok {
-			continue
+		// By now the client may have repeated its SYN and got another real server. The receiver
+		// keeps that connection only if the message says that this one is inactive.
+		c.active = c.active && !overdue
+		if to, ok := pick.wants(c); ok {
+			m.add(c, to)
+			n++
 		}
-		m.add(c, to)
-		n++
 	}
-	if err := errors.Join(flush(), ctx.Err(), lines.Err()); err != nil {
-		return n, fmt.Errorf("not all connections were sent: %w", err)
-	}
-	return n, nil
+	return n, flush()
 }
 
-// alreadySynced reports whether a line is about an established or closed TCP connection
-// that has been idle for so long that the sync daemon must have sent it. This is
-// true for most connections of a large table, so it must be fast.
-func alreadySynced(line []byte, timeouts table.Timeouts) bool {
-	rest, last := cutLastField(line)
-	left, err := strconv.Atoi(string(last))
-	if err != nil || !bytes.HasPrefix(line, []byte("TCP ")) {
+// alreadySynced reports whether an entry is an established or closed TCP connection
+// that has been idle for so long that the sync daemon must have sent it.
+func alreadySynced(e conns.Entry, timeouts table.Timeouts) bool {
+	if e.Protocol != table.TCP {
 		return false
 	}
-	switch _, state := cutLastField(rest); string(state) {
+	switch e.State {
 	case "ESTABLISHED":
-		return left < int(timeouts.TCP)-idle && left > int(timeouts.TCP)/2
+		return e.Left < int(timeouts.TCP)-idle && e.Left > int(timeouts.TCP)/2
 	case "FIN_WAIT":
-		return left < int(timeouts.TCPFin)-idle
+		return e.Left < int(timeouts.TCPFin)-idle
 	case "TIME_WAIT":
-		return left < timeWait-idle
+		return e.Left < timeWait-idle
 	}
 	return false
-}
-
-func cutLastField(line []byte) (rest, field []byte) {
-	line = bytes.TrimRight(line, " ")
-	start := bytes.LastIndexByte(line, ' ') + 1
-	return line[:start], line[start:]
 }
 
 // dial opens a socket that sends to the multicast group of the daemon, but not

@@ -9,13 +9,13 @@
 // retransmits. Meanwhile sloppy_tcp is off, or the kernel would pass such a packet to any real server, whose reset no
 // filter here can block.
 //
-// The goroutine of Keeper.Run owns the filters and sends the connections. It never delays a move; connections that
-// come too late are sent by the sync daemon.
-//   - transfer.go: at which moments of a move connections are sent, that all are sent twice, the time limit for it,
-//     how long resets stay blocked, and when sloppy_tcp is off
+// The goroutine of Keeper.Run owns the filters, and another one sends the connections. Neither delays a move;
+// established connections that come too late are sent by the sync daemon.
+//   - transfer.go: at which moments of a move connections are sent, how long resets stay blocked, and when sloppy_tcp
+//     is off; sender.go: that all are sent twice, and the time limits for it
 //   - filter.go: to which addresses and services connections belong
 //   - send_connections.go: how many packets at once and the pause between them, and which idle or closed ones are left
-//     out; connection_format.go: reads the kernel's list of connections, and encodes them
+//     out; connection_format.go: encodes them
 //   - block_resets.go: the filters (tc), and on which interfaces
 //
 // Sources: net/netfilter/ipvs/ip_vs_sync.c (version 1 of the messages), ip_vs_conn.c and ip_vs_proto_tcp.c of the
@@ -49,10 +49,8 @@ const (
 
 // Intervals and time limits.
 const (
-	repeatInterval = 30 * time.Millisecond // everything is sent twice, because a datagram may be lost
-	resetHoldTime  = syncd.Delay           // resets are blocked for this time after a move; the kernel has sent all connections by then
-	sendTimeout    = time.Second           // for reading and sending a large table
-	repairInterval = 2 * time.Second       // between comparisons of the filters and sloppy_tcp with the kernel
+	resetHoldTime  = syncd.Delay     // resets are blocked for this time after a move; the kernel has sent all connections by then
+	repairInterval = 2 * time.Second // between comparisons of the filters and sloppy_tcp with the kernel
 )
 
 // Settings are the values from the configuration. The zero value disables the
@@ -106,6 +104,7 @@ type Keeper struct {
 	repairAt     time.Time // of the next comparison
 	clean        bool      // the kernel is known to have no filters of ours
 	sloppyFailed bool
+	sender       sender
 }
 
 type phaseChange struct {
@@ -117,13 +116,14 @@ type group struct {
 	phase  Phase
 	silent []netip.Addr // addresses whose resets are blocked: in phase Standby, and for resetHoldTime in phase TakenOver
 	until  time.Time    // in phase TakenOver: end of the blocking
-	again  time.Time    // time to send the connections again; zero: don't
 	left   time.Time    // when the group was last offered to another director
 }
 
 // New returns a Keeper. It does nothing until Run is called.
 func New(log *slog.Logger, sys System) *Keeper {
-	return &Keeper{log: log, sys: sys, sloppyTCP: setSloppyTCP, wake: worker.NewSignal(), groups: make(map[string]*group)}
+	return &Keeper{
+		log: log, sys: sys, sloppyTCP: setSloppyTCP, wake: worker.NewSignal(), groups: make(map[string]*group), sender: sender{log: log, sys: sys},
+	}
 }
 
 // Set replaces the settings.
@@ -153,10 +153,11 @@ func (k *Keeper) Problem() string {
 // released by the shutdown, and removes the reset filters.
 func (k *Keeper) Run(ctx context.Context) error {
 	for {
-		next := time.After(k.turn(ctx))
+		next := time.After(k.turn())
 		select {
 		case <-ctx.Done():
-			k.turn(context.WithoutCancel(ctx))
+			k.turn()
+			k.sender.stop()
 			k.mu.Lock()
 			s := k.settings
 			k.mu.Unlock()
@@ -170,13 +171,13 @@ func (k *Keeper) Run(ctx context.Context) error {
 }
 
 // turn does all work that is due and returns the time until the next work.
-func (k *Keeper) turn(ctx context.Context) time.Duration {
+func (k *Keeper) turn() time.Duration {
 	k.mu.Lock()
 	s, mail := k.settings, k.mail
 	k.mail = nil
 	k.mu.Unlock()
 	for _, w := range mail {
-		k.applyPhase(ctx, s, w)
+		k.applyPhase(s, w)
 	}
 	now := time.Now()
 	repair := !now.Before(k.repairAt)
@@ -188,13 +189,6 @@ func (k *Keeper) turn(ctx context.Context) time.Duration {
 	var silent []netip.Addr
 	serves, awaitsConnections := false, false
 	for name, g := range k.groups {
-		if !g.again.IsZero() && !now.Before(g.again) {
-			g.again = time.Time{}
-			k.sendConnections(ctx, s, name, true)
-		}
-		if !g.again.IsZero() {
-			next = min(next, g.again.Sub(now))
-		}
 		if g.phase == TakenOver && !now.Before(g.until) {
 			g.silent = nil
 		} else if g.phase == TakenOver {
@@ -268,7 +262,7 @@ func setSloppyTCP(on bool) (changed bool, err error) {
 	return true, sloppyKey.Set("/proc/sys", want)
 }
 
-func (k *Keeper) applyPhase(ctx context.Context, s Settings, w phaseChange) {
+func (k *Keeper) applyPhase(s Settings, w phaseChange) {
 	g := k.groups[w.group]
 	if g == nil {
 		g = &group{}
@@ -279,7 +273,7 @@ func (k *Keeper) applyPhase(ctx context.Context, s Settings, w phaseChange) {
 	now := time.Now()
 	switch w.phase {
 	case Standby:
-		g.silent, g.again = k.resettable(s.Groups[w.group]), was.again
+		g.silent = k.resettable(s.Groups[w.group])
 	case TakenOver:
 		g.silent, g.until = was.silent, now.Add(resetHoldTime)
 	case Releasing:
@@ -288,8 +282,7 @@ func (k *Keeper) applyPhase(ctx context.Context, s Settings, w phaseChange) {
 	// Releasing may already be over when this director learns that a slow successor
 	// has taken the addresses. Send the connections in that case, too.
 	if w.phase == Releasing || w.phase == Standby && was.phase != Standby && now.Before(was.left.Add(resetHoldTime)) {
-		g.again = now.Add(repeatInterval)
-		k.sendConnections(ctx, s, w.group, w.phase != Releasing)
+		k.sender.send(s, w.group, w.phase == Releasing)
 	}
 }
 
@@ -302,27 +295,6 @@ func (k *Keeper) resettable(addrs []netip.Addr) []netip.Addr {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return own[a] })
-}
-
-// sendConnections sends the connections of a group. late says that the next director may already serve.
-func (k *Keeper) sendConnections(ctx context.Context, s Settings, name string, late bool) {
-	if s.Sync == (syncd.Want{}) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	begun := time.Now()
-	pick := NewFilter(s.Services, s.Groups[name])
-	pick.ownOnly = late
-	n, err := k.sys.Send(ctx, s.Sync.Daemon(syncd.Master), pick)
-	if err != nil {
-		k.log.Warn("recent connections not completely sent to the next director", "group", name, "sent", n, "err", err)
-		if ctx.Err() != nil { // the next attempt would get no further
-			k.groups[name].again, k.groups[name].left = time.Time{}, time.Time{}
-		}
-		return
-	}
-	k.log.Info("recent connections sent to the next director", "group", name, "connections", n, "took", time.Since(begun).Round(time.Microsecond))
 }
 
 // blockResets blocks the resets from exactly these addresses. With repair, it also

@@ -81,6 +81,13 @@ var (
 	vip2 = netip.MustParseAddr("2001:db8::100")
 )
 
+// sendsFirst orders the calls of the two goroutines, and keeps the order of each.
+func sendsFirst(calls []string) []string {
+	isSend := func(call string) bool { return strings.HasPrefix(call, "carry") }
+	sends := slices.DeleteFunc(slices.Clone(calls), func(call string) bool { return !isSend(call) })
+	return append(sends, slices.DeleteFunc(slices.Clone(calls), isSend)...)
+}
+
 func run(t *testing.T, f func(t *testing.T, k *Keeper, sys *fake, did func(...string))) string {
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
@@ -100,7 +107,7 @@ func run(t *testing.T, f func(t *testing.T, k *Keeper, sys *fake, did func(...st
 			synctest.Wait()
 			sys.mu.Lock()
 			defer sys.mu.Unlock()
-			if diff := cmp.Diff(want, sys.did); diff != "" {
+			if diff := cmp.Diff(sendsFirst(want), sendsFirst(sys.did)); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 			sys.did = nil
@@ -151,15 +158,20 @@ func TestPredecessor(t *testing.T) {
 	})
 }
 
-// A table that is too large to be read in time is not read again and again.
+// A table that is too large to be read in time is read once for all groups after their move, and delays no filter.
 func TestLargeTable(t *testing.T) {
 	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
 		sys.slow = true
 		k.SetPhase("a", Releasing)
 		time.Sleep(repeatInterval)
 		k.SetPhase("a", Standby)
-		time.Sleep(time.Minute)
 		did("carry 1 by eth0", "silence [192.0.2.100]")
+		k.SetPhase("b", Releasing)
+		did("carry 1 by eth0")
+		time.Sleep(searchTime)
+		did("carry 2 by eth0")
+		time.Sleep(time.Minute)
+		did()
 	})
 }
 
@@ -172,7 +184,7 @@ func TestStop(t *testing.T) {
 		did("carry 1 by eth0")
 		k.SetPhase("a", Standby)
 	})
-	if diff := cmp.Diff([]string{"carry 1 by eth0", "silence [192.0.2.100]", "silence []"}, sys.did); diff != "" {
+	if diff := cmp.Diff([]string{"carry 1 by eth0", "carry 1 by eth0", "silence [192.0.2.100]", "silence []"}, sendsFirst(sys.did)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

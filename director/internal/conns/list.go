@@ -1,0 +1,153 @@
+// Package conns reads the kernel's table of IPVS connections: its entries and its size.
+//
+// The list of entries is expensive. The kernel returns one page, about 60 entries, for each read, and before Linux 6.14
+// it walks the hash buckets from the first one each time. With 2^20 buckets, one walk takes about 10 ms even if they are
+// empty. So every caller needs a time limit. The list is in the order of a hash, so its beginning is a sample of it.
+//
+// Source: net/netfilter/ipvs/ip_vs_conn.c and fs/seq_file.c of the kernel (6.1).
+package conns
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"iter"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const procNet = "/proc/thread-self/net/"
+
+// Entry is a connection or a persistence template.
+type Entry struct {
+	Protocol              table.Protocol // 0: the template of a firewall mark
+	Client, Virtual, Real netip.AddrPort
+	State                 string // as the kernel names it, such as SYN_RECV
+	Left                  int    // seconds until it expires
+
+	Synced bool // it came from another director; only ListOrigins sets it
+	Engine bool // it has data of a persistence engine; only List sets it
+}
+
+// Entries is a list of entries. An error is its last element and means that the list is incomplete.
+type Entries = iter.Seq2[Entry, error]
+
+// List returns the entries of this network namespace, until ctx ends. The error is fs.ErrNotExist if the module ip_vs
+// is not loaded.
+func List(ctx context.Context) Entries { return list(ctx, "ip_vs_conn") }
+
+// ListOrigins is like List, but says which entries came from other directors.
+func ListOrigins(ctx context.Context) Entries { return list(ctx, "ip_vs_conn_sync") }
+
+func list(ctx context.Context, name string) Entries {
+	return func(yield func(Entry, error) bool) {
+		f, err := os.Open(procNet + name)
+		if err != nil {
+			yield(Entry{}, err)
+			return
+		}
+		defer f.Close()
+		Scan(&pages{ctx: ctx, file: f})(yield)
+	}
+}
+
+const (
+	minPages = 2   // are read even after the time limit, so that a slow machine gets a sample, too
+	maxLine  = 512 // with IPv6 and the data of a persistence engine
+)
+
+// pages reads a list of the kernel with as few reads as possible.
+type pages struct {
+	ctx  context.Context
+	file io.Reader
+	read int
+	last bool
+}
+
+// Read needs room for a page.
+func (p *pages) Read(b []byte) (int, error) {
+	if p.last {
+		return 0, io.EOF
+	}
+	if p.read++; p.read > minPages && p.ctx.Err() != nil {
+		return 0, p.ctx.Err()
+	}
+	n, err := p.file.Read(b)
+	// The kernel fills a page unless the list has ended. Asking it again would cost a walk through all buckets.
+	p.last = n < min(len(b), os.Getpagesize())-maxLine
+	return n, err
+}
+
+// Scan returns the entries in the text of a list. It skips other lines, such as the titles.
+func Scan(r io.Reader) Entries {
+	return func(yield func(Entry, error) bool) {
+		lines := bufio.NewReaderSize(r, 2*os.Getpagesize())
+		for {
+			line, err := lines.ReadString('\n')
+			if e, ok := Parse(line); ok && !yield(e, nil) {
+				return
+			}
+			if err != nil {
+				if err != io.EOF {
+					yield(Entry{}, err)
+				}
+				return
+			}
+		}
+	}
+}
+
+var protocols = map[string]table.Protocol{"TCP": table.TCP, "UDP": table.UDP, "SCTP": table.SCTP, "IP": 0}
+
+// Parse parses a line of either list, such as
+//
+//	TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED     897
+//	TCP C0A80001 D431 C0A80069 0050 C0A80065 0050 ESTABLISHED SYNC    897
+func Parse(line string) (e Entry, ok bool) {
+	f := strings.Fields(line)
+	if len(f) < 9 {
+		return Entry{}, false
+	}
+	if e.Protocol, ok = protocols[f[0]]; !ok {
+		return Entry{}, false
+	}
+	e.Client, e.Virtual, e.Real = parseEndpoint(f[1], f[2]), parseEndpoint(f[3], f[4]), parseEndpoint(f[5], f[6])
+	e.State, f = f[7], f[8:]
+	if len(f) > 1 && (f[0] == "LOCAL" || f[0] == "SYNC") {
+		e.Synced, f = f[0] == "SYNC", f[1:]
+	}
+	left, err := strconv.ParseUint(f[0], 10, 64)
+	if left < 1<<31 { // the kernel prints a huge number for an entry that is overdue
+		e.Left = int(left)
+	}
+	e.Engine = len(f) > 1
+	return e, err == nil && e.Client.IsValid() && e.Virtual.IsValid() && e.Real.IsValid()
+}
+
+// parseEndpoint returns an invalid value for invalid text.
+func parseEndpoint(address, port string) netip.AddrPort {
+	p, err := strconv.ParseUint(port, 16, 16)
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	if len(address) == 8 {
+		if n, err := strconv.ParseUint(address, 16, 32); err == nil {
+			return netip.AddrPortFrom(netip.AddrFrom4([4]byte{byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}), uint16(p))
+		}
+	}
+	a, err := netip.ParseAddr(strings.Trim(address, "[]"))
+	if err != nil || !a.Is6() || a.Zone() != "" {
+		return netip.AddrPort{}
+	}
+	return netip.AddrPortFrom(a, uint16(p))
+}
+
+// Traffic returns a text that stays the same as long as IPVS forwards no packet. It is cheap.
+func Traffic() string {
+	b, _ := os.ReadFile(procNet + "ip_vs_stats_percpu") // without IPVS there is no traffic
+	return string(b)
+}
