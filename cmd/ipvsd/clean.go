@@ -43,8 +43,8 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 		return errors.New("a director is running; stop it first")
 	}
 	// A killed director leaves its addresses with their routes and rules.
-	addresses := vip.New(slog.New(slog.NewTextHandler(e.stdout, nil)))
-	return errors.Join(addresses.Release(ctx), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir))
+	log := slog.New(slog.NewTextHandler(e.stdout, nil))
+	return errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir))
 }
 
 func (e *env) cleanTable(ctx context.Context, stateDir string) error {

@@ -96,6 +96,7 @@ func Checks() []Check {
 		{"local-clients", Note, "programs on the active director itself can't connect to a VIP with dr or tun", false, localClients},
 		{"tunnel-mtu", Note, "a client's largest packet doesn't fit into the tunnel: uploads hang where ICMP is filtered on the way to the client", false, tunnelMTU},
 		{"owner", Error, "another program manages the kernel's IPVS table: it and ipvsd undo each other's changes", false, ipvsPrograms},
+		{"address-owner", Warning, "Pacemaker, heartbeat or keepalived runs, and the director manages addresses: two machines may answer for one", false, addressPrograms},
 		{"port", Error, "another program listens on a configured port: the director can't use it", false, ports},
 		{"discovery", Warning, "a source of real servers fails, so the director uses an old list", false, failingSources},
 		{"key-mode", Warning, "other users can read the cluster key: anyone who has it can take over the addresses", true, keyMode},

@@ -330,7 +330,12 @@ func TestDiagnose(t *testing.T) {
 
 		{"ldirectord", func(f *Facts) { f.Processes = []Process{{12, "ldirectord", nil}} }, []string{"owner ldirectord: systemctl disable --now ldirectord"}, "pid 12"},
 		{"keepalived twice", func(f *Facts) { f.Processes = []Process{{7, "keepalived", nil}, {8, "keepalived", nil}} }, []string{"owner keepalived: systemctl disable --now keepalived"}, "pid 7, 8"},
-		{"keepalived for addresses only", func(f *Facts) { f.Processes = []Process{{7, "keepalived", []string{"keepalived", "-P"}}} }, nil, ""},
+		{"keepalived for addresses only", func(f *Facts) { f.Processes = []Process{{7, "keepalived", []string{"keepalived", "-P"}}} }, []string{
+			"address-owner keepalived: if it has the virtual addresses, set manage_addresses = false in [director]",
+		}, ""},
+		{"Pacemaker has the addresses", func(f *Facts) {
+			f.Processes, f.Config.Director.LeaveAddresses = []Process{{7, "pacemakerd", nil}}, true
+		}, nil, ""},
 		{"kube-proxy in another mode", func(f *Facts) { f.Processes = []Process{{7, "kube-proxy", nil}} }, nil, ""},
 		{"kube-proxy in ipvs mode", func(f *Facts) {
 			f.Processes = []Process{{7, "kube-proxy", nil}}

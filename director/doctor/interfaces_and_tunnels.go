@@ -20,6 +20,9 @@ func (f *Facts) number(key host.Sysctl) int {
 func conf(link, name string) host.Sysctl { return host.Sysctl("net/ipv4/conf/" + link + "/" + name) }
 
 func interfaces(f *Facts) (out []Finding) {
+	if f.config().Director.LeaveAddresses {
+		return nil // only the other program knows the interfaces
+	}
 	seen := map[string][]string{}
 	for _, addr := range f.addresses {
 		name := f.places[addr]

@@ -79,7 +79,11 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	s.rootsFacts(ctx, &f)
 	f.clockAndKey()
 	if a.Network {
-		f.probeNetwork(ctx)
+		if f.config().Director.LeaveAddresses { // then no address is ever probed
+			f.Blind = append(f.Blind, arpCheck)
+		} else {
+			f.probeNetwork(ctx)
+		}
 		f.measureClocks(ctx)
 	}
 	return f

@@ -118,7 +118,7 @@ func (s Sources) rootsFacts(ctx context.Context, f *Facts) {
 	if s.Root == nil {
 		a = s.answer(ctx, q)
 	} else if a, err = s.Root.ask(q); err != nil {
-		f.unknown("other programs and the real server setup", err, "owner", routingCheck, "node", "node-note")
+		f.unknown("other programs and the real server setup", err, "owner", "address-owner", routingCheck, "node", "node-note")
 	}
 	f.Processes, f.Listeners, f.Routing, f.Node = a.Processes, a.Listeners, a.Routing, a.Node
 	f.Unknown, f.Blind = append(f.Unknown, a.Unknown...), append(f.Blind, a.Blind...)
