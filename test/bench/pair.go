@@ -121,7 +121,7 @@ func (s *segment) duo(k kind) *duo {
 			continue
 		}
 		l.argv = []string{
-			"/usr/sbin/keepalived", "--dont-fork", "--log-console", "--use-file", d.write(l, d.keepalivedFile(i)),
+			"/usr/sbin/keepalived", "--dont-fork", "--log-console", "--no-syslog", "--use-file", d.write(l, d.keepalivedFile(i)),
 			"--pid", filepath.Join(l.dir, "main.pid"), "--vrrp_pid", filepath.Join(l.dir, "vrrp.pid"),
 			"--checkers_pid", filepath.Join(l.dir, "checkers.pid"),
 		}

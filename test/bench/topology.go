@@ -144,7 +144,7 @@ func (s *site) keepalived(p plan) *lab.Proc {
 		}
 		b.WriteString("}\n")
 	}
-	return s.director.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--check",
+	return s.director.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--no-syslog", "--check",
 		"--use-file", s.write("keepalived.conf", b.String()),
 		"--pid", filepath.Join(s.dir, "keepalived.pid"), "--checkers_pid", filepath.Join(s.dir, "checkers.pid"))
 }
