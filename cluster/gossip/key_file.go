@@ -86,7 +86,11 @@ func readSmall(path, cure string) (string, os.FileMode, error) {
 	case err != nil:
 		return "", 0, fmt.Errorf("key file: %v", err)
 	}
-	return string(f.Data), f.Info.Mode(), nil
+	text, err := host.Text(f.Data)
+	if err != nil {
+		return "", 0, fmt.Errorf("%s: %w", path, err)
+	}
+	return string(text), f.Info.Mode(), nil
 }
 
 func (f keyFile) find(fingerprint string) (Key, bool) {

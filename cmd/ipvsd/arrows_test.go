@@ -30,7 +30,7 @@ var arrows = map[string][]string{
 		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/api":                       {"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout", "director/status", "realserver/host"},
-	"director/config":                    {"checker", "director/pool", "director/table", "realserver/host"},
+	"director/config":                    {"checker", "cluster/gossip", "director/pool", "director/table", "realserver/host"},
 	"director/config/convert":            {"cluster/core", "director/config", "director/config/convert/emit", "realserver/host"},
 	"director/config/convert/heartbeat":  {"director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit"},

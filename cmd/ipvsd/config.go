@@ -155,9 +155,13 @@ func (e *env) noteRights(a *author) { fmt.Fprintf(e.stderr, "note: %s\n", termin
 // report prints the warnings and errors of a configuration file. The returned error has no
 // text, because everything is printed.
 func (e *env) report(cfg *config.Config, warnings []config.Warning, err error) (*config.Config, error) {
+	var marked config.Errors // which limits the number of lines
 	for _, w := range warnings {
 		w.Text = "warning: " + w.Text // to distinguish warnings from errors
-		fmt.Fprintln(e.stderr, w)
+		marked = append(marked, w)
+	}
+	if len(marked) > 0 {
+		fmt.Fprintln(e.stderr, marked)
 	}
 	if err != nil {
 		fmt.Fprintf(e.stderr, "%v\n", err)

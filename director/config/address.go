@@ -2,9 +2,11 @@ package config
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // noPort is the port of an address that is written without one.
@@ -53,23 +55,79 @@ func splitPort(s string) (host, port string, hasPort bool) {
 // addressProblem describes an invalid address and suggests what was probably
 // meant.
 func addressProblem(s, host string) string {
-	switch {
+	switch meant := plainAddressOf(s); {
 	case s == "":
 		return `empty; write an address such as "192.0.2.10:80" or "[2001:db8::10]:80"`
-	case strings.TrimSpace(s) != s:
-		return fmt.Sprintf("%q has spaces around the address; remove them", s)
+	case meant != "":
+		return fmt.Sprintf("%+q is not written as an address; write %q", s, meant)
+	case host == "" || host == "*":
+		return fmt.Sprintf("%q: the address before the : is missing; IPVS needs a single one, such as \"192.0.2.10:80\"", s)
+	case countAddresses(s) > 1 && !strings.Contains(s, "-"):
+		return fmt.Sprintf("%q has several addresses; write each separately", s)
 	case strings.Contains(s, "->"), isRange(host):
 		return fmt.Sprintf("%q is a range; write each address separately", s)
 	case strings.Contains(s, "/"):
 		return fmt.Sprintf("%q has more than an address; write the address only, without the /", s)
-	case strings.Trim(host, "0123456789") == "":
+	case strings.Trim(s, "0123456789") == "":
 		return fmt.Sprintf("%q is a number, not an address; for a firewall mark write fwmark = %s and family = \"ipv4\" or \"ipv6\"", s, host)
 	case strings.Contains(host, ":"):
 		return fmt.Sprintf("%q is not an IPv6 address; with a port it is written in brackets: \"[2001:db8::10]:80\"", s)
 	case strings.Trim(host, "0123456789.") == "":
 		return fmt.Sprintf("%q is not an IPv4 address; that is four numbers from 0 to 255 without leading zeros", s)
+	case strings.ContainsFunc(host, func(c rune) bool { return !unicode.IsLetter(c) && !strings.ContainsRune("0123456789.-_", c) }):
+		return fmt.Sprintf("%+q is not an address; write it like \"192.0.2.10\"", s)
 	}
 	return fmt.Sprintf("%q is a name, and names are not resolved; write the address, such as \"192.0.2.10\"", s)
+}
+
+// plainAddressOf returns the address that s stands for if s has a space before the port, unseen or full-width characters,
+// no brackets or the form of a URL. Otherwise it returns "".
+func plainAddressOf(s string) string {
+	if _, rest, ok := strings.Cut(s, "://"); ok {
+		s = strings.TrimSuffix(rest, "/")
+	}
+	fields := strings.Fields(strings.Map(func(c rune) rune {
+		switch {
+		case hasNoWidth(c):
+			return -1
+		case c >= '！' && c <= '～':
+			return c - '！' + '!'
+		}
+		return c
+	}, s))
+	joined := strings.Join(fields, "")
+	if len(fields) == 2 && !strings.HasSuffix(fields[0], ":") && !strings.HasPrefix(fields[1], ":") {
+		joined = net.JoinHostPort(strings.Trim(fields[0], "[]"), fields[1])
+	} else if len(fields) > 3 || len(fields) == 3 && fields[1] != ":" {
+		return ""
+	}
+	if a, err := netip.ParseAddr(joined); err == nil {
+		return a.String()
+	} else if a, err := netip.ParseAddrPort(joined); err == nil {
+		return a.String()
+	}
+	return withBrackets(joined)
+}
+
+// withBrackets returns "[2001:db8::10]:80" for "2001:db8::10:80", or "" if s can't be an IPv6 address and a port.
+func withBrackets(s string) string {
+	if i := strings.LastIndex(s, ":"); i > 0 {
+		if a, err := netip.ParseAddrPort("[" + s[:i] + "]" + s[i:]); err == nil && a.Port() != 0 {
+			return a.String()
+		}
+	}
+	return ""
+}
+
+// countAddresses counts the addresses in a text that has spaces, commas or semicolons between them.
+func countAddresses(s string) (n int) {
+	for part := range strings.FieldsFuncSeq(s, func(c rune) bool { return c == ',' || c == ';' || unicode.IsSpace(c) }) {
+		host, _, _ := splitPort(part)
+		if _, err := netip.ParseAddr(host); err == nil {
+			n++
+		}
+	}
+	return n
 }
 
 // InvalidHost says why an address can be neither a virtual service's nor a real
@@ -118,7 +176,9 @@ func listenProblem(s string) string {
 	}
 	host, port, ok := splitPort(s)
 	n, err := strconv.ParseUint(port, 10, 16)
-	switch {
+	switch alone, notPort := strconv.ParseUint(s, 10, 16); {
+	case notPort == nil:
+		return fmt.Sprintf("%s is only a port; write listen = \"127.0.0.1:%d\", or \":%[2]d\" for all addresses", s, alone)
 	case ok && (err != nil || port != strconv.FormatUint(n, 10)):
 		return fmt.Sprintf("%q: the port %q is not a number up to 65535; write it like \"127.0.0.1:9117\"", s, port)
 	case !ok:

@@ -11,11 +11,22 @@ import (
 // maxRange is the number of virtual services that one [[virtual]] can stand for.
 const maxRange = 1000
 
-// expandRanges iterates over the virtual services that the tables stand for.
+// maxReals is the number of real servers that all virtual services of a file can have together.
+const maxReals = 200_000
+
+// expandRanges iterates over the virtual services that the tables stand for: over none if they are too many.
 func expandRanges(r *diagnostics, tables []rawVirtual) iter.Seq[*rawVirtual] {
 	return func(yield func(*rawVirtual) bool) {
+		lists, reals := make([][]rawVirtual, len(tables)), 0
 		for i := range tables {
-			list := expandRange(r, &tables[i])
+			lists[i] = expandRange(r, &tables[i])
+			if reals += len(lists[i]) * max(1, len(tables[i].Reals)); reals > maxReals {
+				r.errorf(tables[i].line, "with this virtual service, the file has more than 200,000 real servers, counted once for each address and port; "+
+					"instead of a range, mark the packets in the firewall and write fwmark")
+				return
+			}
+		}
+		for _, list := range lists {
 			before := len(r.problems)
 			for j := range list {
 				if !yield(&list[j]) {

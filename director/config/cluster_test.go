@@ -117,7 +117,7 @@ func TestThisMachine(t *testing.T) {
 func TestClusterFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, mode := range map[string]os.FileMode{"key": 0o600, "closed": 0, "script": 0o755, "text": 0o644} {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, mode); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(someKey), mode); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Problem is one error in a file. Text says what is wrong and what would be
@@ -29,11 +30,17 @@ func (p Problem) String() string {
 // sorted by line.
 type Errors []Problem
 
-// Error returns one error per line.
+// maxLines is the number of errors after which nobody reads on.
+const maxLines = 50
+
+// Error returns one error per line, and counts those after the first 50.
 func (e Errors) Error() string {
-	lines := make([]string, len(e))
-	for i, p := range e {
-		lines[i] = p.String()
+	var lines []string
+	for _, p := range e[:min(len(e), maxLines)] {
+		lines = append(lines, p.String())
+	}
+	if len(e) > maxLines {
+		lines = append(lines, fmt.Sprintf("%s: %d more are not shown", e[maxLines].File, len(e)-maxLines))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -127,8 +134,27 @@ func (r *diagnostics) sorted(list []Problem) []Problem {
 	slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
 	for i := range list {
 		list[i].File, list[i].Line = r.place(list[i].Line)
+		list[i].Text = readable(list[i].Text)
 	}
 	return unique(list)
+}
+
+// readable escapes the control characters of a message. If the message repeats a huge value, it leaves out the middle,
+// so that the key at its start and the cure at its end remain.
+func readable(text string) string {
+	const most, kept = 1000, 300 // bytes
+	if len(text) > most {
+		text = strings.ToValidUTF8(text[:kept], "") + " … " + strings.ToValidUTF8(text[len(text)-kept:], "")
+	}
+	var b strings.Builder
+	for _, c := range text {
+		if host.IsControl(c) {
+			b.WriteString(host.Excerpt(string(c)))
+		} else {
+			b.WriteRune(c)
+		}
+	}
+	return b.String()
 }
 
 // unique removes duplicates.

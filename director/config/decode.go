@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -53,8 +52,8 @@ func (r *diagnostics) decode(path string, into reflect.Value, values map[string]
 // decodeKey sets the field of one key. It returns what is wrong with the value, with a
 // line for each problem, or "".
 func (r *diagnostics) decodeKey(path string, k *tableKey, field reflect.Value, v any, at *position) string {
-	if text, ok := v.(string); ok {
-		v = strings.Clone(text) // so that the configuration doesn't keep the whole text in memory
+	if list, ok := v.([]any); ok && len(list) == 1 && (k.typ == "boolean" || strings.HasPrefix(k.typ, "number")) {
+		v = list[0]
 	}
 	target := field
 	if field.Kind() == reflect.Pointer {
@@ -66,10 +65,10 @@ func (r *diagnostics) decodeKey(path string, k *tableKey, field reflect.Value, v
 		if k.typ == "program" {
 			problem = r.program(path, k.name, v, into, at)
 		} else {
-			problem = assign(into, k.name, v, wantText)
+			problem = readString(into, k.name, v)
 		}
 	case *bool:
-		problem = assign(into, k.name, v, wantBool)
+		problem = readBool(into, k.name, v)
 	case *int:
 		problem = readNumber(into, k.name, v)
 	case *uint32:
@@ -148,45 +147,6 @@ func inherit[T any](into *T, defaults T, table *position) {
 			mine.FieldByIndex(k.Index).Set(theirs.FieldByIndex(k.Index))
 		}
 	}
-}
-
-// assign sets a plain value. If the type is wrong, it returns what want says.
-func assign[T any](into *T, key string, v any, want func(key string, v any) string) string {
-	x, ok := v.(T)
-	if !ok {
-		return want(key, v)
-	}
-	*into = x
-	return ""
-}
-
-func wantText(key string, v any) string {
-	switch v.(type) {
-	case int64, float64, bool:
-		return fmt.Sprintf("%s must be text; write %s = \"%v\", in quotes", show(v), key, v)
-	}
-	return fmt.Sprintf("%s must be text; write %s = \"…\"", show(v), key)
-}
-
-func wantNumber(key string, v any) string {
-	if s, ok := v.(string); ok {
-		if n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64); err == nil {
-			return fmt.Sprintf("%q is text; write %s = %d, without quotes", s, key, n)
-		}
-	}
-	return fmt.Sprintf("%s is not a whole number; write %s = 1 or another one, without quotes", show(v), key)
-}
-
-func wantBool(key string, v any) string {
-	if s, ok := v.(string); ok {
-		if b, ok := boolWord(s); ok {
-			return fmt.Sprintf("%q is text; write %s = %t, without quotes", s, key, b)
-		}
-	}
-	if n, ok := v.(int64); ok && (n == 0 || n == 1) {
-		return fmt.Sprintf("%d is a number; write %s = %t", n, key, n == 1)
-	}
-	return fmt.Sprintf("%s is neither true nor false; write %s = true or %s = false", show(v), key, key)
 }
 
 // boolWord parses the words that other configuration formats use for true and

@@ -14,13 +14,13 @@ sheduler = "rr"
 
   [[virtual.real]]
   address = "192.168.0.101:8080"
-  weight = "5"
+  weight = 70000
 `))
 	fmt.Println(err)
 	// Output:
 	// ipvsd.toml:4: unknown key "sheduler"; did you mean "scheduler"?
 	// ipvsd.toml:7: address: "192.168.0.101:8080": with forward = "dr" the kernel can't change the port 80 to 8080; leave the port out, or use forward = "nat"
-	// ipvsd.toml:8: weight: "5" is text; write weight = 5, without quotes
+	// ipvsd.toml:8: weight: 70000 is out of range; write a number from 0 to 65535
 }
 
 func ExampleDiff() {

@@ -72,7 +72,7 @@ func (r *diagnostics) neverRun(t *position, why string, keys ...string) {
 func (r *diagnostics) program(path, key string, v any, into *string, at *position) string {
 	argv := []string{""}
 	if text, ok := v.(string); ok {
-		argv[0] = text
+		argv[0] = strings.Clone(text)
 	} else if problem := readList(&argv, key, v); problem != "" {
 		return fmt.Sprintf("%s; or one program: %s = \"/path/of/it\"", problem, key)
 	}
@@ -147,8 +147,9 @@ func allPhases() Phases { return Phases{Starting, Running, Stopping, Reloading} 
 // read also accepts ldirectord's words all and none as the single value.
 func (p *Phases) read(key string, v any) string {
 	*p = nil
-	if list, ok := v.([]any); ok && len(list) == 1 {
-		switch list[0] {
+	var list []string
+	if readList(&list, key, v) == "" && len(list) == 1 {
+		switch strings.ToLower(trim(list[0])) {
 		case "all":
 			*p = allPhases()
 			return ""
@@ -181,11 +182,8 @@ const (
 type mailTo []string
 
 func (m *mailTo) read(key string, v any) string {
-	if s, ok := v.(string); ok {
-		if s == "off" || s == "none" {
-			return ""
-		}
-		return fmt.Sprintf("a list is needed: write %s = [%q], or %s = \"off\"", key, s, key)
+	if s, ok := v.(string); ok && slices.Contains([]string{"off", "none"}, strings.ToLower(trim(s))) {
+		return ""
 	}
 	return readList((*[]string)(m), key, v)
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode"
 
 	"golang.org/x/sys/unix"
 
@@ -46,6 +45,7 @@ func whyLeftOut(f host.File, err error, trusted host.Writers) string {
 // relative to the directory of the main file. Hidden files only match a pattern that
 // begins with a dot. missing, leftOut and wrong say what is wrong with the other patterns.
 func includedFiles(main string, patterns []string) (files, missing, leftOut, wrong []string) {
+	seen := map[string]bool{filepath.Clean(main): true}
 	for _, pattern := range patterns {
 		path := pattern
 		if !filepath.IsAbs(path) {
@@ -57,8 +57,11 @@ func includedFiles(main string, patterns []string) (files, missing, leftOut, wro
 			wrong = append(wrong, fmt.Sprintf("%q is not a pattern; write it like \"conf.d/*.toml\"", pattern))
 		case len(found) > 0:
 		case strings.ContainsAny(pattern, "*?["):
-			if errors.Is(unix.Faccessat(unix.AT_FDCWD, filepath.Dir(path), unix.R_OK, unix.AT_EACCESS), fs.ErrPermission) {
-				leftOut = append(leftOut, fmt.Sprintf("the files in %s are left out: no permission to read that directory", filepath.Dir(path)))
+			dir := filepath.Dir(path)
+			if err := unix.Faccessat(unix.AT_FDCWD, dir, unix.R_OK, unix.AT_EACCESS); errors.Is(err, fs.ErrPermission) {
+				leftOut = append(leftOut, fmt.Sprintf("the files in %s are left out: no permission to read that directory", dir))
+			} else if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(dir, "*?[") {
+				leftOut = append(leftOut, fmt.Sprintf("the directory %s does not exist; create it, or correct its name", dir))
 			}
 		case len(host.WritersOf(path).Except(host.WritersOf(main))) > 0:
 			leftOut = append(leftOut, path+" is left out: it does not exist, and other users can create it")
@@ -67,12 +70,23 @@ func includedFiles(main string, patterns []string) (files, missing, leftOut, wro
 		}
 		for _, file := range found {
 			hidden := strings.HasPrefix(filepath.Base(file), ".") && !strings.HasPrefix(filepath.Base(pattern), ".")
-			if !hidden && file != filepath.Clean(main) && !slices.Contains(files, file) {
-				files = append(files, file)
+			switch {
+			case hidden || seen[file]:
+			case isBackup(file) && strings.HasSuffix(pattern, "*"):
+				leftOut = append(leftOut, file+" is left out: it looks like a backup; remove it, or write a pattern that ends in *.toml")
+			default:
+				files, seen[file] = append(files, file), true
 			}
 		}
 	}
 	return files, missing, leftOut, wrong
+}
+
+// isBackup reports whether a file has a name that editors, patch and package managers give to their copies.
+func isBackup(file string) bool {
+	ending := filepath.Ext(file)
+	return strings.HasSuffix(file, "~") || strings.HasSuffix(file, "#") || strings.HasPrefix(ending, ".dpkg-") ||
+		strings.HasPrefix(ending, ".ucf-") || slices.Contains([]string{".bak", ".old", ".orig", ".rej", ".save", ".swp", ".rpmnew", ".rpmsave"}, ending)
 }
 
 // includeFiles adds the content of the included files to the parsed main file, and their
@@ -96,11 +110,11 @@ func includeFiles(r *diagnostics, table map[string]any, lines *position, sum io.
 	for _, p := range wrong {
 		r.errorf(lines.get("include").line, "include: %s", p)
 	}
-	trusted := host.WritersOf(r.file)
+	trusted, size := host.WritersOf(r.file), 0
 	for _, file := range files {
 		f, err := host.ReadFile(file, host.ReadOptions{Limit: MaxFile, Trusted: &trusted})
 		if why := whyLeftOut(f, err, trusted); why != "" {
-			r.warnf(lines.get("include").line, "include: %s", printable(file+" is left out: "+why))
+			r.warnf(lines.get("include").line, "include: %s is left out: %s", file, why)
 			continue
 		}
 		r.included = append(r.included, file)
@@ -109,20 +123,14 @@ func includeFiles(r *diagnostics, table map[string]any, lines *position, sum io.
 			r.errorf(before, "%s", Unreadable(file, err)[0].Text)
 			continue
 		}
+		if size += len(f.Data); size > MaxFile {
+			r.errorf(before, "with this one, the included files have more than %d MB; correct the pattern in include", MaxFile>>20)
+			return
+		}
 		fmt.Fprintf(sum, "\n%s\n%s", filepath.Base(file), f.Data)
 		more, moreLines := r.parse(f.Data, before)
 		mergeTables(r, table, lines, more, moreLines)
 	}
-}
-
-// printable replaces the control characters that another user may have put into a file's name.
-func printable(text string) string {
-	return strings.Map(func(c rune) rune {
-		if unicode.IsPrint(c) {
-			return c
-		}
-		return '?'
-	}, text)
 }
 
 // mergeTables adds the top-level keys of an included file. Lists of tables are appended; any

@@ -73,7 +73,7 @@ DIR/conf.d: this is a directory; name the file in it, such as ipvsd.toml`,
 			},
 			"192.0.2.10:80 connect, DIR/conf.d/a.toml:1",
 		},
-		{"wrong type", map[string]string{"ipvsd.toml": "include = \"a.toml\"\n" + virtual("192.0.2.10:80")}, `DIR/ipvsd.toml:1: include: a list is needed: write include = ["a.toml"]`},
+		{"wrong type", map[string]string{"ipvsd.toml": "include = 1\n" + virtual("192.0.2.10:80")}, `DIR/ipvsd.toml:1: include: 1 is not a list; write include = ["…", "…"]`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -14,11 +13,11 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -180,7 +179,7 @@ func (r *diagnostics) read(data []byte, include bool) (*Config, []Warning, error
 // parse reads the TOML of one file. It returns nil if the file must be corrected first.
 // before is the number of the line before the file.
 func (r *diagnostics) parse(data []byte, before int) (map[string]any, *position) {
-	text, ok := r.utf8Text(data, before)
+	text, ok := r.plainText(data, before)
 	if !ok {
 		return nil, nil
 	}
@@ -197,34 +196,6 @@ func (r *diagnostics) parse(data []byte, before int) (map[string]any, *position)
 		lines, _ = indexFrom(corrected, before+1)
 	}
 	return tree, lines
-}
-
-// utf8Text checks that the bytes are UTF-8 text and removes a byte order mark.
-func (r *diagnostics) utf8Text(data []byte, before int) (string, bool) {
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
-		r.errorf(before+1, "the file is in UTF-16; save it in UTF-8")
-		return "", false
-	}
-	data = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
-	problems := 0
-	for i, line := range bytes.Split(data, []byte("\n")) {
-		problem := ""
-		switch {
-		case bytes.IndexByte(line, 0) >= 0:
-			problem = "there is a NUL character in this line; the file must be text in UTF-8"
-		case !utf8.Valid(line):
-			problem = "this line isn't UTF-8; save the file in that encoding"
-		case bytes.IndexByte(bytes.TrimSuffix(line, []byte("\r")), '\r') >= 0:
-			problem = "there is a carriage return without a line feed; save the file with Unix line ends"
-		default:
-			continue
-		}
-		r.errorf(before+i+1, "%s", problem)
-		if problems++; problems == maxRepairs {
-			break
-		}
-	}
-	return string(data), problems == 0
 }
 
 // build validates the file and converts what Config has in another form.
@@ -323,12 +294,15 @@ func (m *hostInfo) closed(path string, use uint32) bool {
 	return true
 }
 
-// keyFileProblem says why the cluster key can't be read, or returns "". The
-// cluster package validates the contents.
+// keyFileProblem says why the cluster key can't be read or used, or returns "".
 func (m *hostInfo) keyFileProblem(path string) string {
 	_, err := host.ReadFile(path, host.ReadOptions{Head: true})
 	switch {
 	case err == nil:
+		if _, _, err := gossip.ReadKeyFile(path); err != nil {
+			first, _, _ := strings.Cut(err.Error(), "\n")
+			return first
+		}
 		return ""
 	case errors.Is(err, host.ErrNotRegular):
 		return path + " is not a file; \"ipvsd cluster keygen\" writes one"

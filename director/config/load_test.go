@@ -106,7 +106,7 @@ func TestExamples(t *testing.T) {
 		t.Fatalf("no examples: %v", err)
 	}
 	key := filepath.Join(t.TempDir(), "cluster.key")
-	if err := os.WriteFile(key, nil, 0o600); err != nil {
+	if err := os.WriteFile(key, []byte(someKey), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range files {

@@ -7,7 +7,7 @@ type negated bool
 
 func (n *negated) read(key string, v any) string {
 	value := true
-	problem := assign(&value, key, v, wantBool)
+	problem := readBool(&value, key, v)
 	*n = negated(!value)
 	return problem
 }

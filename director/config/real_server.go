@@ -1,9 +1,11 @@
 package config
 
 import (
+	"fmt"
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -87,6 +89,8 @@ func (b *realReader) address(t tableInFile, text *string) (target, bool) {
 	addr, port, problem := parseAddress(*text)
 	if problem != "" {
 		b.keyErrorf(t, "address", "%s", problem)
+	} else if meant := withBrackets(*text); strings.HasSuffix(meant, fmt.Sprintf("]:%d", b.service.Addr.Port())) {
+		b.warnf(t.where().lineOf("address"), "address: the end of %q counts as part of the address; if it is the port, write %q, and otherwise \"[%[1]s]\"", *text, meant)
 	}
 	return target{addr, port, *text}, problem == ""
 }

@@ -43,7 +43,7 @@ func ownPlaces(text []byte, whole bool) (ownParts, Errors) {
 	if len(problems) > 0 {
 		return ownParts{}, problems
 	}
-	lines := strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	lines := strings.Split(withoutInvisibles(string(text)), "\n")
 	own := ownParts{map[ownPlace]int{}, map[ownPlace]any{}}
 	add := func(at ownPlace, table *position, values map[string]any, keys ...string) {
 		if table != nil && strings.HasPrefix(strings.TrimSpace(lines[table.line-1]), "[") {

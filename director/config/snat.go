@@ -24,15 +24,12 @@ func (s SNAT) String() string {
 }
 
 func (s *SNAT) read(key string, v any) string {
-	switch v := v.(type) {
-	case bool:
-		s.Enabled = v
+	if enabled, ok := truth(v); ok {
+		s.Enabled = enabled
 		return ""
-	case string:
-		if v == "true" || v == "false" {
-			return fmt.Sprintf("%q is text; write %s = %s, without quotes", v, key, v)
-		}
-		address, problem := plainAddress(v)
+	}
+	if v, ok := v.(string); ok {
+		address, problem := plainAddress(trim(v))
 		s.Enabled, s.Address = true, address
 		return problem
 	}

@@ -104,6 +104,8 @@ func unknownKey(path, key string) (problem, meant string) {
 		case k.Table == path:
 			here = append(here, k.Name)
 		case k.Name != key:
+		case k.Table == "" && k.Type != "":
+			return fmt.Sprintf("%s in %s; move %s above the first table", said, header(path), key), ""
 		case k.Table == "":
 			return fmt.Sprintf("%s in %s; it is a section of its own, with the header %s", said, header(path), header(key)), ""
 		case strings.Contains(k.Table, ".") && top(k.Table) != top(path):
@@ -127,10 +129,23 @@ func unknownKey(path, key string) (problem, meant string) {
 	return fmt.Sprintf("%s in %s; the keys there are %s", said, header(path), words(here)), ""
 }
 
-// checkTypes maps names of other programs to the check types.
-var checkTypes = map[string]string{
-	"tcp": "connect", "icmp": "ping", "external-perl": "external", "imap4": "imap", "pop3": "pop", "pop3s": "pops",
-	"postgresql": "pgsql", "postgres": "pgsql", "ssl": "tls", "proxy": "http_proxy", "memcache": "memcached",
+// checkTypes maps names of other programs to the check types that are probably meant.
+var checkTypes = map[string]string{"external-perl": "external", "ssl": "tls", "proxy": "http_proxy"}
+
+// otherScheduler returns the kernel's scheduler for the name that HAProxy, nginx or a manual has for it, or "".
+func otherScheduler(name string) string {
+	name = strings.NewReplacer("-", "", "_", "", " ", "").Replace(strings.TrimPrefix(name, "ip_vs_"))
+	if slices.Contains(schedulers, name) {
+		return name
+	}
+	return map[string]string{
+		"roundrobin": "rr", "weightedroundrobin": "wrr", "staticrr": "wrr",
+		"leastconn": "lc", "leastconnection": "lc", "leastconnections": "lc",
+		"weightedleastconn": "wlc", "weightedleastconnection": "wlc", "weightedleastconnections": "wlc",
+		"source": "sh", "sourcehash": "sh", "sourcehashing": "sh", "iphash": "sh",
+		"destinationhash": "dh", "destinationhashing": "dh", "maglev": "mh", "maglevhashing": "mh",
+		"neverqueue": "nq", "failover": "fo", "overflow": "ovf",
+	}[name]
 }
 
 // unknownCheckType describes an unknown check type and suggests what was

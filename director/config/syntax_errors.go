@@ -65,6 +65,14 @@ func diagnose(text string, lines []string, line int, pe toml.ParseError) (proble
 	if m := submatches(defined, pe.Message); m != nil {
 		return duplicateKey(text, lines, line, m[1])
 	}
+	if c := strings.TrimSpace(straightQuotes(bad)); strings.ContainsAny(bad, typographicQuotes) && !valid(bad) {
+		if m := submatches(keyValue, c); m != nil && valid(c) {
+			return fmt.Sprintf("%s: these are typographic quotes; write %s", m[1], example(m[1], strings.TrimRight(c, "# \t"))), &c
+		}
+		if !strings.Contains(bad, `"`) || valid(c) {
+			return `there are typographic quotes in this line; write " instead`, nil
+		}
+	}
 	if strings.Contains(pe.Message, "control characters") {
 		return "there is a control character in this line; remove it", nil
 	}
@@ -110,7 +118,7 @@ func unquoted(key, rest, cured string) string {
 		if n, err := strconv.ParseInt(rest, 10, 64); err == nil {
 			return fmt.Sprintf("%s is not how TOML writes a number; write %s = %d", rest, key, n)
 		}
-		return fmt.Sprintf("%s is not a whole number; write %s = 1 or another one", rest, key)
+		return fmt.Sprintf("%s is not a whole number; write one with digits only", rest)
 	}
 	return "text must be in quotes; write " + example(key, cured)
 }

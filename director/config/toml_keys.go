@@ -237,10 +237,11 @@ type Key struct {
 
 // Keys lists all keys in tables, and the tables.
 func Keys() []Key {
-	return slices.DeleteFunc(fileKeys(), func(k Key) bool { return k.Table == "" && k.Name == "include" }) // in no table, so the pages describe it in their introduction
+	return slices.DeleteFunc(slices.Clone(fileKeys()), func(k Key) bool { return k.Table == "" && k.Name == "include" }) // in no table, so the pages describe it in their introduction
 }
 
-func fileKeys() []Key { return keysBelow("", false, reflect.TypeFor[rawFile]()) }
+// fileKeys returns a list that must not be changed.
+var fileKeys = sync.OnceValue(func() []Key { return keysBelow("", false, reflect.TypeFor[rawFile]()) })
 
 func keysBelow(path string, list bool, table reflect.Type) []Key {
 	var keys, below []Key

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/bits"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,11 +19,41 @@ type value interface {
 	read(key string, v any) string
 }
 
+func readString(into *string, key string, v any) string {
+	text, ok := plainSpelling(key, v)
+	if !ok {
+		return wantText(key, v)
+	}
+	*into = text
+	return ""
+}
+
+func wantText(key string, v any) string {
+	switch v := v.(type) {
+	case int64, float64:
+		return fmt.Sprintf("%s must be text; write %s = \"%v\", in quotes", show(v), key, v)
+	case []any:
+		if len(v) == 1 && reflect.TypeOf(v[0]).Kind() == reflect.String {
+			return fmt.Sprintf("a list must be one text here; write %s", example(key, fmt.Sprintf("%s = %q", key, v[0])))
+		}
+	}
+	return fmt.Sprintf("%s must be text; write %s = \"…\"", show(v), key)
+}
+
+func readBool(into *bool, key string, v any) string {
+	value, ok := truth(v)
+	if !ok {
+		return fmt.Sprintf("%s is neither true nor false; write %s = true or %s = false", show(v), key, key)
+	}
+	*into = value
+	return ""
+}
+
 func readNumber[T int | uint32](into *T, key string, v any) string {
-	n, ok := v.(int64)
+	n, ok := wholeNumber(v)
 	switch {
 	case !ok:
-		return wantNumber(key, v)
+		return fmt.Sprintf("%s is not a whole number; write one with digits only", show(v))
 	case int64(T(n)) != n:
 		return fmt.Sprintf("%d is out of range; write a number from 0 to 4294967295", n)
 	}
@@ -32,48 +63,19 @@ func readNumber[T int | uint32](into *T, key string, v any) string {
 
 // readDuration reads a time span, written as a string with a unit.
 func readDuration(into *time.Duration, key string, v any) string {
-	switch v := v.(type) {
-	case int64:
-		return fmt.Sprintf("a duration needs a unit: write %s = \"%ds\"", key, v)
-	case float64:
-		return fmt.Sprintf("a duration needs a unit: write %s = \"%vs\"", key, v)
-	case string:
-		d, err := time.ParseDuration(v)
-		if err != nil {
-			return durationProblem(key, v)
-		}
-		if d < 0 {
-			return fmt.Sprintf("%q is negative; a duration is zero or more", v)
-		}
+	text := fmt.Sprint(v)
+	d, ok := parseDuration(text)
+	switch {
+	case ok && d < 0:
+		return fmt.Sprintf("%q is negative; a duration is zero or more", text)
+	case ok:
 		*into = d
 		return ""
 	}
-	return fmt.Sprintf("%s is not a duration; write text such as %s = \"10s\"", show(v), key)
-}
-
-// durationProblem describes an invalid duration and suggests what was probably
-// meant.
-func durationProblem(key, v string) string {
-	squeezed := strings.ToLower(strings.Join(strings.Fields(v), ""))
-	number := strings.TrimRight(squeezed, "abcdefghijklmnopqrstuvwxyz")
-	n, err := strconv.ParseUint(number, 10, 32)
-	unit := squeezed[len(number):]
-	if err == nil {
-		switch {
-		case unit == "":
-			unit = "s"
-		case strings.HasPrefix(unit, "d"):
-			n, unit = n*24, "h"
-		case strings.HasPrefix(unit, "ms") || strings.HasPrefix(unit, "mil"):
-			unit = "ms"
-		default:
-			unit = unit[:1]
-		}
-		if strings.Contains("ms s m h", unit) {
-			return fmt.Sprintf("%q is not a duration; write %s = \"%d%s\"", v, key, n, unit)
-		}
+	if d, ok := parseDuration(text + "s"); ok && d >= 0 && strings.Trim(trim(text), "0123456789.") == "" {
+		return fmt.Sprintf("a duration needs a unit: write %s = \"%ss\"", key, trim(text))
 	}
-	return fmt.Sprintf("%q is not a duration; write it like \"500ms\", \"10s\" or \"1m30s\"", v)
+	return fmt.Sprintf("%s is not a duration; write it like \"500ms\", \"1.5s\" or \"1m30s\"", show(v))
 }
 
 // weight is a number, or a percentage of the connections such as "30%".
@@ -98,15 +100,15 @@ func (w *weight) read(key string, v any) string {
 func readList(into *[]string, key string, v any) string {
 	switch v := v.(type) {
 	case string:
-		return fmt.Sprintf("a list is needed: write %s = [%q]", key, v)
+		return readList(into, key, elementsOf(key, v))
 	case []any:
 		list := make([]string, len(v))
 		for i, e := range v {
-			s, ok := e.(string)
+			s, ok := plainSpelling(key, e)
 			if !ok {
 				return fmt.Sprintf("%s in the list is not text; write every element in quotes", show(e))
 			}
-			list[i] = strings.Clone(s)
+			list[i] = s
 		}
 		*into = list
 		return ""
@@ -114,9 +116,9 @@ func readList(into *[]string, key string, v any) string {
 	return fmt.Sprintf("%s is not a list; write %s = [\"…\", \"…\"]", show(v), key)
 }
 
-// readText reads a text that parse converts.
+// readText reads an address that parse converts.
 func readText[T any](into *T, key string, v any, parse func(string) (T, string)) string {
-	text, ok := v.(string)
+	text, ok := plainSpelling("address", v)
 	if !ok {
 		return wantText(key, v)
 	}
@@ -134,7 +136,7 @@ func readTexts[T any](into *[]T, key string, v any, parse func(string) (T, strin
 		return problem
 	}
 	for _, text := range texts {
-		if parsed, problem := parse(text); problem != "" {
+		if parsed, problem := parse(trim(text)); problem != "" {
 			problems = append(problems, problem)
 		} else {
 			*into = append(*into, parsed)
@@ -144,10 +146,7 @@ func readTexts[T any](into *[]T, key string, v any, parse func(string) (T, strin
 }
 
 func readWord[T ~string](into *T, key string, v any, known ...T) string {
-	var word string
-	if problem := assign(&word, key, v, wantText); problem != "" {
-		return problem
-	}
+	word := strings.ToLower(trim(fmt.Sprint(v)))
 	var all []string
 	for _, k := range known {
 		if word == string(k) {
@@ -156,7 +155,7 @@ func readWord[T ~string](into *T, key string, v any, known ...T) string {
 		}
 		all = append(all, string(k))
 	}
-	return fmt.Sprintf("%q is not known; %s", word, didYouMean(word, all))
+	return fmt.Sprintf("%s is not known; %s", show(v), didYouMean(word, all))
 }
 
 // status is a set of HTTP status codes: 200, "200-299,304" or [200, "300-399"].
@@ -174,7 +173,7 @@ func (s *status) read(key string, v any) string {
 		case int64:
 			parts = append(parts, strconv.FormatInt(e, 10))
 		case string:
-			parts = append(parts, strings.ReplaceAll(e, " ", ""))
+			parts = append(parts, strings.Join(strings.Fields(e), ""))
 		default:
 			return fmt.Sprintf("%s is not a status code; write %s = 200, \"200-299,304\" or [200, 304]", show(e), key)
 		}
@@ -199,10 +198,10 @@ func (h *headers) read(key string, v any) string {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		text, ok := table[name].(string)
 		switch {
-		case !ok:
-			return fmt.Sprintf("%s: %s is not text; write the header's value in quotes", name, show(table[name]))
 		case name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }): // RFC 9110
 			return fmt.Sprintf("%q is not the name of a header; letters, digits and hyphens are", name)
+		case !ok:
+			return fmt.Sprintf("%s: %s is not text; write the header's value in quotes", name, show(table[name]))
 		case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
 			return fmt.Sprintf("%s: a header's value is one line without control characters", name)
 		}
@@ -218,7 +217,7 @@ type scalar string
 func (s *scalar) read(key string, v any) string {
 	switch v := v.(type) {
 	case string:
-		*s = scalar(v)
+		*s = scalar(strings.Clone(v))
 	case bool, int64, float64:
 		*s = scalar(fmt.Sprint(v))
 	default:
@@ -234,14 +233,14 @@ type netmask struct {
 }
 
 func (n *netmask) read(key string, v any) string {
-	switch v := v.(type) {
-	case int64:
-		n.length = v
+	if text, ok := v.(string); ok {
+		v = strings.TrimPrefix(trim(text), "/")
+	}
+	if length, ok := wholeNumber(v); ok {
+		n.length = length
 		return ""
-	case string:
-		if l, err := strconv.ParseInt(strings.TrimPrefix(v, "/"), 10, 32); err == nil {
-			return fmt.Sprintf("%q is text; write %s = %d, without quotes", v, key, l)
-		}
+	}
+	if v, ok := v.(string); ok {
 		a, err := netip.ParseAddr(v)
 		if err != nil || !a.Is4() {
 			return fmt.Sprintf("%q is not a netmask; write %s = 24 or \"255.255.255.0\"", v, key)

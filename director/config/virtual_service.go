@@ -7,9 +7,11 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // readVirtuals validates all virtual services and the tables below them.
@@ -143,8 +145,10 @@ func (b *virtualReader) byAddress() {
 	switch {
 	case problem != "":
 		b.fail("address", "%s", problem)
+	case port == noPort && withBrackets(text) != "":
+		b.fail("address", "%q has no port, or no brackets before it; write address = %q", text, withBrackets(text))
 	case port == noPort:
-		b.fail("address", "%q has no port; write %q (for a firewall mark: fwmark = 1)", text, checker.HostText(addr)+":80")
+		b.fail("address", "%q has no port; write address = %q (for a firewall mark: fwmark = 1)", text, checker.HostText(addr)+":80")
 	case port == 0 && !b.raw.has("persistence"):
 		b.fail("address", "%q: port 0 means all ports, and the kernel needs persistence for that; add persistence = \"5m\", or write the port that clients reach", text)
 	case protocol != 0:
@@ -250,6 +254,8 @@ func (b *virtualReader) scheduler() string {
 	name := valueOr(b.raw.Scheduler, "wlc")
 	switch near := Nearest(name, schedulers); {
 	case slices.Contains(schedulers, name):
+	case otherScheduler(name) != "":
+		b.fail("scheduler", "the kernel has another name for %q; write scheduler = %q", name, otherScheduler(name))
 	case near != "":
 		b.fail("scheduler", "%q is not known; did you mean %q?", name, near)
 	case name == "" || len(name) > 15 || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_-") != "":
@@ -349,17 +355,8 @@ func (b *virtualReader) engine() string {
 	return name
 }
 
-// forward parses a forwarding method. For the words of ldirectord and other
-// programs it suggests ipvsd's word.
+// forward parses a forwarding method.
 func forward(word string) (table.Forward, string) {
-	switch strings.ToLower(word) {
-	case "gate", "gatewaying", "direct", "droute", "route":
-		return table.DR, fmt.Sprintf("%q is called dr here; write forward = \"dr\"", word)
-	case "masq", "masquerading", "masquerade":
-		return table.NAT, fmt.Sprintf("%q is called nat here; write forward = \"nat\"", word)
-	case "ipip", "tunnel", "tunneling":
-		return table.Tun, fmt.Sprintf("%q is called tun here; write forward = \"tun\"", word)
-	}
 	for _, f := range []table.Forward{table.DR, table.NAT, table.Tun} {
 		if word == f.String() {
 			return f, ""
@@ -370,12 +367,12 @@ func forward(word string) (table.Forward, string) {
 
 // comment returns the operator's comment on the virtual service.
 func (b *virtualReader) comment() string {
-	const maxComment = 300 // bytes
+	const maxComment = 300
 	text := strings.TrimSpace(valueOr(b.raw.Comment, ""))
 	switch {
-	case strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }):
-		b.fail("comment", "it has unprintable characters or more than one line; remove them")
-	case len(text) > maxComment:
+	case strings.ContainsFunc(text, host.IsControl):
+		b.fail("comment", "it has control characters or more than one line; remove them")
+	case utf8.RuneCountInString(text) > maxComment:
 		b.fail("comment", "longer than %d characters; write a shorter one", maxComment)
 	}
 	return text
