@@ -93,11 +93,7 @@ func BenchmarkTable(b *testing.B) {
 			ipvsadm = append(ipvsadm, restore(b, want))
 			mustFlush(b, tbl)
 			ours = append(ours, program(b, tbl, want))
-			mean := time.Duration(0)
-			for range fullReadInterval { // one full dump among them
-				mean += reconcile(b, tbl, want) / fullReadInterval
-			}
-			again = append(again, mean)
+			again = append(again, reconcile(b, tbl, want))
 		}
 	}
 	ms := func(ds []time.Duration) float64 {

@@ -62,24 +62,3 @@ func TestNetmask(t *testing.T) {
 		t.Errorf("/20 travels as %v", b)
 	}
 }
-
-// TestWiden: counters of 32 bits continue beyond them, and begin again with a new real
-// server.
-func TestWiden(t *testing.T) {
-	last := table.Counters{Conns: 7, PacketsIn: 5<<32 + 4e9, PacketsOut: 3e9, BytesIn: 1e12}
-	for _, tt := range []struct {
-		name      string
-		now, want table.Counters
-	}{
-		{"wrapped", table.Counters{Conns: 8, PacketsIn: 10, PacketsOut: 3e9, BytesIn: 2e12}, table.Counters{Conns: 8, PacketsIn: 6<<32 + 10, PacketsOut: 3e9, BytesIn: 2e12}},
-		{"not wrapped", table.Counters{Conns: 7, PacketsIn: 4e9 + 1, PacketsOut: 4e9, BytesIn: 1e12}, table.Counters{Conns: 7, PacketsIn: 5<<32 + 4e9 + 1, PacketsOut: 4e9, BytesIn: 1e12}},
-		{"added again", table.Counters{Conns: 1, PacketsIn: 10, BytesIn: 500}, table.Counters{Conns: 1, PacketsIn: 10, BytesIn: 500}},
-	} {
-		if got := widen(last, tt.now); got != tt.want {
-			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
-		}
-	}
-	if all := largeCounters(map[table.Pair]table.Counters{{}: last, {Service: web.ServiceKey}: {Conns: 5}}); len(all) != 1 {
-		t.Errorf("kept: %v", all)
-	}
-}

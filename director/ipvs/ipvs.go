@@ -9,8 +9,7 @@
 //   - ipvs.go: how long the kernel may take to answer; timeouts.go: how long the kernel keeps idle connections
 //   - change_services.go: changes virtual services, and gives up calls that hang; change_real_servers.go: changes real
 //     servers, and how many in one message
-//   - read_table.go: reads the table, and again if it changes meanwhile; read_by_sockopt.go: the same at less cost for
-//     most reads, and how often it isn't used
+//   - read_table.go: reads the table, and again if it changes meanwhile
 //   - netlink_socket.go, netlink_attributes.go, decode_answer.go: the messages to and from the kernel
 package ipvs
 
@@ -20,7 +19,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -99,7 +97,7 @@ func (t *Table) open(ctx context.Context, load bool) (bool, error) {
 }
 
 func (t *Table) connect(ctx context.Context) error {
-	t.reader.timeout, t.reader.mixed = responseTimeout, map[table.ServiceKey]bool{}
+	t.reader.timeout = responseTimeout
 	t.reals.timeout = responseTimeout
 	if err := t.reader.ensureModule(ctx); err != nil {
 		return err
@@ -184,7 +182,7 @@ func (t *Table) read(ctx context.Context, what string, f func(*reader) error) er
 	}
 	err := once()
 	if errors.Is(err, unix.ENOENT) {
-		_ = r.netlinkSocket.close()
+		_ = r.close()
 		err = once()
 	}
 	if err != nil {
@@ -237,9 +235,6 @@ func (t *Table) do(ctx context.Context, steps []table.Step, errs []error) {
 			}
 		} else {
 			t.reals.changeReals(ctx, steps[:n], errs[:n])
-			if slices.ContainsFunc(steps[:n], func(s table.Step) bool { return isMixed(s.Service.ServiceKey, s.Real.Addr) }) {
-				t.reader.mixedAdded.Store(true)
-			}
 		}
 		t.explain(ctx, steps[:n], errs[:n])
 		steps, errs = steps[n:], errs[n:]

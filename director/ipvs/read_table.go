@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -24,19 +23,9 @@ type reader struct {
 	pieces []realCounters     // real servers of the current service
 	reals  int                // number of real servers in the last read with counters, to allocate the next one
 
-	sockopt sockopt                       // see whole
-	wholes  int                           // number of reads of the whole table
-	last    table.State                   // the result of the latest one
-	large   map[table.Pair]table.Counters // counters that may exceed 32 bits at the next read; nil: not known yet
-
-	added sync.Map // keys of the services that Do has added since the last read of the whole table
-
-	mixed      map[table.ServiceKey]bool // IPv4 services that have had a real server with an IPv6 address
-	mixedAdded atomic.Bool               // Do has added such a real server since the last read
-	dumpDue    bool                      // the next read must not use sockopt
+	last  table.State // the result of the latest read of the whole table
+	added sync.Map    // keys of the services that Do has added since then
 }
-
-func (r *reader) close() error { return errors.Join(r.netlinkSocket.close(), r.sockopt.close()) }
 
 // realCounters is a real server with its counters.
 type realCounters struct {
@@ -55,6 +44,23 @@ func newHave(services, reals int) table.Have {
 		Services: make(map[table.ServiceKey]table.Counters, services),
 		Reals:    make(map[table.Pair]table.Counters, reals),
 	}
+}
+
+// whole reads the whole table into have, with the counters for which have has maps.
+func (r *reader) whole(ctx context.Context, have table.Have) (table.Have, error) {
+	if err := r.allServices(ctx, have); err != nil {
+		return table.Have{}, err
+	}
+	for _, k := range r.keys {
+		if err := cmp.Or(ctx.Err(), r.realsOf(ctx, have, k)); err != nil {
+			return table.Have{}, err
+		}
+	}
+	r.last = have.State
+	if have.Reals != nil {
+		r.reals = len(have.Reals)
+	}
+	return have, nil
 }
 
 // dump sends the request that build appends to r.out, and passes each message of the
@@ -191,32 +197,40 @@ func (r *reader) realsOf(ctx context.Context, have table.Have, k table.ServiceKe
 	if err != nil {
 		return fmt.Errorf("real servers of %s: %w", k, err)
 	}
-	e := have.State[k]
-	e.Reals = make(map[netip.AddrPort]table.Real, len(r.pieces))
-	for i := range r.pieces {
-		p := &r.pieces[i]
-		if isMixed(k, p.real.Addr) {
-			r.mixed[k] = true
-		}
-		e.Reals[p.real.Addr] = p.real
-		if have.Reals != nil {
+	e, last := have.State[k], r.last[k]
+	e.Reals = realsByAddress(r.pieces, last.Reals)
+	if e.Service.Hashes() {
+		e.Hashed = hashed(r.pieces, last.Hashed)
+	}
+	have.State[k] = e
+	if have.Reals != nil {
+		for _, p := range r.pieces {
 			have.Reals[table.Pair{Service: k, Real: p.real.Addr}] = p.counters
 		}
 	}
-	if e.Service.Hashes() {
-		e.Hashed = hashed(len(r.pieces), func(i int) table.Real { return r.pieces[i].real }, nil)
-	}
-	have.State[k] = e
 	return nil
 }
 
-// hashed returns the n real servers of the kernel's list in the order in which they
+// realsByAddress returns the real servers of the kernel's list. If last has the same ones, it returns last.
+func realsByAddress(list []realCounters, last map[netip.AddrPort]table.Real) map[netip.AddrPort]table.Real {
+	changed := func(p realCounters) bool { return last[p.real.Addr] != p.real }
+	if last != nil && len(list) == len(last) && !slices.ContainsFunc(list, changed) {
+		return last
+	}
+	reals := make(map[netip.AddrPort]table.Real, len(list))
+	for _, p := range list {
+		reals[p.real.Addr] = p.real
+	}
+	return reals
+}
+
+// hashed returns the real servers of the kernel's list in the order in which they
 // were added. The list begins with the one that was added last. If last has the
 // same ones, hashed returns last.
-func hashed(n int, at func(int) table.Real, last []table.Hashed) []table.Hashed {
-	out := make([]table.Hashed, n)
+func hashed(list []realCounters, last []table.Hashed) []table.Hashed {
+	out := make([]table.Hashed, len(list))
 	for i := range out {
-		r := at(n - 1 - i)
+		r := list[len(list)-1-i].real
 		out[i] = table.Hashed{Addr: r.Addr, Weight: r.Weight}
 	}
 	if slices.Equal(out, last) {

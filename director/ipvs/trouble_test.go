@@ -302,8 +302,7 @@ func TestTogether(t *testing.T) {
 	}
 }
 
-// TestMixedFamilies: the cheap read doesn't see an IPv6 server in an IPv4
-// service by itself, and has to know of ours, and of others' in the end.
+// TestMixedFamilies: an IPv6 server in an IPv4 service is read, whoever added it.
 func TestMixedFamilies(t *testing.T) {
 	tbl := mustOpen(t)
 	ctx := context.Background()
@@ -324,10 +323,7 @@ func TestMixedFamilies(t *testing.T) {
 	mustIpvsadm(t, "-A -f 5 -s rr")
 	mustIpvsadm(t, "-a -f 5 -r 10.0.0.1:0 -g")
 	mustIpvsadm(t, "-a -f 5 -r [fd00::1]:0 -i")
-	for range fullReadInterval {
-		if len(read()[table.ByMark(table.IPv4, 5)].Reals) == 2 {
-			return
-		}
+	if len(read()[table.ByMark(table.IPv4, 5)].Reals) != 2 {
+		t.Errorf("a foreign IPv6 server isn't seen at once")
 	}
-	t.Errorf("a foreign IPv6 server isn't seen within %d reads", fullReadInterval)
 }
