@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/smtp"
 	"net/textproto"
 	"slices"
@@ -72,14 +73,39 @@ func deliver(ctx context.Context, s MailSettings, m message) error {
 	if err != nil {
 		return stepError("greeting", err)
 	}
+	name := fullName(ctx, hostname(), tcp.LocalAddr().(*net.TCPAddr).AddrPort().Addr())
+	if err := c.Hello(name); err != nil {
+		return stepError("EHLO", err)
+	}
 	if err := s.open(c, host, port); err != nil {
 		return err
+	}
+	if m.from == "ipvsd@"+hostname() {
+		m.from = "ipvsd@" + name
 	}
 	if err := m.send(c); err != nil {
 		return err
 	}
 	_ = c.Quit() // the server has already accepted the message
 	return nil
+}
+
+// fullName returns the name with which this machine introduces itself. RFC 5321, 2.3.5 allows only a fully qualified
+// name or an address literal, and relays refuse others.
+func fullName(ctx context.Context, name string, local netip.Addr) string {
+	if !strings.Contains(name, ".") {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		canonical, _ := net.DefaultResolver.LookupCNAME(ctx, name) // as hostname -f does
+		name = strings.TrimSuffix(canonical, ".")
+	}
+	switch local = local.Unmap().WithZone(""); {
+	case strings.Contains(name, "."):
+		return name
+	case local.Is6():
+		return "[IPv6:" + local.String() + "]"
+	}
+	return "[" + local.String() + "]"
 }
 
 // tls returns the TLS configuration. In mode AutoTLS without a login, the
@@ -90,12 +116,8 @@ func (s MailSettings) tls(host string) *tls.Config {
 	return &tls.Config{ServerName: host, RootCAs: testOnlyRoots, InsecureSkipVerify: s.StartTLS == config.AutoTLS && s.Login == ""}
 }
 
-// open performs the session up to the message: EHLO, STARTTLS and
-// authentication.
+// open performs the session from EHLO to the message: STARTTLS and authentication.
 func (s MailSettings) open(c *smtp.Client, host, port string) error {
-	if err := c.Hello(hostname()); err != nil {
-		return stepError("EHLO", err)
-	}
 	if s.StartTLS != config.NeverTLS && port != config.SMTPSPort {
 		switch ok, _ := c.Extension("STARTTLS"); {
 		case ok:

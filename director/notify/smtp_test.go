@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"net/netip"
 	"net/smtp"
 	"strings"
 	"sync"
@@ -340,4 +341,18 @@ func mustClient(t *testing.T, conn net.Conn) *smtp.Client {
 		t.Fatal(err)
 	}
 	return c
+}
+
+func TestFullName(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // no lookup
+	for _, tt := range [][3]string{
+		{"lb1.example.org", "192.0.2.1", "lb1.example.org"},
+		{"no-such-director", "::ffff:192.0.2.1", "[192.0.2.1]"},
+		{"no-such-director", "fe80::1%eth0", "[IPv6:fe80::1]"},
+	} {
+		if got := fullName(ctx, tt[0], netip.MustParseAddr(tt[1])); got != tt[2] {
+			t.Errorf("%s at %s: %s, want %s", tt[0], tt[1], got, tt[2])
+		}
+	}
 }
