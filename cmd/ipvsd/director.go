@@ -55,11 +55,16 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 		log.Error("can't complete a file whose writing was interrupted", "err", err)
 	}
 	reload.ExpireTrial(o.file, time.Now(), log)
-	cfg, warnings, unusable := config.Load(o.file)
+	p, load := &directorProcess{log: log, file: o.file, socket: o.socket}, config.Load
+	if _, again := directorLoader(o.file); again != nil {
+		p.cf = e.newCFDirector(o.file, log)
+		load = p.cf.load
+	}
+	cfg, warnings, unusable := load(o.file)
 	if _, err := e.report(cfg, warnings, unusable); cfg == nil {
 		return err
 	}
-	p := &directorProcess{log: log, file: o.file, socket: o.socket, cfg: cfg}
+	p.cfg = cfg
 	if unusable != nil {
 		log.Error("starting in spite of these errors, because they concern only checks and notifications; a reload is refused until they are fixed")
 		p.fileError = unusable.Error()

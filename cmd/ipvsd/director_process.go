@@ -34,6 +34,7 @@ type directorProcess struct {
 	file, socket string
 	cfg          *config.Config // at the start
 	fileError    string         // why a reload would refuse cfg
+	cf           *cfDirector    // nil unless the file is an ldirectord.cf
 
 	// run sets the rest.
 	kernel   ipvs.Table
@@ -51,13 +52,18 @@ type directorProcess struct {
 }
 
 // run runs the director until stop ends, SIGUSR2 arrives or a part fails.
-func (p *directorProcess) run(stop context.Context) error {
+func (p *directorProcess) run(stop context.Context) (err error) {
 	// The loops continue after the first signal, so that the shutdown can be ordered.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(stop))
 	defer cancel(nil)
 	defer p.kernel.Close()
 	if err := openKernel(ctx, &p.kernel, p.cfg); err != nil {
 		return err
+	}
+	if p.cf != nil {
+		var end func(error)
+		stop, end = p.cf.begin(stop, p.cfg, &p.kernel)
+		defer func() { end(err) }()
 	}
 	if err := p.createDirector(); err != nil {
 		return err
@@ -82,8 +88,10 @@ func (p *directorProcess) createDirector() (err error) {
 		Kernel: &p.kernel, Log: p.log, Version: version, Journal: p.journal, Discovery: p.lists, SNAT: snat.Apply, WatchNetwork: true,
 		Firewall: firewall.NewKeeper(p.log), FileError: p.fileError, Addresses: member.Single{Keeper: p.keeper}, Doctor: p.doctor.Status,
 	}
-	excuse := p.keeper.Excuse
-	if p.cfg.Cluster != nil {
+	cfg, excuse := p.cfg, p.keeper.Excuse
+	if p.cf != nil { // the rules of nftables and the filters may be those of another director on this machine
+		cfg, parts.Kernel, parts.SNAT, parts.Firewall, parts.KeepZeroWeights = withoutMail(cfg), p.cf.reporter, nil, nil, true
+	} else if cfg.Cluster != nil {
 		if p.member, err = member.NewMember(p.cfg, &p.kernel, p.journal, p.log); err != nil {
 			return err
 		}
@@ -93,7 +101,7 @@ func (p *directorProcess) createDirector() (err error) {
 	}
 	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuse})
 	parts.Checks = p.checks
-	p.director = director.New(p.cfg, parts)
+	p.director = director.New(cfg, parts)
 	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
 	limitMemory(reals)
 	return nil
@@ -102,6 +110,9 @@ func (p *directorProcess) createDirector() (err error) {
 func (p *directorProcess) observe(id checker.ID, r checker.Result) {
 	if virtual := p.director.VirtualOf(id); virtual != "" { // otherwise the check belongs to a [[cluster.track]]
 		p.metrics.ObserveCheck(virtual, r.Duration.Seconds())
+	}
+	if p.cf != nil {
+		p.cf.reporter.Observe(id, r)
 	}
 }
 
@@ -112,7 +123,12 @@ func (p *directorProcess) listen() (err error) {
 	if err != nil {
 		return err
 	}
-	p.reloader = reload.New(reload.Options{File: p.file, Running: p.cfg, Director: d, Prepare: p.prepareReload, Log: p.log})
+	reloads := reload.Options{File: p.file, Running: p.cfg, Director: d, Prepare: p.prepareReload, Log: p.log}
+	if p.cf != nil {
+		p.cf.Director = d
+		reloads.Director, reloads.Load, reloads.Changed = p.cf, p.cf.load, p.cf.changedOnDisk
+	}
+	p.reloader = reload.New(reloads)
 	commands := api.Commands{
 		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
 		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
@@ -182,6 +198,9 @@ func (p *directorProcess) runLoops(ctx context.Context, cancel context.CancelCau
 	}
 	run("doctor", func(ctx context.Context) error { return p.doctor.Run(ctx, d.Programmed()) })
 	afterTable("notify", func(ctx context.Context) error { return notify(ctx, d, log) })
+	if p.cf != nil {
+		afterTable("start", func(ctx context.Context) error { p.cf.programmed(ctx, d.Config()); return nil })
+	}
 
 	if p.reloader.Run(ctx, stop) {
 		log.Info("stopping for a restart, addresses and table stay")
@@ -189,6 +208,9 @@ func (p *directorProcess) runLoops(ctx context.Context, cancel context.CancelCau
 	} else if context.Cause(ctx) == nil {
 		notifySystemd(daemon.SdNotifyStopping)
 		log.Info("stopping")
+		if p.cf != nil {
+			p.cf.reporter.Stopping()
+		}
 		stopping, done := context.WithTimeout(ctx, 5*time.Second)
 		if err := p.release(stopping); err != nil {
 			log.Warn("releasing the addresses failed", "err", err)

@@ -22,7 +22,7 @@ import (
 
 const whichReal = `REAL is a real server as "ipvsd status" shows it, such as 192.0.2.11:80, or its
 address alone, which means all real servers with this address. The command applies
-to all virtual services, unless --virtual names one.
+to all virtual services, also those of "ipvsd ldirectord", unless --virtual names one.
 
 The latest command counts. It applies on all directors of the cluster, and is kept
 over reloads, restarts and failovers until another command, or until the real
@@ -69,12 +69,7 @@ func newOperateCommand(e *env, wish override.Action, use, short, long string) *c
 			if cmd.Flags().Changed("deadline") && w.Deadline <= 0 {
 				return fmt.Errorf("drain: a deadline of %v is not in the future; write a longer one, such as 30m, or use \"ipvsd disable\"", w.Deadline)
 			}
-			client := api.NewClient(socket)
-			reals, err := e.changeReals(cmd.Context(), client, string(wish), w, asJSON)
-			if err != nil || !wait {
-				return err
-			}
-			return waitDrained(cmd.Context(), e.stdout, client.Status, reals)
+			return e.operate(cmd.Context(), findDirectors(cmd, socket), w, asJSON, wait)
 		},
 		ValidArgsFunction: completeFirst(&socket, realNames),
 	}
@@ -90,6 +85,26 @@ func newOperateCommand(e *env, wish override.Action, use, short, long string) *c
 	return c
 }
 
+// operate sends a request to each director that has the real server.
+func (e *env) operate(ctx context.Context, list directors, w override.Request, asJSON, wait bool) error {
+	if len(list) > 1 { // if none has it, each says which ones it has
+		if some := list.having(ctx, func(st *status.Status) bool { return hasReal(st, w.Virtual, w.Real) }); len(some) > 0 {
+			list = some
+		}
+	}
+	changed := map[string][]override.Result{}
+	err := list.each(func(socket string) (err error) {
+		changed[socket], err = e.changeReals(ctx, api.NewClient(socket), string(w.Wish), w, asJSON)
+		return err
+	})
+	if err != nil || !wait {
+		return err
+	}
+	return list.each(func(socket string) error {
+		return waitDrained(ctx, e.stdout, api.NewClient(socket).Status, changed[socket])
+	})
+}
+
 // currentUser returns the name of the operator, even if sudo is used.
 func currentUser() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
@@ -102,7 +117,7 @@ func currentUser() string {
 }
 
 // completeFirst completes the first argument in a shell with names from the status of the
-// running director.
+// running directors.
 func completeFirst(socket *string, names func(*status.Status) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
@@ -110,8 +125,12 @@ func completeFirst(socket *string, names func(*status.Status) []string) cobra.Co
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 		defer cancel()
-		st, _ := api.NewClient(*socket).Status(ctx) // without a director, the status is empty
-		return names(&st), cobra.ShellCompDirectiveNoFileComp
+		var all status.Status
+		for _, socket := range findDirectors(cmd, *socket) {
+			st, _ := api.NewClient(socket).Status(ctx) // without a director, the status is empty
+			all.Virtuals = append(all.Virtuals, st.Virtuals...)
+		}
+		return names(&all), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 

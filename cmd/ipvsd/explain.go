@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
@@ -35,7 +38,7 @@ changed in the kernel and how soon, the current state, and what will happen next
   ipvsd explain reload           what the last reload changed, or why it was refused
 
 If no director is running, the command reads the journal on disk, in the file's
-state_dir.
+state_dir. Of several instances of "ipvsd ldirectord", each that has an answer gives it.
 
 Exit status: 0 explained, 1 the journal has nothing about it.`,
 		Args: cobra.MaximumNArgs(1),
@@ -43,27 +46,32 @@ Exit status: 0 explained, 1 the journal has nothing about it.`,
 			if cmd.Flags().Changed("since") && since <= 0 {
 				return fmt.Errorf("explain: --since %v: write a duration, such as 1h", since)
 			}
-			s, err := e.loadJournal(cmd.Context(), file, socket)
-			if err != nil {
-				return err
+			journals, err := e.loadJournals(cmd, file, socket)
+			var unexplained []error
+			shown := 0
+			for _, s := range journals {
+				s.since, s.about, s.lookup = since, strings.Join(args, ""), func(host string) []string { return lookupHost(cmd.Context(), host) }
+				if err := s.explain(); err != nil {
+					unexplained = append(unexplained, err)
+					continue
+				}
+				if asJSON {
+					err = errors.Join(err, s.writeJSON(e.stdout))
+					if s.status != nil && s.status.Config.File == file {
+						break // the programs of `ipvsd director` expect one object
+					}
+					continue
+				}
+				if len(journals) > 1 {
+					fmt.Fprintf(e.stdout, "%s== %s\n", strings.Repeat("\n", min(shown, 1)), s.source())
+				}
+				shown++
+				err = errors.Join(err, s.write(e.stdout))
 			}
-			s.since = since
-			if len(args) == 1 {
-				s.about = args[0]
+			if len(unexplained) == len(journals) {
+				return errors.Join(append(unexplained, err)...)
 			}
-			s.lookup = func(host string) []string {
-				limited, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
-				defer cancel()
-				addrs, _ := net.DefaultResolver.LookupHost(limited, host) // if the lookup fails, there are no addresses
-				return addrs
-			}
-			if err := s.explain(); err != nil {
-				return err
-			}
-			if asJSON {
-				return s.writeJSON(e.stdout)
-			}
-			return s.write(e.stdout)
+			return err
 		},
 		ValidArgsFunction: completeFirst(&socket, func(st *status.Status) []string {
 			return append([]string{"failover", "reload"}, realNames(st)...)
@@ -76,31 +84,53 @@ Exit status: 0 explained, 1 the journal has nothing about it.`,
 	return c
 }
 
-// loadJournal gets the journal from the running director, or from disk if none runs.
-func (e *env) loadJournal(ctx context.Context, file, socket string) (*explainer, error) {
-	s := &explainer{now: time.Now()}
-	client := api.NewClient(socket)
-	entries, err := client.Journal(ctx)
-	switch {
-	case err == nil:
-		st, err := client.Status(ctx)
+func lookupHost(ctx context.Context, host string) []string {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	addrs, _ := net.DefaultResolver.LookupHost(ctx, host) // if the lookup fails, there are no addresses
+	return addrs
+}
+
+// loadJournals gets the journals from the running directors, or from disk if none runs.
+func (e *env) loadJournals(cmd *cobra.Command, file, socket string) (journals []*explainer, err error) {
+	err = findDirectors(cmd, socket).each(func(socket string) error {
+		client := api.NewClient(socket)
+		entries, err := client.Journal(cmd.Context())
 		if err != nil {
-			return nil, err
+			return err
 		}
-		s.entries, s.status = entries, &st
-		return s, nil
-	case !errors.Is(err, api.ErrNoDaemon):
-		return nil, err
+		st, err := client.Status(cmd.Context())
+		if err == nil {
+			journals = append(journals, &explainer{now: time.Now(), entries: entries, status: &st})
+		}
+		return err
+	})
+	if len(journals) > 0 || !errors.Is(err, api.ErrNoDaemon) {
+		return journals, err
 	}
-	s.dir = config.DefaultStateDir
+	dirs := []string{config.DefaultStateDir}
 	f := readConfig(file)
 	if cfg, _, err := f.load(f.here()); err == nil { // if the file has mistakes, use the default directory
-		s.dir = cfg.Director.StateDir
+		dirs[0] = cfg.Director.StateDir
+	} else if others := instance.StateDirs(); file == config.DefaultFile && !hasOwnFile() && len(others) > 0 {
+		dirs = others
 	}
-	if s.entries, s.skipped, err = event.Read(s.dir); err != nil && len(s.entries) == 0 {
-		return nil, fmt.Errorf("no director is running, and %w", err)
+	for _, dir := range dirs {
+		s := &explainer{now: time.Now(), dir: dir}
+		if s.entries, s.skipped, err = event.Read(dir); err != nil && len(s.entries) == 0 {
+			return journals, fmt.Errorf("no director is running, and %w", err)
+		}
+		journals = append(journals, s)
 	}
-	return s, nil
+	return journals, nil
+}
+
+// source returns the file of the running director, or the directory of the journal.
+func (s *explainer) source() string {
+	if s.status != nil {
+		return terminal.Clean(s.status.Config.File)
+	}
+	return s.dir
 }
 
 func (s *explainer) writeJSON(w io.Writer) error {

@@ -1,7 +1,7 @@
 // Command ipvsd is a director for IPVS, the load balancer in the Linux kernel. See README.md.
 //
 // The files are named after the commands and have their flags, help, exit statuses and what they print; the director
-// carries most of them out (packages api and director). director.go starts and stops the parts of the daemon and
+// carries most of them out (packages api and director). director.go loads the file of the daemon and
 // formats its log, real.go changes real servers at run time, and realserver.go prepares a web server. The others:
 //   - main.go: the list of commands, and errors about wrong arguments
 //   - apply.go: also confirm and rollback; withdraw.go: also announce
@@ -19,6 +19,10 @@
 //   - clean.go: removes what a stopped director left in the kernel
 //   - config_check_rights.go: `ipvsd config check` reads files with the rights that systemd gives the director
 //   - author.go: whose rights root takes for a file that another user can change, and how it gives up its own
+//   - director_process.go: the parts of the daemon, and the order in which they start and stop
+//   - ldirectord.go: the actions of that command; ldirectord_daemon.go: how its daemon detaches; ldirectord_file.go:
+//     what a director does besides for an ldirectord.cf; ldirectord_execute.go: execute=
+//   - find_directors.go: which director a command means if instances of ldirectord run
 //   - notify_systemd.go: what systemd shows about the daemon; its watchdog and memory limit
 package main
 
@@ -31,10 +35,15 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 type env struct {
@@ -48,16 +57,26 @@ type exitError struct{ code int }
 func (*exitError) Error() string { return "" }
 
 func main() {
-	os.Exit(run(&env{stdout: os.Stdout, stderr: os.Stderr}, os.Args[1:]))
+	args := os.Args[1:]
+	if calledAsLdirectord() {
+		args = append([]string{instance.Program}, args...)
+	}
+	os.Exit(run(&env{stdout: os.Stdout, stderr: os.Stderr}, args))
 }
 
 // run executes one command line and returns the exit status.
 func run(e *env, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if len(args) > 0 && args[0] == instance.Program { // cluster managers call it all the time, and it needs no other command
+		return e.ldirectord(ctx, args[1:])
+	}
 	root := newRootCommand(e)
 	root.InitDefaultCompletionCmd()
 	root.SetArgs(args)
+	if c, _, _ := root.Find(args); !slices.Contains(orderlyStop, c.Name()) {
+		defer exitAfterSignal(ctx)()
+	}
 	err := unknownCommand(root, args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
@@ -73,6 +92,19 @@ func run(e *env, args []string) int {
 		fmt.Fprintf(e.stderr, "ipvsd: %s\n", msg)
 	}
 	return code
+}
+
+// orderlyStop are the commands that need time to stop after a signal.
+var orderlyStop = []string{"director", "demo", lab.Command}
+
+// exitAfterSignal ends the process if a command doesn't return soon after ctx has ended, for example because it waits
+// for a pipe.
+func exitAfterSignal(ctx context.Context) (cancel func() bool) {
+	return context.AfterFunc(ctx, func() {
+		time.Sleep(time.Second)
+		fmt.Fprintln(os.Stderr, "ipvsd: interrupted")
+		os.Exit(1)
+	})
 }
 
 func printJSON(w io.Writer, v any) error {
@@ -93,9 +125,10 @@ func newRootCommand(e *env) *cobra.Command {
 	root.SetErr(e.stderr)
 	root.AddCommand(
 		newDirectorCommand(e),
+		newLdirectordCommand(e),
 		newConfigCommand(e),
-		newPlanCommand(e),
-		newApplyCommand(e),
+		withInstances(newPlanCommand(e)),
+		withInstances(newApplyCommand(e)),
 		newConfirmCommand(e),
 		newRollbackCommand(e),
 		newStatusCommand(e),
@@ -103,9 +136,9 @@ func newRootCommand(e *env) *cobra.Command {
 		newDrainCommand(e),
 		newDisableCommand(e),
 		newEnableCommand(e),
-		newRealCommand(e),
-		newProbeCommand(e),
-		newDoctorCommand(e),
+		withInstances(newRealCommand(e)),
+		withInstances(newProbeCommand(e)),
+		withInstances(newDoctorCommand(e)),
 		newFirewallCommand(e),
 		newFailoverCommand(e),
 		newWithdrawCommand(e),

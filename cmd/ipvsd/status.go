@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strconv"
@@ -22,7 +23,8 @@ func newStatusCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show virtual services, real servers and the cluster: state, weight, connections, why",
-		Long: `Shows the state of the running director.
+		Long: `Shows the state of the running director, and of each instance of "ipvsd ldirectord".
+--socket chooses one of them.
 
 WEIGHT is the one in the kernel; 0/1 is 0 now and 1 in the file (quiescent), -/1
 not in the kernel. ACTIVE are established connections, INACT all others. SINCE is
@@ -45,14 +47,29 @@ synchronization; or clients fail, no director holds a group, or the kernel's tab
 is not as wanted.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ask := api.NewClient(socket).Status
 			if asJSON && (arranged != viewOptions{order: byFile}) {
 				return errors.New("status: --sort and --filter can't be used with --json, which has everything in the file's order")
 			}
-			if watch {
-				return e.watchStatus(cmd.Context(), ask, asJSON, arranged)
+			list := findDirectors(cmd, socket)
+			if !cmd.Flags().Changed("socket") && list[0] != api.DefaultSocket && hasOwnFile() {
+				list = append(directors{api.DefaultSocket}, list...) // an instance must not hide that it is stopped
 			}
-			return e.status(cmd.Context(), ask, asJSON, arranged)
+			if watch {
+				socket, err := list.one()
+				if err != nil {
+					return err
+				}
+				return e.watchStatus(cmd.Context(), api.NewClient(socket).Status, asJSON, arranged)
+			}
+			if asJSON && list[0] == api.DefaultSocket {
+				list = list[:1] // its programs expect one object
+			}
+			return list.each(func(socket string) error {
+				if socket != list[0] && !asJSON {
+					fmt.Fprintln(e.stdout)
+				}
+				return e.status(cmd.Context(), api.NewClient(socket).Status, asJSON, arranged)
+			})
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print the JSON of /api/v1/status")

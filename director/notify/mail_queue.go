@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -45,6 +46,9 @@ type Change struct {
 	Since   time.Time
 	Serving string // a sentence that says which servers have the traffic now
 	Muted   bool   // send no message now, but record an outage for reminders
+
+	// A change with a Subject gets a message of its own. Reminder is the subject of its reminders.
+	Subject, Reminder string
 }
 
 // State is the new state.
@@ -302,6 +306,9 @@ func (p *Mailer) due(now time.Time) []digest {
 			continue
 		}
 		list := strings.Join(w.To, "\n")
+		if w.Subject != "" {
+			list = fmt.Sprintf("%020d", w.number)
+		}
 		l, ok := lists[list]
 		if !ok || w.since.Before(l.since) {
 			l.since = w.since

@@ -47,6 +47,11 @@ func (l digest) message(now time.Time) message {
 		from = &mail.Address{Address: "ipvsd@" + host}
 	}
 	m := message{from: from.Address, subject: "[ipvsd " + l.settings.Director + "] " + l.subject()}
+	if first := l.changes[0]; first.Subject != "" && first.again {
+		m.subject = first.Reminder
+	} else if first.Subject != "" {
+		m.subject = first.Subject
+	}
 	var shown []string
 	for _, text := range l.to {
 		if a, err := mail.ParseAddress(text); err == nil {

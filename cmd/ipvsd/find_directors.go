@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// directors are the control sockets of the directors that a command can mean. There is at least one. That of
+// `ipvsd director` comes before those of the command ldirectord.
+type directors []string
+
+// findDirectors returns the director that --socket or --config names, or else all that are running. If none is, it
+// returns the default.
+func findDirectors(cmd *cobra.Command, socket string) directors {
+	if cmd.Flags().Changed("socket") {
+		return directors{socket}
+	}
+	list := slices.DeleteFunc(instance.Sockets(), isClosed)
+	if file := cmd.Flag("config"); file != nil && file.Changed {
+		list = directors(list).having(cmd.Context(), func(st *status.Status) bool {
+			return instance.SameFile(st.Config.File, file.Value.String())
+		})
+		return append(list, api.DefaultSocket)[:1]
+	}
+	if len(list) == 0 || !isClosed(api.DefaultSocket) {
+		return append(directors{api.DefaultSocket}, list...)
+	}
+	return list
+}
+
+func isClosed(socket string) bool {
+	conn, err := net.Dial("unix", socket)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// having returns the directors whose status passes the test. Those that don't answer stay, so that the command
+// reports them.
+func (list directors) having(ctx context.Context, test func(*status.Status) bool) directors {
+	return slices.DeleteFunc(slices.Clone(list), func(socket string) bool {
+		client := api.NewClient(socket)
+		defer client.Close()
+		st, err := client.Status(ctx)
+		return err == nil && !test(&st)
+	})
+}
+
+// one returns the only director, or that of `ipvsd director`.
+func (list directors) one() (socket string, err error) {
+	if len(list) > 1 && list[0] != api.DefaultSocket {
+		return "", fmt.Errorf("several instances of ldirectord are running; choose one with\n  --socket %s", strings.Join(list, "\n  --socket "))
+	}
+	return list[0], nil
+}
+
+// each runs a command for each director. A message is more important than an exit status alone.
+func (list directors) each(do func(socket string) error) error {
+	var failures []error
+	var exit error
+	for _, socket := range list {
+		err := do(socket)
+		if _, ok := errors.AsType[*exitError](err); ok {
+			exit = err
+		} else if err != nil {
+			failures = append(failures, err)
+		}
+	}
+	if failures != nil {
+		return errors.Join(failures...)
+	}
+	return exit
+}
+
+// hasOwnFile reports whether this machine is set up for `ipvsd director`.
+func hasOwnFile() bool {
+	_, err := os.Stat(config.DefaultFile)
+	return err == nil
+}
+
+// findVirtual returns the virtual services that an operator's name for one may mean; "" means all.
+func findVirtual(st *status.Status, name string) []status.Virtual {
+	return slices.DeleteFunc(slices.Clone(st.Virtuals), func(v status.Virtual) bool {
+		_, err := config.MatchVirtual([]config.VirtualID{{Name: v.Name, Service: v.Service}}, name)
+		return name != "" && err != nil
+	})
+}
+
+// hasReal reports whether a director has the real server that an operator names.
+func hasReal(st *status.Status, virtual, real string) bool {
+	want, allPorts, _ := config.ParseReal(real)
+	return slices.ContainsFunc(realNames(&status.Status{Virtuals: findVirtual(st, virtual)}), func(name string) bool {
+		addr, _, _ := config.ParseReal(name)
+		return addr == want || allPorts && addr.Addr() == want.Addr()
+	})
+}
+
+// withInstances lets a command for one director, and its subcommands, find an instance of ldirectord. If the command
+// has arguments, the first is a virtual service.
+func withInstances(c *cobra.Command) *cobra.Command {
+	c.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flag("socket") == nil || cmd.Flag("socket").Changed || cmd.Flags().Changed(helperFlag) {
+			return nil
+		}
+		list, file := findDirectors(cmd, api.DefaultSocket), cmd.Flag("config")
+		switch {
+		case len(args) > 0 && list[len(list)-1] != api.DefaultSocket:
+			if some := list.having(cmd.Context(), func(st *status.Status) bool { return len(findVirtual(st, args[0])) > 0 }); len(some) > 0 {
+				list = some
+			}
+		case hasOwnFile() && (file == nil || !file.Changed):
+			return nil // the command is about that file, also while its director is stopped
+		}
+		socket, err := list.one()
+		if err != nil || socket == api.DefaultSocket {
+			return err
+		}
+		if file != nil && !file.Changed {
+			st, err := api.NewClient(socket).Status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			_ = file.Value.Set(st.Config.File) // it is a string
+		}
+		return cmd.Flag("socket").Value.Set(socket)
+	}
+	return c
+}

@@ -1,0 +1,97 @@
+package instance
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// ErrRunning means that another process has the lock of the instance.
+var ErrRunning = errors.New("it is already running")
+
+func pidFile(name string) string { return "/var/run/ldirectord." + name + ".pid" }
+
+// PIDFile returns the path of the pid file.
+func (i Instance) PIDFile() string { return pidFile(i.Name) }
+
+// readPID returns the number in a pid file, or 0. An empty file counts as a missing one.
+func readPID(path string) (pid int, exists bool) {
+	f, _ := host.ReadFile(path, host.ReadOptions{Limit: 4096}) // an unreadable file names no process
+	line, _, _ := strings.Cut(string(f.Data), "\n")
+	pid, _ = strconv.Atoi(strings.TrimSpace(line))
+	return pid, len(f.Data) > 0
+}
+
+// WritePIDFiles writes the pid file under each name of the instance, except where it names another running daemon.
+func (i Instance) WritePIDFiles(pid int) error {
+	for _, name := range i.names() {
+		other, _ := readPID(pidFile(name))
+		if other == pid || name != i.Name && readProcess(other).isDaemon() {
+			continue
+		}
+		if err := host.WriteFile(pidFile(name), fmt.Appendf(nil, "%d\n", pid), 0o644); err != nil {
+			return fmt.Errorf("can't write %s: %w", pidFile(name), err)
+		}
+	}
+	return nil
+}
+
+// RemovePIDFiles removes all pid files that name the process.
+func RemovePIDFiles(pid int) {
+	paths, _ := filepath.Glob(pidFile("*")) // the pattern is valid
+	for _, path := range paths {
+		if p, _ := readPID(path); p == pid {
+			_ = os.Remove(path) // if it stays, it is a stale one
+		}
+	}
+}
+
+// lockFile is the same for all symbolic links to the configuration file.
+func (i Instance) lockFile() string {
+	path, err := filepath.EvalSymlinks(i.Abs)
+	if err != nil {
+		path = i.Abs
+	}
+	return filepath.Join(runDir, id(path)+".lock")
+}
+
+// Lock makes this process the daemon of the instance, until it closes the file or ends. It is a record lock of
+// fcntl(2), because others can ask the kernel which process has it.
+func (i Instance) Lock() (*os.File, error) {
+	if err := os.Mkdir(runDir, 0o755); err == nil {
+		_ = os.Chmod(runDir, 0o755) // whatever the caller's umask is; root needs no rights
+	}
+	f, err := os.OpenFile(i.lockFile(), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err = syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK}); err == nil {
+		return f, nil
+	}
+	_ = f.Close()
+	if errors.Is(err, syscall.EAGAIN) {
+		return nil, ErrRunning
+	}
+	return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
+}
+
+// lockHolder returns the process that has the lock, or 0. That process itself must not call it, because closing the
+// file releases the lock.
+func (i Instance) lockHolder() int {
+	f, err := os.Open(i.lockFile())
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	lock := syscall.Flock_t{Type: syscall.F_WRLCK}
+	if syscall.FcntlFlock(f.Fd(), syscall.F_GETLK, &lock) != nil || lock.Type == syscall.F_UNLCK {
+		return 0
+	}
+	return max(int(lock.Pid), 0)
+}

@@ -1,0 +1,160 @@
+package instance
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Process is a process of this machine. The zero Process is none.
+type Process struct {
+	PID  int
+	args []string // none if it has ended
+}
+
+func readProcess(pid int) Process {
+	p := Process{PID: pid}
+	if line := strings.TrimRight(p.read("cmdline"), "\x00 "); line != "" {
+		p.args = strings.Split(line, "\x00")
+	}
+	return p
+}
+
+func (p Process) path(name string) string { return "/proc/" + strconv.Itoa(p.PID) + "/" + name }
+
+func (p Process) read(name string) string {
+	data, _ := os.ReadFile(p.path(name)) // the process may have ended
+	return string(data)
+}
+
+// status returns the first value of a field of /proc/PID/status.
+func (p Process) status(field string) string {
+	_, rest, _ := strings.Cut(p.read("status"), "\n"+field+":\t")
+	return rest[:max(strings.IndexAny(rest, "\t\n"), 0)]
+}
+
+// IsOriginal reports whether the process runs the Perl program.
+func (p Process) IsOriginal() bool {
+	return len(p.args) > 0 && strings.HasPrefix(filepath.Base(p.args[0]), "perl")
+}
+
+// command returns the file and the action on the command line, if it is one of ldirectord.
+func (p Process) command() (file, action string) {
+	at := slices.IndexFunc(p.args, func(arg string) bool { return strings.Contains(filepath.Base(arg), Program) })
+	if at < 0 {
+		return "", ""
+	}
+	words := p.args[at+1:]
+	for len(words) > 0 && strings.HasPrefix(words[0], "-") {
+		words = words[1:]
+	}
+	switch {
+	case len(words) == 1 && slices.Contains(Actions, words[0]):
+		return "", words[0]
+	case len(words) > 1 && slices.Contains(Actions, words[1]):
+		return words[0], words[1]
+	}
+	return "", ""
+}
+
+// isDaemon reports whether a process that a pid file names is a daemon. Its number may have been reused, for example
+// by an editor of ldirectord.cf or by `ldirectord status`.
+func (p Process) isDaemon() bool {
+	if _, action := p.command(); action != "" {
+		return p.PID != os.Getpid() && strings.HasSuffix(action, "start")
+	}
+	return len(p.args) > 0 && strings.Contains(filepath.Base(p.args[0]), Program)
+}
+
+// reads reports whether the command line names the file of the instance.
+func (p Process) reads(i Instance) bool {
+	file, _ := p.command()
+	root := p.path("root")
+	if _, err := os.Stat(root); err != nil {
+		root = "" // only root may look there
+	}
+	path, found := locate(root, cmp.Or(file, defaultFile))
+	return found && SameFile(root+path, i.Abs)
+}
+
+// Find returns the daemon of the instance. If there is none, stale reports whether it has left a pid file.
+func (i Instance) Find() (daemon Process, stale bool) {
+	pid, stale := readPID(i.PIDFile())
+	if p := readProcess(pid); p.isDaemon() {
+		// The daemon of the default file has two pid files, and another file may have one of these names.
+		if file, action := p.command(); action == "" || nameOf(file) == i.Name || !i.Found || p.reads(i) {
+			return p, false
+		}
+		stale = false
+	}
+	if pid := i.lockHolder(); pid != 0 {
+		return readProcess(pid), false
+	}
+	// The original has no lock. Its pid file may have another name, and it deletes it after an error in the file.
+	for _, p := range namedLikeTheProgram() {
+		if p.IsOriginal() && p.isDaemon() && p.reads(i) {
+			return p, false
+		}
+	}
+	return Process{}, stale
+}
+
+// namedLikeTheProgram returns root's processes whose name begins with "ldirectord" and that use the same IPVS table
+// as this process.
+func namedLikeTheProgram() (list []Process) {
+	proc, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer proc.Close()
+	names, _ := proc.Readdirnames(0) // after an error, those that were read
+	for _, name := range names {
+		pid, err := strconv.Atoi(name)
+		p := Process{PID: pid}
+		if err == nil && strings.HasPrefix(p.read("comm"), Program) && p.status("Uid") == "0" &&
+			SameFile(p.path("ns/net"), "/proc/self/ns/net") {
+			list = append(list, readProcess(pid))
+		}
+	}
+	return list
+}
+
+// Signal sends a signal, unless the process has ended.
+func (p Process) Signal(sig syscall.Signal) error {
+	if err := syscall.Kill(p.PID, sig); err != syscall.ESRCH {
+		return err
+	}
+	return nil
+}
+
+// AwaitEnd reports whether the daemon has ended within the limit.
+func (i Instance) AwaitEnd(daemon Process, limit time.Duration) bool {
+	deadline := time.Now().Add(limit)
+	for readProcess(daemon.PID).args != nil || i.lockHolder() == daemon.PID {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	return true
+}
+
+// KillWorkers ends the processes that the original starts with fork=yes, one for each virtual service. They outlive
+// a killed daemon and continue to change the table. services are named as in their titles, such as
+// "tcp:192.0.2.10:80". The workers of parent end, too, whatever their services are.
+func KillWorkers(parent Process, services []string) {
+	for _, p := range namedLikeTheProgram() {
+		title := strings.Fields(strings.Join(p.args, " "))
+		if len(title) < 2 || title[0] != Program || !strings.Contains(title[1], ":") {
+			continue
+		}
+		if slices.Contains(services, title[1]) || parent.PID != 0 && p.status("PPid") == strconv.Itoa(parent.PID) {
+			_ = p.Signal(syscall.SIGKILL) // only root gets this far
+		}
+	}
+}

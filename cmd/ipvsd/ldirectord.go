@@ -1,0 +1,326 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// The exit statuses of ldirectord besides 0.
+const (
+	exitFailed    = 1 // for status: the pid file is stale
+	exitFileError = 2
+	exitStopped   = 3
+	exitUsage     = 255
+)
+
+// stopLimit is how long a daemon has to end before it is killed. Pacemaker's agent suggests 15 s for a stop.
+const stopLimit = 9 * time.Second
+
+const ldirectordUsage = `Usage:
+    ldirectord [-d|--debug] [--] [configfile] start | stop | restart |
+    try-restart | reload | force-reload | status
+
+    ldirectord [-h|-?|--help|-v|--version]
+`
+
+const ldirectordHelp = `Does what the command ldirectord does, with ipvsd as the daemon. A symbolic link
+to ipvsd with the name ldirectord does the same.
+
+FILE is searched in /etc/ha.d, in /etc/ha.d/conf, and then as it is written; the
+default is ldirectord.cf. Each file has a daemon of its own. ACTION is one of:
+  start         start the daemon, and return when the kernel's table is programmed
+  stop          end the daemon, which removes its virtual services
+  restart       replace the daemon, also the original one; traffic continues
+  try-restart   restart, if the daemon is running
+  reload        make the daemon read the file again; force-reload is the same
+  status        print the state of the daemon, and errors of the file
+
+With -d or --debug the daemon stays in the foreground and logs to standard error.
+For metrics and the dashboard, write listen = "127.0.0.1:9117" below [http] into a
+file with the name of FILE and .toml, such as /etc/ha.d/ldirectord.cf.toml.
+
+Exit status: 0 done; 1 failed, no such file, or a stale pid file; 2 the file has an
+error; 3 the daemon is stopped (status); 255 wrong arguments.`
+
+func newLdirectordCommand(e *env) *cobra.Command {
+	return &cobra.Command{
+		Use:                   instance.Program + " [-d] [FILE] ACTION",
+		Short:                 "Start, stop or ask a daemon for ldirectord.cf, as the command ldirectord does",
+		Long:                  ldirectordHelp,
+		DisableFlagParsing:    true,
+		DisableFlagsInUseLine: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return &exitError{code: e.ldirectord(cmd.Context(), args)}
+		},
+	}
+}
+
+// ldirectordArgs is a command line of ldirectord.
+type ldirectordArgs struct {
+	debug, help, version bool
+	file, action         string // file is "" if there is none
+}
+
+// parseLdirectordArgs reads options only before the first other argument. Like ldirectord, it ignores arguments after
+// the action.
+func parseLdirectordArgs(args []string) (a ldirectordArgs, err error) {
+	options := map[string]*bool{"d": &a.debug, "debug": &a.debug, "h": &a.help, "?": &a.help, "help": &a.help, "v": &a.version, "version": &a.version}
+	for len(args) > 0 && len(args[0]) > 1 && args[0][0] == '-' {
+		word := args[0]
+		if args = args[1:]; word == "--" {
+			break
+		}
+		names := strings.Split(word[1:], "")
+		if long, ok := strings.CutPrefix(word, "--"); ok {
+			names = []string{strings.ToLower(long)}
+		}
+		for _, name := range names {
+			if options[name] == nil {
+				return a, fmt.Errorf("Unknown option: %s", host.Excerpt(name)) //lint:ignore ST1005 it is ldirectord's text
+			}
+			*options[name] = true
+		}
+	}
+	if len(args) > 1 {
+		a.file, args = args[0], args[1:]
+	}
+	if len(args) > 0 && slices.Contains(instance.Actions, args[0]) {
+		a.action = args[0]
+	}
+	return a, nil
+}
+
+// ldirectord carries out a command line of ldirectord and returns the exit status.
+func (e *env) ldirectord(ctx context.Context, args []string) int {
+	a, err := parseLdirectordArgs(args)
+	switch {
+	case err != nil:
+		fmt.Fprintln(e.stderr, err)
+	case a.help:
+		fmt.Fprintf(e.stdout, "%s\n%s\n", ldirectordUsage, ldirectordHelp)
+		return 0
+	case a.version:
+		fmt.Fprintf(e.stdout, "%s\nThis is ipvsd %s, in place of ldirectord.\n", ldlog.Version, version)
+		return 0
+	case a.action != "":
+		return (&ldirectordCall{env: e, ldirectordArgs: a, Instance: instance.New(a.file)}).run(ctx)
+	}
+	fmt.Fprint(e.stdout, ldirectordUsage)
+	return exitUsage
+}
+
+// ldirectordCall is one action on one instance.
+type ldirectordCall struct {
+	*env
+	ldirectordArgs
+	instance.Instance
+}
+
+func (c *ldirectordCall) run(ctx context.Context) int {
+	if slices.Contains(executedBy(), c.Abs) {
+		return 0 // files that execute each other
+	}
+	if starter := takeStarter(); starter != nil {
+		return c.runDetached(ctx, starter)
+	}
+	daemon, stale := c.Find()
+	running := daemon.PID != 0
+	switch {
+	case c.action == "status":
+		return c.status(daemon, stale)
+	case c.action == "stop":
+		c.checkSyntax(false) // only prints: after a failed stop, Pacemaker would fence the node
+		return c.exit(c.stop(ctx, daemon))
+	}
+	settings, status := c.checkSyntax(false)
+	switch {
+	case status != 0:
+		return status
+	case c.action == "start" && running && settings.Supervised:
+		return 0
+	case c.action == "start" && running:
+		return c.exit(c.WritePIDFiles(daemon.PID)) // systemd needs the one with its name
+	case c.action == "try-restart" && !running:
+		return 0
+	case strings.HasSuffix(c.action, "reload") && !running:
+		log := c.newLog()
+		log.Use(settings)
+		log.Printf("ldirectord is stopped for %s", c.Path)
+		log.Flush()
+		return exitFailed
+	case running || stale:
+		if status := c.prepareFor(daemon); status != 0 || strings.HasSuffix(c.action, "reload") {
+			return status
+		}
+	}
+	if c.debug || settings.Supervised {
+		return c.runDaemon(ctx, nil)
+	}
+	return c.detach(ctx)
+}
+
+func (c *ldirectordCall) newLog() *ldlog.Log {
+	log := ldlog.New(c.Name, c.stdout)
+	if c.debug {
+		log.Debug = c.stderr
+	}
+	return log
+}
+
+// exit prints an error and returns the exit status.
+func (c *ldirectordCall) exit(err error) int {
+	if err == nil {
+		return 0
+	}
+	if _, ok := errors.AsType[config.Errors](err); ok {
+		fmt.Fprintln(c.stderr, strings.Join(ldlog.Problems(c.Path, err), "\n"))
+		return exitFileError
+	}
+	if errors.Is(err, os.ErrPermission) && os.Geteuid() != 0 {
+		err = fmt.Errorf("%w; use root", err)
+	}
+	fmt.Fprintf(c.stderr, "ldirectord %s: %v\n", c.action, err)
+	return exitFailed
+}
+
+// checkSyntax prints the errors for which ldirectord would reject the file, and returns their exit status.
+func (c *ldirectordCall) checkSyntax(resolve bool) (settings *config.Ldirectord, status int) {
+	if !c.Found {
+		fmt.Fprintf(c.stderr, "Config file %s not found\n", c.File)
+		return new(config.Ldirectord), exitFailed
+	}
+	f, err := host.ReadFile(c.Path, host.ReadOptions{Limit: config.MaxFile})
+	if err != nil {
+		return new(config.Ldirectord), c.exit(config.Errors{{Text: "can not open file: " + err.Error()}})
+	}
+	settings, err = ldirectord.Check(c.Path, f.Data, resolve)
+	return settings, c.exit(err)
+}
+
+// status says "running" for a running daemon whatever its file is, so that a typing error or a failure of DNS
+// causes no failover.
+func (c *ldirectordCall) status(daemon instance.Process, stale bool) int {
+	settings, status := c.checkSyntax(daemon.PID == 0)
+	switch {
+	case daemon.PID != 0:
+		fmt.Fprintf(c.stderr, "ldirectord for %s is running with pid: %d\n", c.Path, daemon.PID)
+		for _, other := range settings.Execute {
+			cmd := executeCommand(c.Abs, other, "status")
+			cmd.Stdout, cmd.Stderr = c.stdout, c.stderr
+			_ = cmd.Run() // its state doesn't count for ours
+		}
+		return 0
+	case status != 0:
+		return status
+	case stale:
+		fmt.Fprintf(c.stderr, "ldirectord stale pid file %s for %s\n", c.PIDFile(), c.Path)
+		status = exitFailed
+	}
+	fmt.Fprintf(c.stdout, "ldirectord is stopped for %s\n", c.Path)
+	return cmp.Or(status, exitStopped)
+}
+
+// prepareFor makes sure that a daemon can use the file. Then it signals the running one to reload, or ends it so that
+// its table stays.
+func (c *ldirectordCall) prepareFor(daemon instance.Process) (status int) {
+	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
+	reload := strings.HasSuffix(c.action, "reload")
+	if err == nil && !c.debug {
+		err = ldlog.CheckFiles(cfg)
+	}
+	switch {
+	case reload && (err == nil || daemon.IsOriginal()): // which can run more kinds of checks
+		return c.exit(daemon.Signal(syscall.SIGHUP))
+	case err != nil:
+		return c.exit(err)
+	case daemon.PID != 0 && !daemon.IsOriginal():
+		_, err = c.end(daemon, syscall.SIGUSR2)
+		return c.exit(err)
+	}
+	return c.exit(c.killOriginal(daemon, cfg))
+}
+
+// killOriginal ends the original daemon, if there is one, and its workers. After any other signal it would remove its
+// virtual services.
+func (c *ldirectordCall) killOriginal(daemon instance.Process, cfg *config.Config) error {
+	var services []string
+	for _, v := range cfg.Virtuals {
+		services = append(services, ldlog.ServiceID(v.Service.ServiceKey))
+	}
+	if daemon.PID == 0 {
+		instance.KillWorkers(daemon, services)
+		return nil
+	}
+	if err := daemon.Signal(syscall.SIGSTOP); err != nil { // it would replace its workers
+		return err
+	}
+	instance.KillWorkers(daemon, services)
+	_, err := c.end(daemon, syscall.SIGKILL)
+	return err
+}
+
+// end sends a signal to the daemon and waits for its end. It kills a daemon that doesn't react.
+func (c *ldirectordCall) end(daemon instance.Process, sig syscall.Signal) (killed bool, err error) {
+	if err := cmp.Or(daemon.Signal(sig), daemon.Signal(syscall.SIGCONT)); err != nil {
+		return false, err
+	}
+	if killed = !c.AwaitEnd(daemon, stopLimit); killed {
+		fmt.Fprintf(c.stderr, "ldirectord %s: killing pid %d, which has not ended within %v\n", c.action, daemon.PID, stopLimit)
+		instance.KillWorkers(daemon, nil)
+		if daemon.Signal(syscall.SIGKILL) != nil || !c.AwaitEnd(daemon, 500*time.Millisecond) {
+			return true, fmt.Errorf("pid %d can't be killed", daemon.PID)
+		}
+	}
+	instance.RemovePIDFiles(daemon.PID)
+	return killed, nil
+}
+
+func (c *ldirectordCall) stop(ctx context.Context, daemon instance.Process) error {
+	if daemon.PID == 0 {
+		return nil
+	}
+	killed, err := c.end(daemon, syscall.SIGTERM)
+	if killed && err == nil {
+		if err := c.removeServices(ctx); err != nil {
+			fmt.Fprintf(c.stderr, "ldirectord stop: its virtual services stay in the kernel: %v\n", err)
+		}
+	}
+	return err
+}
+
+// removeServices does what a killed daemon has not done.
+func (c *ldirectordCall) removeServices(ctx context.Context) error {
+	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
+	if err != nil {
+		return err
+	}
+	kernel, err := ipvs.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer kernel.Close()
+	var steps []table.Step
+	for _, v := range cfg.Virtuals {
+		if !cfg.Ldirectord.Stays[v.Service.ServiceKey] {
+			steps = append(steps, table.Step{Op: table.DeleteService, Service: table.Service{ServiceKey: v.Service.ServiceKey}})
+		}
+	}
+	return errors.Join(slices.DeleteFunc(kernel.Do(ctx, steps), func(err error) bool { return errors.Is(err, table.ErrNoService) })...)
+}

@@ -1,0 +1,191 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/BurntSushi/toml"
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/reload"
+	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// firstChecksLimit is how long a start waits for the first checks. A real server that doesn't answer must not delay
+// the address that a cluster manager adds next.
+const firstChecksLimit = time.Second
+
+// cfDirector adds to a director what an ldirectord.cf asks for besides the table: the log, monitor files, mail, and
+// the instances of execute=. It stands between the reloader and the director.
+type cfDirector struct {
+	file       string
+	stateDir   string // "": the default
+	log        *ldlog.Log
+	own        *slog.Logger // for ipvsd's own messages
+	needsFiles bool         // a log or monitor file that can't be opened is an error of the configuration
+	greeting   string       // the end of the first line
+	action     string       // by which the director was started
+	started    func()       // called when clients can be served; may be nil
+
+	reload.Director
+	reporter *ldlog.Reporter
+	executed executed
+	listen   string // as last read without an error
+}
+
+// load reads the configuration file, and the settings in the file beside it.
+func (cf *cfDirector) load(path string) (*config.Config, []config.Warning, error) {
+	listen, listenErr := readListen(path + ".toml")
+	if listenErr == nil {
+		cf.listen = listen
+	}
+	cfg, warnings, err := ldirectord.Loader{StateDir: cf.stateDir, Listen: cf.listen}.Load(path)
+	if listenErr != nil { // clients don't need metrics
+		warnings = append(warnings, config.Warning{File: path + ".toml", Text: "not used: " + listenErr.Error()})
+	}
+	if err == nil && cf.needsFiles {
+		err = ldlog.CheckFiles(cfg)
+	}
+	return cfg, warnings, err
+}
+
+// readListen returns [http] listen of a file that has no other key, or "" if there is no such file.
+func readListen(path string) (string, error) {
+	f, err := host.ReadFile(path, host.ReadOptions{Limit: 64 << 10})
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	text, err := host.Text(f.Data)
+	if err != nil {
+		return "", err
+	}
+	var file struct{ HTTP struct{ Listen string } }
+	keys, err := toml.Decode(string(text), &file)
+	if err != nil {
+		return "", err
+	}
+	if unknown := keys.Undecoded(); len(unknown) > 0 {
+		return "", fmt.Errorf("%s: only listen in [http] can be set here", host.Excerpt(unknown[0].String()))
+	}
+	if file.HTTP.Listen == "" {
+		return "", nil
+	}
+	_, _, err = config.Parse(path, text)
+	return file.HTTP.Listen, err
+}
+
+// begin logs the start and creates the reporter. It returns a context that also ends at SIGQUIT. end must be called
+// with the result of the director.
+func (cf *cfDirector) begin(ctx context.Context, cfg *config.Config, kernel table.Kernel) (stop context.Context, end func(error)) {
+	stop, release := signal.NotifyContext(ctx, syscall.SIGQUIT)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR2)
+	cf.log.Failed = func(err error) { cf.own.Warn("can't write the log or a monitorfile", "err", err) }
+	cf.log.Use(cfg.Ldirectord)
+	cf.log.Printf("Starting %s %s", ldlog.Version, cf.greeting)
+	cf.executed = executed{file: cf.file, log: cf.own}
+	cf.reporter = ldlog.NewReporter(kernel, cf.log, cf.own, version)
+	cf.reporter.Use(ctx, cfg, config.Starting)
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var writers sync.WaitGroup
+	writers.Go(func() { cf.log.Run(ctx) })
+	writers.Go(func() { _ = cf.reporter.Mailer.Run(ctx) }) // it returns nil
+	return stop, func(err error) {
+		defer release()
+		defer signal.Stop(signals)
+		cancel()
+		select {
+		case sig := <-signals:
+			if sig != syscall.SIGUSR2 {
+				cf.executed.change(nil, "stop")
+			}
+			cf.log.Printf("Linux Director Daemon terminated on signal: %s", strings.TrimPrefix(unix.SignalName(sig.(syscall.Signal)), "SIG"))
+		default:
+		}
+		if err != nil {
+			cf.log.Printf("Exiting with exit_status %d: %v", exitFailed, err)
+		}
+		writers.Wait()
+		cf.log.Flush()
+	}
+}
+
+// newCFDirector returns what `ipvsd director` needs for an ldirectord.cf.
+func (e *env) newCFDirector(file string, own *slog.Logger) *cfDirector {
+	path, _ := filepath.Abs(file) // without a working directory, the file can't be read
+	return &cfDirector{file: path, log: ldlog.New(filepath.Base(file), e.stdout), own: own, greeting: foregroundGreeting(), action: "start"}
+}
+
+func foregroundGreeting() string { return fmt.Sprintf("with pid: %d", os.Getpid()) }
+
+// programmed must be called when the table was programmed for the first time.
+func (cf *cfDirector) programmed(ctx context.Context, cfg *config.Config) {
+	limit := time.After(firstChecksLimit)
+	cf.executed.change(cfg.Ldirectord.Execute, strings.TrimPrefix(cf.action, "try-"))
+	select {
+	case <-cf.reporter.Settled():
+	case <-limit:
+	case <-ctx.Done():
+		return
+	}
+	if cf.started != nil {
+		cf.log.Flush()
+		cf.started()
+	}
+}
+
+// withoutMail returns the configuration for the director, whose mail would repeat that of the reporter.
+func withoutMail(cfg *config.Config) *config.Config {
+	quiet := *cfg
+	quiet.Email.Only = nil
+	return &quiet
+}
+
+func (cf *cfDirector) changedOnDisk(reloads bool) {
+	cf.log.Printf("Configuration file '%s' has changed on disk", cf.file)
+	if reloads {
+		cf.log.Printf(" - reread new configuration")
+	} else {
+		cf.log.Printf(" - ignore new configuration")
+	}
+}
+
+func (cf *cfDirector) logSignal(why string) {
+	if why == "SIGHUP" {
+		cf.log.Printf("Reloading Linux Director Daemon config on signal")
+	}
+}
+
+// Reload implements reload.Director.
+func (cf *cfDirector) Reload(ctx context.Context, cfg *config.Config, why string) {
+	cf.logSignal(why)
+	cf.reporter.Use(ctx, cfg, config.Reloading)
+	cf.Director.Reload(ctx, withoutMail(cfg), why)
+	cf.executed.change(cfg.Ldirectord.Execute, "reload")
+}
+
+// RejectReload implements reload.Director.
+func (cf *cfDirector) RejectReload(ctx context.Context, err error, why string) {
+	cf.logSignal(why)
+	for _, line := range ldlog.Problems(cf.file, err) {
+		cf.log.Printf("%s", line)
+	}
+	cf.Director.RejectReload(ctx, err, why)
+}
