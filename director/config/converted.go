@@ -48,7 +48,9 @@ type Converted struct {
 
 // ParseConverted is like Parse. The result and the messages refer to the original file.
 func ParseConverted(c Converted) (*Config, []Warning, error) {
-	cfg, warnings, err := Parse(c.File, c.TOML)
+	d := newDiagnostics(c.File, nil)
+	d.markPorts = true
+	cfg, warnings, err := d.read(c.TOML, false)
 	problems, _ := errors.AsType[Errors](err)
 	otherLine := regexp.MustCompile(`\bin line \d+`)
 	for _, list := range [][]Problem{warnings, problems} {

@@ -128,9 +128,9 @@ func (b *realReader) port(t tableInFile, to target, method table.Forward, method
 		b.keyErrorf(t, "address", "%q: port 0 is for firewall marks and for all ports; write the real server's port or leave it out", to.text)
 	case to.port != 0 && own == 0 && b.service.Protocol != 0:
 		b.keyErrorf(t, "address", "%q: a virtual service for all ports keeps the port of each packet; leave the port out (for the check: port in [virtual.check])", to.text)
-	case to.port != own && method != table.NAT && own == 0:
+	case to.port != own && method != table.NAT && own == 0 && !b.markPorts:
 		b.keyErrorf(t, "address", "%q: with forward = %q the packets of a firewall mark keep their port; leave the port out (for the check: port in [virtual.check]), or use forward = \"nat\"", to.text, method)
-	case to.port != own && method != table.NAT:
+	case to.port != own && method != table.NAT && own != 0:
 		b.keyErrorf(t, "address", "%q: with forward = %q the kernel can't change the port %d to %d; leave the port out, or use forward = \"nat\"", to.text, method, own, to.port)
 	case family != b.service.Family && method != table.Tun:
 		b.keyErrorf(t, "address", "%q is %s and the virtual service is %s; the kernel allows that with forward = \"tun\" only", to.text, family, b.service.Family)

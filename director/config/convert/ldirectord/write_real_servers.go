@@ -70,7 +70,7 @@ func (w *virtualWriter) expand(i realLine) []real {
 	r.addr = from.Addr
 	r.written, _ = w.servicePort(s.port, "")
 	r.port = r.written
-	if r.forward != "nat" && r.port != w.v.number {
+	if r.forward != "nat" && r.port != w.v.number && !w.keepsPorts() {
 		if r.port != 0 && w.v.host != "" {
 			w.remark(i.line, "with %s the kernel keeps the port of the virtual service, %d, and ignores %d|; the output has no port", s.forward, w.v.number, r.port)
 		}
@@ -91,6 +91,10 @@ func (w *virtualWriter) expand(i realLine) []real {
 	}
 	return list
 }
+
+// keepsPorts reports whether servers have the port of the file although packets keep theirs. It is part of the name of
+// a server in the kernel, so a director needs it to take over ldirectord's entries and their connections.
+func (w *virtualWriter) keepsPorts() bool { return w.loading && w.v.host == "" }
 
 // usualMethod returns the forwarding method of most real servers.
 func usualMethod(reals []real) string {

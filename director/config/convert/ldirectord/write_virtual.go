@@ -155,7 +155,7 @@ func (w *virtualWriter) fallback(reals []real) {
 	}
 	addr, forward := i.sorry.addr.Addr, methods[i.sorry.forward]
 	port, _ := w.servicePort(i.sorry.port, v.protocol)
-	if port != 0 && port != v.number && forward != "nat" {
+	if port != 0 && port != v.number && forward != "nat" && !w.keepsPorts() {
 		if v.host != "" && own {
 			w.remark(i.line, "%s: with %s the kernel keeps the port of the virtual service, %d|; the output has no port", name, i.sorry.forward, v.number)
 		}
