@@ -21,7 +21,7 @@ func onDebianKernel(ctx context.Context, results string, m measurement) error {
 	flags := os.Args[1 : len(os.Args)-flag.NArg()]
 	cmd := exec.CommandContext(ctx, "test/lab/debian-kernel",
 		slices.Concat([]string{"--run", exe}, flags, []string{"-ipvsd", "/usr/local/bin/ipvsd", m.name})...)
-	cmd.Env = append(os.Environ(), "IPVSD_BINARY="+flag.Lookup("ipvsd").Value.String(), "GUEST_PACKAGES=keepalived",
+	cmd.Env = append(os.Environ(), "IPVSD_BINARY="+flag.Lookup("ipvsd").Value.String(), "GUEST_PACKAGES=keepalived "+m.needs,
 		"GUEST_OUTPUT="+results, "GUEST_ENV="+resultsVar+"=/dev/ttyS1")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -43,8 +43,9 @@ import (
 type measurement struct {
 	name    string
 	run     func(*bench)
-	clocked bool // by the lab's virtual clock, which doesn't depend on how fast the lab is
-	debian  bool // on Debian's own kernel, whose clock counts instructions
+	clocked bool   // by the lab's virtual clock, which doesn't depend on how fast the lab is
+	debian  bool   // on Debian's own kernel, whose clock counts instructions
+	needs   string // more packages there
 }
 
 // measurements returns all of them, in the order in which they run.
@@ -53,6 +54,7 @@ func measurements() []measurement {
 		{name: native},
 		{name: "table", run: benchTable, debian: true},
 		{name: "start", run: benchStart},
+		{name: "ldirectord", run: benchLdirectordCommand, debian: true, needs: "ldirectord perl"},
 		{name: "death", run: benchDeath},
 		{name: "cpu", run: benchCPU, debian: true},
 		{name: "mixed", run: benchMixed},
