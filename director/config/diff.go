@@ -371,6 +371,9 @@ func checkValue(c *checker.Spec, f checker.Field) string {
 			return `"200-299"`
 		}
 	case "verify":
+		if c.AnyName {
+			return fmt.Sprint(!c.Insecure, ", but not the name")
+		}
 		return fmt.Sprint(!c.Insecure)
 	case "min_tls":
 		if c.MinTLS == 0 {

@@ -267,11 +267,17 @@ func TestDiffMissesNothing(t *testing.T) {
 			strings.HasPrefix(path, ".Note.") || strings.HasSuffix(path, ".QuiescentDefault") || strings.HasSuffix(path, ".HeldByAll") ||
 			strings.HasSuffix(path, ".Check.Capabilities") || // told as [director] inherit_capabilities
 			strings.HasPrefix(path, ".Virtuals") && (strings.HasSuffix(path, ".Own") || strings.HasSuffix(path, ".Near")) || // only tracks have them
+			strings.HasPrefix(path, ".Cluster") && ofLdirectord(path) ||
 			strings.HasSuffix(path, ".Origin.Source") // never in a file
 		if told := len(Diff(before, after)) > 0; told == silent {
 			t.Errorf("%s changed: told %v", path, told)
 		}
 	})
+}
+
+// ofLdirectord reports whether only an ldirectord.cf, which has no tracks, sets a field of a check.
+func ofLdirectord(path string) bool {
+	return strings.HasSuffix(path, ".Password") || strings.HasSuffix(path, ".Secret")
 }
 
 // mutate changes one leaf after the other, calls try and changes it back.
