@@ -360,7 +360,7 @@ func (l *loop) stop(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	a, failed, err := l.reconciler.removeAll(ctx)
+	a, failed, err := l.reconciler.removeAll(ctx, l.run.cfg.StaysAtStop)
 	if err != nil {
 		return fmt.Errorf("clean stop: %v", err)
 	}
@@ -380,7 +380,7 @@ func (l *loop) stop(ctx context.Context) (err error) {
 		return fmt.Errorf("clean stop: %s", failureText(failed))
 	}
 	l.notifier.notifyCleanStop()
-	return l.reconciler.disown()
+	return l.reconciler.disown(l.run.cfg.StaysAtStop)
 }
 
 func (l *loop) updateOverrides() {

@@ -141,13 +141,14 @@ func (rc *reconciler) accept(p table.Pair, weight uint32) {
 	}
 }
 
-// removeAll deletes our virtual services from the kernel.
-func (rc *reconciler) removeAll(ctx context.Context) (applied, []table.Failure, error) {
+// removeAll deletes our virtual services from the kernel, except for those that stay.
+func (rc *reconciler) removeAll(ctx context.Context, stays func(table.ServiceKey) bool) (applied, []table.Failure, error) {
 	have, err := rc.kernel.Read(ctx)
 	if err != nil {
 		return applied{}, nil, readError(err)
 	}
-	done, failed := table.Execute(ctx, have.State, table.Plan(have.State, table.State{}, rc.owned.has), rc.kernel.Do)
+	goes := func(key table.ServiceKey) bool { return rc.owned.has(key) && !stays(key) }
+	done, failed := table.Execute(ctx, have.State, table.Plan(have.State, table.State{}, goes), rc.kernel.Do)
 	return applied{before: rc.programmed, steps: done, ended: time.Now()}, failed, nil
 }
 
@@ -171,8 +172,12 @@ func (rc *reconciler) loadOwned(stateDir string) {
 	}
 }
 
-// disown records that no virtual service is ours.
-func (rc *reconciler) disown() error { return rc.owned.set(map[table.ServiceKey]bool{}) }
+// disown records that only the virtual services that stay are ours.
+func (rc *reconciler) disown(stays func(table.ServiceKey) bool) error {
+	left := keysOf(rc.programmed)
+	maps.DeleteFunc(left, func(key table.ServiceKey, _ bool) bool { return !stays(key) })
+	return rc.owned.set(left)
+}
 
 // saveOwned records which virtual services are ours. An error is only logged, once, because
 // traffic comes first: without the file, only a service that leaves the configuration while

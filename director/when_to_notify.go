@@ -322,6 +322,9 @@ func (nt *notifier) notifyReload() {
 
 func (nt *notifier) notifyCleanStop() {
 	for _, v := range nt.run.cfg.Virtuals {
+		if nt.run.cfg.StaysAtStop(v.Service.ServiceKey) {
+			continue
+		}
 		n := stateChange{virtual: v, phase: config.Stopping, reason: "ipvsd was stopped, and [director] clean_stop = true", since: time.Now()}
 		nt.mailer.Enqueue(nt.mail(n, notify.Removed, ""))
 	}
