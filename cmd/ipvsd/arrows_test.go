@@ -18,7 +18,8 @@ var arrows = map[string][]string{
 	"cmd/ipvsd": {
 		"cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog",
 		"checker", "cluster", "cluster/gossip", "cluster/vip", "cmd/ipvsd/terminal", "director", "director/api", "director/config",
-		"director/config/convert", "director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",
+		"director/config/convert", "director/config/convert/ipvsadm",
+		"director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",
 		"director/discovery", "director/doctor", "director/event", "director/firewall", "director/ipvs", "director/member", "director/override", "director/reload", "director/rollout",
 		"director/snat", "director/status", "director/table", "realserver", "realserver/host", "test/demo", "test/lab",
 	},
@@ -32,6 +33,8 @@ var arrows = map[string][]string{
 	"director/api":                       {"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout", "director/status", "realserver/host"},
 	"director/config":                    {"checker", "cluster/gossip", "director/pool", "director/table", "realserver/host"},
 	"director/config/convert":            {"cluster/core", "director/config", "director/config/convert/emit", "realserver/host"},
+	"director/config/convert/emit":       {"realserver/host"},
+	"director/config/convert/ipvsadm":    {"director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/heartbeat":  {"director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/ldirectord": {"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table", "realserver/host"},

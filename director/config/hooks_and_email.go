@@ -33,6 +33,7 @@ type RoleHooks struct {
 	Active  string `toml:"active" type:"program"`
 	Standby string `toml:"standby" type:"program"`
 	Fault   string `toml:"fault" type:"program"`
+	Stop    string `toml:"stop" type:"program"` // the director stops, and not for a restart
 	RetryPolicy
 }
 

@@ -39,7 +39,7 @@ func TestEveryTextKeyIsJudged(t *testing.T) {
 // and whether it passes capabilities on. It knows nothing of the guard, nor of keys.
 func granted(cfg *Config) map[string]bool {
 	kinds := map[string]string{"PasswordFile": "secret", "SecretFile": "secret", "ClientKey": "secret", "File": "file", "Include": "include"}
-	for field := range strings.FieldsSeq("Command Active Standby Fault Reload RealUp RealDown VirtualUp VirtualDown") {
+	for field := range strings.FieldsSeq("Command Active Standby Fault Stop Reload RealUp RealDown VirtualUp VirtualDown") {
 		kinds[field] = "program"
 	}
 	out := map[string]bool{}
