@@ -1,0 +1,19 @@
+package member
+
+import (
+	"context"
+
+	"github.com/ipvsd/ipvsd/director/notify"
+)
+
+// Stop gives up the addresses, and then queues the program stop of [cluster.hooks].
+func (m *Member) Stop(ctx context.Context) error {
+	err := m.Node.Stop(ctx)
+	cfg := m.cfg.Load()
+	m.Hooks.Enqueue(notify.HookRun{
+		Event: "stop", Object: "director", State: "stopped",
+		Program: notify.HookProgram(cfg, cfg.Cluster.Hooks.Stop, cfg.Cluster.Hooks.RetryPolicy),
+		Env:     []string{"IPVSD_NAME=" + cfg.Cluster.Name},
+	})
+	return err
+}
