@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/rollout"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -39,6 +40,8 @@ its own name, listen, key_file, priority and interface in [cluster], and the
 settings like these in other tables. --confirm, "ipvsd confirm" and "ipvsd
 rollback" then apply to all directors.
 
+An ldirectord.cf is only read again; --confirm and --all are refused.
+
 Exit status: 0 loaded, 1 refused; all errors are printed.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,6 +67,10 @@ Exit status: 0 loaded, 1 refused; all errors are printed.`,
 			}
 			result, err := client.ApplyAll(cmd.Context(), q)
 			if err != nil {
+				if st, _ := client.Status(cmd.Context()); ldirectord.IsFile(st.Config.File, nil) {
+					return fmt.Errorf("apply --all: %s is ldirectord's file, which ipvsd never writes; edit it on each director, "+
+						"or let its callback copy it", st.Config.File)
+				}
 				return err
 			}
 			return e.printReload(result, asJSON)

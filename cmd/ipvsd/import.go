@@ -18,6 +18,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/heartbeat"
+	"github.com/ipvsd/ipvsd/director/config/convert/ipvsadm"
 	"github.com/ipvsd/ipvsd/director/config/convert/keepalived"
 	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -27,6 +28,7 @@ var importers = map[convert.Format]func([]convert.File, convert.Options) convert
 	convert.Ldirectord: ldirectord.Convert,
 	convert.Keepalived: keepalived.Convert,
 	convert.Heartbeat:  heartbeat.Convert,
+	convert.Ipvsadm:    ipvsadm.Convert,
 }
 
 func newImportCommand(e *env) *cobra.Command {
@@ -34,7 +36,7 @@ func newImportCommand(e *env) *cobra.Command {
 	var join []string
 	c := &cobra.Command{
 		Use:   "import [--from FORMAT] [--join ADDRESS,...] [--secrets DIR] FILE...",
-		Short: "Convert files of ldirectord, keepalived or heartbeat to ipvsd's, on standard output",
+		Short: "Convert files of ldirectord, keepalived, heartbeat or ipvsadm to ipvsd's, on standard output",
 		Long: `Prints ipvsd's file on standard output. On standard error it prints, as
 FILE:LINE: …, what could not be converted or needs a change and, as FILE:LINE:
 note: …, what works differently in ipvsd, or was probably not meant as the
@@ -55,6 +57,7 @@ Exit status: 0 the output is complete, 3 read the lines without "note", 1 a file
 can't be read.`,
 		Example: `  ipvsd config import /etc/ha.d/ldirectord.cf >ipvsd.toml && ipvsd config check -c ipvsd.toml
   ipvsd config import --join 10.0.0.2,10.0.0.3 /etc/keepalived/keepalived.conf >ipvsd.toml
+  ipvsd config import --from ipvsadm /etc/ipvsadm.rules >ipvsd.toml
   ipvsd config import --secrets /etc/ipvsd /etc/ha.d/ldirectord.cf >/etc/ipvsd/ipvsd.toml`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
@@ -67,7 +70,7 @@ can't be read.`,
 			return e.importFiles(opts, convert.Format(from), secrets, files)
 		},
 	}
-	c.Flags().StringVar(&from, "from", "", "`FORMAT`: ldirectord, keepalived or heartbeat; detected by default")
+	c.Flags().StringVar(&from, "from", "", "`FORMAT`: ldirectord, keepalived, heartbeat or ipvsadm; detected by default")
 	c.Flags().StringSliceVar(&join, "join", nil, "the `ADDRESSES` of all directors of the cluster, separated by commas")
 	c.Flags().StringVar(&secrets, "secrets", "", "write the passwords to files in `DIR`")
 	completeFlag(c, "from", strings.Split(formatNames(), ", "))
@@ -114,6 +117,13 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 		files[format] = append(files[format], f)
 	}
 	result := convertAll(files, opts)
+	switch moves := result.Doc.Table("cluster").Get("join") != nil; {
+	case !moves && len(result.Doc.Arrays("virtual")) == 0:
+		result.Notes = append(result.Notes, convert.Note{File: names[0], Dropped: true, Text: "nothing was imported: no virtual service and no address was found"})
+	case !moves && len(opts.Directors) == 0:
+		result.Notes = append(result.Notes, convert.Note{Text: "ipvsd adds the virtual addresses to this machine; " +
+			"if another program does that, such as Pacemaker, heartbeat or keepalived, write manage_addresses = false in [director]"})
+	}
 	if len(opts.Directors) > 0 {
 		if result.Doc.Table("cluster").Get("join") == nil { // ldirectord's file has no cluster
 			result.Doc.Table("cluster").Set("join", convert.Endpoints(opts.Directors))
@@ -156,7 +166,13 @@ func importReader(named []string) func(path string) ([]byte, error) {
 		} else if author != nil && errors.Is(err, fs.ErrPermission) {
 			err = fmt.Errorf("permission denied; %s", author)
 		}
-		return text, err
+		if err != nil {
+			return nil, err
+		}
+		if text, err = host.Text(text); err != nil {
+			return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+		}
+		return text, nil
 	}
 }
 

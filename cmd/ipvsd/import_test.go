@@ -29,6 +29,11 @@ func importing(t *testing.T, files map[string]string, args ...string) (stdout, s
 const importable = "checkinterval=3\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n"
 
 func TestImport(t *testing.T) {
+	const (
+		addresses = "note: ipvsd adds the virtual addresses to this machine; if another program does that, " +
+			"such as Pacemaker, heartbeat or keepalived, write manage_addresses = false in [director]\n"
+		nothing = ": nothing was imported: no virtual service and no address was found\n"
+	)
 	for _, c := range []struct {
 		name   string
 		files  map[string]string
@@ -37,31 +42,31 @@ func TestImport(t *testing.T) {
 		stdout string
 		stderr string // all of it, or its first line with … behind it
 	}{
-		{name: "all carried", files: map[string]string{"x": importable}, args: []string{"x"}, stdout: `interval = "3s"`},
+		{name: "all carried", files: map[string]string{"x": importable}, args: []string{"x"}, stdout: `interval = "3s"`, stderr: addresses},
 		{
 			name: "not needed", files: map[string]string{"x": "logfile=\"local0\"\n" + importable}, args: []string{"x"},
-			stdout: `interval = "3s"`, stderr: "x: note: not needed in ipvsd: logfile\n",
+			stdout: `interval = "3s"`, stderr: "x: note: not needed in ipvsd: logfile\n" + addresses,
 		},
 		{
 			name: "lost", files: map[string]string{"x": importable + "\tmonitorfile=\"/x\"\n"}, args: []string{"x"}, code: 3,
-			stdout: `interval = "3s"`, stderr: "x:4: monitorfile: use \"ipvsd status --json\" or the metrics instead\n",
+			stdout: `interval = "3s"`, stderr: "x:4: monitorfile: use \"ipvsd status --json\" or the metrics instead\n" + addresses,
 		},
 		{
 			name: "note", files: map[string]string{"x": "virtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate -w 3\n"}, args: []string{"x"}, stdout: "weight = 3",
-			stderr: "x:2: note: ldirectord ignores -w and reads the number after it as the weight; so does the output\n",
+			stderr: "x:2: note: ldirectord ignores -w and reads the number after it as the weight; so does the output\n" + addresses,
 		},
 		{
 			// The form of Debian's example: most of it is commented out.
 			name: "commented out", files: map[string]string{"x": importable + "#virtual=192.0.2.1:443\n#\treal=192.0.2.2:443 masq\n#\treal=192.0.2.3:443 masq\n#\treal=192.0.2.4:443 masq\n"},
-			args: []string{"x"}, stdout: `address = "192.0.2.1:80"`,
+			args: []string{"x"}, stdout: `address = "192.0.2.1:80"`, stderr: addresses,
 		},
-		{name: "nothing but comments", files: map[string]string{"ldirectord.cf": "# Dummy configuration file.\n"}, args: []string{"ldirectord.cf"}, stdout: "clean_stop = true"},
+		{name: "nothing but comments", files: map[string]string{"ldirectord.cf": "# Dummy configuration file.\n"}, args: []string{"ldirectord.cf"}, code: 3, stdout: "clean_stop = true", stderr: "ldirectord.cf" + nothing},
 		{name: "missing", args: []string{"x"}, code: 1, stderr: "ipvsd: x: no such file or directory\n"},
 		{name: "folder", args: []string{"."}, code: 1, stderr: "ipvsd: .: is a directory\n"},
 		{name: "binary", files: map[string]string{"x": "virtual=\x00"}, args: []string{"x"}, code: 1, stderr: "ipvsd: x: it holds NUL characters, so it is not a text file\n"},
-		{name: "unknown", files: map[string]string{"x": "[Unit]\n"}, args: []string{"x"}, code: 1, stderr: "ipvsd: x: it looks like none of ldirectord, keepalived, heartbeat; name its format with --from\n"},
-		{name: "named", files: map[string]string{"x": ""}, args: []string{"--from", "ldirectord", "x"}, stdout: "clean_stop = true"},
-		{name: "wrong name", files: map[string]string{"x": ""}, args: []string{"--from", "nginx", "x"}, code: 1, stderr: "ipvsd: --from nginx: not a format that can be imported; write one of ldirectord, keepalived, heartbeat\n"},
+		{name: "unknown", files: map[string]string{"x": "[Unit]\n"}, args: []string{"x"}, code: 1, stderr: "ipvsd: x: it looks like none of ldirectord, keepalived, heartbeat, ipvsadm; name its format with --from\n"},
+		{name: "named", files: map[string]string{"x": ""}, args: []string{"--from", "ldirectord", "x"}, code: 3, stdout: "clean_stop = true", stderr: "x" + nothing},
+		{name: "wrong name", files: map[string]string{"x": ""}, args: []string{"--from", "nginx", "x"}, code: 1, stderr: "ipvsd: --from nginx: not a format that can be imported; write one of ldirectord, keepalived, heartbeat, ipvsadm\n"},
 		{name: "own", files: map[string]string{"x": "[[virtual]]\naddress = \"192.0.2.1:80\"\n"}, args: []string{"x"}, code: 1, stderr: "ipvsd: x: this is ipvsd's own file already; \"ipvsd config check -c\" reads it\n"},
 		{name: "no file", code: 1, stderr: "ipvsd: an argument is missing; write ipvsd config import [--from FORMAT] [--join ADDRESS,...] [--secrets DIR] FILE... [flags]\n"},
 	} {
@@ -103,7 +108,8 @@ func TestImportJoin(t *testing.T) {
 				if code != 1 || stderr != c.stderr {
 					t.Errorf("exit %d, %q, want %q", code, stderr, c.stderr)
 				}
-			case code != 0 || !strings.Contains(stdout, "join = [\"10.0.0.2:7946\", \"10.0.0.3:7946\"]\n") || strings.Contains(stdout, "listen"):
+			case code != 0 || !strings.Contains(stdout, "join = [\"10.0.0.2:7946\", \"10.0.0.3:7946\"]\n") || strings.Contains(stdout, "listen") ||
+				strings.Contains(stderr, "manage_addresses"):
 				t.Errorf("exit %d, %s%s", code, stderr, stdout)
 			default:
 				if err := os.WriteFile("out.toml", []byte(stdout), 0o600); err != nil {

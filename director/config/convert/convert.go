@@ -10,6 +10,7 @@
 //   - cluster_section.go: which profile replaces the old times, names of groups, addresses of directors, also examples;
 //     port_names.go: the ports of names such as www, without /etc/services
 //   - recognize_process_checks.go: scripts that only look for a running program, such as killall -0
+//   - text.go: encodings, no-break spaces, control characters; lookups.go: names on this machine
 //   - vip_keys.go: label, routes and rules of an address
 //   - disable_invalid.go: what is still invalid becomes a comment
 package convert
@@ -38,17 +39,6 @@ type File struct {
 	Data []byte
 }
 
-// Text returns the contents without a byte order mark and control characters.
-func (f File) Text() string {
-	text := strings.ToValidUTF8(strings.TrimPrefix(string(f.Data), "\xef\xbb\xbf"), "\uFFFD")
-	return strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\n' || r == 0x7f {
-			return ' '
-		}
-		return r
-	}, text)
-}
-
 // Note is a remark about a file.
 type Note struct {
 	File    string // "": all files
@@ -65,7 +55,7 @@ type Note struct {
 // String returns the note as the operator sees it: "FILE:LINE: TEXT", with
 // "note: " before the text if nothing is missing in the output.
 func (n Note) String() string {
-	text := n.Text
+	text := Printable(n.Text)
 	if !n.Dropped {
 		text = "note: " + text
 	}

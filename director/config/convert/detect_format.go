@@ -14,18 +14,20 @@ const (
 	Ldirectord Format = "ldirectord"
 	Keepalived Format = "keepalived"
 	Heartbeat  Format = "heartbeat" // ha.cf, haresources and authkeys
+	Ipvsadm    Format = "ipvsadm"   // the rules of ipvsadm-save
 )
 
 // IPVSD is ipvsd's own format, which needs no import.
 const IPVSD Format = "ipvsd"
 
 // Formats are all formats that can be imported.
-var Formats = []Format{Ldirectord, Keepalived, Heartbeat}
+var Formats = []Format{Ldirectord, Keepalived, Heartbeat, Ipvsadm}
 
 // usualNames are the names that the files usually have. They decide if the
 // contents do not: Debian's default ldirectord.cf has only comments.
 var usualNames = map[string]Format{
 	"ldirectord.cf": Ldirectord, "keepalived.conf": Keepalived, "ha.cf": Heartbeat, "haresources": Heartbeat, "authkeys": Heartbeat,
+	"ipvsadm.rules": Ipvsadm,
 }
 
 // comment matches comment lines. They are ignored, because a comment in one
@@ -36,11 +38,15 @@ var comment = Pattern(`^\s*[#!]`)
 // has such brackets.
 var ownTable = Pattern(`(?m)^\s*\[\[virtual\]\]`)
 
-// signatures match lines that occur in only one format, or that no format above
-// it in Formats has.
+// strictFirst is the order in which the signatures are tried.
+var strictFirst = []Format{Ipvsadm, Ldirectord, Keepalived, Heartbeat}
+
+// signatures match lines that occur in only one format, or that no format before
+// it in strictFirst has.
 var signatures = map[Format]func() *regexp.Regexp{
 	Ldirectord: Pattern(`^\s*(virtual6?|real6?|checktimeout|negotiatetimeout|checkinterval|checktype|quiescent|autoreload|fallback6?|` +
 		`failurecount|checkcount|cleanstop|readdquiescent|emailalert\w*|logfile|checkcommand|fallbackcommand|fork|supervised|callback|execute|maintenancedir)\s*=`),
+	Ipvsadm: Pattern(`^\s*(\S*ipvsadm\s+-|(-[AEDCaed]|--(add|edit|delete)-serv\w+|--clear|--set)(\s|$))`),
 	Keepalived: Pattern(`^\s*((virtual_server(_group)?|vrrp_instance|vrrp_sync_group|vrrp_script|vrrp_track_process|global_defs|` +
 		`static_ipaddress|static_routes|real_server|static_rules|linkbeat_use_polling|bfd_instance|net_namespace)\b|include[rwmbac]*\s+\S)`),
 	Heartbeat: Pattern(`^\s*(keepalive|deadtime|warntime|initdead|udpport|bcast|mcast|ucast|auto_failback|node|ping|ping_group|` +
@@ -49,16 +55,17 @@ var signatures = map[Format]func() *regexp.Regexp{
 
 // Detect returns the format of a file, or "" if it is unknown.
 func Detect(f File) Format {
-	if ownTable().Match(f.Data) {
+	text := f.Text()
+	if ownTable().MatchString(text) {
 		return IPVSD
 	}
 	count := make(map[Format]int)
-	for line := range strings.Lines(string(f.Data)) {
+	for line := range strings.Lines(text) {
 		if comment().MatchString(line) {
 			continue
 		}
-		if i := slices.IndexFunc(Formats, func(f Format) bool { return signatures[f]().MatchString(line) }); i >= 0 {
-			count[Formats[i]]++
+		if i := slices.IndexFunc(strictFirst, func(f Format) bool { return signatures[f]().MatchString(line) }); i >= 0 {
+			count[strictFirst[i]]++
 		}
 	}
 	best := usualNames[filepath.Base(f.Name)]

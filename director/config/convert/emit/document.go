@@ -21,6 +21,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Document is a configuration file. The zero value is an empty file.
@@ -337,11 +339,11 @@ func (w *writer) comment(indent, text string) {
 	w.line(strings.TrimRight(indent+"# "+clean(text), " "))
 }
 
-// clean removes characters that TOML does not allow in comments.
+// clean removes characters that TOML does not allow in comments, or that would control a terminal.
 func clean(s string) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\t", "    ")
 	return strings.TrimRight(strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
+		if host.IsControl(r) {
 			return ' '
 		}
 		return r
@@ -398,14 +400,22 @@ func formatDuration(d time.Duration) string {
 // need a backslash, as regular expressions often do.
 func quote(s string) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
-	if strings.ContainsAny(s, `\"`) && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == '\'' }) {
+	if strings.ContainsAny(s, `\"`) && !strings.ContainsFunc(s, func(r rune) bool { return host.IsControl(r) || r == '\'' }) {
 		return "'" + s + "'"
 	}
 	var b strings.Builder
-	e := json.NewEncoder(&b) // a string of JSON is one of TOML, except that it may have 0x7f
+	e := json.NewEncoder(&b) // a string of JSON is one of TOML, but may have control characters
 	e.SetEscapeHTML(false)
 	if err := e.Encode(s); err != nil {
 		panic(err)
 	}
-	return strings.ReplaceAll(strings.TrimSuffix(b.String(), "\n"), "\x7f", `\u007F`)
+	var out strings.Builder
+	for _, r := range strings.TrimSuffix(b.String(), "\n") {
+		if host.IsControl(r) {
+			fmt.Fprintf(&out, `\u%04X`, r)
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	return out.String()
 }

@@ -19,7 +19,8 @@ type node struct {
 
 	block bool
 	body  []*node
-	end   []string // comments before the closing brace
+	place map[string]int // by keyword: 1 + the index of its last statement in body
+	end   []string       // comments before the closing brace
 	emit.Comments
 }
 
@@ -57,12 +58,22 @@ func (n *node) allComments() []string {
 // last returns the last statement of a block with one of the keywords, or nil.
 // keepalived also uses the last one.
 func (n *node) last(keys ...string) *node {
-	for _, c := range slices.Backward(n.body) {
-		if slices.Contains(keys, c.key()) {
-			return c
-		}
+	place := 0
+	for _, key := range keys {
+		place = max(place, n.place[key])
 	}
-	return nil
+	if place == 0 {
+		return nil
+	}
+	return n.body[place-1]
+}
+
+func (n *node) add(c *node) {
+	if n.place == nil {
+		n.place = make(map[string]int)
+	}
+	n.body = append(n.body, c)
+	n.place[c.key()] = len(n.body)
 }
 
 func (n *node) all(keys ...string) []*node {
@@ -125,12 +136,12 @@ func (im *importer) tree(list []statement) *node {
 			}
 			n.Above, n.After, above = above, l.comment, nil
 			if im.condition(top, n) {
-				top.body = append(top.body, n)
+				top.add(n)
 			}
 		}
 	}
 	root.end = append(root.end, above...)
-	if len(open) > 1 {
+	if len(open) > 1 && !im.cut {
 		n := open[len(open)-1]
 		im.Dropped(n.Position, "%s: the closing } of this block is missing", n.key())
 	}
@@ -219,13 +230,16 @@ func escaped(text string) []string {
 // escape decodes the text after a backslash, such as n or x41. n is its length.
 func escape(s string) (n int, r string) {
 	s = s[:min(8, len(s))]
-	c, _, left, err := strconv.UnquoteChar(`\`+s, 0)
+	c, multibyte, left, err := strconv.UnquoteChar(`\`+s, 0)
 	if err != nil { // any other character stands for itself
 		return 1, s[:1]
 	}
 	n = len(s) - len(left)
-	if c == 0 || c > 0x7f { // a single byte like this is not valid UTF-8
+	switch {
+	case c == 0:
 		return n, ""
+	case !multibyte: // perhaps a part of a character
+		return n, string([]byte{byte(c)})
 	}
 	return n, string(c)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 )
 
@@ -27,6 +28,7 @@ type settings struct {
 	interval, timeout              time.Duration
 	fall                           int64
 	address                        string // "": that of the real server
+	source                         string // "": the kernel chooses
 	port                           uint16 // 0: the port of the real server
 	request, receive, send, expect string
 	status, host                   string
@@ -44,6 +46,7 @@ func (v *virtual) probes(r *real) (list []probe) {
 	for _, n := range r.n.all(checkers...) {
 		for _, p := range v.probe(r, n) {
 			p.portless(r)
+			p.bindTo(r)
 			if p.typ != "on" && !slices.ContainsFunc(list, p.equal) {
 				list = append(list, p)
 			}
@@ -153,6 +156,25 @@ func (p *probe) connectIP(r *real, n *node) {
 	}
 }
 
+// bindTo reads the source address of the check.
+func (p *probe) bindTo(r *real) {
+	n := p.n.last("bindto")
+	for _, h := range p.n.all("host") { // of SMTP_CHECK
+		n = cmp.Or(h.last("bindto"), n)
+	}
+	if n == nil || p.typ == "on" {
+		return
+	}
+	to, _ := netip.ParseAddr(cmp.Or(p.address, r.addr.String()))
+	switch from, err := netip.ParseAddr(n.arg(0)); {
+	case err == nil && from.IsUnspecified():
+	case err != nil || !convert.HostAddress(from) || from.Zone() != "" || from.Is4() != to.Is4() || p.typ == "external":
+		p.noteDropped(n, "%q can't be the source address of this check", n.arg(0))
+	default:
+		p.source = from.String()
+	}
+}
+
 // portless replaces a check that needs a port by a ping if there is no port.
 func (p *probe) portless(r *real) {
 	switch p.typ {
@@ -188,11 +210,15 @@ func (v *virtual) check(reals []*real) []probe {
 		}
 	}
 	shared := slices.Clone(best.probes)
+	unbound := func(r *real) bool { return slices.ContainsFunc(r.probes, func(p probe) bool { return p.source == "" }) }
+	differs := func(r *real) bool { return !slices.EqualFunc(r.probes, shared, probe.equal) }
 	for i := range shared {
 		shared[i].address = ""
 	}
-	if slices.ContainsFunc(reals, func(r *real) bool { return !slices.EqualFunc(r.probes, shared, probe.equal) }) {
-		shared = shared[:1]
+	if slices.ContainsFunc(reals, differs) {
+		if shared = shared[:1]; slices.ContainsFunc(reals, unbound) { // a real server can't remove the key
+			shared[0].source = ""
+		}
 	}
 	for _, p := range shared {
 		table := v.t.Table
@@ -219,6 +245,7 @@ var origin = map[string][]string{
 	"timeout":  {"connect_timeout", "misc_timeout"},
 	"fall":     {"retry", "nb_get_retry"},
 	"port":     {"connect_port"},
+	"source":   {"bindto"},
 }
 
 // keys returns the keys that turn another check into this one. port is that of the
@@ -235,6 +262,7 @@ func (p probe) keys(other settings, port uint16) (list emit.Inline) {
 	add("timeout", p.timeout, other.timeout, p.timeout > 0)
 	add("fall", p.fall, other.fall, p.typ != "on")
 	add("address", p.address, other.address, p.address != "")
+	add("source", p.source, other.source, p.source != "")
 	add("port", cmp.Or(p.port, port), cmp.Or(other.port, port), max(p.port, port) > 0 && uses("port"))
 	for _, k := range []struct{ key, mine, others string }{
 		{"request", p.request, other.request},

@@ -10,7 +10,7 @@
 //     and ports, servers without a checker, and which check becomes the common one in [virtual.check]
 //   - vrrp_instances.go: priorities, preemption, profile, virtual addresses, interfaces; director_addresses.go: join
 //   - routes_and_rules.go: virtual_routes and virtual_rules, and the address that gets them
-//   - track_and_role_hooks.go: tracked scripts, processes and interfaces, and the notify programs of VRRP
+//   - tracks.go: tracked scripts, processes and interfaces; role_hooks.go: the notify programs of VRRP
 //   - mail_and_hooks.go: [email], and the notify programs of virtual and real servers
 //   - connection_sync.go: lvs_sync_daemon, lvs_timeouts and lvs_flush_on_stop
 //   - unsupported_keywords.go: keywords without a counterpart, and what the operator is told; read_values.go: how
@@ -37,6 +37,7 @@ type importer struct {
 	virtuals map[netip.Addr]*node // virtual servers, or entries of their groups, by address
 	leftover []string             // comments that belong to no table of the output
 	alerts   alerts
+	cut      bool // the files were not read to their end
 	mixed    bool // a real server has another address family than its virtual server
 }
 

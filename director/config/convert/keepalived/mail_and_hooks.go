@@ -138,11 +138,7 @@ func (v *virtual) realHook(reals []*real, key, word string) {
 			continue
 		}
 		first = cmp.Or(first, n)
-		words := make([]string, len(argv))
-		for i, w := range argv {
-			words[i] = quoted(w)
-		}
-		text := strings.Join(words, " ")
+		text := shellLine(argv)
 		if of[text] == nil {
 			programs = append(programs, text)
 		}

@@ -4,12 +4,13 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
 )
 
 // Limits for the expansion of variables and repetitions, so that a mistake in
-// the file does not exhaust the memory.
+// the file does not exhaust the memory. What the files have themselves doesn't count.
 const (
 	maxStatements = 200_000
 	maxLine       = 64 << 10
@@ -35,7 +36,7 @@ type source struct {
 	vars  map[string][]statement // the lines of each variable's value
 	out   []statement
 	steps int
-	full  bool
+	plain int      // statements and steps that the lines of the files take without any expansion
 	open  []string // files that are being read, to detect include loops
 }
 
@@ -51,11 +52,15 @@ func (s *source) read(f convert.File) {
 	for i, line := range strings.Split(f.Text(), "\n") {
 		l := statement{Position: convert.Position{File: f.Name, Line: i + 1}}
 		var more bool
-		l.text, l.comment, more = stripComment(line)
+		l.text, l.comment, more = stripComment(s.plainQuotes(l, line))
+		if strings.ContainsRune(l.text, utf8.RuneError) {
+			s.im.Dropped(l.Position, "this line isn't UTF-8, so the output lacks some of its characters; save the file in UTF-8")
+		}
+		s.plain += 2 + 2*strings.Count(l.text, "{") + 2*strings.Count(l.text, "}")
 		if parts = append(parts, l); more {
 			continue
 		}
-		if s.full {
+		if s.im.cut {
 			return
 		}
 		s.join(parts)
@@ -80,7 +85,27 @@ func (s *source) join(parts []statement) {
 			l.text, l.comment = l.text+" "+p.text, p.comment
 		}
 	}
+	if len(l.text) >= maxLine {
+		s.im.Dropped(l.Position, "this line is longer than %d KB; it isn't imported", maxLine>>10)
+		return
+	}
 	s.line(l, 0)
+}
+
+// typographic matches a value in the quotes of a word processor, if no other quote or comment is before it.
+var typographic = convert.Pattern(`^([^"'#!“”„‘’]*\s)[“”„‘]([^"]*)[“”’](\s.*)?$`)
+
+// plainQuotes replaces such quotes, which text from a web page has.
+func (s *source) plainQuotes(l statement, line string) string {
+	if !strings.ContainsAny(line, "“”’") {
+		return line
+	}
+	m := typographic().FindStringSubmatch(line)
+	if m == nil {
+		return line
+	}
+	s.im.Info(l.Position, "keepalived takes typographic quotes for a part of the value; they were read as \"")
+	return m[1] + `"` + m[2] + `"` + m[3]
 }
 
 // stripComment splits a line into text and comment. A comment begins with # or
@@ -110,7 +135,7 @@ func stripComment(line string) (text, comment string, more bool) {
 
 // add appends a finished statement.
 func (s *source) add(l statement) {
-	if len(s.out) >= maxStatements {
+	if len(s.out) >= maxStatements+s.plain {
 		s.stop(l)
 		return
 	}
@@ -119,16 +144,16 @@ func (s *source) add(l statement) {
 
 // stop stops reading a file that exceeds the limits.
 func (s *source) stop(l statement) {
-	if !s.full {
-		s.im.Dropped(l.Position, "the file grows to more than %d lines by its variables and repetitions; what is below this line isn't imported", maxStatements)
+	if !s.im.cut {
+		s.im.Dropped(l.Position, "the file grows by more than %d lines through its variables and repetitions; what is below this line isn't imported", maxStatements)
 	}
-	s.full = true
+	s.im.cut = true
 }
 
 // line processes one line and the lines that result from it.
 func (s *source) line(l statement, depth int) {
 	s.steps++
-	if s.full || depth > maxDepth || s.steps > maxSteps || len(l.text) > maxLine {
+	if s.im.cut || depth > maxDepth || s.steps > maxSteps+s.plain || len(l.text) > maxLine {
 		s.stop(l)
 		return
 	}

@@ -1,7 +1,9 @@
 package keepalived
 
 import (
+	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 
@@ -158,7 +160,7 @@ func TestWords(t *testing.T) {
 		{`a "\\d\"\101\x41\n\q"`, []string{"a", `\\d\`, `\101\x41\n\q`, ""}, []string{"a", "\\d\"AA\nq"}},
 		{`a "" b`, []string{"a", "", "b"}, []string{"a", "", "b"}},
 		{`a "b`, []string{"a", "b"}, []string{"a", "b"}},
-		{`a \xff\000`, []string{"a", `\xff\000`}, []string{"a", ""}},
+		{`a \xff\000`, []string{"a", `\xff\000`}, []string{"a", "\xff"}},
 	} {
 		if diff := cmp.Diff(c.plain, split(c.text)); diff != "" {
 			t.Errorf("split(%q) (-want +got):\n%s", c.text, diff)
@@ -166,5 +168,20 @@ func TestWords(t *testing.T) {
 		if diff := cmp.Diff(c.escaped, escaped(c.text)); diff != "" {
 			t.Errorf("escaped(%q) (-want +got):\n%s", c.text, diff)
 		}
+	}
+}
+
+// TestLargeFiles: only what variables add has a limit, and a line that is too long is the only one that is lost.
+func TestLargeFiles(t *testing.T) {
+	const servers = maxStatements/3 + 1
+	var b strings.Builder
+	b.WriteString("virtual_server 192.0.2.10 80 {\nprotocol TCP\n" + strings.Repeat("x", 100_000) + "\n")
+	for i := range servers {
+		fmt.Fprintf(&b, "real_server 10.%d.%d.%d 80 { }\n", i/40000, i/200%200, i%200+1)
+	}
+	r := Convert([]convert.File{{Name: "x", Data: []byte(b.String() + "}\n")}}, convert.Options{})
+	lost := string(printed(slices.DeleteFunc(r.Notes, func(n convert.Note) bool { return !n.Dropped })))
+	if got := strings.Count(string(r.TOML()), "[[virtual.real]]"); got != servers || lost != "x:3: this line is longer than 64 KB; it isn't imported\n" {
+		t.Errorf("%d real servers; %s", got, lost)
 	}
 }

@@ -127,7 +127,7 @@ func (p *probe) smtp(r *real) {
 		p.note(n, "ipvsd sends its own address in the greeting; a server that refuses this counts as down")
 	}
 	for _, h := range p.n.all("host") {
-		p.dropRest(h, "connect_ip connect_port", checkWords)
+		p.dropRest(h, "connect_ip connect_port bindto", checkWords)
 		if c := h.last("connect_port"); c != nil && p.port == 0 {
 			p.port = uint16(p.number(c, 0, 25, 1, 65535))
 		}

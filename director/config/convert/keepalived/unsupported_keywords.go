@@ -26,8 +26,7 @@ const (
 
 const (
 	noScripts = "ipvsd runs programs as its own user"
-	oneHook   = "ipvsd runs one program for each role, and the file has several; this one isn't in the output"
-	asRouted  = "the kernel's routes choose how a check is sent; write source = \"ADDRESS\" in [virtual.check] for bindto, or path = \"vip\" in [virtual.check] to check through the virtual address, as clients connect"
+	asRouted  = "the kernel's routes choose how a check is sent; write source = \"ADDRESS\" in [virtual.check], or path = \"vip\" in [virtual.check] to check through the virtual address, as clients connect"
 )
 
 // Keywords of each block that are converted; see
@@ -35,9 +34,9 @@ const (
 const (
 	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker"
 	instanceKept = "interface priority advert_int nopreempt preempt preempt_delay unicast_src_ip mcast_src_ip unicast_peer virtual_ipaddress " +
-		"virtual_ipaddress_excluded track_interface track_script track_process notify notify_master notify_backup notify_fault " +
+		"virtual_ipaddress_excluded track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop " +
 		"authentication lvs_sync_daemon_interface virtual_routes virtual_rules"
-	syncKept    = "group track_interface track_script track_process notify notify_master notify_backup notify_fault"
+	syncKept    = "group track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop"
 	scriptKept  = "script interval timeout weight rise fall user"
 	processKept = "process weight full_command"
 	virtualKept = "quorum hysteresis lvs_sched lb_algo lvs_method lb_kind protocol persistence_timeout persistence_granularity persistence_engine ops " +
@@ -45,7 +44,7 @@ const (
 		"inhibit_on_failure ip_family sorry_server sorry_server_lvs_method quorum_up quorum_down smtp_alert real_server"
 	realKept  = "weight lvs_method lb_kind uthreshold lthreshold inhibit_on_failure virtualhost delay_loop connect_timeout retry delay_before_retry notify_up notify_down smtp_alert "
 	urlKept   = "path status_code virtualhost regex regex_options"
-	checkKept = "connect_ip connect_port connect_timeout retry nb_get_retry delay_before_retry delay_loop url virtualhost helo_name host type name " +
+	checkKept = "bindto connect_ip connect_port connect_timeout retry nb_get_retry delay_before_retry delay_loop url virtualhost helo_name host type name " +
 		"payload require_reply min_reply_length max_reply_length misc_path misc_timeout"
 )
 
@@ -83,7 +82,7 @@ var globalWords = []unsupported{
 	{"nftables_ipvs*", "each address and port of a group becomes a [[virtual]] with its own persistence; " +
 		"if clients must stay on one real server across them, mark the packets in your firewall and write a [[virtual]] with fwmark"},
 	{"script_user", differs + noScripts + ", which must be able to run them and to read their files"},
-	{"router_id smtp_helo_name smtp_connect_timeout no_email_faults no_checker_emails enable_script_security lvs_flush " +
+	{"router_id lvs_id smtp_helo_name smtp_connect_timeout no_email_faults no_checker_emails enable_script_security lvs_flush " +
 		"lvs_netlink_* process_monitor_* checker_log_all_failures nftables nftables_priority nftables_counters nftables_ifindex " +
 		"dynamic_interfaces reload_check_config checker_priority bfd_* max_auto_priority min_auto_priority_delay checker_no_swap " +
 		"checker_cpu_affinity checker_rt_priority checker_rlimit_* process_name* checker_process_name use_symlink_paths tmp_config_directory " +
@@ -102,8 +101,8 @@ var instanceWords = []unsupported{
 	{"linkbeat_use_polling", noPolling},
 	{"dont_track_primary", "a director gives up an address whose interface has no carrier; " +
 		"if that is a direct cable between the directors, put the address on another interface"},
-	{"notify_stop notify_deleted", "ipvsd runs no hook when it stops; write it as ExecStopPost=+PROGRAM to a drop-in of its systemd unit"},
-	{"notify_master_rx_lower_pri", "[cluster.hooks] has active, standby and fault only"},
+	{"notify_deleted", "ipvsd runs no hook when a reload removes addresses, except for reload in [hooks]"},
+	{"notify_master_rx_lower_pri", "[cluster.hooks] has active, standby, fault and stop only"},
 	{"notify_priority_changes", "ipvsd has no notify FIFO"},
 	{"smtp_alert", convert.NoRoleMail},
 	{"state virtual_router_id version strict_mode native_ipv6 accept mcast_dst_ip unicast_ttl check_unicast_src unicast_fault_no_peer " +
@@ -134,7 +133,7 @@ var realWords = []unsupported{
 }
 
 var checkWords = []unsupported{
-	{"bindto bind_if bind_port fwmark", asRouted},
+	{"bind_if bind_port fwmark", asRouted},
 	{"misc_dynamic", "write dynamic_weight = true in [virtual.check], and weight = 100 in its real servers for the same numbers"},
 	{"user", noScripts},
 	{"alpha warmup log_all_failures http_protocol fast_recovery enable_sni tls_compliant", ""},

@@ -124,7 +124,7 @@ func (s *source) repeat(l statement, depth int) bool {
 		next := l
 		next.text = m[3]
 		s.line(next, depth+1)
-		if s.full {
+		if s.im.cut {
 			break
 		}
 		l.comment = ""

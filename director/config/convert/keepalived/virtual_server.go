@@ -125,7 +125,7 @@ func (v *virtual) identify() {
 	case before != nil:
 		v.disable("the same as in line " + strconv.Itoa(before.Line))
 		return
-	case len(v.keys) >= maxVirtuals:
+	case len(v.keys) >= maxVirtuals && v.to.n != v.n: // only groups multiply
 		v.disable("more than " + strconv.Itoa(maxVirtuals) + " virtual services")
 		return
 	}

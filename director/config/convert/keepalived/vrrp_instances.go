@@ -3,6 +3,7 @@ package keepalived
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -22,6 +23,8 @@ type cluster struct {
 	vips  []netip.Addr
 	units []*failoverUnit
 
+	grouped bool // the units have different priorities, and move separately
+
 	written []writtenVIP
 }
 
@@ -33,6 +36,7 @@ type failoverUnit struct {
 	sync      *node // nil for a single instance
 	priority  int64
 	vips      []netip.Addr
+	group     string // name of its [[group]]; "": it has none
 }
 
 // write writes [cluster], [[vip]] and [[group]].
@@ -55,10 +59,12 @@ func (c *cluster) write() {
 	}
 	c.readUnits()
 	c.writeVIPs()
-	for a, n := range c.virtuals {
-		if !slices.Contains(c.vips, a) {
-			c.Dropped(n.Position, "the address is in no virtual_ipaddress; in ipvsd the active director adds it, so remove it from the machines' own network configuration")
-		}
+	others := maps.Clone(c.virtuals)
+	for _, a := range c.vips {
+		delete(others, a)
+	}
+	for _, n := range others {
+		c.Dropped(n.Position, "the address is in no virtual_ipaddress; in ipvsd the active director adds it, so remove it from the machines' own network configuration")
 	}
 	c.electionVIP()
 	c.routesAndRules()
@@ -164,10 +170,10 @@ func (c *cluster) priorities(tracks []track) {
 	if bonus > 0 {
 		c.t.Get("priority").Note(fmt.Sprintf("%d, plus %d that keepalived adds while no track fails", base, bonus))
 	}
-	same := !slices.ContainsFunc(c.units, func(u *failoverUnit) bool { return u.priority != base })
+	c.grouped = slices.ContainsFunc(c.units, func(u *failoverUnit) bool { return u.priority != base })
 	names := make(map[string]bool)
 	for _, u := range c.units {
-		if same || len(u.vips) == 0 {
+		if !c.grouped || len(u.vips) == 0 {
 			continue
 		}
 		g := convert.AddGroup(&c.doc, names, u.name, u.vips, u.sync.comments()...)
@@ -175,6 +181,7 @@ func (c *cluster) priorities(tracks []track) {
 			c.noteDropped(u.instances[0], convert.TooManyGroups)
 			continue
 		}
+		u.group, _ = g.Get("name").Value().(string)
 		from := u.instances[0].last("priority")
 		if u == c.units[0] {
 			from = nil

@@ -1,6 +1,10 @@
 package ldirectord
 
 import (
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
 	"github.com/ipvsd/ipvsd/director/config/convert"
 )
 
@@ -9,6 +13,21 @@ var (
 	parts     = convert.Pattern(`(?s)\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|\$`)
 	multiline = convert.Pattern(`\(\?[a-z]*m`)
 )
+
+// escape matches what begins with a backslash; its group has the digits of a byte that isn't ASCII.
+var escape = convert.Pattern(`(?s)\\(?:x([89a-fA-F][0-9a-fA-F])|.)`)
+
+// asUTF8 converts a pattern of bytes, which ldirectord compares, to one of characters. exact is false if
+// some bytes are no UTF-8. For RE2 these are all the same character, in the answer, too.
+func asUTF8(bytes string) (text string, exact bool) {
+	bytes = escape().ReplaceAllStringFunc(bytes, func(part string) string {
+		if n, err := strconv.ParseUint(escape().FindStringSubmatch(part)[1], 16, 8); err == nil {
+			return string([]byte{byte(n)})
+		}
+		return part
+	})
+	return strings.ReplaceAll(string([]rune(bytes)), "\uFFFD", `\x{FFFD}`), utf8.ValidString(bytes)
+}
 
 // pattern converts a Perl regular expression to RE2. text says that the answer
 // consists of lines, where Perl and RE2 treat the end differently. problem says

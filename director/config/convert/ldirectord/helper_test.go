@@ -85,7 +85,8 @@ func golden(t *testing.T, file, got string) {
 
 // Accepts tells whether ldirectord would start with the file, and if not, the
 // first reason. It uses the lookups of opts instead of those of the machine, and
-// assumes that files named by directives exist.
+// assumes that files named by directives exist, and that the file has Unix line ends
+// and no byte order mark.
 func Accepts(f convert.File, opts convert.Options) (first convert.Note, ok bool) {
 	ok = true
 	for _, n := range parse(f, opts, false).notes {

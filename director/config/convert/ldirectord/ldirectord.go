@@ -109,13 +109,13 @@ type item struct {
 	reading
 }
 
-// bytes returns the value as the file has it.
-func (i *item) bytes() string {
+// bytes returns a part of the line as the file has it.
+func (i *item) bytes(text string) string {
 	if !i.latin {
-		return i.text
+		return text
 	}
 	var b []byte
-	for _, c := range i.text {
+	for _, c := range text {
 		b = append(b, byte(c))
 	}
 	return string(b)

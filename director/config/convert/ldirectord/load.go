@@ -80,16 +80,33 @@ func (l Loader) LoadText(path string, text []byte) (*config.Config, []config.War
 	warnings = slices.DeleteFunc(warnings, func(w config.Warning) bool {
 		return strings.HasPrefix(w.Text, "timeout: ") // ldirectord's default is longer than its interval
 	})
-	warnings = byLine(append(warnings, p.warnings...))
+	warnings = byLine(append(withoutKeys(warnings), p.warnings...))
 	if err != nil {
 		problems, _ := errors.AsType[config.Errors](err)
-		return nil, warnings, config.Errors(byLine(problems))
+		return nil, warnings, config.Errors(byLine(withoutKeys(problems)))
 	}
 	cfg.Ldirectord = p.settings()
 	for i, v := range cfg.Virtuals {
 		b.plans[i].serviceSettings(v, cfg.Ldirectord)
 	}
 	return cfg, warnings, nil
+}
+
+// ownWords replaces what messages about ipvsd's file say by the words of ldirectord's.
+var ownWords = strings.NewReplacer(
+	"[[virtual.real]]", "real server", "neither a [[virtual]] nor a [[vip]]", "no virtual service", `forward = "dr"`, "gate",
+	`type = "http`, `service="http`, "quiescent = false", "quiescent=no", "scheduler_flags", "schedflags", `persistence = "5m"`, "persistent=300",
+)
+
+// withoutKeys rewrites messages of director/config. It removes advice that only ipvsd's own file can follow.
+func withoutKeys(list []config.Problem) []config.Problem {
+	for i, p := range list {
+		list[i].Text = ownWords.Replace(p.Text)
+		if fact, advice, _ := strings.Cut(list[i].Text, "; "); strings.Contains(advice, " = ") || strings.Contains(advice, "[virtual") {
+			list[i].Text = fact
+		}
+	}
+	return list
 }
 
 // Check returns the errors for which ldirectord would reject a file, as config.Errors. Without resolve, it accepts
@@ -217,11 +234,16 @@ func (pl *checkChoice) monitorID(r real) string {
 
 // complete adds to the check of a real server what no key can say.
 func (pl *checkChoice) complete(real netip.AddrPort, s *checker.Spec) {
+	secret := func(name string) (string, checker.Secret) {
+		i := pl.v.own(name)
+		file, _ := filepath.Abs(pl.name) // it is only shown
+		return file, checker.Secret(i.bytes(i.text))
+	}
 	if s.PasswordFile != "" {
-		s.PasswordFile, s.Password = pl.name, checker.Secret(pl.v.own("passwd").bytes())
+		s.PasswordFile, s.Password = secret("passwd")
 	}
 	if s.SecretFile != "" {
-		s.SecretFile, s.Secret = pl.name, checker.Secret(pl.v.own("secret").bytes())
+		s.SecretFile, s.Secret = secret("secret")
 	}
 	s.AnyName = s.Uses("verify") && !s.Insecure
 	if r, ok := pl.servers[real]; ok && s.Type == checker.External {

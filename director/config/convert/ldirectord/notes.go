@@ -39,7 +39,7 @@ func (p *parsed) note(line int, fatal bool, format string, args []any) string {
 	const divider = "\xff" // no text of a file has this byte
 	fact, rest, _ := strings.Cut(fmt.Sprintf(strings.ReplaceAll(format, "|", divider), args...), divider)
 	imported, loaded, _ := strings.Cut(rest, divider)
-	switch problem := (config.Problem{File: p.name, Line: line, Text: fact + loaded}); {
+	switch problem := (config.Problem{File: p.name, Line: line, Text: convert.Printable(fact + loaded)}); {
 	case strings.Contains(format, "ldirectord rejects"):
 		p.rejected = append(p.rejected, problem)
 	case fatal:

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // TestOracle compares what is accepted with the real ldirectord, for generated
@@ -48,6 +49,7 @@ func TestOracle(t *testing.T) {
 		wg.Go(func() {
 			for n := range work {
 				data := generated(rand.New(rand.NewPCG(seed, uint64(n))), []float64{0, 0.01, 0.05}[n%3])
+				data, _ = host.Text(data) // unlike ldirectord, ipvsd reads every kind of line end
 				name := filepath.Join(dir, strconv.Itoa(n)+".cf")
 				if err := os.WriteFile(name, data, 0o600); err != nil {
 					t.Error(err)

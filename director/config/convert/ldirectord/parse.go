@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 var (
@@ -46,17 +47,13 @@ func parse(f convert.File, opts convert.Options, loading bool) *parsed {
 	return r.parsed
 }
 
-// decode converts the file to UTF-8 text. Old files have comments in Latin-1.
+// decode converts the file to UTF-8 text with Unix line ends. Old files have comments in Latin-1.
 func (r *reader) decode(data []byte) string {
-	text := string(data)
-	if bare, ok := strings.CutPrefix(text, "\uFEFF"); ok {
-		r.remark(1, "ldirectord rejects the byte order mark at the start of the file|; it was left out|; save the file without one")
-		text = bare
+	data, err := host.Text(data)
+	if err != nil {
+		r.noteDropped(1, "ldirectord rejects this encoding: %v", err)
 	}
-	if utf8.ValidString(text) {
-		return text
-	}
-	lines := strings.Split(text, "\n")
+	lines := strings.Split(string(data), "\n")
 	for i, l := range lines {
 		if !utf8.ValidString(l) {
 			runes := make([]rune, len(l))
@@ -67,7 +64,7 @@ func (r *reader) decode(data []byte) string {
 			r.remark(i+1, "|this line isn't UTF-8; its characters were read as Latin-1 (ISO 8859-1)")
 		}
 	}
-	return strings.Join(lines, "\n")
+	return convert.PlainSpaces(strings.Join(lines, "\n"))
 }
 
 // line parses one line as ldirectord does: as part of the current section if it

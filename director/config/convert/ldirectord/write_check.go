@@ -138,6 +138,9 @@ func (w *virtualWriter) setRequest(t *emit.Table, i *item, text string) {
 	key := "request"
 	if w.kind == checker.SimpleTCP {
 		key, text = "send", strings.ReplaceAll(text, `\n`, "\n")
+		if raw := i.bytes(text); raw != text || strings.HasPrefix(text, "hex:") {
+			text = fmt.Sprintf("hex:%x", raw)
+		}
 	}
 	if text != "" {
 		put(t, key, text, i)
@@ -161,7 +164,15 @@ func (pl *checkChoice) request(i *item, text string, own bool) string {
 	default:
 		text = "/" + bare
 	}
-	encoded := strings.NewReplacer(" ", "%20", "\t", "%09").Replace(text)
+	var b strings.Builder
+	for _, c := range []byte(i.bytes(text)) {
+		if c <= ' ' || c > '~' {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	encoded := b.String()
 	if encoded != text {
 		pl.remark(i.line, "|the request %q is sent as %s", text, encoded)
 	}
@@ -177,7 +188,12 @@ func (w *virtualWriter) receive(t *emit.Table, i *item, perl string) {
 	if w.kind == checker.SimpleTCP {
 		key = "expect"
 	}
-	re2, problem := pattern(perl, slices.Contains([]checker.Type{checker.HTTP, checker.HTTPS, checker.HTTPProxy, checker.FTP}, w.kind))
+	text, exact := asUTF8(i.bytes(perl))
+	if !exact {
+		w.cannotRun(i.line, "receive: ldirectord compares bytes that are not UTF-8, and ipvsd's patterns can't tell those apart"+
+			"|; in the output \\x{FFFD} matches any such byte. Better write a part of the page that is ASCII|; write a part of the page that is ASCII")
+	}
+	re2, problem := pattern(text, slices.Contains([]checker.Type{checker.HTTP, checker.HTTPS, checker.HTTPProxy, checker.FTP}, w.kind))
 	if problem != "" {
 		w.cannotRun(i.line, "receive: %s|; the output accepts any answer until you write another pattern|; write another pattern", problem)
 		put(t, key, perl, i).Disable().Note("not a valid regular expression (RE2)")
@@ -214,7 +230,7 @@ func (w *virtualWriter) logins(c *emit.Table) {
 			continue
 		}
 		path := w.opts.SecretPath(w.v.label() + "-" + s.name)
-		w.secrets = append(w.secrets, convert.Secret{Path: path, Text: i.text})
+		w.secrets = append(w.secrets, convert.Secret{Path: path, Text: i.bytes(i.text)})
 		i.After = ""
 		put(c, s.key, path, i)
 		if !w.opts.SecretsWritten {

@@ -5,7 +5,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -195,56 +194,5 @@ func (c *cluster) writeTracks(list []track) {
 			set(out, n, key, count)
 		}
 		out.Comment(t.script.allComments()...)
-	}
-}
-
-// hooks writes [cluster.hooks], the programs that run when the role changes.
-func (c *cluster) hooks() {
-	roles := []struct{ key, word, state string }{
-		{"active", "notify_master", "MASTER"},
-		{"standby", "notify_backup", "BACKUP"},
-		{"fault", "notify_fault", "FAULT"},
-	}
-	chosen := make(map[string]*node)
-	for _, n := range slices.Concat(c.syncs, c.instances) {
-		for _, r := range roles {
-			h := n.last(r.word)
-			if argv := c.commandLine(h); len(argv) > 0 {
-				c.hook(h, r.key, argv, chosen)
-			}
-		}
-	}
-	for _, n := range slices.Concat(c.syncs, c.instances) {
-		h := n.last("notify")
-		if h == nil {
-			continue
-		}
-		kind := map[bool]string{false: "INSTANCE", true: "GROUP"}[n.key() == "vrrp_sync_group"]
-		priority := strconv.FormatInt(c.priorityOf(n), 10)
-		if len(chosen) > 0 {
-			c.Dropped(h.Position, oneHook)
-		}
-		for _, r := range roles {
-			argv := c.commandLine(h)
-			if len(argv) == 0 || chosen[r.key] != nil {
-				continue
-			}
-			if isShellLine(argv) {
-				argv = append(argv, "notify")
-			}
-			c.hook(h, r.key, append(argv, kind, n.arg(0), r.state, priority), chosen)
-		}
-	}
-}
-
-// hook writes one program. Each role has only one.
-func (c *cluster) hook(h *node, key string, argv []string, chosen map[string]*node) {
-	switch before := chosen[key]; {
-	case before == nil:
-		chosen[key] = h
-		set(c.t.Table("hooks"), h, key, argv)
-		c.Dropped(h.Position, convert.NeedsRoot)
-	case before.text != h.text:
-		c.Dropped(h.Position, oneHook)
 	}
 }
