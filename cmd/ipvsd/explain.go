@@ -46,32 +46,16 @@ Exit status: 0 explained, 1 the journal has nothing about it.`,
 			if cmd.Flags().Changed("since") && since <= 0 {
 				return fmt.Errorf("explain: --since %v: write a duration, such as 1h", since)
 			}
-			journals, err := e.loadJournals(cmd, file, socket)
-			var unexplained []error
-			shown := 0
+			list := findDirectors(cmd, socket)
+			if asJSON {
+				list = list.forJSON()
+			}
+			journals, err := loadJournals(cmd.Context(), list, file)
 			for _, s := range journals {
-				s.since, s.about, s.lookup = since, strings.Join(args, ""), func(host string) []string { return lookupHost(cmd.Context(), host) }
-				if err := s.explain(); err != nil {
-					unexplained = append(unexplained, err)
-					continue
-				}
-				if asJSON {
-					err = errors.Join(err, s.writeJSON(e.stdout))
-					if s.status != nil && s.status.Config.File == file {
-						break // the programs of `ipvsd director` expect one object
-					}
-					continue
-				}
-				if len(journals) > 1 {
-					fmt.Fprintf(e.stdout, "%s== %s\n", strings.Repeat("\n", min(shown, 1)), s.source())
-				}
-				shown++
-				err = errors.Join(err, s.write(e.stdout))
+				s.since, s.about = since, strings.Join(args, "")
+				s.lookup = func(host string) []string { return lookupHost(cmd.Context(), host) }
 			}
-			if len(unexplained) == len(journals) {
-				return errors.Join(append(unexplained, err)...)
-			}
-			return err
+			return errors.Join(err, e.explain(journals, asJSON))
 		},
 		ValidArgsFunction: completeFirst(&socket, func(st *status.Status) []string {
 			return append([]string{"failover", "reload"}, realNames(st)...)
@@ -84,6 +68,32 @@ Exit status: 0 explained, 1 the journal has nothing about it.`,
 	return c
 }
 
+// explain prints the answer of each journal that has one. It fails only if none has.
+func (e *env) explain(journals []*explainer, asJSON bool) error {
+	var unexplained []error
+	gap := ""
+	for _, s := range journals {
+		if err := s.explain(); err != nil {
+			unexplained = append(unexplained, err)
+			continue
+		}
+		write := s.write
+		if asJSON {
+			write = s.writeJSON
+		} else if len(journals) > 1 {
+			fmt.Fprintf(e.stdout, "%s== %s\n", gap, s.source())
+			gap = "\n"
+		}
+		if err := write(e.stdout); err != nil {
+			return err
+		}
+	}
+	if len(unexplained) < len(journals) {
+		return nil
+	}
+	return errors.Join(unexplained...)
+}
+
 func lookupHost(ctx context.Context, host string) []string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -92,14 +102,14 @@ func lookupHost(ctx context.Context, host string) []string {
 }
 
 // loadJournals gets the journals from the running directors, or from disk if none runs.
-func (e *env) loadJournals(cmd *cobra.Command, file, socket string) (journals []*explainer, err error) {
-	err = findDirectors(cmd, socket).each(func(socket string) error {
+func loadJournals(ctx context.Context, list directors, file string) (journals []*explainer, err error) {
+	err = list.each(func(socket string) error {
 		client := api.NewClient(socket)
-		entries, err := client.Journal(cmd.Context())
+		entries, err := client.Journal(ctx)
 		if err != nil {
 			return err
 		}
-		st, err := client.Status(cmd.Context())
+		st, err := client.Status(ctx)
 		if err == nil {
 			journals = append(journals, &explainer{now: time.Now(), entries: entries, status: &st})
 		}

@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -64,9 +64,18 @@ func (list directors) having(ctx context.Context, test func(*status.Status) bool
 // one returns the only director, or that of `ipvsd director`.
 func (list directors) one() (socket string, err error) {
 	if len(list) > 1 && list[0] != api.DefaultSocket {
-		return "", fmt.Errorf("several instances of ldirectord are running; choose one with\n  --socket %s", strings.Join(list, "\n  --socket "))
+		const flag = "\n  --socket "
+		return "", errors.New("several instances of ldirectord are running; choose one with" + flag + strings.Join(list, flag))
 	}
 	return list[0], nil
+}
+
+// forJSON returns only the director of `ipvsd director` if it is in the list, because its programs expect one object.
+func (list directors) forJSON() directors {
+	if list[0] == api.DefaultSocket {
+		return list[:1]
+	}
+	return list
 }
 
 // each runs a command for each director. A message is more important than an exit status alone.
@@ -110,34 +119,45 @@ func hasReal(st *status.Status, virtual, real string) bool {
 	})
 }
 
-// withInstances lets a command for one director, and its subcommands, find an instance of ldirectord. If the command
-// has arguments, the first is a virtual service.
+// withInstances lets a command for one director, and its subcommands, find an instance of ldirectord and its file. If
+// the command has arguments, the first may be a virtual service.
 func withInstances(c *cobra.Command) *cobra.Command {
 	c.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flag("socket") == nil || cmd.Flag("socket").Changed || cmd.Flags().Changed(helperFlag) {
+		flags, socketFlag := cmd.Flags(), cmd.Flag("socket")
+		if socketFlag == nil || flags.Changed(helperFlag) || len(instance.Sockets()) == 0 {
 			return nil
 		}
-		list, file := findDirectors(cmd, api.DefaultSocket), cmd.Flag("config")
-		switch {
-		case len(args) > 0 && list[len(list)-1] != api.DefaultSocket:
-			if some := list.having(cmd.Context(), func(st *status.Status) bool { return len(findVirtual(st, args[0])) > 0 }); len(some) > 0 {
-				list = some
-			}
-		case hasOwnFile() && (file == nil || !file.Changed):
+		list := findDirectors(cmd, socketFlag.Value.String())
+		var serving directors
+		if len(args) > 0 {
+			serving = list.having(cmd.Context(), func(st *status.Status) bool { return len(findVirtual(st, args[0])) > 0 })
+		}
+		if len(serving) > 0 {
+			list = serving
+		} else if hasOwnFile() && !flags.Changed("config") && !socketFlag.Changed {
 			return nil // the command is about that file, also while its director is stopped
 		}
 		socket, err := list.one()
-		if err != nil || socket == api.DefaultSocket {
+		if err != nil || !slices.Contains(instance.Sockets(), socket) {
 			return err
 		}
-		if file != nil && !file.Changed {
+		if file := cmd.Flag("config"); file != nil && !file.Changed {
 			st, err := api.NewClient(socket).Status(cmd.Context())
 			if err != nil {
 				return err
 			}
 			_ = file.Value.Set(st.Config.File) // it is a string
 		}
-		return cmd.Flag("socket").Value.Set(socket)
+		return socketFlag.Value.Set(socket)
 	}
 	return c
+}
+
+// instanceStateDir returns the state directory of the command ldirectord for a file, or "" if it has never run it.
+func instanceStateDir(file string) string {
+	path, _ := filepath.Abs(file) // without a working directory, the file can't be read
+	if dir := (instance.Instance{Abs: path}).StateDir(); slices.Contains(instance.StateDirs(), dir) {
+		return dir
+	}
+	return ""
 }

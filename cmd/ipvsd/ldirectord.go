@@ -81,7 +81,9 @@ type ldirectordArgs struct {
 // parseLdirectordArgs reads options only before the first other argument. Like ldirectord, it ignores arguments after
 // the action.
 func parseLdirectordArgs(args []string) (a ldirectordArgs, err error) {
-	options := map[string]*bool{"d": &a.debug, "debug": &a.debug, "h": &a.help, "?": &a.help, "help": &a.help, "v": &a.version, "version": &a.version}
+	options := map[string]*bool{
+		"d": &a.debug, "debug": &a.debug, "h": &a.help, "?": &a.help, "help": &a.help, "v": &a.version, "version": &a.version,
+	}
 	for len(args) > 0 && len(args[0]) > 1 && args[0][0] == '-' {
 		word := args[0]
 		if args = args[1:]; word == "--" {
@@ -140,6 +142,8 @@ func (c *ldirectordCall) run(ctx context.Context) int {
 	if starter := takeStarter(); starter != nil {
 		return c.runDetached(ctx, starter)
 	}
+	keepRunning := exitAfterSignal(ctx)
+	defer keepRunning()
 	daemon, stale := c.Find()
 	running := daemon.PID != 0
 	switch {
@@ -171,9 +175,10 @@ func (c *ldirectordCall) run(ctx context.Context) int {
 		}
 	}
 	if c.debug || settings.Supervised {
+		keepRunning()
 		return c.runDaemon(ctx, nil)
 	}
-	return c.detach(ctx)
+	return c.detach()
 }
 
 func (c *ldirectordCall) newLog() *ldlog.Log {
@@ -318,7 +323,7 @@ func (c *ldirectordCall) removeServices(ctx context.Context) error {
 	defer kernel.Close()
 	var steps []table.Step
 	for _, v := range cfg.Virtuals {
-		if !cfg.Ldirectord.Stays[v.Service.ServiceKey] {
+		if !cfg.StaysAtStop(v.Service.ServiceKey) {
 			steps = append(steps, table.Step{Op: table.DeleteService, Service: table.Service{ServiceKey: v.Service.ServiceKey}})
 		}
 	}

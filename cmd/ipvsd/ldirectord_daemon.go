@@ -63,7 +63,7 @@ func actionArgs(file, action string) []string {
 
 // detach starts the daemon as a new process and waits for its answer: a byte with the exit status, and the text for
 // standard error.
-func (c *ldirectordCall) detach(ctx context.Context) int {
+func (c *ldirectordCall) detach() int {
 	answers, answer, err := os.Pipe()
 	if err != nil {
 		return c.exit(err)
@@ -81,14 +81,13 @@ func (c *ldirectordCall) detach(ctx context.Context) int {
 		return c.exit(err)
 	}
 	_ = answers.SetReadDeadline(time.Now().Add(startLimit)) // pipes have deadlines
-	defer context.AfterFunc(ctx, func() { _ = answers.Close() })()
 	text, err := io.ReadAll(answers)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		fmt.Fprintf(c.stderr, "ldirectord %s: the daemon runs, but has not programmed the table within %v\n", c.action, startLimit)
 		return 0
 	case err != nil:
-		return c.exit(errors.New("interrupted; the daemon continues to start"))
+		return c.exit(err)
 	case len(text) == 0:
 		return c.exit(fmt.Errorf("the daemon has ended at once: %v", cmd.Wait()))
 	case text[0] != 0:
@@ -140,10 +139,10 @@ func (c *ldirectordCall) runDaemon(ctx context.Context, s *starter) int {
 		return c.exit(err)
 	}
 	defer lock.Close()
+	defer instance.RemovePIDFiles(os.Getpid())
 	greeting := foregroundGreeting()
 	if s != nil {
 		greeting = "as daemon"
-		defer instance.RemovePIDFiles(os.Getpid())
 		if err := errors.Join(c.WritePIDFiles(os.Getpid()), os.Chdir("/")); err != nil {
 			return c.exit(err)
 		}

@@ -116,7 +116,8 @@ func (cf *cfDirector) begin(ctx context.Context, cfg *config.Config, kernel tabl
 			if sig != syscall.SIGUSR2 {
 				cf.executed.change(nil, "stop")
 			}
-			cf.log.Printf("Linux Director Daemon terminated on signal: %s", strings.TrimPrefix(unix.SignalName(sig.(syscall.Signal)), "SIG"))
+			name := strings.TrimPrefix(unix.SignalName(sig.(syscall.Signal)), "SIG")
+			cf.log.Printf("Linux Director Daemon terminated on signal: %s", name)
 		default:
 		}
 		if err != nil {

@@ -94,8 +94,8 @@ func run(e *env, args []string) int {
 	return code
 }
 
-// orderlyStop are the commands that need time to stop after a signal.
-var orderlyStop = []string{"director", "demo", lab.Command}
+// orderlyStop are the commands that need time to stop after a signal, or must not be left half done.
+var orderlyStop = []string{"director", "demo", "setup", "teardown", lab.Command}
 
 // exitAfterSignal ends the process if a command doesn't return soon after ctx has ended, for example because it waits
 // for a pipe.

@@ -61,8 +61,8 @@ is not as wanted.`,
 				}
 				return e.watchStatus(cmd.Context(), api.NewClient(socket).Status, asJSON, arranged)
 			}
-			if asJSON && list[0] == api.DefaultSocket {
-				list = list[:1] // its programs expect one object
+			if asJSON {
+				list = list.forJSON()
 			}
 			return list.each(func(socket string) error {
 				if socket != list[0] && !asJSON {

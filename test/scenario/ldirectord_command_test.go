@@ -303,10 +303,12 @@ func TestLdirectordInstances(t *testing.T) {
 	const fourth = "-a -t 192.168.0.107:80 -r 192.168.0.101:80 -g -w 1"
 	f.awaitTable(5*time.Second, fourth)
 	f.want(2, "ipvsd status", "192.168.0.105:80", "192.168.0.106:80", "192.168.0.107:80")
-	if _, text, _ := f.call(os.Getenv(binaryVar), "status", "--json"); strings.Count(text, "\n}\n") != 1 || !strings.Contains(text, ".107:80") {
+	_, text, _ := f.call(os.Getenv(binaryVar), "status", "--json")
+	if strings.Count(text, "\n}\n") != 1 || !strings.Contains(text, ".107:80") {
 		t.Errorf("status --json:\n%s", text)
 	}
 	f.want(0, "ipvsd plan -c /etc/ha.d/other.cf", "Nothing to do")
+	f.want(0, "ipvsd plan --socket /run/ipvsd-ldirectord/other.cf.sock", "Nothing to do")
 
 	f.put(defaultCF, cfHead+cfWeb)
 	f.want(0, "ldirectord reload")
@@ -319,6 +321,7 @@ func TestLdirectordInstances(t *testing.T) {
 	if files := f.pidFiles(); len(files) > 0 {
 		t.Errorf("pid files after the stop: %v", files)
 	}
+	f.want(0, "ipvsd explain 192.168.0.102 --socket /run/none -c "+defaultCF, "connection refused")
 }
 
 // subjects starts a mail server on the director, and returns a function that returns the subjects so far.
@@ -390,10 +393,12 @@ func TestLdirectordReports(t *testing.T) {
 		t.Errorf("subjects:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	for _, foreground := range []struct{ head, option, line string }{{"supervised=yes\n", "--", `^` + date + `\] ` + added}, {"", "-d", `^` + added}} {
+	for _, foreground := range []struct{ head, option, redirect, line string }{
+		{"supervised=yes\n", "", ">", `^` + date + `\] ` + added},
+		{"", "-d", "2>", `^` + added},
+	} {
 		f.put(defaultCF, foreground.head+cfHead+cfWeb)
-		redirect := map[string]string{"--": ">", "-d": "2>"}[foreground.option]
-		p := f.director.Start("sh", "-c", fmt.Sprintf("exec %s %s start %s/var/log/stream", f.ours, foreground.option, redirect))
+		p := f.director.Start("sh", "-c", fmt.Sprintf("exec %s %s start %s/var/log/stream", f.ours, foreground.option, foreground.redirect))
 		f.awaitText("/var/log/stream", foreground.line)
 		if files := f.pidFiles(); len(files) > 0 {
 			t.Errorf("pid files of a daemon in the foreground: %v", files)

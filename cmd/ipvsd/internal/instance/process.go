@@ -84,6 +84,9 @@ func (p Process) reads(i Instance) bool {
 
 // Find returns the daemon of the instance. If there is none, stale reports whether it has left a pid file.
 func (i Instance) Find() (daemon Process, stale bool) {
+	if pid := i.lockHolder(); pid != 0 {
+		return readProcess(pid), false
+	}
 	pid, stale := readPID(i.PIDFile())
 	if p := readProcess(pid); p.isDaemon() {
 		// The daemon of the default file has two pid files, and another file may have one of these names.
@@ -91,9 +94,6 @@ func (i Instance) Find() (daemon Process, stale bool) {
 			return p, false
 		}
 		stale = false
-	}
-	if pid := i.lockHolder(); pid != 0 {
-		return readProcess(pid), false
 	}
 	// The original has no lock. Its pid file may have another name, and it deletes it after an error in the file.
 	for _, p := range namedLikeTheProgram() {

@@ -27,9 +27,9 @@ func TestIsDaemon(t *testing.T) {
 }
 
 func TestSocketsDiffer(t *testing.T) {
-	long := strings.Repeat("x", 200)
+	long := "/etc/ha.d/" + strings.Repeat("x", 200)
 	seen := map[string]bool{}
-	for _, path := range []string{"/etc/ha.d/web.cf", "/etc/ha.d/conf/web.cf", "/etc/web.cf", "/etc/ha.d/" + long + "1", "/etc/ha.d/" + long + "2"} {
+	for _, path := range []string{"/etc/ha.d/web.cf", "/etc/ha.d/conf/web.cf", "/etc/web.cf", long + "1", long + "2"} {
 		socket := Instance{Abs: path}.Socket()
 		if seen[socket] || len(socket) > 107 {
 			t.Errorf("%s has the socket %s", path, socket)
