@@ -124,21 +124,17 @@ func (f configFile) load(validate loader) (*config.Config, []config.Warning, err
 // here validates a file for this machine.
 func (f configFile) here() loader {
 	if f.isLdirectord() {
-		return ldirectord.Loader{}.LoadText
+		return ldirectord.Loader{StateDir: instanceStateDir(f.path)}.LoadText
 	}
 	return f.rights(config.Rights{}).LoadText
 }
 
 func (f configFile) isLdirectord() bool { return ldirectord.IsFile(f.path, f.text) }
 
-// directorLoader returns the function with which a director reads its file at the start, and the one
-// for reloads, which is nil for ipvsd's own format.
-func directorLoader(path string) (first, again func(string) (*config.Config, []config.Warning, error)) {
+// isLdirectordFile reports whether a director must read its file as ldirectord's.
+func isLdirectordFile(path string) bool {
 	f, _ := host.ReadFile(path, host.ReadOptions{Limit: 1 << 20, Head: true}) // the loader reports errors
-	if ldirectord.IsFile(path, f.Data) {
-		return ldirectord.Loader{}.Load, ldirectord.Loader{}.Load
-	}
-	return config.Load, nil
+	return ldirectord.IsFile(path, f.Data)
 }
 
 // load is like f.load, and reports as report does.

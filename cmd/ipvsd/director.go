@@ -56,7 +56,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	}
 	reload.ExpireTrial(o.file, time.Now(), log)
 	p, load := &directorProcess{log: log, file: o.file, socket: o.socket}, config.Load
-	if _, again := directorLoader(o.file); again != nil {
+	if isLdirectordFile(o.file) {
 		p.cf = e.newCFDirector(o.file, log)
 		load = p.cf.load
 	}
