@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 
@@ -39,15 +40,18 @@ func (l *netlinkSocket) resolve(ctx context.Context) (uint16, error) {
 	return num16(id), nil
 }
 
-// ensureModule opens the socket, and loads the module if it is missing. Most kernels
-// load it themselves when they are asked for the family.
+// ensureModule loads the module if it is missing, and opens the socket. The order matters: most
+// kernels load the module themselves when they are asked for the family, with a small hash table.
 func (l *netlinkSocket) ensureModule(ctx context.Context) error {
+	var failed error
+	if _, err := os.Stat("/proc/thread-self/net/ip_vs"); err != nil {
+		failed = host.LoadModule(ctx, "ip_vs")
+	}
 	err := l.ensure(ctx)
 	if !errors.Is(err, table.ErrNoIPVS) {
 		return err
 	}
-	failed := host.LoadModule(ctx, "ip_vs")
-	return withRemedy(l.ensure(ctx), failed)
+	return withRemedy(err, failed)
 }
 
 // checkPermission checks the permission of this process with a harmless request that the
