@@ -11,7 +11,7 @@
 //     the key file
 //   - arp.go: machines that wrongly answer for a virtual address; clock.go: clocks that differ or aren't synchronized
 //   - kernel_and_sysctls.go: versions, modules and settings of the kernel, a full table of conntrack, and errors in the
-//     configuration file
+//     configuration file; connection_table.go: the size and memory of the connection table, also as metrics
 //   - interfaces_and_tunnels.go: interfaces, rp_filter, ICMP redirects, tunnel MTU, and the setup of a real server
 //   - routes.go: missing routes, and answers that bypass the director; ftp.go: passive FTP through nat;
 //     local_clients.go: programs on the director that connect to a VIP; clients.go: clients that fail
@@ -103,6 +103,9 @@ func Checks() []Check {
 		{"clock", Warning, "the clock of a director of a cluster is not synchronized: drain deadlines and the order of overrides depend on it", false, clock},
 		{skewCheck, Warning, "the clocks of two directors are more than a second apart: a drain ends early or late on one of them", false, clockSkew},
 		{"conntrack-full", Warning, "the connection tracking table is more than 90 % full: soon the kernel drops new connections", false, conntrackFull},
+		{"memory", Warning, "the connection table takes much of the memory, as in a flood: new connections may be refused", false, crowdedTable},
+		{"hash-chains", Warning, "the connection table has 8 or more entries for each hash bucket: each packet costs more", false, longChains},
+		{"hash-size", Note, "the module ip_vs was loaded with a small hash table: many connections will slow it down", false, smallHashTable},
 		{"counters", Warning, "the kernel doesn't update the counters of IPVS: status and metrics show no traffic", true, frozenCounters},
 		{"node", Error, "a part of this real server's setup is missing", true, nodeMissing},
 		{"node-note", Note, "a note about this real server's setup", false, nodeNotes},

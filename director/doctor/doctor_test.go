@@ -15,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -26,6 +27,10 @@ import (
 // doesn't. A finding is "check object: cure", and its reason has the words.
 func TestDiagnose(t *testing.T) {
 	const bypass = `nat-bypass web: add snat = true to the virtual service, or use forward = "dr"`
+	resize := func(bits int) string {
+		return fmt.Sprintf("echo 'options ip_vs conn_tab_bits=%d' >/etc/modprobe.d/ip_vs.conf\n", bits) +
+			`# then reboot this director while it is a standby, or see "The size of the hash table" in connections.md`
+	}
 	var triggered []string
 	for _, tt := range []struct {
 		name   string
@@ -67,6 +72,22 @@ func TestDiagnose(t *testing.T) {
 				"counters net.ipv4.vs.run_estimation: sysctl -w net.ipv4.vs.run_estimation=1",
 			},
 			"is empty",
+		},
+		{"a million connections", func(f *Facts) { f.table.Size = conns.Size{Buckets: 1 << 20, Entries: 1e6} }, nil, ""},
+		{
+			"few buckets", func(f *Facts) { f.table.Size = conns.Size{Buckets: 4096, Entries: 2048} },
+			[]string{"hash-size conn_tab_bits: " + resize(20)},
+			"has 0.5 entries",
+		},
+		{
+			"long chains", func(f *Facts) { f.table.Size = conns.Size{Buckets: 4096, Entries: 3e6} },
+			[]string{"hash-chains conn_tab_bits: " + resize(22)},
+			"has 732.4 entries",
+		},
+		{
+			"crowded", func(f *Facts) { f.Host.Crowded, f.table.share = true, 0.3 },
+			[]string{"memory connection table: if it is a flood, filter it before the directors; otherwise add memory, or shorten the timeouts in [ipvs]"},
+			"take 30 %",
 		},
 		{"estimator on one processor", func(f *Facts) { f.set("net/ipv4/vs/run_estimation", "1", "net/ipv4/vs/est_cpulist", "0") }, nil, ""},
 

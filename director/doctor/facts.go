@@ -62,6 +62,7 @@ type Facts struct {
 	missing    routeFacts
 	localPaths []localPath
 	ftp        ftpFacts
+	table      tableFacts
 	ipvsRoutes map[netip.Addr]ipvsRoute // to the real servers that have one; only read if there are VRFs
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -31,6 +32,7 @@ type PeriodicCheck struct {
 	gather func(ctx context.Context, wire bool) Facts
 	gauge  *prometheus.GaugeVec
 	status atomic.Pointer[status.Doctor]
+	wake   worker.Signal
 
 	// Only Run uses the fields below.
 	last            map[findingKey]bool // without notes
@@ -43,7 +45,7 @@ var networkChecks = []string{arpCheck, skewCheck}
 
 // outageChecks are the checks whose findings are problems in the status: clients fail, or will
 // after a failover, and the status has no other line that says so.
-var outageChecks = []string{"forwarding", "snat", "firewall", "backup-only", "subnet-route", "client-route", "ftp"}
+var outageChecks = []string{"forwarding", "snat", "firewall", "backup-only", "subnet-route", "client-route", "ftp", "memory"}
 
 // findingKey identifies a finding across rounds.
 type findingKey struct{ check, object string }
@@ -55,12 +57,16 @@ func NewPeriodicCheck(log *slog.Logger, metrics prometheus.Registerer, gather fu
 		Name: "ipvsd_doctor_findings",
 		Help: "Problems that ipvsd doctor finds on this host, by check; the severity note is informational. Updated every ten minutes.",
 	}, []string{"check", "severity"})}
+	r.wake = worker.NewSignal()
 	metrics.MustRegister(r.gauge)
 	return r
 }
 
 // Status returns the result of the last round, or nil before the first.
 func (r *PeriodicCheck) Status() *status.Doctor { return r.status.Load() }
+
+// Wake makes Run check the host again at once. It never blocks.
+func (r *PeriodicCheck) Wake() { r.wake.Set() }
 
 // Run checks the host until ctx ends, then returns nil. It starts soon after programmed
 // is closed, because the director has set its sysctls by then.
@@ -78,6 +84,9 @@ func (r *PeriodicCheck) Run(ctx context.Context, programmed <-chan struct{}) err
 		}
 		select {
 		case <-again:
+			r.round(ctx, false)
+			continue
+		case <-r.wake:
 			r.round(ctx, false)
 			continue
 		case <-next:

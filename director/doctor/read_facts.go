@@ -65,6 +65,7 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f.discovered()
 	s.kernel(&f)
 	s.sysctls(&f)
+	s.connectionTable(ctx, &f)
 	f.readFirewall()
 	var err error
 	if f.Net, err = vip.Read(); err != nil {

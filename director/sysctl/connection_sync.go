@@ -48,6 +48,7 @@ func ForSync(services []table.Service) []Setting {
 
 const (
 	sloppyTCP    host.Sysctl = "net/ipv4/vs/sloppy_tcp"
+	sloppySCTP   host.Sysctl = "net/ipv4/vs/sloppy_sctp"
 	sloppyReason             = "sync: after a failover, connections not yet synchronized keep their real server, " +
 		"which the scheduler finds by the client's address"
 )

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
@@ -73,6 +74,9 @@ func (k *Keeper) Keep(cfg *config.Config, firewall bool) {
 			key := host.Sysctl("net/ipv4/conf/" + name + "/rp_filter")
 			k.watched[key] = k.get(key)
 		}
+	}
+	if kernel.Crowded { // its end makes other settings necessary
+		k.watched[conns.DropRate] = "1"
 	}
 	k.cfg, k.firewall, k.review = cfg, firewall, now
 	if complete {

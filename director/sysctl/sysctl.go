@@ -1,6 +1,6 @@
 // Package sysctl lists the kernel settings that a director's configuration needs, such as forwarding, with the
 // reason for each, and sets them. connection_sync.go has those for synchronized connections, check_via_vip.go those
-// for checks with path = "vip".
+// for checks with path = "vip". memory_guard.go changes some while the connection table takes much of the memory.
 package sysctl
 
 import (
@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -47,6 +48,7 @@ type KernelFeatures struct {
 	Answers                  []ReplyInterface
 
 	FirewallNeedsConntrack bool // the firewall drops answers of real servers unless IPVS keeps its connections tracked
+	Crowded                bool // a MemoryGuard keeps sloppy_tcp and sloppy_sctp off
 }
 
 // Required returns the settings that the configured features need, in the order
@@ -120,7 +122,7 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 			}
 		}
 	}
-	return out
+	return slices.DeleteFunc(out, func(s Setting) bool { return kernel.Crowded && (s.Key == sloppyTCP || s.Key == sloppySCTP) })
 }
 
 // Apply sets the sysctls that Required returns, or only logs them if [sysctl]
@@ -156,6 +158,7 @@ func ReadHost(root string) KernelFeatures {
 		return v == value
 	}
 	h.Conntrack = is("net/ipv4/vs/conntrack", "1")
+	h.Crowded = conns.ReadPressure(root) != conns.Normal
 	links, _ := os.ReadDir(root + "/net/ipv6/conf")
 	for _, link := range links {
 		name, dir := link.Name(), "net/ipv6/conf/"+link.Name()

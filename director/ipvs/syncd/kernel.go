@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -74,6 +75,7 @@ func (Linux) Read(want Want) (have Have, err error) {
 		return Have{}, err
 	}
 	have.BackupOnly = v != "" && v != "0"
+	have.pressure = conns.ReadPressure(host.ProcSys)
 	return have, nil
 }
 

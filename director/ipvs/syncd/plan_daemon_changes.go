@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 )
 
 // Have is the part of the kernel's state that is relevant for a Want.
@@ -11,6 +13,8 @@ type Have struct {
 	Running    []Running // at most one of each role
 	Link       Link      // the wanted interface; zero: it doesn't exist
 	BackupOnly bool      // net.ipv4.vs.backup_only
+
+	pressure conns.Pressure
 }
 
 // Running is a daemon with information from its socket.
@@ -89,6 +93,12 @@ func Plan(have Have, want Want) []Step {
 			}
 			continue
 		}
+		if role == Backup && have.pressure == conns.Full {
+			if running {
+				steps = append(steps, Step{Stop, r.Daemon, "the connection table is full"})
+			}
+			continue
+		}
 		if !have.Link.Usable {
 			continue
 		}
@@ -133,6 +143,9 @@ func Problems(have Have, want Want) []string {
 	}
 	if have.BackupOnly && !want.ManageSysctl {
 		add("net.ipv4.vs.backup_only is 1: with a backup daemon this director would refuse its own traffic, so none runs and no connections are received; set it to 0")
+	}
+	if have.pressure == conns.Full {
+		add("the connection table takes most of the memory, so no more connections are received")
 	}
 	return ps
 }

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 )
 
 // loop is the state of the goroutine that owns the daemons.
@@ -67,6 +69,9 @@ func (k *Keeper) reconcile() ([]Running, []string, error) {
 	have, err := k.read()
 	if err != nil {
 		return nil, nil, err
+	}
+	if have.pressure != conns.Normal {
+		l.by(l.looked.Add(backoffMin)) // it may be full soon
 	}
 	if steps := Plan(have, l.want); len(steps) > 0 {
 		if err = k.apply(steps); err == nil {

@@ -32,6 +32,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -253,7 +254,9 @@ const sloppyKey host.Sysctl = "net/ipv4/vs/sloppy_tcp"
 
 func setSloppyTCP(on bool) (changed bool, err error) {
 	want := "0"
-	if on {
+	if on && conns.ReadPressure(host.ProcSys) != conns.Normal {
+		return false, nil // a flood of ACKs would fill the memory
+	} else if on {
 		want = "1"
 	}
 	if old, err := sloppyKey.Get("/proc/sys"); err != nil || old == want {

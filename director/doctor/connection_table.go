@@ -1,0 +1,122 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"math/bits"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
+	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const (
+	longChain    = 8    // entries in a bucket
+	usualBuckets = 4096 // the default of most kernels
+	packageBits  = 20   // conn_tab_bits in deploy/modprobe.conf
+)
+
+// tableFacts describe the kernel's table of connections.
+type tableFacts struct {
+	conns.Size
+	share float64 // of the memory that would be available without it
+}
+
+func readTableFacts(ctx context.Context, proc string, kernel table.Kernel) (t tableFacts, err error) {
+	if t.Size, err = conns.ReadSize(ctx, kernel); err != nil {
+		return t, err
+	}
+	memory, err := conns.ReadMemory(proc)
+	t.share = memory.Share(t.Entries * conns.EntryBytes)
+	return t, err
+}
+
+func (s Sources) connectionTable(ctx context.Context, f *Facts) {
+	if !f.IPVS || f.Config == nil || f.onlyAddresses() {
+		return
+	}
+	var kernel ipvs.Table
+	defer kernel.Close()
+	t, err := readTableFacts(ctx, s.Proc, &kernel)
+	if err != nil {
+		f.unknown("connection table", err, "hash-chains", "hash-size")
+		return
+	}
+	f.table = t
+}
+
+func longChains(f *Facts) []Finding {
+	if f.table.Chain() < longChain {
+		return nil
+	}
+	return []Finding{f.table.resize()}
+}
+
+func smallHashTable(f *Facts) []Finding {
+	if t := f.table; t.Buckets == 0 || t.Buckets > usualBuckets || t.Chain() >= longChain {
+		return nil
+	}
+	return []Finding{f.table.resize()}
+}
+
+func (t tableFacts) resize() Finding {
+	return Finding{
+		Object: "conn_tab_bits",
+		Reason: fmt.Sprintf("the kernel has %d hash buckets for %s, so the chain that it searches for each packet has %.1f entries",
+			t.Buckets, table.Count(int(t.Entries), "connection"), t.Chain()),
+		Fix: fmt.Sprintf("echo 'options ip_vs conn_tab_bits=%d' >/etc/modprobe.d/ip_vs.conf\n", max(packageBits, bits.Len64(t.Entries))) +
+			"# then reboot this director while it is a standby, or see \"The size of the hash table\" in connections.md",
+	}
+}
+
+func crowdedTable(f *Facts) []Finding {
+	if !f.Host.Crowded {
+		return nil
+	}
+	return []Finding{{
+		Object: "connection table",
+		Reason: fmt.Sprintf("its %d entries take %.0f %% of the available memory, so only a SYN makes a connection; "+
+			"from 75 %% on, new connections are refused", f.table.Entries, 100*f.table.share),
+		Fix: "if it is a flood, filter it before the directors; otherwise add memory, or shorten the timeouts in [ipvs]",
+	}}
+}
+
+// TableMetrics returns the metrics of the kernel's connection table. They are read at each scrape.
+func TableMetrics(kernel table.Kernel) prometheus.Collector { return tableMetrics{kernel} }
+
+type tableMetrics struct{ kernel table.Kernel }
+
+func tableMetric(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc("ipvsd_connection_table_"+name, help, nil, nil)
+}
+
+var tableGauges = map[*prometheus.Desc]func(tableFacts) float64{
+	tableMetric("entries", "Connections and persistence templates in the kernel's table, including synchronized ones."): func(t tableFacts) float64 {
+		return float64(t.Entries)
+	},
+	tableMetric("buckets", "Hash buckets of the kernel's connection table; 0 without the module ip_vs."): func(t tableFacts) float64 {
+		return float64(t.Buckets)
+	},
+	tableMetric("chain_length", "Average number of entries in a hash bucket. Each packet searches one bucket."): tableFacts.Chain,
+	tableMetric("memory_ratio", "The connection table's share of the memory that would be available without it."): func(t tableFacts) float64 {
+		return t.share
+	},
+}
+
+func (tableMetrics) Describe(out chan<- *prometheus.Desc) {
+	for desc := range tableGauges {
+		out <- desc
+	}
+}
+
+func (m tableMetrics) Collect(out chan<- prometheus.Metric) {
+	t, err := readTableFacts(context.Background(), ThisMachine.Proc, m.kernel)
+	if err != nil {
+		return // ipvsd_scrape_errors_total counts a table that can't be read
+	}
+	for desc, value := range tableGauges {
+		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value(t))
+	}
+}

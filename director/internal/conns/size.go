@@ -1,0 +1,103 @@
+package conns
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// Size is the size of the table. Its zero value means that the module ip_vs isn't loaded.
+type Size struct {
+	Buckets uint64 // of the hash table, which all network namespaces share
+	Entries uint64 // the connections and persistence templates of this network namespace's real servers
+}
+
+// Chain returns the average number of entries in a bucket. The kernel compares a packet with about half of them.
+func (s Size) Chain() float64 { return float64(s.Entries) / float64(max(s.Buckets, 1)) }
+
+// ReadSize adds up the kernel's counters. It doesn't read the list.
+func ReadSize(ctx context.Context, kernel table.Kernel) (s Size, err error) {
+	f, err := os.Open(procNet + "ip_vs")
+	if os.IsNotExist(err) {
+		return Size{}, nil
+	} else if err != nil {
+		return Size{}, err
+	}
+	defer f.Close()
+	var version string
+	if _, err := fmt.Fscanf(bufio.NewReader(f), "IP Virtual Server version %s (size=%d)", &version, &s.Buckets); err != nil {
+		return Size{}, fmt.Errorf("read the size of the connection table from %s: %v", f.Name(), err)
+	}
+	have, err := kernel.Read(ctx)
+	for _, c := range have.Reals {
+		s.Entries += uint64(c.Active) + uint64(c.Inactive) + uint64(c.Persistent)
+	}
+	return s, err
+}
+
+// EntryBytes is the memory of one entry on a 64-bit machine.
+const EntryBytes = 320
+
+// Memory is the machine's memory in bytes, from /proc/meminfo.
+type Memory struct {
+	Available uint64 // free, or in caches that the kernel can drop
+	Kernel    uint64 // the kernel's objects that it can't drop; the entries are among them
+}
+
+// ReadMemory reads it below proc, which is /proc.
+func ReadMemory(proc string) (m Memory, err error) {
+	text, err := os.ReadFile(proc + "/meminfo")
+	if err != nil {
+		return m, err
+	}
+	for key, to := range map[string]*uint64{"MemAvailable:": &m.Available, "SUnreclaim:": &m.Kernel} {
+		_, rest, _ := strings.Cut(string(text), key)
+		number, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+		kB, err := strconv.ParseUint(number, 10, 54)
+		if err != nil {
+			return m, fmt.Errorf("%s/meminfo lacks %s", proc, key)
+		}
+		*to = kB << 10
+	}
+	return m, nil
+}
+
+// Share returns which part a table of so many bytes takes of the memory that would be available without it.
+func (m Memory) Share(bytes uint64) float64 {
+	return float64(bytes) / float64(max(bytes+m.Available, 1))
+}
+
+// Pressure is what the director does to keep the table from taking all memory.
+type Pressure int
+
+// The levels of pressure.
+const (
+	Normal  Pressure = iota
+	Crowded          // only a SYN makes a TCP connection: sloppy_tcp and sloppy_sctp are off
+	Full             // the kernel drops the first packet of each new connection, and no connections are received
+)
+
+// The level is kept in these sysctls, so that other processes know it, and the next director after a crash.
+// DropPacket = 3 makes the kernel drop one of DropRate packets that would begin a connection. So a rate of 1 is of
+// no use to an operator, and by itself it has no effect.
+const (
+	DropRate   host.Sysctl = "net/ipv4/vs/am_droprate"
+	DropPacket host.Sysctl = "net/ipv4/vs/drop_packet"
+)
+
+// ReadPressure returns the current level; root is /proc/sys.
+func ReadPressure(root string) Pressure {
+	if rate, _ := DropRate.Get(root); rate != "1" {
+		return Normal
+	}
+	if mode, _ := DropPacket.Get(root); mode != "3" {
+		return Crowded
+	}
+	return Full
+}
