@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/rollout"
 	"github.com/ipvsd/ipvsd/director/snat"
+	"github.com/ipvsd/ipvsd/director/sysctl"
 )
 
 // directorProcess connects the parts of a running director, starts them and stops them in order.
@@ -45,6 +47,7 @@ type directorProcess struct {
 	checks   *checker.Checker
 	lists    *discovery.Watcher
 	doctor   *doctor.PeriodicCheck
+	guard    *sysctl.MemoryGuard
 	director *director.Director
 	server   *api.Server
 	reloader *reload.Reloader
@@ -99,7 +102,10 @@ func (p *directorProcess) createDirector() (err error) {
 	} else if err := member.RemoveResetFilters(); err != nil {
 		p.log.Warn("filters of an earlier standby may be left", "err", err)
 	}
-	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuse})
+	p.metrics.Registerer().MustRegister(doctor.TableMetrics(&p.kernel))
+	p.guard = &sysctl.MemoryGuard{Kernel: &p.kernel, Config: func() *config.Config { return p.director.Config() }, Changed: p.doctor.Wake, Log: p.log}
+	excuses := func(began time.Time) string { return cmp.Or(excuse(began), p.guard.Excuse(began)) }
+	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuses})
 	parts.Checks = p.checks
 	p.director = director.New(cfg, parts)
 	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
@@ -186,6 +192,7 @@ func (p *directorProcess) runLoops(ctx context.Context, cancel context.CancelCau
 	run("checker", p.checks.Run)
 	run("discovery", p.lists.Run)
 	run("director", d.Run)
+	run("memory guard", p.guard.Run)
 	run("api", p.server.Run)
 	// No address is added before the table is programmed, so that no client arrives too early.
 	if m == nil {

@@ -256,11 +256,15 @@ func (r *renderer) examination(x report, fix bool) {
 			tally += ", " + table.Count(n, string(s))
 		}
 	}
-	if len(x.Findings) == 1 && x.Findings[0].Check == "local-clients" { // nearly every healthy director has this note
+	// Many healthy directors have these two notes.
+	switch rest := slices.DeleteFunc(slices.Clone(x.Findings), func(f doctor.Finding) bool { return f.Check == "hash-size" }); {
+	case len(rest) == 0:
+		tally = "nothing found" + tally
+	case len(rest) == 1 && rest[0].Check == "local-clients":
 		tally = "nothing found for clients on other machines" + tally
 	}
 	r.newline()
-	r.write(terminal.Bold, cmp.Or(strings.TrimPrefix(tally, ", "), "nothing found"))
+	r.write(terminal.Bold, strings.TrimPrefix(tally, ", "))
 	if fixable > 0 && !fix {
 		fmt.Fprintf(&r.out, "; `ipvsd doctor --fix` fixes %d of them", fixable)
 	}

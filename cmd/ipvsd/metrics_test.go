@@ -15,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/doctor"
+	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -65,6 +66,7 @@ func mustScrape(t *testing.T, format expfmt.Format) string {
 	t.Helper()
 	m := api.NewMetrics("1.2.3")
 	m.ObserveCheck("web", 0.01)
+	m.Registerer().MustRegister(doctor.TableMetrics(ipvstest.New()))
 	ready := make(chan struct{})
 	close(ready)
 	ctx, cancel := context.WithCancel(t.Context())
