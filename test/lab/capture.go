@@ -317,7 +317,10 @@ func ndFrame(mac net.HardwareAddr, src, group [16]byte, icmp []byte) []byte {
 func checksum(src, dst [16]byte, icmp []byte) uint16 {
 	b := append(src[:], dst[:]...)
 	b = append(b, 0, 0, 0, byte(len(icmp)), 0, 0, 0, unix.IPPROTO_ICMPV6)
-	b = append(b, icmp...)
+	return internetChecksum(append(b, icmp...))
+}
+
+func internetChecksum(b []byte) uint16 {
 	var sum uint32
 	for i := 0; i+1 < len(b); i += 2 {
 		sum += uint32(binary.BigEndian.Uint16(b[i:]))
