@@ -12,7 +12,6 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/rollout"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -67,7 +66,7 @@ Exit status: 0 loaded, 1 refused; all errors are printed.`,
 			}
 			result, err := client.ApplyAll(cmd.Context(), q)
 			if err != nil {
-				if st, _ := client.Status(cmd.Context()); ldirectord.IsFile(st.Config.File, nil) {
+				if st, _ := client.Status(cmd.Context()); isLdirectordFile(st.Config.File) {
 					return fmt.Errorf("apply --all: %s is ldirectord's file, which ipvsd never writes; edit it on each director, "+
 						"or let its callback copy it", st.Config.File)
 				}

@@ -119,7 +119,8 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 	result := convertAll(files, opts)
 	switch moves := result.Doc.Table("cluster").Get("join") != nil; {
 	case !moves && len(result.Doc.Arrays("virtual")) == 0:
-		result.Notes = append(result.Notes, convert.Note{File: names[0], Dropped: true, Text: "nothing was imported: no virtual service and no address was found"})
+		const text = "nothing was imported: no virtual service and no address was found"
+		result.Notes = append(result.Notes, convert.Note{File: names[0], Dropped: true, Text: text})
 	case !moves && len(opts.Directors) == 0:
 		result.Notes = append(result.Notes, convert.Note{Text: "ipvsd adds the virtual addresses to this machine; " +
 			"if another program does that, such as Pacemaker, heartbeat or keepalived, write manage_addresses = false in [director]"})

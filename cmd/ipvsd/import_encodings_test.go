@@ -14,9 +14,10 @@ import (
 // samples has a file of each format, with a place for further text in a comment and in a line that is wrong.
 var samples = map[string]string{
 	"ldirectord": "# web%s\nquiescent=yes\nvirtual=192.0.2.1:80\n    real=10.0.0.1:80 gate 2\n    receive=\"Grüße\"\n    scheduler=rr%[1]s\n",
-	"keepalived": "# web%s\nvirtual_server 192.0.2.1 80 {\n  protocol TCP\n  real_server 10.0.0.1 80 {\n    weight 2\n  }\n  lb_algo rr%[1]s\n}\n",
-	"heartbeat":  "# web%s\nlb1 IPaddr2::192.0.2.1/24/eth0 script%[1]s\n",
-	"ipvsadm":    "# web%s\n-A -t 192.0.2.1:80 -s rr\n-a -t 192.0.2.1:80 -r 10.0.0.1:80 -g -w 2%[1]s\n",
+	"keepalived": "# web%s\nvirtual_server 192.0.2.1 80 {\n  protocol TCP\n" +
+		"  real_server 10.0.0.1 80 {\n    weight 2\n  }\n  lb_algo rr%[1]s\n}\n",
+	"heartbeat": "# web%s\nlb1 IPaddr2::192.0.2.1/24/eth0 script%[1]s\n",
+	"ipvsadm":   "# web%s\n-A -t 192.0.2.1:80 -s rr\n-a -t 192.0.2.1:80 -r 10.0.0.1:80 -g -w 2%[1]s\n",
 }
 
 // TestImportEncodings: however a file was saved, the import is that of the clean file.
@@ -32,7 +33,8 @@ func TestImportEncodings(t *testing.T) {
 				}
 				return c
 			}, clean)
-			text = []string{"", "\ufeff"}[r.IntN(2)] + strings.ReplaceAll(text+strings.Repeat("\n", r.IntN(3)), "\n", []string{"\n", "\r\n", "\r"}[r.IntN(3)])
+			text = []string{"", "\ufeff"}[r.IntN(2)] + text + strings.Repeat("\n", r.IntN(3))
+			text = strings.ReplaceAll(text, "\n", []string{"\n", "\r\n", "\r"}[r.IntN(3)])
 			if r.IntN(3) == 0 {
 				order := []binary.ByteOrder{binary.LittleEndian, binary.BigEndian}[r.IntN(2)]
 				data, _ := binary.Append(nil, order, utf16.Encode([]rune("\ufeff"+text)))

@@ -2,6 +2,7 @@ package reload
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -136,5 +137,20 @@ func TestEmptied(t *testing.T) {
 	}
 	if err := r.reload(t.Context(), "rollback", true); err != nil || director.ok != 1 {
 		t.Errorf("rollback: %v, %d reloads", err, director.ok)
+	}
+}
+
+// TestLinkSwap: a link that leads to another file is a change, even if size and time are the same.
+func TestLinkSwap(t *testing.T) {
+	dir, then := t.TempDir(), time.Unix(1e9, 0)
+	link := filepath.Join(dir, "link")
+	w := fileWatch{files: func() []string { return []string{link} }}
+	for _, name := range []string{"a", "b"} {
+		file := filepath.Join(dir, name)
+		err := errors.Join(os.WriteFile(file, []byte(name), 0o644), os.Chtimes(file, then, then), os.RemoveAll(link), os.Symlink(file, link))
+		if w.settled(); err != nil || !w.settled() {
+			t.Fatalf("%s is no change: %v", name, err)
+		}
+		w.reset()
 	}
 }

@@ -40,8 +40,9 @@ func (f *farm) awaitLines(name string, lines ...string) {
 func TestLdirectordFile(t *testing.T) {
 	f, webs := drFarm(t, 2)
 	f.director.Private("/var/lib/ipvsd")
-	tell := f.save("tell", "#!/bin/sh\necho \"$*\" >>"+f.dir+"/told\n")
-	check := f.save("check", "#!/bin/sh\necho \"$*\" >"+f.dir+"/checked\n")
+	// Perl also runs scripts without #!.
+	tell := f.save("tell", "echo \"$*\" >>"+f.dir+"/told\n")
+	check := f.save("check", "echo \"$*\" >"+f.dir+"/checked\n")
 	edit := func(autoreload, more string) string {
 		return f.save("web.cf", fmt.Sprintf(`checkinterval=1
 autoreload=%s
@@ -65,7 +66,8 @@ virtual=192.168.0.105:80
 	}
 	file := edit("yes", "\treceive=\"(?!down)\"\n")
 	for _, command := range [][]string{{"director"}, {"config", "check"}, {"plan"}, {"probe", "192.168.0.105:80"}, {"doctor"}} {
-		if out, code := f.try(append(command, "-c", file)...); code == 0 || !strings.Contains(out, file+":19") || strings.Contains(f.table(), vip4) {
+		out, code := f.try(append(command, "-c", file)...)
+		if code == 0 || !strings.Contains(out, file+":19") || strings.Contains(f.table(), vip4) {
 			t.Fatalf("%s: exit status %d, %s\n%s", command, code, out, f.table())
 		}
 	}

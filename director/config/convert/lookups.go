@@ -25,7 +25,7 @@ func Lookups(ctx context.Context) Options {
 			defer cancel()
 			list, err := net.DefaultResolver.LookupNetIP(ctx, network, strings.TrimSuffix(name, "."))
 			if err != nil || len(list) == 0 {
-				return netip.Addr{}, fmt.Errorf("resolve %s: %v", name, err)
+				return netip.Addr{}, fmt.Errorf("resolve %s: %w", name, err)
 			}
 			return list[0].Unmap(), nil
 		},

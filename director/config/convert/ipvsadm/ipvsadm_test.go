@@ -37,9 +37,13 @@ const (
 )
 
 var examples = []struct{ rules, has, lacks, lost string }{
-	{rules: service80 + server80, has: `scheduler = "wlc" forward = "dr" [virtual.check] type = "on" [[virtual.real]] address = "10.0.0.1" weight = 1`},
+	{rules: service80 + server80, has: `scheduler = "wlc" forward = "dr" [virtual.check] type = "on"`},
+	{rules: service80 + server80, has: `[[virtual.real]] address = "10.0.0.1" weight = 1`},
 	{rules: "-A -t six:https\n-a -t six:https -r web:http-alt -m", has: `address = "[2001:db8::1]:8080"`},
-	{rules: "/sbin/ipvsadm --add-service --udp-service=192.0.2.1:domain -p -srr # dns", has: `# dns protocol = "udp" scheduler = "rr" persistence = "6m"`},
+	{
+		rules: "/sbin/ipvsadm --add-service --udp-service=192.0.2.1:domain -p -srr # dns",
+		has:   `# dns protocol = "udp" scheduler = "rr" persistence = "6m"`,
+	},
 	{rules: service80 + server80 + "80 -g -x 9 -y 3", has: `address = "10.0.0.1" weight = 1 upper_threshold = 9 lower_threshold = 3`},
 	{rules: service80 + server80 + "\n-e" + server80[2:] + " -w 7", has: "weight = 7"},
 	{rules: service80 + server80 + "\n-d" + server80[2:], lacks: "virtual.real"},

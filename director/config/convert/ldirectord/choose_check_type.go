@@ -22,7 +22,8 @@ type checkChoice struct {
 	timeout  time.Duration
 	fall     int64
 
-	servers map[netip.AddrPort]real // by their address in the kernel's table
+	forShell bool                    // checkcommand is a script without #!, which Perl gives to a shell
+	servers  map[netip.AddrPort]real // by their address in the kernel's table
 }
 
 // takes lists the directives that each type uses. ldirectord ignores the others
@@ -33,7 +34,8 @@ var takes = map[checker.Type]string{
 	checker.IMAP: "login passwd", checker.IMAPS: "login passwd", checker.POP: "login passwd", checker.POPS: "login passwd",
 	checker.LDAP: "request receive login passwd", checker.LDAPS: "request receive login passwd",
 	checker.MySQL: "request login passwd database", checker.PgSQL: "request login passwd database", checker.Oracle: "database",
-	checker.Radius: "login passwd secret", checker.SimpleTCP: "request receive", checker.SIP: "login", checker.External: "checkcommand",
+	checker.Radius: "login passwd secret", checker.SimpleTCP: "request receive", checker.UDP: "request receive",
+	checker.SIP: "login", checker.External: "checkcommand",
 }
 
 func (pl *checkChoice) takes(name string) bool {
@@ -70,6 +72,8 @@ func (p *parsed) plan(v *virtual) *checkChoice {
 			pl.unchecked()
 		case v.service == unknownService:
 			pl.unknown()
+		case pl.kind == checker.SimpleTCP && v.protocol == "udp":
+			pl.kind, pl.why = checker.UDP, "as simpletcp with protocol=udp"
 		}
 	}
 	pl.neverPasses()
@@ -130,6 +134,10 @@ func (pl *checkChoice) neverPasses() {
 		need("request", "receive")
 	case checker.MySQL, checker.PgSQL, checker.Oracle:
 		need("login", "request")
+	case checker.UDP:
+		if !slices.ContainsFunc(pl.v.lines, func(l realLine) bool { return l.request != "" }) {
+			need("request")
+		}
 	case checker.Radius:
 		need("secret")
 	case checker.FTP:

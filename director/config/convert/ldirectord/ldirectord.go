@@ -89,6 +89,7 @@ type parsed struct {
 	virtuals []*virtual
 	execute  []string // the values of all execute lines
 	hosts    map[hostQuery]netip.Addr
+	noAnswer bool // of the name server; a director doesn't wait for it once more for each name
 	notes    convert.Notes
 
 	// A director loads the file, and nobody reads the output. It gets these instead of notes.

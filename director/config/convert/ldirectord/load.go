@@ -95,7 +95,8 @@ func (l Loader) LoadText(path string, text []byte) (*config.Config, []config.War
 // ownWords replaces what messages about ipvsd's file say by the words of ldirectord's.
 var ownWords = strings.NewReplacer(
 	"[[virtual.real]]", "real server", "neither a [[virtual]] nor a [[vip]]", "no virtual service", `forward = "dr"`, "gate",
-	`type = "http`, `service="http`, "quiescent = false", "quiescent=no", "scheduler_flags", "schedflags", `persistence = "5m"`, "persistent=300",
+	`type = "http`, `service="http`, "quiescent = false", "quiescent=no",
+	"scheduler_flags", "schedflags", `persistence = "5m"`, "persistent=300",
 )
 
 // withoutKeys rewrites messages of director/config. It removes advice that only ipvsd's own file can follow.
@@ -143,11 +144,14 @@ func (b *builder) findPrograms(p *parsed) {
 		if i == nil {
 			continue
 		}
-		_, err := exec.LookPath(i.text)
+		program := i.text
+		head, unreadable := host.ReadFile(program, host.ReadOptions{Limit: 4, Head: true})
+		_, err := exec.LookPath(program)
 		if pl.v.own("checktype").text == "external-perl" {
-			if _, err = host.ReadFile(i.text, host.ReadOptions{Head: true}); err == nil {
-				_, err = exec.LookPath(perl)
-			}
+			_, err = exec.LookPath(perl)
+			err = cmp.Or(unreadable, err)
+		} else if start := string(head.Data); unreadable == nil && filepath.IsAbs(program) {
+			pl.forShell = !strings.HasPrefix(start, "#!") && start != "\x7fELF"
 		}
 		switch {
 		case err == nil:
@@ -248,5 +252,8 @@ func (pl *checkChoice) complete(real netip.AddrPort, s *checker.Spec) {
 	s.AnyName = s.Uses("verify") && !s.Insecure
 	if r, ok := pl.servers[real]; ok && s.Type == checker.External {
 		s.RPort = r.written
+	}
+	if pl.forShell {
+		s.Command = "/bin/sh\x00" + s.Command
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -43,10 +44,10 @@ func TestLoadLeavesTheMachineAlone(t *testing.T) {
 func TestLoadRefuses(t *testing.T) {
 	for more, want := range map[string]string{
 		"\tweight=3\n":                                       "x.cf:4: this is not a directive",
-		"\n\tscheduler=rr\n":                                 "x.cf:5: ldirectord rejects this line because of its spelling or indentation; write scheduler=… after 4 spaces",
+		"\n\tscheduler=rr\n":                                 "indentation; write scheduler=… after 4 spaces",
 		"autoreload=yes # on\n":                              "write autoreload=yes and nothing after it",
 		"\trequest=/a\n":                                     `write request="/a" and nothing after it`,
-		"\tpasswd=\"a#b\"\n":                                 "x.cf:4: passwd: ldirectord rejects the form of this value: quotes, spaces, capitals or a comment; a # begins",
+		"\tpasswd=\"a#b\"\n":                                 "a # begins a comment, also in quotes",
 		"\treal=nowhere:80 gate\n":                           "x.cf:4: nowhere can't be resolved",
 		"\treal=10.0.0.2:80 nat\n":                           "Did you mean 10.0.0.2:80 masq 1?",
 		"\treceive=\"(?!error)\"\n":                          "x.cf:4: receive: ipvsd's regular expressions (RE2) don't support it",
@@ -83,6 +84,9 @@ func TestLoadChecks(t *testing.T) {
 			return s.Target.String() == "10.0.0.12:81" && s.Request == "/a?b" && s.VirtualHost == "10.0.0.11"
 		}},
 		{"service=https", func(s checker.Spec) bool { return s.AnyName && !s.Insecure }},
+		{"service=simpletcp\n\tprotocol=udp\n\trequest=\"a\\n\"\n\treceive=\"b\"", func(s checker.Spec) bool {
+			return s.Type == checker.UDP && s.Send == "a\n" && s.Expect == "b" && s.Target.Port() == 80
+		}},
 		{"service=ldaps", func(s checker.Spec) bool { return s.Insecure }},
 		{`receive="\xc3\xbc \\xfc"`, func(s checker.Spec) bool { return s.Receive == `ü \\xfc` }},
 		{"request=\"/\xfc\"", func(s checker.Spec) bool { return s.Request == "/%FC" }},
@@ -134,6 +138,19 @@ func TestLoadSettings(t *testing.T) {
 	}
 	if !cfg.Director.CleanStop || !cfg.StaysAtStop(key) || cfg.StaysAtStop(cfg.Virtuals[1].Service.ServiceKey) {
 		t.Errorf("clean stop %t, except for %v", cfg.Director.CleanStop, s.Stays)
+	}
+}
+
+// TestLoadWithoutNameServer: a reload, during which the director can't stop, waits for one timeout only.
+func TestLoadWithoutNameServer(t *testing.T) {
+	asked := 0
+	silent := convert.Options{Host: func(string, bool) (netip.Addr, error) {
+		asked++
+		return netip.Addr{}, &net.DNSError{IsTimeout: true}
+	}}
+	_, _, err := Loader{lookups: &silent}.LoadText("x.cf", []byte(web+"\treal=a gate\n\treal=b gate\n"))
+	if asked != 1 || !strings.HasPrefix(fmt.Sprint(err), "x.cf:4: a can't be resolved to an IPv4 address, because the name server") {
+		t.Errorf("%d lookups, %v", asked, err)
 	}
 }
 

@@ -114,9 +114,11 @@ func (r *reader) guess(n int, trimmed string, indented bool) {
 		in, as = heading, "a new virtual service"
 	case r.cur != nil && allowed(name, section) && (indented || equal && !allowed(name, global)):
 		in, as = section, fmt.Sprintf("part of the virtual service in line %d", r.cur.line)
-		cure = fmt.Sprintf("write %s=… after 4 spaces or a tab, with no empty line or global directive between it and line %d", name, r.cur.line)
+		cure = fmt.Sprintf("write %s=… after 4 spaces or a tab, with no empty line or global directive between it and line %d",
+			name, r.cur.line)
 	case !allowed(name, global) || !equal && indented:
-		r.noteDropped(n, "this is not a directive; ldirectord rejects this line|. It was left out|. Write NAME=VALUE with a name from its manual, or begin a comment with #")
+		r.noteDropped(n, "this is not a directive; ldirectord rejects this line|. It was left out"+
+			"|. Write NAME=VALUE with a name from its manual, or begin a comment with #")
 		r.began = true
 		return
 	}

@@ -114,7 +114,9 @@ var rejected = reading{bad: true, refused: true}
 
 // cutAtHash is the result for a value with a #.
 func cutAtHash(meant, theirs string) reading {
-	return reading{text: meant, theirs: theirs, misread: "ldirectord cuts the line at the #, also in quotes", instead: "; the output has all of it"}
+	return reading{
+		text: meant, theirs: theirs, misread: "ldirectord cuts the line at the #, also in quotes", instead: "; the output has all of it",
+	}
 }
 
 // quoted parses the text between the first and the last quote of the line.

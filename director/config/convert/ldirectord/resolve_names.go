@@ -1,7 +1,9 @@
 package ldirectord
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -34,10 +36,11 @@ type hostQuery struct {
 // lookup resolves each name once, so that it has one address in the whole file.
 func (p *parsed) lookup(name string, v6 bool) netip.Addr {
 	a, known := p.hosts[hostQuery{name, v6}]
-	if !known {
+	if !known && !p.noAnswer {
 		var err error
 		if a, err = p.opts.LookupHost(name, v6); err != nil {
-			a = netip.Addr{}
+			dns, ok := errors.AsType[*net.DNSError](err)
+			a, p.noAnswer = netip.Addr{}, p.loading && ok && dns.IsTimeout
 		}
 		p.hosts[hostQuery{name, v6}] = a
 	}
@@ -70,7 +73,8 @@ func (p *parsed) resolve(host string, v6 bool) (a address, err error) {
 	}
 	if ip = p.lookup(inner, v6); !ip.IsValid() {
 		if p.loading {
-			return a, fmt.Errorf("%s can't be resolved to an %s address", shorten(inner), family)
+			why := map[bool]string{true: ", because the name server doesn't answer"}[p.noAnswer]
+			return a, fmt.Errorf("%s can't be resolved to an %s address%s", shorten(inner), family, why)
 		}
 		return a, fmt.Errorf("this name can't be resolved to an %s address", family)
 	}

@@ -136,7 +136,7 @@ func (w *virtualWriter) texts(c *emit.Table, reals []real) {
 // setRequest writes a converted request. For simpletcp its key is send.
 func (w *virtualWriter) setRequest(t *emit.Table, i *item, text string) {
 	key := "request"
-	if w.kind == checker.SimpleTCP {
+	if w.kind == checker.SimpleTCP || w.kind == checker.UDP {
 		key, text = "send", strings.ReplaceAll(text, `\n`, "\n")
 		if raw := i.bytes(text); raw != text || strings.HasPrefix(text, "hex:") {
 			text = fmt.Sprintf("hex:%x", raw)
@@ -185,13 +185,14 @@ func (w *virtualWriter) receive(t *emit.Table, i *item, perl string) {
 		return
 	}
 	key := "receive"
-	if w.kind == checker.SimpleTCP {
+	if w.kind == checker.SimpleTCP || w.kind == checker.UDP {
 		key = "expect"
 	}
 	text, exact := asUTF8(i.bytes(perl))
 	if !exact {
 		w.cannotRun(i.line, "receive: ldirectord compares bytes that are not UTF-8, and ipvsd's patterns can't tell those apart"+
-			"|; in the output \\x{FFFD} matches any such byte. Better write a part of the page that is ASCII|; write a part of the page that is ASCII")
+			"|; in the output \\x{FFFD} matches any such byte. Better write a part of the page that is ASCII"+
+			"|; write a part of the page that is ASCII")
 	}
 	re2, problem := pattern(text, slices.Contains([]checker.Type{checker.HTTP, checker.HTTPS, checker.HTTPProxy, checker.FTP}, w.kind))
 	if problem != "" {
@@ -378,7 +379,8 @@ func (w *virtualWriter) ownCheck(e *emit.Table, r real) {
 		a, err := w.resolve(u.Hostname(), w.v.v6)
 		port, ok := w.servicePort(cmp.Or(u.Port(), u.Scheme), "tcp")
 		if err != nil || !ok {
-			w.cannotRun(r.line, "ldirectord sends the request to %s, which can't be resolved|; in the output it goes to the real server", shorten(u.Host))
+			w.cannotRun(r.line, "ldirectord sends the request to %s, which can't be resolved"+
+				"|; in the output it goes to the real server", shorten(u.Host))
 			return
 		}
 		w.remark(r.line, "ldirectord sends the request to %s instead of the real server|; so does the output", shorten(u.Host))
@@ -403,7 +405,7 @@ func (pl *checkChoice) ownURL(r real) *url.URL {
 
 // hasPort reports whether the check uses a port.
 func (pl *checkChoice) hasPort() bool {
-	return pl.kind == checker.Connect || slices.Contains(services, string(pl.kind))
+	return pl.kind == checker.Connect || pl.kind == checker.UDP || slices.Contains(services, string(pl.kind))
 }
 
 // checked returns the port that ldirectord checks, or 0.

@@ -129,6 +129,10 @@ func shell(line string) []string {
 	if len(words) > 0 && strings.HasPrefix(words[0], "/") && !strings.ContainsAny(line, "$`\\;|&<>()*?~'\"[]{}!#=\x00") {
 		return words
 	}
+	return throughShell(line)
+}
+
+func throughShell(line string) []string {
 	return []string{"/bin/sh", "-c", strings.ReplaceAll(line, "\x00", "") + ` "$@"`, "sh"}
 }
 
@@ -147,6 +151,9 @@ func (w *virtualWriter) hooks() {
 	h := w.t.Table("hooks")
 	w.places[h] = w.at(i.line)
 	command := shell(i.text)
+	if w.loading { // also for a script without #!
+		command = throughShell(i.text)
+	}
 	arguments := func(word string) []string { return append(slices.Clone(command), word, where, protocol) }
 	put(h, "virtual_down", arguments("start"), i)
 	h.Set("virtual_up", arguments("stop"))
