@@ -8,7 +8,7 @@ VERSION ?= $(RELEASE)+git.$(shell TZ=UTC git show -s --date=format-local:%Y%m%d%
 LDFLAGS := -s -w -X main.version=$(VERSION)
 TOOL := $(GO) tool -modfile=test/tools/go.mod
 # The tests of these packages run in the lab kernel, where the race detector can't.
-LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/...
+LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/... ./test/releases
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_TEST := $(DEPS_RUN) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
@@ -40,11 +40,13 @@ lint: deps-lint
 	$(TOOL) staticcheck ./...
 	$(TOOL) staticcheck -tags servers ./test/servers
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
-	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests
+	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests test/releases/exported-names
 	$(GO) mod tidy -diff
 
-# lint, and the quick part of make test that checks imports, links and generated pages.
+# lint, the exported Go names beside those of the last release, and the quick part of make test that checks imports,
+# links and generated pages.
 check: lint
+	test/releases/exported-names 261810f
 	$(GO) test -count=1 -run '^Test(Arrows|Pages.*)$$' ./cmd/ipvsd
 	$(GO) test -count=1 -run '^Test(Links|MigrationGuide)' ./docs/gen ./director/config/convert/...
 
@@ -59,11 +61,11 @@ test: deps-test
 	$(GO) test -short -timeout 30m ./...
 	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
 
-# What make test leaves out in the lab: the longer scenarios and the packages.
+# What make test leaves out in the lab: the longer scenarios, the packages and the earlier releases.
 test-long: deps-test
 	long="$$(test/scenario/long-tests)"; \
 	$(GO) test -count=1 -timeout 60m -run "^($$long)$$" ./test/scenario
-	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/...
+	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/... ./test/releases
 
 # The tests outside of the lab with the race detector, and with more simulated elections.
 test-race: deps-test

@@ -8,7 +8,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, lint, test-long, test-race, test-nftables, test-servers, test-browser]
+        target: [test, check, test-long, test-race, test-nftables, test-servers, test-browser]
     runs-on: ubuntu-24.04
     # The tests compare with Debian 12's own programs. They need root, network namespaces and sysctls.
     container:
@@ -25,3 +25,28 @@ jobs:
       # The folder belongs to the runner's user, and git refuses other users' repositories.
       - run: git config --global --add safe.directory "$PWD"
       - run: make ${{ matrix.target }}
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable # go.mod names the oldest Go that works, which lacks later fixes
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/ipvsd
+  packages:
+    if: startsWith(github.ref, 'refs/tags/v')
+    needs: [make, vulnerabilities]
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # with the tags
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - run: make release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: dist
+          if-no-files-found: error
