@@ -111,6 +111,8 @@ type Director struct {
 	InheritCapabilities bool `toml:"inherit_capabilities"` // programs that the file configures keep the director's capabilities
 
 	LeaveAddresses negated `toml:"manage_addresses"` // manage_addresses = false: another program owns the addresses
+
+	OnlyChecks negated `toml:"watch_between_checks"` // watch_between_checks = false: only health checks notice a dead real server
 }
 
 // Sysctl is the section [sysctl].

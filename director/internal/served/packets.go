@@ -143,15 +143,14 @@ func filter(protocol uint16) []unix.SockFilter {
 	})
 }
 
-// listen opens a packet socket on all interfaces. It gets packets before the firewall does. It has a protocol, so the
+// Listen opens a packet socket on all interfaces. It gets packets before the firewall does. It has a protocol, so the
 // kernel does not copy outgoing packets for it.
-func listen(protocol uint16) (int, error) {
+func Listen(protocol uint16, program []unix.SockFilter, buffer int) (int, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, err
 	}
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer) // a smaller buffer also works
-	program := filter(protocol)
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, buffer) // a smaller buffer also works
 	err = unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
 		&unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
 	if err == nil {
@@ -167,7 +166,7 @@ func listen(protocol uint16) (int, error) {
 // receive returns the arrivals since its last call. The first call opens the sockets.
 func (w *Watcher) receive() (arrivals, error) {
 	for _, protocol := range []uint16{unix.ETH_P_IP, unix.ETH_P_IPV6}[len(w.sockets):] {
-		fd, err := listen(protocol)
+		fd, err := Listen(protocol, filter(protocol), socketBuffer)
 		if err != nil {
 			return arrivals{}, fmt.Errorf("open a packet socket, which needs CAP_NET_RAW: %w", err)
 		}
