@@ -34,6 +34,9 @@ type Problem struct {
 type Report struct {
 	Problems       []Problem
 	NeedsConntrack bool // net.ipv4.vs.conntrack should be 1; Problems assumes that it is
+
+	// NeedlessTracking are the virtual services whose packets are tracked, although the firewall would accept them untracked.
+	NeedlessTracking []config.Virtual
 }
 
 // Inspect reads the firewall and returns what it drops of the traffic of a configuration.
@@ -59,14 +62,20 @@ func inspect(cfg *config.Config, rs *ruleset, n *network, conntrack bool) Report
 	safe := in.conntrackIsSafe(rs.helped)
 	needed := safe && in.wantsConntrack()
 	in.conntrack = conntrack || needed
+	var needless []config.Virtual
 	for _, s := range in.services {
+		// A firewall mark may come from the tracking entry, and the helper for FTP uses it.
+		if in.tracks && !in.conntrack && s.Service.Addr.Port() != 0 && s.Service.Addr.Port() != 21 &&
+			!in.try(s.request).untracked && !s.try(rs, flagSYN, stateUntracked).mayDrop() && !s.try(rs, flagACK, stateUntracked).mayDrop() {
+			needless = append(needless, s.Virtual)
+		}
 		in.requests(s)
 		in.answers(s, safe || conntrack, synchronizes(cfg))
 	}
 	for _, o := range clusterOpenings(cfg) {
 		in.cluster(cfg.Cluster, o, n)
 	}
-	return Report{in.problems, needed}
+	return Report{in.problems, needed, needless}
 }
 
 // drops reports whether the firewall certainly drops p. It then records the problem,

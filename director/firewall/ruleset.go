@@ -161,6 +161,7 @@ func (p packet) addressType() uint32 {
 type result struct {
 	outcome
 	base, last *chain // a base chain that certainly drops it, and the chain with that rule or policy
+	untracked  bool   // a notrack rule may apply to it
 }
 
 // try returns what the firewall may do with a packet.
@@ -221,6 +222,7 @@ func (t trial) walk(path []*chain, r *result) (o outcome) {
 		}
 		o |= here & (dropped | diverted)
 		if here&untracked != 0 {
+			r.untracked = true
 			other := t
 			other.state = stateUntracked
 			o |= other.walk(path[i:], r)
