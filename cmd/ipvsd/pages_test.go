@@ -52,6 +52,7 @@ func TestPages(t *testing.T) {
 		{"man/ipvsd-realserver.8", "commands", func() (string, error) {
 			return gen.Commands(root, func(c *cobra.Command) bool { return !strings.HasPrefix(c.CommandPath(), "ipvsd realserver") }), nil
 		}},
+		{"commands.md", "commands", func() (string, error) { return gen.CommandsPage(root), nil }},
 		{"metrics.md", "metrics", func() (string, error) { return gen.Metrics(metricFamilies(t)), nil }},
 		{"status.md", "fields", func() (string, error) {
 			return gen.Objects(reflect.TypeFor[status.Status](), "../..", strings.TrimSuffix(module, "/"))

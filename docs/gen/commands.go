@@ -59,13 +59,59 @@ func flag(b *strings.Builder, f *pflag.Flag) {
 	if f.Shorthand != "" {
 		name = `\fB` + roff("-"+f.Shorthand) + `\fR, ` + name
 	}
-	value, usage := pflag.UnquoteUsage(f)
-	value = cmp.Or(valueNames[value], value)
+	value, usage := describe(f)
 	if value != "" {
 		name += ` \fI` + roff(value) + `\fR`
 	}
+	fmt.Fprintf(b, ".TP\n%s\n%s\n", name, roff(usage))
+}
+
+// describe returns the name of a flag's value, or "", and the flag's help with its default.
+func describe(f *pflag.Flag) (value, usage string) {
+	value, usage = pflag.UnquoteUsage(f)
+	value = cmp.Or(valueNames[value], value)
 	if value != "" && f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "0s" && f.DefValue != "0" {
 		usage += " (default: " + f.DefValue + ")"
 	}
-	fmt.Fprintf(b, ".TP\n%s\n%s\n", name, roff(usage))
+	return value, usage
+}
+
+// CommandsPage returns the commands below one with their flags, in Markdown.
+func CommandsPage(above *cobra.Command) string {
+	var b strings.Builder
+	for _, c := range above.Commands() {
+		if c.IsAvailableCommand() && c.Name() != "completion" {
+			if c.Runnable() {
+				commandSection(&b, c)
+			}
+			b.WriteString(CommandsPage(c))
+		}
+	}
+	return b.String()
+}
+
+func commandSection(b *strings.Builder, c *cobra.Command) {
+	fmt.Fprintf(b, "## %s\n\n%s.\n\n```text\n%s %s\n", c.CommandPath(), strings.TrimSuffix(c.Short, "."), c.Parent().CommandPath(), c.Use)
+	for _, text := range []string{c.Long, c.Example} {
+		if text != "" {
+			fmt.Fprintf(b, "\n%s\n", strings.Trim(text, "\n"))
+		}
+	}
+	b.WriteString("```\n\n")
+	rows := ""
+	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" {
+			return
+		}
+		value, usage := describe(f)
+		name := strings.TrimSpace("--" + f.Name + " " + value)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		cell := strings.NewReplacer("|", `\|`, "\n", " ").Replace
+		rows += fmt.Sprintf("| `%s` | %s |\n", cell(name), cell(usage))
+	})
+	if rows != "" {
+		b.WriteString("| flag | meaning |\n|---|---|\n" + rows + "\n")
+	}
 }

@@ -3,7 +3,6 @@ package scenario
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,8 +17,6 @@ import (
 
 	"github.com/ipvsd/ipvsd/test/lab"
 )
-
-var panels = flag.Bool("panels", false, "TestPrometheus: write what the dashboard's panels show to panels.json in -outputdir")
 
 const prometheusPort = "127.0.0.1:9090"
 
@@ -111,8 +108,8 @@ func (p *prometheus) mustAsk(path string, q url.Values, data any) {
 
 // shown is a panel of the dashboard with the answers to its queries.
 type shown struct {
-	Title   string     `json:"title"`
-	Answers [][]series `json:"answers"`
+	Title   string
+	Answers [][]series
 }
 
 // grafanaVariables are the dashboard's, as Grafana would fill them in.
@@ -158,11 +155,7 @@ func TestPrometheus(t *testing.T) {
 	p := tr.prometheus()
 	tr.tutorialTraffic()
 	one, two := tr.lbs[0], tr.lbs[1]
-	length := 4 * time.Second
-	if *panels { // the picture has room for more
-		length = 20 * time.Second
-	}
-	pause := func() { time.Sleep(length) }
+	pause := func() { time.Sleep(4 * time.Second) }
 
 	pause()
 	c.nodes[1].Cut()
@@ -197,9 +190,6 @@ func TestPrometheus(t *testing.T) {
 				t.Errorf("panel %q: no answer to query %d", s.Title, i+1)
 			}
 		}
-	}
-	if *panels {
-		p.write(all)
 	}
 	tr.end()
 }
@@ -255,19 +245,5 @@ func (p *prometheus) rules() {
 	}
 	if n == 0 {
 		p.t.Error("Prometheus has no rules")
-	}
-}
-
-func (p *prometheus) write(all []shown) {
-	text, err := json.Marshal(struct {
-		From   int64   `json:"from"`
-		To     int64   `json:"to"`
-		Panels []shown `json:"panels"`
-	}{p.began.Unix(), time.Now().Unix(), all})
-	if err == nil {
-		err = os.WriteFile(filepath.Join(flag.Lookup("test.outputdir").Value.String(), "panels.json"), text, 0o644)
-	}
-	if err != nil {
-		p.t.Fatal(err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // TestRealAtRunTime adds, changes and removes a real server of two directors, with
-// the command and with the requests in docs/real.md. No request of a client fails.
+// the command and with the requests in docs/api.md. No request of a client fails.
 func TestRealAtRunTime(t *testing.T) {
 	long(t)
 	c := newCluster(t, 2)
@@ -54,13 +54,13 @@ func TestRealAtRunTime(t *testing.T) {
 	says(t, run(one, "plan", "-c", one.config()), "Nothing to do")
 	run(one, "real", "remove", "web", "192.168.0.102")
 
-	page, err := os.ReadFile("../../docs/real.md")
+	page, err := os.ReadFile("../../docs/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	examples := regexp.MustCompile("(?s)```sh\n(curl .*?)```").FindSubmatch(page)
 	if examples == nil {
-		t.Fatal("docs/real.md has no curl examples")
+		t.Fatal("docs/api.md has no curl examples")
 	}
 	out := one.host.Run("sh", "-ec", strings.ReplaceAll(string(examples[1]), "/run/ipvsd/ipvsd.sock", one.socket()))
 	responses := 0
