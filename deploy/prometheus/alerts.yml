@@ -1,4 +1,4 @@
-# Alerts for directors of ipvsd. What each means and what to do is in docs/operations.md.
+# Alerts for directors of ipvsd. What each means and what to do is in docs/alerts.md.
 # runbook_url points to that page as the package installs it on each director. If you
 # publish the page, replace file:///usr/share/doc/ipvsd/docs with its address.
 #
@@ -25,7 +25,7 @@ groups:
         annotations:
           summary: 'director {{ $labels.instance }} doesn''t answer'
           description: 'No answer on /metrics for a minute: the daemon has stopped or hangs, the machine is down, or the network to it is.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddirectordown
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddirectordown
 
       - alert: IpvsdNoDirectorScraped
         expr: 'absent(up{job=~"ipvsd.*"})'
@@ -35,7 +35,7 @@ groups:
         annotations:
           summary: 'Prometheus scrapes no director'
           description: 'There is no target of a job whose name begins with ipvsd, so no other alert of this file can fire.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdnodirectorscraped
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdnodirectorscraped
 
       - alert: IpvsdRestartsOften
         expr: 'changes(process_start_time_seconds{job=~"ipvsd.*"}[30m]) >= 3'
@@ -44,7 +44,7 @@ groups:
         annotations:
           summary: 'director {{ $labels.instance }} was started {{ $value }} times within 30 minutes'
           description: 'The daemon ends and systemd starts it again. The log has the reason before each start.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdrestartsoften
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrestartsoften
 
       - alert: IpvsdNotReady
         expr: 'ipvsd_ready == 0'
@@ -54,7 +54,7 @@ groups:
         annotations:
           summary: 'director {{ $labels.instance }} isn''t ready'
           description: 'The kernel''s table isn''t programmed yet, or a real server has no check result yet. A standby in this state is a bad replacement for the active director.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdnotready
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdnotready
 
       - alert: IpvsdKernelNotAsWanted
         expr: '(time() - ipvsd_kernel_synced_timestamp_seconds > 60) or (ipvsd_kernel_programmed == 0)'
@@ -64,7 +64,7 @@ groups:
         annotations:
           summary: 'the kernel''s table on {{ $labels.instance }} isn''t as wanted'
           description: 'For more than a minute the table hasn''t matched the file and the check results, or the daemon hangs: failed real servers may keep their traffic.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdkernelnotaswanted
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdkernelnotaswanted
 
       - alert: IpvsdKernelDriftRepeats
         expr: 'max by (job, instance, kind) (changes(ipvsd_kernel_drift_total[1h])) >= 3'
@@ -73,7 +73,7 @@ groups:
         annotations:
           summary: 'somebody keeps changing the kernel''s table on {{ $labels.instance }} ({{ $labels.kind }})'
           description: 'ipvsd repaired the table {{ $value }} times within an hour: another program, or a person with ipvsadm, changes what ipvsd owns.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdkerneldriftrepeats
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdkerneldriftrepeats
 
       - alert: IpvsdReloadRefused
         expr: 'ipvsd_config_last_reload_successful == 0'
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: 'the configuration file on {{ $labels.instance }} has errors'
           description: 'The file has errors, or names files that are missing. The director continues with the configuration that it has; a restart can fail.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdreloadrefused
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdreloadrefused
 
       - alert: IpvsdAddressMissing
         expr: 'ipvsd_address_present == 0'
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: 'address {{ $labels.address }} is missing on {{ $labels.instance }}'
           description: 'This director should hold the address and doesn''t: clients don''t reach it.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdaddressmissing
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdaddressmissing
 
       - alert: IpvsdAddressConflict
         expr: 'ipvsd_address_conflict == 1'
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: 'another machine answers for {{ $labels.address }}, which {{ $labels.instance }} has'
           description: 'Clients may bypass the director, and their connections break when a router changes between the two. ipvsd status names the machine.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdaddressconflict
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdaddressconflict
 
       - alert: IpvsdAddressRemovedRepeatedly
         expr: 'changes(ipvsd_address_repaired_total[1h]) >= 3'
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: 'somebody keeps removing address {{ $labels.address }} on {{ $labels.instance }}'
           description: 'ipvsd put it back {{ $value }} times within an hour: a network manager, another balancer or a person takes it away.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdaddressremovedrepeatedly
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdaddressremovedrepeatedly
 
       - alert: IpvsdScrapeErrors
         expr: 'increase(ipvsd_scrape_errors_total[10m]) > 2'
@@ -122,7 +122,7 @@ groups:
         annotations:
           summary: 'scrapes of {{ $labels.instance }} lack the kernel''s figures'
           description: 'The kernel''s table could not be read for scrapes, or Prometheus aborted them (scrape_timeout).'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdscrapeerrors
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdscrapeerrors
 
       - alert: IpvsdDoctorFinding
         expr: 'ipvsd_doctor_findings{severity=~"error|warning"} > 0'
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: 'ipvsd doctor on {{ $labels.instance }}: {{ $labels.check }} ({{ $labels.severity }})'
           description: 'A setting of this machine is wrong for ipvsd, or a real server answers ARP for a virtual address. ipvsd doctor shows the reason and the fix.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddoctorfinding
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddoctorfinding
 
       - alert: IpvsdVersionsDiffer
         expr: 'count by (job) (count by (job, version) (ipvsd_build_info)) > 1'
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: 'the directors of {{ $labels.job }} run {{ $value }} versions'
           description: 'For three hours the directors have not run the same ipvsd: an upgrade stopped half-way.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdversionsdiffer
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdversionsdiffer
 
   # Virtual services and real servers.
   - name: ipvsd-services
@@ -155,7 +155,7 @@ groups:
         annotations:
           summary: '{{ $labels.virtual }} is down'
           description: 'No real server of {{ $labels.virtual }} is up on the active director {{ $labels.instance }}, and no fallback has the traffic: clients get no answer.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdvirtualservicedown
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdvirtualservicedown
 
       - alert: IpvsdClientsFail
         expr: 'ipvsd_virtual_clients_failing == 1'
@@ -165,7 +165,7 @@ groups:
         annotations:
           summary: 'clients of {{ $labels.virtual }} fail on {{ $labels.instance }}'
           description: 'Their connections arrive but don''t complete or get no answers, although the health checks pass. ipvsd status names the real servers and the likely cause.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdclientsfail
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdclientsfail
 
       - alert: IpvsdVirtualServiceOnFallback
         expr: 'ipvsd_virtual_fallback == 1 and on (job, instance) ipvsd_cluster_active == 1'
@@ -175,7 +175,7 @@ groups:
         annotations:
           summary: '{{ $labels.virtual }} is on its fallback'
           description: 'Too few real servers of {{ $labels.virtual }} are up; clients get what the fallback has.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdvirtualserviceonfallback
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdvirtualserviceonfallback
 
       - alert: IpvsdFailOpen
         expr: 'ipvsd_virtual_fail_open == 1'
@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: '{{ $labels.virtual }} is fail-open on {{ $labels.instance }}'
           description: 'So many real servers failed at once that an overload is suspected: because of fail_open, those that fail keep their traffic.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdfailopen
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdfailopen
 
       - alert: IpvsdDiscoveryVanished
         expr: 'ipvsd_discovery_vanished > 0'
@@ -193,7 +193,7 @@ groups:
         annotations:
           summary: '{{ $value }} real servers of {{ $labels.virtual }} vanished from their source at once'
           description: '{{ $labels.instance }} keeps them for a minute, because more than half of the list is gone. Then it removes them.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddiscoveryvanished
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddiscoveryvanished
 
       - alert: IpvsdDiscoveryFailing
         expr: 'ipvsd_discovery_failing == 1'
@@ -203,7 +203,7 @@ groups:
         annotations:
           summary: 'the source of real servers of {{ $labels.virtual }} fails on {{ $labels.instance }}'
           description: 'The last good list stays in use, so new real servers get no traffic.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddiscoveryfailing
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddiscoveryfailing
 
       - alert: IpvsdFewRealServers
         expr: 'avg by (job, instance, virtual) (ipvsd_real_server_up) < 0.5 and avg by (job, instance, virtual) (ipvsd_real_server_up) > 0'
@@ -213,7 +213,7 @@ groups:
         annotations:
           summary: 'only {{ $value | humanizePercentage }} of the real servers of {{ $labels.virtual }} are up'
           description: 'Less than half of the real servers carry the load of all, as director {{ $labels.instance }} sees it.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdfewrealservers
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdfewrealservers
 
       - alert: IpvsdRealServerDown
         expr: '(max by (job, virtual, real) (ipvsd_real_server_up) == 0) unless max by (job, virtual, real) (ipvsd_real_server_disabled + ipvsd_real_server_draining) > 0'
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: '{{ $labels.real }} of {{ $labels.virtual }} is down'
           description: 'Its check has failed on every director for a minute, and no operator took it out of service.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdrealserverdown
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrealserverdown
 
       - alert: IpvsdRealServerDisputed
         expr: '(min by (job, virtual, real) (ipvsd_real_server_up) == 0) and (max by (job, virtual, real) (ipvsd_real_server_up) == 1)'
@@ -233,7 +233,7 @@ groups:
         annotations:
           summary: 'the directors don''t agree on {{ $labels.real }} of {{ $labels.virtual }}'
           description: 'It is up for one director and down for another: the network path from one of them is broken, or a firewall accepts only one.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdrealserverdisputed
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrealserverdisputed
 
       - alert: IpvsdRealServerFlapping
         expr: 'changes(ipvsd_real_server_up[15m]) >= 6 or ipvsd_real_server_damped == 1'
@@ -242,7 +242,7 @@ groups:
         annotations:
           summary: '{{ $labels.real }} of {{ $labels.virtual }} flaps'
           description: 'It went up and down at least three times within 15 minutes, or damping keeps it out of service.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdrealserverflapping
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrealserverflapping
 
       - alert: IpvsdChecksOverdue
         expr: 'ipvsd_virtual_checks_overdue > 0'
@@ -252,7 +252,7 @@ groups:
         annotations:
           summary: '{{ $value }} checks of {{ $labels.virtual }} are overdue on {{ $labels.instance }}'
           description: 'Checks start too late: the director lacks processor time, or too many external checks are waiting. A real server that fails is taken out late.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdchecksoverdue
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdchecksoverdue
 
       - alert: IpvsdChecksVoid
         expr: 'sum by (job, instance, virtual) (increase(ipvsd_checks_total{result="void"}[10m])) > 0'
@@ -262,7 +262,7 @@ groups:
         annotations:
           summary: 'checks of {{ $labels.virtual }} can''t be made on {{ $labels.instance }}'
           description: 'The director itself has a problem, such as too few file descriptors or a missing permission. The real servers keep their state, even if they fail.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdchecksvoid
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdchecksvoid
 
       - alert: IpvsdCertificateExpires
         expr: 'min by (job, virtual, real) (ipvsd_certificate_expiry_timestamp_seconds) - time() < 14 * 86400'
@@ -272,7 +272,7 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.real }} ({{ $labels.virtual }}) expires in {{ $value | humanizeDuration }}'
           description: 'A certificate that the real server sent to its check is valid for less than 14 days.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdcertificateexpires
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdcertificateexpires
 
       - alert: IpvsdCertificateExpiresSoon
         expr: 'min by (job, virtual, real) (ipvsd_certificate_expiry_timestamp_seconds) - time() < 2 * 86400'
@@ -282,7 +282,7 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.real }} ({{ $labels.virtual }}) expires in {{ $value | humanizeDuration }}'
           description: 'A certificate that the real server sent to its check is valid for less than 2 days, or has expired.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdcertificateexpiressoon
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdcertificateexpiressoon
 
       - alert: IpvsdDrainPastDeadline
         expr: 'time() - ipvsd_real_server_drain_deadline_timestamp_seconds > 60'
@@ -291,7 +291,7 @@ groups:
         annotations:
           summary: 'the drain of {{ $labels.real }} ({{ $labels.virtual }}) is past its deadline on {{ $labels.instance }}'
           description: 'The real server should be out of the kernel''s table and isn''t: the director hangs, the kernel refuses the change, or no director is active that could end the drain.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddrainpastdeadline
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddrainpastdeadline
 
       - alert: IpvsdDrainEndless
         expr: '(ipvsd_real_server_draining == 1 and time() - ipvsd_real_server_state_since_timestamp_seconds > 12 * 3600) unless ipvsd_real_server_drain_deadline_timestamp_seconds'
@@ -300,7 +300,7 @@ groups:
         annotations:
           summary: '{{ $labels.real }} of {{ $labels.virtual }} has been draining for 12 hours'
           description: 'It has no deadline, and some clients don''t end their connections.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddrainendless
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddrainendless
 
       - alert: IpvsdRealServerForgotten
         expr: 'ipvsd_real_server_disabled == 1 and time() - ipvsd_real_server_state_since_timestamp_seconds > 7 * 86400'
@@ -309,7 +309,7 @@ groups:
         annotations:
           summary: '{{ $labels.real }} of {{ $labels.virtual }} has been out for more than a week'
           description: 'A person drained or disabled it more than a week ago. If it is gone for good, it should leave the file.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdrealserverforgotten
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrealserverforgotten
 
   # Several directors. All directors of one cluster, and only they, are one job.
   - name: ipvsd-cluster
@@ -322,7 +322,7 @@ groups:
         annotations:
           summary: 'no director holds {{ $labels.group }} of {{ $labels.job }}'
           description: 'Directors answer, and none of them has the group''s addresses: clients don''t reach them.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdnoactivedirector
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdnoactivedirector
 
       - alert: IpvsdTwoActiveDirectors
         expr: 'sum by (job, group) (ipvsd_cluster_group_active{holders!="all"}) > 1'
@@ -332,7 +332,7 @@ groups:
         annotations:
           summary: '{{ $value }} directors hold {{ $labels.group }} of {{ $labels.job }}'
           description: 'The directors don''t receive each other''s messages, so each holds the addresses: clients reach one or the other.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdtwoactivedirectors
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdtwoactivedirectors
 
       - alert: IpvsdMemberLost
         expr: 'sum by (job, instance) (ipvsd_cluster_members{state=~"absent|dead|left|silent|suspect"}) > 0'
@@ -342,7 +342,7 @@ groups:
         annotations:
           summary: 'directors that {{ $labels.instance }} can''t reach: {{ $value }}'
           description: 'A configured director is missing. Clients aren''t affected, but after the next failure no director may be left to take over.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdmemberlost
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdmemberlost
 
       - alert: IpvsdFailover
         expr: 'increase(ipvsd_cluster_transitions_total{to="active"}[10m]) > 0'
@@ -351,7 +351,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has become active'
           description: 'Addresses moved to this director within the last 10 minutes.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdfailover
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdfailover
 
       - alert: IpvsdRoleFlaps
         expr: 'increase(ipvsd_cluster_transitions_total{to="active"}[1h]) > 3'
@@ -360,7 +360,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has become active {{ $value | humanize }} times within an hour'
           description: 'The addresses move back and forth between directors. Each move can break new connections.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdroleflaps
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdroleflaps
 
       - alert: IpvsdConfigSkew
         expr: 'ipvsd_cluster_config_skew == 1'
@@ -370,7 +370,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} and another director have different files'
           description: 'Virtual services, real servers, checks or groups of addresses differ, so clients would get different services after a failover.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconfigskew
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdconfigskew
 
       - alert: IpvsdHashTableSkew
         expr: 'ipvsd_cluster_hash_table_skew == 1'
@@ -380,7 +380,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} and another director choose different real servers'
           description: 'When routers send a connection to another director, it may break: the hash tables of the kernels differ.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdhashtableskew
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdhashtableskew
 
       - alert: IpvsdRealServerDownHere
         expr: 'ipvsd_real_server_down_here == 1'
@@ -390,7 +390,7 @@ groups:
         annotations:
           summary: 'Only {{ $labels.instance }} sees {{ $labels.real }} of {{ $labels.virtual }} down'
           description: 'All other directors see it up, so the path from this director is at fault.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdrealserverdownhere
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrealserverdownhere
 
       - alert: IpvsdDiscoverySkew
         expr: 'ipvsd_cluster_discovery_skew == 1'
@@ -400,7 +400,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} and another director discovered different real servers'
           description: 'After a failover other real servers get the traffic: the sources in [virtual.discover] return different lists.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsddiscoveryskew
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddiscoveryskew
 
       - alert: IpvsdClusterProblem
         expr: 'ipvsd_cluster_problems > 0'
@@ -410,7 +410,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} reports {{ $value }} problems of the cluster'
           description: 'For example different keys, two directors with the same name, or a blocked port. ipvsd status lists the problems and how to fix them.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdclusterproblem
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdclusterproblem
 
       - alert: IpvsdSyncNotRunning
         expr: 'ipvsd_cluster_sync_running == 0'
@@ -420,7 +420,7 @@ groups:
         annotations:
           summary: 'connections aren''t synchronized on {{ $labels.instance }}'
           description: 'The kernel''s sync daemons don''t run as [cluster.sync] wants them: an unplanned failover would break established connections.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdsyncnotrunning
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdsyncnotrunning
 
       - alert: IpvsdStandbyKnowsLittle
         expr: 'ipvsd_cluster_sync_known_ratio < 0.5'
@@ -430,4 +430,4 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows {{ $value | humanizePercentage }} of the active director''s connections'
           description: 'An unplanned failover to this director would break the others. Sync messages are lost, or most connections have had no traffic since it started.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdstandbyknowslittle
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdstandbyknowslittle
