@@ -17,7 +17,7 @@ import (
 const (
 	prometheusDir = "../../deploy/prometheus/"
 	grafanaFile   = "../../deploy/grafana/ipvsd.json"
-	runbook       = "file:///usr/share/doc/ipvsd/docs/operations.md#" // where deploy/package puts the page
+	runbook       = "file:///usr/share/doc/ipvsd/docs/alerts.md#" // where deploy/package puts the page
 )
 
 func mustRead(t *testing.T, file string) string {
@@ -95,11 +95,11 @@ func TestAlertTests(t *testing.T) {
 	}
 }
 
-// TestAlertRunbooks holds docs/operations.md to having a section for each alert
+// TestAlertRunbooks holds docs/alerts.md to having a section for each alert
 // that says the four things, and no section for an alert that is gone.
 func TestAlertRunbooks(t *testing.T) {
 	sections := map[string]string{}
-	for _, s := range strings.Split(mustRead(t, docs+"operations.md"), "\n### ")[1:] {
+	for _, s := range strings.Split(mustRead(t, docs+"alerts.md"), "\n### ")[1:] {
 		name, body, _ := strings.Cut(s, "\n")
 		sections[name] = body
 	}
@@ -114,16 +114,16 @@ func TestAlertRunbooks(t *testing.T) {
 		}
 		for _, part := range []string{"**Meaning.**", "**Impact.**", "**Check.**", "**Fix.**"} {
 			if !strings.Contains(sections[a.name], part) {
-				t.Errorf("docs/operations.md: no %s in a section \"### %s\"", part, a.name)
+				t.Errorf("docs/alerts.md: no %s in a section \"### %s\"", part, a.name)
 			}
 		}
 		if !strings.HasPrefix(strings.TrimSpace(sections[a.name]), "*"+a.severity+"*") {
-			t.Errorf("docs/operations.md: the section %s doesn't begin with *%s*", a.name, a.severity)
+			t.Errorf("docs/alerts.md: the section %s doesn't begin with *%s*", a.name, a.severity)
 		}
 	}
 	for name := range sections {
 		if strings.HasPrefix(name, "Ipvsd") && !names[name] {
-			t.Errorf("docs/operations.md: %s is no alert", name)
+			t.Errorf("docs/alerts.md: %s is no alert", name)
 		}
 	}
 }
