@@ -106,6 +106,7 @@ func Checks() []Check {
 		{"memory", Warning, "the connection table takes much of the memory, as in a flood: new connections may be refused", false, crowdedTable},
 		{"hash-chains", Warning, "the connection table has 8 or more entries for each hash bucket: each packet costs more", false, longChains},
 		{"hash-size", Note, "the module ip_vs was loaded with a small hash table: many connections will slow it down", false, smallHashTable},
+		{"tracking", Note, "connection tracking sees the packets of a virtual service without need: each packet costs more", false, needlessTracking},
 		{"counters", Warning, "the kernel doesn't update the counters of IPVS: status and metrics show no traffic", true, frozenCounters},
 		{"node", Error, "a part of this real server's setup is missing", true, nodeMissing},
 		{"node-note", Note, "a note about this real server's setup", false, nodeNotes},

@@ -89,6 +89,12 @@ func TestDiagnose(t *testing.T) {
 			[]string{"memory connection table: if it is a flood, filter it before the directors; otherwise add memory, or shorten the timeouts in [ipvs]"},
 			"take 30 %",
 		},
+		{
+			"tracked", func(f *Facts) { f.tracked = f.Config.Virtuals },
+			[]string{"tracking web: iptables -t raw -A PREROUTING -d 192.0.2.105 -p tcp --dport 80 -j CT --notrack\n" +
+				"# unless a rule limits or counts these connections, or changes their addresses"},
+			"accept them untracked",
+		},
 		{"estimator on one processor", func(f *Facts) { f.set("net/ipv4/vs/run_estimation", "1", "net/ipv4/vs/est_cpulist", "0") }, nil, ""},
 
 		{

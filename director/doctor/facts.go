@@ -63,6 +63,7 @@ type Facts struct {
 	localPaths []localPath
 	ftp        ftpFacts
 	table      tableFacts
+	tracked    []config.Virtual         // without need
 	ipvsRoutes map[netip.Addr]ipvsRoute // to the real servers that have one; only read if there are VRFs
 }
 

@@ -1,6 +1,10 @@
 package doctor
 
-import "github.com/ipvsd/ipvsd/director/firewall"
+import (
+	"fmt"
+
+	"github.com/ipvsd/ipvsd/director/firewall"
+)
 
 var (
 	firewallDrops       = firewallProblems(firewall.Closed)
@@ -14,9 +18,10 @@ func (f *Facts) readFirewall() {
 	}
 	report, err := firewall.Inspect(f.Config, f.PID != 0)
 	if err != nil {
-		f.unknown("firewall", withPermissionHint(err), "firewall", "firewall-close", "firewall-note")
+		f.unknown("firewall", withPermissionHint(err), "firewall", "firewall-close", "firewall-note", "tracking")
 	}
 	f.Firewall, f.Host.FirewallNeedsConntrack = report.Problems, report.NeedsConntrack
+	f.tracked = report.NeedlessTracking
 }
 
 func firewallProblems(kind firewall.Kind) func(*Facts) []Finding {
@@ -28,4 +33,21 @@ func firewallProblems(kind firewall.Kind) func(*Facts) []Finding {
 		}
 		return out
 	}
+}
+
+// needlessTracking reports the virtual services for which the kernel makes and removes a tracking entry with each packet.
+func needlessTracking(f *Facts) (out []Finding) {
+	for _, v := range f.tracked {
+		to, program := v.Service.Addr, "iptables"
+		if to.Addr().Is6() {
+			program = "ip6tables"
+		}
+		out = append(out, Finding{
+			Object: v.Name,
+			Reason: "the firewall tracks its packets, which makes forwarding slower, although it would accept them untracked",
+			Fix: fmt.Sprintf("%s -t raw -A PREROUTING -d %s -p %s --dport %d -j CT --notrack\n", program, to.Addr(), v.Service.Protocol, to.Port()) +
+				"# unless a rule limits or counts these connections, or changes their addresses",
+		})
+	}
+	return out
 }
