@@ -56,6 +56,34 @@ groups:
           description: 'The kernel''s table isn''t programmed yet, or a real server has no check result yet. A standby in this state is a bad replacement for the active director.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdnotready
 
+      - alert: IpvsdConnectionFlood
+        expr: 'rate(ipvsd_virtual_connections_total[1m]) > 1000 and rate(ipvsd_virtual_packets_in_total[1m]) < 1.5 * rate(ipvsd_virtual_connections_total[1m]) unless rate(ipvsd_virtual_connections_total[1m]) < 10 * rate(ipvsd_virtual_connections_total[10m] offset 1h)'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.virtual }} gets {{ $value | humanize }} new connections a second on {{ $labels.instance }}, most with one packet'
+          description: 'This looks like a flood of SYNs or ACKs. Each such packet takes memory in the connection table for minutes.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconnectionflood
+
+      - alert: IpvsdConnectionTableCrowded
+        expr: 'ipvsd_connection_table_memory_ratio >= 0.25'
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the connection table of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of the available memory'
+          description: 'Only a SYN makes a connection now. From 75 % on, new connections are refused.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconnectiontablecrowded
+
+      - alert: IpvsdConnectionTableFull
+        expr: 'max_over_time(ipvsd_connection_table_memory_ratio[2m]) >= 0.7'
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the connection table of {{ $labels.instance }} is full or nearly full'
+          description: 'From 75 % of the available memory on, the director refuses new connections. Established ones continue.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconnectiontablefull
+
       - alert: IpvsdKernelNotAsWanted
         expr: '(time() - ipvsd_kernel_synced_timestamp_seconds > 60) or (ipvsd_kernel_programmed == 0)'
         for: 1m

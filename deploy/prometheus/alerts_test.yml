@@ -347,3 +347,24 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdStandbyKnowsLittle",alertstate="firing"}', eval_time: 9m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdStandbyKnowsLittle",alertstate="firing"}', eval_time: 21m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdStandbyKnowsLittle",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1"}', value: 1}]}
+  # IpvsdConnectionFlood: web gets a flood, shop a rush of clients, and dns always has one packet for each flow
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_virtual_connections_total{job="ipvsd-web",instance="lb1",virtual="web"}', values: '0+1500x279 420000+300000x40'}
+      - {series: 'ipvsd_virtual_packets_in_total{job="ipvsd-web",instance="lb1",virtual="web"}', values: '0+15000x279 4200000+315000x40'}
+      - {series: 'ipvsd_virtual_connections_total{job="ipvsd-web",instance="lb1",virtual="shop"}', values: '0+1500x279 420000+300000x40'}
+      - {series: 'ipvsd_virtual_packets_in_total{job="ipvsd-web",instance="lb1",virtual="shop"}', values: '0+15000x279 4200000+3000000x40'}
+      - {series: 'ipvsd_virtual_connections_total{job="ipvsd-web",instance="lb1",virtual="dns"}', values: '0+300000x320'}
+      - {series: 'ipvsd_virtual_packets_in_total{job="ipvsd-web",instance="lb1",virtual="dns"}', values: '0+300000x320'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdConnectionFlood",alertstate="firing"}', eval_time: 69m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdConnectionFlood",alertstate="firing"}', eval_time: 73m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdConnectionFlood",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
+  # IpvsdConnectionTableCrowded, IpvsdConnectionTableFull: a flood fills the table
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_connection_table_memory_ratio{job="ipvsd-web",instance="lb1"}', values: '0.1x7 0.3x7 0.76 0.6x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdConnectionTableCrowded",alertstate="firing"}', eval_time: 1m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdConnectionTableCrowded",alertstate="firing"}', eval_time: 3m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdConnectionTableCrowded",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdConnectionTableFull",alertstate="firing"}', eval_time: 3m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdConnectionTableFull",alertstate="firing"}', eval_time: 5m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdConnectionTableFull",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1"}', value: 1}]}
