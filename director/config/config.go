@@ -193,6 +193,8 @@ type Origin struct {
 	Source string    // "": the file
 	Since  time.Time // when it was added or changed
 	Until  time.Time // when it will be removed; zero: not known
+
+	Listed netip.AddrPort `json:",omitzero"` // its address in the source and on other directors, if that is another one
 }
 
 // Check is one of several health checks of a real server.
