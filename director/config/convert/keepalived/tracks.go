@@ -33,7 +33,7 @@ func (c *cluster) tracks() []track {
 		defined[n.key()+" "+n.arg(0)] = n
 	}
 	var list []track
-	used := make(map[*node]int)
+	used := make(map[*node]bool)
 	for _, n := range slices.Concat(c.syncs, c.instances) {
 		for _, e := range n.entries("track_interface") {
 			if name := c.interfaceName(e, e.key()); name != "" {
@@ -54,7 +54,7 @@ func (c *cluster) tracks() []track {
 					c.noteDropped(e, "there is no %s of that name", k.keyword)
 					continue
 				}
-				used[d]++
+				used[d] = true
 				weight, ok := c.trackWeight(d.last("weight"), 0, k.weight)
 				if !ok {
 					continue
@@ -67,10 +67,10 @@ func (c *cluster) tracks() []track {
 		}
 	}
 	for _, n := range slices.Concat(c.scripts, c.processes) {
-		if used[n] == 0 {
+		if !used[n] {
 			c.noteDropped(n, "no vrrp_instance tracks it; not imported")
-		} else if used[n] < len(c.units) {
-			c.noteDropped(n, "not every vrrp_instance tracks it, but in ipvsd a track applies to the whole director")
+		} else if !c.allTrack(trackedIn[n.key()], n.arg(0)) {
+			c.noteDropped(n, notAllTrack)
 		}
 	}
 	for _, t := range list {
@@ -79,7 +79,26 @@ func (c *cluster) tracks() []track {
 		}
 	}
 	// ipvsd always watches the interfaces that have virtual addresses.
-	return slices.DeleteFunc(list, func(t track) bool { return t.iface != "" && t.iface == c.iface && t.weight == 0 })
+	list = slices.DeleteFunc(list, func(t track) bool { return t.iface != "" && t.iface == c.iface && t.weight == 0 })
+	for _, t := range list {
+		if t.iface != "" && !c.allTrack("track_interface", t.n.key()) {
+			c.noteDropped(t.n, notAllTrack)
+		}
+	}
+	return list
+}
+
+// trackedIn has the block of an instance that refers to each kind of definition.
+var trackedIn = map[string]string{"vrrp_script": "track_script", "vrrp_track_process": "track_process"}
+
+const notAllTrack = "not every vrrp_instance tracks it, but in ipvsd a track applies to the whole director"
+
+// allTrack reports whether each unit has a block with this keyword that lists the name.
+func (c *cluster) allTrack(keyword, name string) bool {
+	lists := func(n *node) bool {
+		return n != nil && slices.ContainsFunc(n.entries(keyword), func(e *node) bool { return e.key() == name })
+	}
+	return !slices.ContainsFunc(c.units, func(u *failoverUnit) bool { return !lists(u.sync) && !slices.ContainsFunc(u.instances, lists) })
 }
 
 // trackWeight reads "weight N [reverse]" from the words of a statement, beginning

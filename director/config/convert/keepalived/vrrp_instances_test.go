@@ -105,6 +105,7 @@ func TestCluster(t *testing.T) {
 		{name: "process with arguments", conf: "vrrp_track_process p {\nprocess c++ -g x\nweight 0\n}\n" + instance("A", "track_process {\np\n}"), want: `command = ["/usr/bin/pgrep", "-fx", 'c\+\+ -g x']`},
 		{name: "sync daemon", conf: "global_defs {\nlvs_sync_daemon eth1 A\n}\n" + instance("A", "virtual_router_id 51"), want: "enabled = true\nid = 51\ninterface = \"eth1\""},
 		{name: "with an id", conf: "global_defs {\nlvs_sync_daemon eth1 inst A id 7 port 8849\n}\n" + instance("A", "virtual_router_id 51"), want: "id = 7", lost: []string{"port 8849"}},
+		{name: "interface of one", conf: instance("A", "track_interface {\neth7\n}") + "vrrp_instance B {\n}\n", lost: []string{"eth7: not every"}},
 		{name: "old sync daemon", conf: instance("A", "lvs_sync_daemon_interface eth1\nvirtual_router_id 53"), want: "enabled = true\nid = 53\ninterface = \"eth1\""},
 		{name: "no address", conf: "vrrp_instance A {\nunicast_src_ip 192.0.2.3\nunicast_peer {\n192.0.2.4\n}\nnotify_master /bin/move-public-address\n}\n", want: "[[vip]]\naddress = \"192.0.2.1/32\"", lost: []string{"need root"}},
 		{name: "mail about roles", conf: "global_defs {\nnotification_email {\na@example.org\n}\n}\n" + instance("A", "smtp_alert"), lost: []string{"smtp_alert: ipvsd sends mail about virtual services"}},
