@@ -14,7 +14,7 @@ func (s *schedule) set(watches []Watch) {
 	}
 	all := make(map[ID]checks, len(watches))
 	known := map[*Spec]*settings{}
-	compiled := map[string]*regexp.Regexp{} // each distinct pattern is compiled once
+	s.patterns = map[string]*regexp.Regexp{} // drops those that no check needs any more
 	for _, want := range watches {
 		var w *watch
 		if old, i := s.all[want.ID], len(all[want.ID]); i < len(old) {
@@ -26,7 +26,7 @@ func (s *schedule) set(watches []Watch) {
 		if known[want.Spec] == nil {
 			known[want.Spec] = s.settingsOf(want.Spec)
 		}
-		s.assign(w, known[want.Spec], want.Addr, compiled)
+		s.assign(w, known[want.Spec], want.Addr)
 		all[want.ID] = append(all[want.ID], w)
 	}
 	s.all = all
@@ -57,8 +57,7 @@ func setThresholds(w *watch, want Watch) {
 // settings are a normalized Spec and what its checks share, whatever their targets are.
 type settings struct {
 	*Spec
-	hash  uint64 // of the Spec without its Target
-	probe probe  // nil unless the Run goroutine runs these checks
+	hash uint64 // of the Spec without its Target
 }
 
 // settingsOf keeps spec itself if it is normalized, so that the configuration and the
@@ -71,7 +70,7 @@ func (s *schedule) settingsOf(spec *Spec) *settings {
 }
 
 // assign connects w to the check of its Spec and target and creates that check if needed.
-func (s *schedule) assign(w *watch, spec *settings, addr netip.Addr, compiled map[string]*regexp.Regexp) {
+func (s *schedule) assign(w *watch, spec *settings, addr netip.Addr) {
 	if !spec.Type.Checked() {
 		w.job.Store(nil)
 		setFixedState(w, spec.Type)
@@ -84,13 +83,7 @@ func (s *schedule) assign(w *watch, spec *settings, addr netip.Addr, compiled ma
 	key := s.keyOf(spec, target)
 	j := s.jobs[key]
 	if j == nil {
-		j = &sharedCheck{key: key, spec: spec.Spec, target: target, probe: spec.probe}
-		if j.probe == nil {
-			j.probe = s.compile(new(spec.at(target)), compiled)
-		}
-		if isAsync(j.probe) {
-			spec.probe = j.probe
-		}
+		j = &sharedCheck{key: key, spec: spec.Spec, target: target}
 		j.turn.job = j
 		s.jobs[key] = j
 	}
@@ -147,13 +140,14 @@ func (s *schedule) drop(j *sharedCheck) {
 	}
 }
 
-// compile returns the probe of a Spec. If the Spec is invalid, which Validate should
+// compile returns the probe of a check. If its Spec is invalid, which Validate should
 // have prevented, the probe only returns the error as its reason.
-func (s *schedule) compile(spec *Spec, compiled map[string]*regexp.Regexp) probe {
+func (s *schedule) compile(j *sharedCheck) probe {
+	spec := new(j.spec.at(j.target))
 	if f := s.opts.Probe; f != nil {
 		return probeFunc(func(ctx context.Context) Result { return f(ctx, *spec) })
 	}
-	p, err := compile(spec, s.env, compiled)
+	p, err := compile(spec, s.env, s.patterns)
 	if err != nil {
 		return probeFunc(func(context.Context) Result { return void(err.Error()) })
 	}

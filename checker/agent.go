@@ -62,7 +62,7 @@ func parseWeightLine(source, line string) Result {
 			}
 		}
 	}
-	why = sample([]byte(why), "")
+	why = sample([]byte(why))
 	switch {
 	case !said:
 		return bad(source + "nothing")

@@ -4,13 +4,9 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -61,29 +57,6 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// perCheck runs check b.N times, 8 at once, and reports the CPU time of one.
-func perCheck(b *testing.B, check func()) {
-	b.Helper()
-	b.ReportAllocs()
-	work := make(chan struct{})
-	var wg sync.WaitGroup
-	for range 8 {
-		wg.Go(func() {
-			for range work {
-				check()
-			}
-		})
-	}
-	b.ResetTimer()
-	before := cpuTime()
-	for range b.N {
-		work <- struct{}{}
-	}
-	close(work)
-	wg.Wait()
-	b.ReportMetric(float64((cpuTime()-before).Nanoseconds())/1e3/float64(b.N), "cpu-us/op")
-}
-
 // whole turns a Checker as fast as it goes until it has made b.N checks, so
 // that the figure has the schedule, the reactor and the history in it.
 func whole(b *testing.B, spec Spec) {
@@ -116,121 +89,12 @@ func whole(b *testing.B, spec Spec) {
 	}
 }
 
-// plain runs one probe per worker, in the plain way.
-func plain(b *testing.B, spec Spec) {
-	probes := make(chan probe, 8)
-	env := newEnv()
-	defer env.close()
-	for range 8 {
-		p, err := compile(ptr(spec.normalized()), env, map[string]*regexp.Regexp{})
-		if err != nil {
-			b.Fatal(err)
-		}
-		probes <- p
-	}
-	perCheck(b, func() {
-		p := <-probes
-		if r := run(context.Background(), p, nil); !r.OK {
-			b.Error(r.Reason)
-		}
-		probes <- p
-	})
-}
-
 func BenchmarkHTTP(b *testing.B) {
-	srv := startBenchServer(b)
-	spec := Spec{Type: HTTP, Target: srv.web, Interval: time.Second, Timeout: 5 * time.Second, Request: "/index.html", Receive: "Test Page"}
-	b.Run("ours", func(b *testing.B) { whole(b, spec) })
-	b.Run("goroutine", func(b *testing.B) { plain(b, spec) }) // what a check costs that the owner does not carry
-	request := requestBytes(ptr(spec.normalized()))
-	b.Run("raw", func(b *testing.B) { // blocking calls and nothing else: the floor
-		perCheck(b, func() {
-			if err := rawExchange(srv.web, request); err != nil {
-				b.Error(err)
-			}
-		})
-	})
-	b.Run("dialer", func(b *testing.B) { // net.Dialer and http.ReadResponse
-		perCheck(b, func() {
-			if err := dialerExchange(srv.web, request); err != nil {
-				b.Error(err)
-			}
-		})
-	})
-	b.Run("client", func(b *testing.B) { // net/http as one would write it
-		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 5 * time.Second}
-		perCheck(b, func() {
-			resp, err := client.Get("http://" + srv.web.String() + "/index.html")
-			if err != nil {
-				b.Error(err)
-				return
-			}
-			_, _ = io.Copy(io.Discard, resp.Body)
-			_ = resp.Body.Close()
-		})
-	})
+	whole(b, Spec{Type: HTTP, Target: startBenchServer(b).web, Timeout: 5 * time.Second, Request: "/index.html", Receive: "Test Page"})
 }
 
 func BenchmarkConnect(b *testing.B) {
-	srv := startBenchServer(b)
-	b.Run("ours", func(b *testing.B) {
-		whole(b, Spec{Type: Connect, Target: srv.web, Interval: time.Second, Timeout: 5 * time.Second})
-	})
-	b.Run("dialer", func(b *testing.B) {
-		dialer := net.Dialer{KeepAlive: -1}
-		perCheck(b, func() {
-			conn, err := dialer.DialTCP(context.Background(), "tcp", netip.AddrPort{}, srv.web)
-			if err != nil {
-				b.Error(err)
-				return
-			}
-			_ = conn.SetLinger(0)
-			_ = conn.Close()
-		})
-	})
-}
-
-func rawExchange(target netip.AddrPort, request []byte) error {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	if err := unix.Connect(fd, &unix.SockaddrInet4{Port: int(target.Port()), Addr: target.Addr().As4()}); err != nil {
-		return err
-	}
-	if _, err := unix.Write(fd, request); err != nil {
-		return err
-	}
-	var b [2048]byte
-	_, err = unix.Read(fd, b[:])
-	return err
-}
-
-var dialerBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 2<<10) }}
-
-func dialerExchange(target netip.AddrPort, request []byte) error {
-	dialer := net.Dialer{KeepAlive: -1}
-	conn, err := dialer.DialTCP(context.Background(), "tcp", netip.AddrPort{}, target)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
-		return err
-	}
-	if _, err := conn.Write(request); err != nil {
-		return err
-	}
-	r := dialerBuffers.Get().(*bufio.Reader)
-	defer dialerBuffers.Put(r)
-	r.Reset(conn)
-	resp, err := http.ReadResponse(r, nil)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, resp.Body)
-	return err
+	whole(b, Spec{Type: Connect, Target: startBenchServer(b).web, Timeout: 5 * time.Second})
 }
 
 // BenchmarkWatch turns a whole Checker with 10,000 targets and reports its

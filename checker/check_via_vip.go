@@ -2,10 +2,11 @@ package checker
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -75,67 +76,74 @@ func (p *markProbe) check(ctx context.Context, t *transcript) Result {
 // portTries is the maximum number of local ports to try until one is not stale.
 const portTries = 16
 
-// openMarked is like open, for a target that is an address of the virtual service.
-func (e *env) openMarked(ctx context.Context, protocol int, spec *Spec, target netip.AddrPort, until time.Time) (*socket, error) {
-	vrf, err := e.vrfs.of(spec, spec.Via.Addr())
-	if err != nil {
+// errStalePort makes dialMarked try another local port.
+const errStalePort = localError(
+	"the kernel still assigns every local port tried to another real server; check less often or use path direct")
+
+// dialMarked connects to a target that is an address of the virtual service.
+func (e *env) dialMarked(ctx context.Context, d *dialer, spec *Spec, target netip.AddrPort) (conn net.Conn, err error) {
+	if d.vrf, err = e.vrfs.of(spec, spec.Via.Addr()); err != nil {
 		return nil, err
 	}
-	from, err := ownAddress(spec, vrf, target.Addr())
-	if err != nil {
-		return nil, err
+	if !d.from.IsValid() {
+		if d.from, err = ownAddress(*d, spec.Via.Addr(), target.Addr()); err != nil {
+			return nil, err
+		}
+	}
+	d.mark = spec.Mark
+	if _, err := d.route(target); err != nil {
+		return nil, connectError(target.Addr(), err)
+	}
+	key := stalePort{protocol: d.protocol, here: target}
+	d.bind = func(fd int) error { // the port must be known before the first packet is sent
+		if err := unix.Bind(fd, sockaddr(d.from, 0, 0)); err != nil {
+			return localError("no free local port or address to connect from")
+		}
+		if key.from = boundAddr(fd); e.stale.of(key, d.mark) {
+			return errStalePort
+		}
+		return nil
 	}
 	for range portTries {
-		fd, err := dial(protocol, spec.Mark, vrf, from, target)
-		if err != nil {
-			return nil, connectError(target.Addr(), err)
+		if conn, err = d.dial(ctx, target); !errors.Is(err, errStalePort) {
+			break
 		}
-		local, _ := syscall.Getsockname(fd)
-		key := stalePort{protocol, addrPort(local), target}
-		if e.stale.of(key, spec.Mark) {
-			_ = unix.Close(fd)
-			continue
-		}
-		s, err := adopt(ctx, fd, until)
-		if err == nil {
-			s.onNeverEstablished = func() { e.stale.add(key, spec.Mark) }
-		}
-		return s, err
 	}
-	return nil, localError("the kernel still assigns every local port tried to another real server; check less often or use path direct")
+	if err != nil && !errors.As(err, new(localError)) {
+		e.stale.add(key, d.mark)
+	}
+	return conn, err
 }
 
-// connectError describes an error of dial. The cause is on this machine, such as a missing
-// route.
+// route returns the source address of packets to target, or why there is no route. It sends no packet.
+func (d dialer) route(target netip.AddrPort) (from netip.Addr, _ error) {
+	d.protocol = unix.IPPROTO_UDP
+	conn, err := d.dial(context.Background(), target)
+	if err != nil {
+		return from, err
+	}
+	defer conn.Close()
+	return localAddr(conn).Addr(), nil
+}
+
+// connectError describes an error of route. The cause is on this machine.
 func connectError(to netip.Addr, err error) error {
 	if isLocalError(err) {
 		return err
 	}
-	return localError(fmt.Sprintf("connect to the virtual address %s: %v (path vip needs a route to it, also while another director has it)", to, err))
+	return localError(fmt.Sprintf("connect to the virtual address %s: %s (path vip needs a route to it, also while another director has it)",
+		to, explain(err, connecting, 0)))
 }
 
 // ownAddress returns the source address that the director uses for packets to the real
 // server. While the director holds the virtual address, the kernel would choose that
 // address as the source for connections to it, and no answer would arrive.
-func ownAddress(spec *Spec, vrf string, virtual netip.Addr) (netip.Addr, error) {
-	if spec.Source.IsValid() {
-		return spec.Source, nil
-	}
-	real := spec.Via.Addr()
-	fd, err := dial(unix.IPPROTO_UDP, 0, vrf, netip.Addr{}, netip.AddrPortFrom(real, 9)) // sends no packet; the port does not matter
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	defer unix.Close(fd)
-	local, err := syscall.Getsockname(fd)
-	if err != nil {
-		return netip.Addr{}, socketError(err)
-	}
-	from := addrPort(local).Addr()
-	if from == virtual.Unmap() {
+func ownAddress(d dialer, real, virtual netip.Addr) (netip.Addr, error) {
+	from, err := d.route(netip.AddrPortFrom(real, 9)) // the port does not matter
+	if err == nil && from == virtual.Unmap() {
 		return from, localError(fmt.Sprintf("the director has no address towards %s but the virtual one, %s; give the interface one of its own", real, virtual))
 	}
-	return from, nil
+	return from, err
 }
 
 // staleTime is the maximum time for which IPVS remembers a connection of which it saw

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // Options configures a Checker. The zero value is valid.
@@ -39,10 +41,10 @@ type Options struct {
 type Checker struct {
 	opts    Options
 	next    atomic.Pointer[[]Watch] // latest set from Set that Run has not applied yet
-	wake    chan struct{}           // capacity 1: signals that next is set
-	changed chan struct{}           // capacity 1
-	pings   chan struct{}           // unbuffered: Ping to the Run goroutine
-	ended   chan outcome            // unbuffered: check goroutines to the Run goroutine
+	wake    worker.Signal           // next is set
+	changed worker.Signal
+	calls   chan func(*schedule) // unbuffered: do to the Run goroutine
+	ended   chan *outcome        // unbuffered: check goroutines to the Run goroutine
 
 	watched atomic.Pointer[map[ID]checks]
 	states  atomic.Pointer[states]
@@ -91,10 +93,10 @@ func New(opts Options) *Checker {
 	}
 	c := &Checker{
 		opts:    opts,
-		wake:    make(chan struct{}, 1),
-		changed: make(chan struct{}, 1),
-		pings:   make(chan struct{}),
-		ended:   make(chan outcome),
+		wake:    worker.NewSignal(),
+		changed: worker.NewSignal(),
+		calls:   make(chan func(*schedule)),
+		ended:   make(chan *outcome),
 	}
 	c.watched.Store(&map[ID]checks{})
 	return c
@@ -108,7 +110,7 @@ func New(opts Options) *Checker {
 // must not change the slice afterwards.
 func (c *Checker) Set(watches []Watch) {
 	c.next.Store(&watches)
-	wake(c.wake)
+	c.wake.Set()
 }
 
 // Changed returns a channel that receives a value after a state or a requested
@@ -155,9 +157,13 @@ func (c *Checker) current() *states {
 
 // Ping returns nil when the Run goroutine responds, which shows that it is not
 // blocked. If ctx ends first, Ping returns the error of ctx.
-func (c *Checker) Ping(ctx context.Context) error {
+func (c *Checker) Ping(ctx context.Context) error { return c.do(ctx, func(*schedule) {}) }
+
+// do hands f to the Run goroutine, which calls it next. If ctx ends first, do returns the
+// error of ctx.
+func (c *Checker) do(ctx context.Context, f func(*schedule)) error {
 	select {
-	case c.pings <- struct{}{}:
+	case c.calls <- f:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -167,14 +173,7 @@ func (c *Checker) Ping(ctx context.Context) error {
 // signalChange starts a new epoch and signals the channel of Changed.
 func (c *Checker) signalChange() {
 	c.epoch.Add(1)
-	wake(c.changed)
-}
-
-func wake(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
+	c.changed.Set()
 }
 
 // ID identifies a watched real server. The caller chooses it and must keep it stable
@@ -237,23 +236,13 @@ func bad(reason string) Result { return Result{Reason: reason} }
 func void(reason string) Result { return Result{Void: true, Reason: reason} }
 
 func (r Result) withSample(answer string) Result {
-	r.Sample = sample([]byte(answer[:min(len(answer), maxSample)]), "")
+	r.Sample = sample([]byte(answer[:min(len(answer), maxSample)]))
 	return r
 }
 
-// sample returns the first bytes of an answer as one printable line. If the line
-// equals last, sample returns last, so that a server that always sends the same
-// answer costs no memory.
-func sample(b []byte, last string) string {
-	b = b[:min(len(b), maxSample)]
-	if string(b) == last { // no allocation
-		return last
-	}
-	line := strings.Join(strings.Fields(printable(lineEnds.Replace(string(b)))), " ")
-	if line == last {
-		return last
-	}
-	return line
+// sample returns the first bytes of an answer as one printable line.
+func sample(b []byte) string {
+	return strings.Join(strings.Fields(printable(lineEnds.Replace(string(b[:min(len(b), maxSample)])))), " ")
 }
 
 var lineEnds = strings.NewReplacer("\r", " ", "\n", " ")

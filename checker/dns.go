@@ -167,7 +167,7 @@ func (p *dnsProbe) judge(id uint16, b []byte, t *transcript) (Result, error) {
 	if !r.OK && m.Truncated {
 		return Result{}, errTruncated
 	}
-	r.Sample = sample([]byte(strings.Join(some, ", ")), "")
+	r.Sample = sample([]byte(strings.Join(some, ", ")))
 	return r, nil
 }
 

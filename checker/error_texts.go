@@ -96,7 +96,7 @@ func explainTLS(err error) string {
 	case errors.As(err, &invalid):
 		return strings.TrimPrefix(invalid.Error(), "x509: ")
 	case errors.As(err, &record):
-		return "the server doesn't use TLS: its answer begins with " + quote(sample(record.RecordHeader[:], ""))
+		return "the server doesn't use TLS: its answer begins with " + quote(sample(record.RecordHeader[:]))
 	case errors.As(err, &alert), errors.As(err, &remote) && remote.Op == "remote error":
 		return "server refuses the TLS handshake: " + strings.TrimPrefix(strings.TrimPrefix(text, "remote error: "), "tls: ")
 	case strings.Contains(text, "server selected unsupported protocol version"):

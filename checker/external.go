@@ -92,7 +92,7 @@ func (p *commandProbe) check(ctx context.Context, t *transcript) Result {
 	t.received(end.Output)
 	t.done("%s", end.State)
 	lines := bytes.TrimSpace([]byte(end.Output))
-	last := sample(lines[bytes.LastIndexByte(lines, '\n')+1:], "")
+	last := sample(lines[bytes.LastIndexByte(lines, '\n')+1:])
 	return p.judge(ctx, end.Status(), last).withSample(end.Output)
 }
 

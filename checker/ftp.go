@@ -99,7 +99,7 @@ func (s *session) receiveFile(data *session) Result {
 		s.readStatusReply("226", "250")
 	}
 	r := s.matched(file, s.spec.Request, "got "+s.spec.Request)
-	r.Sample = sample(file, "")
+	r.Sample = sample(file)
 	if cut && !r.OK {
 		r.Reason = "first 256 KiB of " + r.Reason
 	}

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
@@ -39,12 +40,11 @@ func FuzzAnswer(f *testing.F) {
 			return
 		}
 		probe := p.(*httpProbe)
-		whole, complete := probe.answer(b, true)
-		if !complete {
-			t.Fatal("not complete after the end")
-		}
-		if first, complete := probe.answer(b[:min(int(cut%1000), len(b))], false); complete && (first.OK != whole.OK || first.Reason != whole.Reason) {
-			t.Errorf("judged %+v by the first %d bytes, %+v by all", first, cut%1000, whole)
+		whole, _ := probe.readResponse(bytes.NewReader(b), nil)
+		at := min(int(cut%1000), len(b))
+		pieces, _ := probe.readResponse(io.MultiReader(bytes.NewReader(b[:at]), bytes.NewReader(b[at:])), nil)
+		if pieces.OK != whole.OK || pieces.Reason != whole.Reason {
+			t.Errorf("judged %+v if cut after %d bytes, %+v if whole", pieces, at, whole)
 		}
 		if len(whole.Sample) > 3*maxSample {
 			t.Errorf("sample of %d bytes", len(whole.Sample))
@@ -52,7 +52,7 @@ func FuzzAnswer(f *testing.F) {
 	})
 }
 
-// FuzzServer: whatever a server answers, the check ends, in both ways.
+// FuzzServer: whatever a server answers, the check ends.
 func FuzzServer(f *testing.F) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

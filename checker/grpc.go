@@ -118,7 +118,7 @@ func (s *session) failGRPC(err error) Result {
 	case seen.err != nil, errors.Is(err, context.Canceled), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		s.failLibrary(err)
 	}
-	return bad("invalid HTTP/2 answer: " + sample([]byte(err.Error()), ""))
+	return bad("invalid HTTP/2 answer: " + sample([]byte(err.Error())))
 }
 
 // judgeGRPC returns the verdict from the status of the call and the serving status in the
@@ -126,7 +126,7 @@ func (s *session) failGRPC(err error) Result {
 func (s *session) judgeGRPC(resp *http.Response, body []byte) Result {
 	kind := resp.Header.Get("Content-Type")
 	if resp.StatusCode != http.StatusOK || !strings.HasPrefix(kind, "application/grpc") {
-		return bad("not gRPC: status " + strconv.Itoa(resp.StatusCode) + ", content type " + quote(sample([]byte(kind), "")))
+		return bad("not gRPC: status " + strconv.Itoa(resp.StatusCode) + ", content type " + quote(sample([]byte(kind))))
 	}
 	code, message := resp.Trailer.Get("Grpc-Status"), resp.Trailer.Get("Grpc-Message")
 	if code == "" { // an answer without a body has the status in its headers
@@ -211,13 +211,13 @@ func grpcReason(code, message, service string) string {
 	case code == "12":
 		return "UNIMPLEMENTED: the server has no grpc.health.v1"
 	case word == "":
-		word = "gRPC status " + sample([]byte(code), "")
+		word = "gRPC status " + sample([]byte(code))
 	}
 	if text, err := url.PathUnescape(message); err == nil {
 		message = text
 	}
 	if message = strings.TrimSpace(message); message != "" {
-		word += ": " + sample([]byte(message), "")
+		word += ": " + sample([]byte(message))
 	}
 	return word
 }

@@ -2,7 +2,6 @@ package checker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -95,7 +94,6 @@ type httpProbe struct {
 	tls     *tlsClient     // nil: no TLS, also not after a redirect
 
 	matches string // appended to the reason of a good answer
-	last    string // sample of the previous answer
 }
 
 func newHTTPProbe(spec *Spec, with buildContext) (probe, error) {
@@ -179,29 +177,23 @@ func (p *httpProbe) exchange(ctx context.Context, until time.Time, t *transcript
 		_, err = conn.Write(request)
 	}
 	if err == nil {
-		r, next = p.readResponse(conn, waiting, t)
+		r, next = p.readResponse(conn, t)
 	} else {
 		r = failed(err, s.phase, p.spec.Timeout)
 	}
 	r.CertUntil = s.certUntil
-	if !r.OK {
-		s.linger()
-	}
+	s.end(conn, r.OK)
 	return r, next
 }
 
 // readResponse reads the answer and returns the verdict and the next request, if any.
-func (p *httpProbe) readResponse(src io.Reader, at phase, t *transcript) (Result, *Spec) {
+func (p *httpProbe) readResponse(src io.Reader, t *transcript) (Result, *Spec) {
 	a := answers.Get().(*answer)
 	defer a.release()
 	a.from(src)
-	return p.read(a, at, t)
-}
-
-func (p *httpProbe) read(a *answer, at phase, t *transcript) (Result, *Spec) {
 	resp, err := a.head(p.asked)
 	if err != nil {
-		return p.headerError(err, a, at), nil
+		return p.headerError(err, a), nil
 	}
 	if t != nil {
 		t.done("head of the answer")
@@ -211,10 +203,11 @@ func (p *httpProbe) read(a *answer, at phase, t *transcript) (Result, *Spec) {
 }
 
 // headerError returns the result of a check whose answer has no valid header.
-func (p *httpProbe) headerError(err error, a *answer, at phase) Result {
+func (p *httpProbe) headerError(err error, a *answer) Result {
 	if a.err != nil {
 		err = a.err
 	}
+	at := waiting
 	if a.got > 0 {
 		at = reading
 	}
@@ -237,8 +230,6 @@ func (p *httpProbe) judge(resp *http.Response, a *answer, t *transcript) Result 
 		t.done("body, %d bytes", a.size)
 	}
 	switch {
-	case errors.Is(err, errMore):
-		return Result{}
 	case err != nil:
 		return p.sampled(failed(err, reading, p.spec.Timeout), a, t)
 	case p.receive != nil && !p.receive.Match(a.body):
@@ -257,8 +248,7 @@ func (p *httpProbe) judge(resp *http.Response, a *answer, t *transcript) Result 
 }
 
 func (p *httpProbe) sampled(r Result, a *answer, t *transcript) Result {
-	p.last = sample(a.body, p.last)
-	r.Sample = p.last
+	r.Sample = sample(a.body)
 	if t != nil && r.Sample != "" {
 		t.note("the body begins: %s", r.Sample)
 	}
@@ -271,17 +261,6 @@ func headText(resp *http.Response) string {
 	fmt.Fprintf(&b, "%s %s\n", resp.Proto, resp.Status)
 	_ = resp.Header.Write(&b)
 	return b.String()
-}
-
-// answer evaluates the part of the answer that the Run goroutine has received so far.
-// complete is false if a verdict needs more bytes; it is always true if ended is true.
-func (p *httpProbe) answer(b []byte, ended bool) (r Result, complete bool) {
-	a := answers.Get().(*answer)
-	defer a.release()
-	a.memory = replayBuffer{b: b, ended: ended}
-	a.from(&a.memory)
-	r, _ = p.read(a, waiting, nil)
-	return r, !a.memory.short
 }
 
 // httpProxyKind requests an absolute URL, which the proxy must be able to fetch. The

@@ -26,7 +26,7 @@ func (p *httpProbe) check(ctx context.Context, t *transcript) Result {
 		}
 		if !p.spec.setTarget(next) {
 			if !r.OK {
-				r.Reason += ", a redirect to another host: " + sample([]byte(next.VirtualHost), "")
+				r.Reason += ", a redirect to another host: " + sample([]byte(next.VirtualHost))
 			}
 			return r
 		}

@@ -19,25 +19,21 @@ const (
 	maxBody = 1 << 20  // body; patterns are matched against this part only
 )
 
-var (
-	errTooLong = errors.New("the answer's header is longer than 64 KiB")
-	errMore    = errors.New("the answer is incomplete")
-)
+var errTooLong = errors.New("the answer's header is longer than 64 KiB")
 
 // answer reads one HTTP answer, within the limits above, into reusable buffers.
 type answer struct {
-	memory replayBuffer // source for an answer that has already been received
-	src    io.Reader
-	err    error // last error of src, because net/http may drop it after an incomplete line
-	left   int   // number of bytes that may still be read from src
-	got    int
-	buf    *bufio.Reader
-	peek   [maxSample]byte // first bytes of the answer
-	body   []byte          // stored part of the body
-	size   int             // number of body bytes read
+	src  io.Reader
+	err  error // last error of src, because net/http may drop it after an incomplete line
+	left int   // number of bytes that may still be read from src
+	got  int
+	buf  *bufio.Reader
+	peek [maxSample]byte // first bytes of the answer
+	body []byte          // stored part of the body
+	size int             // number of body bytes read
 }
 
-// answers is a pool of answer buffers. A check takes one when the answer begins.
+// answers is a pool of answer buffers.
 var answers = sync.Pool{New: func() any {
 	return &answer{buf: bufio.NewReaderSize(nil, 2<<10), body: make([]byte, 0, 4<<10)}
 }}
@@ -49,7 +45,6 @@ func (a *answer) from(src io.Reader) {
 
 func (a *answer) release() {
 	a.src = nil
-	a.memory = replayBuffer{}
 	a.buf.Reset(nil)
 	if cap(a.body) > 64<<10 {
 		a.body = make([]byte, 0, 4<<10)
@@ -121,26 +116,6 @@ func (a *answer) readBody(body io.Reader, keep bool) (cut bool, err error) {
 		}
 	}
 	return true, nil
-}
-
-// replayBuffer reads from the part of an answer that has been received so far.
-type replayBuffer struct {
-	b     []byte
-	ended bool // the server has closed the connection
-	short bool // Read was called after the received bytes were used up
-}
-
-func (m *replayBuffer) Read(p []byte) (int, error) {
-	switch {
-	case len(m.b) > 0:
-		n := copy(p, m.b)
-		m.b = m.b[n:]
-		return n, nil
-	case m.ended:
-		return 0, io.EOF
-	}
-	m.short = true
-	return 0, errMore
 }
 
 // statusSet is a set of HTTP status codes, such as "200-299,304": ranges with both ends.

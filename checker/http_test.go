@@ -22,7 +22,8 @@ import (
 // quickTimeout is long enough for a loaded machine and short enough to wait for.
 const quickTimeout = 300 * time.Millisecond
 
-// inBothWays runs a Spec as the daemon does and as Once does: they must agree.
+// inBothWays runs a Spec as the daemon does and as Once does: they must agree. A check that the
+// Run goroutine runs itself is also run in a goroutine, as it is with connect_ratio.
 func inBothWays(t *testing.T, spec Spec, check func(t *testing.T, r Result)) {
 	t.Helper()
 	if spec.Timeout == 0 {
@@ -33,6 +34,16 @@ func inBothWays(t *testing.T, spec Spec, check func(t *testing.T, r Result)) {
 		t.Parallel()
 		check(t, watchOnce(t, spec))
 	})
+	if isAsync(new(spec.normalized())) {
+		t.Run("goroutine", func(t *testing.T) {
+			t.Parallel()
+			p, err := compile(new(spec.normalized()), newEnv(), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			check(t, run(t.Context(), p, nil))
+		})
+	}
 	t.Run("once", func(t *testing.T) {
 		t.Parallel()
 		var b bytes.Buffer
@@ -288,7 +299,7 @@ func TestPanicInParser(t *testing.T) {
 	}{
 		"owner":                     {body: "x"},
 		"goroutine":                 {body: "x", ratio: 1},
-		"goroutine after the owner": {body: strings.Repeat("x", 2*quickSize)},
+		"goroutine after the owner": {body: strings.Repeat("x", 2*len(reactor{}.buf))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec := Spec{Type: HTTP, Target: rawServer(t, says(page(tt.body))), Ratio: tt.ratio, Interval: time.Hour, Timeout: 10 * time.Second}

@@ -266,7 +266,7 @@ var ldapWords = map[int64]string{
 func (r ldapReply) reason() string {
 	word := or(ldapWords[r.code], "LDAP error "+strconv.FormatInt(r.code, 10))
 	if text := strings.TrimSpace(r.text); text != "" {
-		return fmt.Sprintf("%s (%s)", word, sample([]byte(text), ""))
+		return fmt.Sprintf("%s (%s)", word, sample([]byte(text)))
 	}
 	return word
 }

@@ -137,7 +137,7 @@ func refusesUser(err error) bool {
 // the dialogue.
 func (s *session) failMySQL(what string, err error) Result {
 	if e := new(mysql.MySQLError); errors.As(err, &e) {
-		return bad(fmt.Sprintf("%s refused: %s (%d)", what, sample([]byte(e.Message), ""), e.Number))
+		return bad(fmt.Sprintf("%s refused: %s (%d)", what, sample([]byte(e.Message)), e.Number))
 	}
 	if errors.Is(err, mysql.ErrNoTLS) {
 		return bad("the server offers no TLS")

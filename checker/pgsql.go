@@ -150,7 +150,7 @@ func (l *pgLoginReader) next() error {
 // library does not understand. Any other error ends the dialogue.
 func (s *session) failPg(what string, err error) Result {
 	if e := new(pgconn.PgError); errors.As(err, &e) {
-		return bad(fmt.Sprintf("%s refused: %s (%s)", what, sample([]byte(e.Message), ""), printable(e.Code)))
+		return bad(fmt.Sprintf("%s refused: %s (%s)", what, sample([]byte(e.Message)), printable(e.Code)))
 	}
 	if errors.As(err, new(unexpectedReply)) {
 		s.fail(err)
@@ -160,7 +160,7 @@ func (s *session) failPg(what string, err error) Result {
 	for inner := errors.Unwrap(err); inner != nil; inner = errors.Unwrap(err) {
 		err = inner // the outer errors only name the server
 	}
-	return bad("invalid PostgreSQL answer: " + sample([]byte(err.Error()), ""))
+	return bad("invalid PostgreSQL answer: " + sample([]byte(err.Error())))
 }
 
 const errNotPg = unexpectedReply("not a PostgreSQL answer")
@@ -222,7 +222,7 @@ func pgReady(msg pgproto3.BackendMessage) Result {
 		if strings.HasPrefix(msg.Code, "28") || msg.Code == "3D000" {
 			return good("accepts logins (not this one: " + printable(msg.Code) + ")")
 		}
-		return bad(fmt.Sprintf("accepts no logins: %s (%s)", sample([]byte(msg.Message), ""), printable(msg.Code)))
+		return bad(fmt.Sprintf("accepts no logins: %s (%s)", sample([]byte(msg.Message)), printable(msg.Code)))
 	}
 	return bad(errNotPg.Error())
 }

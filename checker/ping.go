@@ -1,21 +1,20 @@
 package checker
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
+	"net"
 	"net/netip"
-	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/internal/icmp"
 )
 
 var pingKind = kind{
@@ -50,7 +49,7 @@ func (p *pingProbe) check(ctx context.Context, t *transcript) Result {
 	}
 	socket, err := p.env.pings.socket(pingKey{addr.Is6(), vrf})
 	if err == nil && vrf != "" {
-		err = host.BindToDevice(socket.conn, vrf) // each time: the VRF may have been created again
+		err = socket.conn.BindToDevice(vrf) // each time: the VRF may have been created again
 	}
 	if err != nil {
 		return void(err.Error())
@@ -81,18 +80,6 @@ func (p *pingProbe) check(ctx context.Context, t *transcript) Result {
 	}
 }
 
-// icmpChecksum returns the checksum of RFC 1071.
-func icmpChecksum(b []byte) uint16 {
-	var sum uint32
-	for i := 0; i+1 < len(b); i += 2 {
-		sum += uint32(b[i])<<8 | uint32(b[i+1])
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
-}
-
 // unreachable describes an ICMP destination unreachable message by its code.
 func unreachable(v6 bool, code byte, from netip.Addr) string {
 	words := map[byte]string{
@@ -102,11 +89,7 @@ func unreachable(v6 bool, code byte, from netip.Addr) string {
 	if v6 {
 		words = map[byte]string{0: "no route to host", 1: "administratively prohibited", 3: "host unreachable"}
 	}
-	what := or(words[code], "destination unreachable")
-	if from.IsValid() {
-		what += ", reported by " + from.String()
-	}
-	return what
+	return or(words[code], "destination unreachable") + ", reported by " + from.String()
 }
 
 // pinger holds one ICMP socket per address family and VRF, opened on first use. All
@@ -143,16 +126,14 @@ func (p *pinger) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.sockets {
-		_ = s.file.Close()
+		_ = s.conn.Close()
 	}
 	p.readers.Wait()
 }
 
 type pingSocket struct {
 	v6      bool
-	rawIP   bool // raw socket: it also receives ICMP errors, and IPv4 packets include the IP header
-	file    *os.File
-	conn    syscall.RawConn
+	conn    *icmp.Conn
 	id      uint16
 	mu      sync.Mutex // guards the rest
 	seq     uint16
@@ -167,61 +148,24 @@ type echo struct {
 	note     string // latest ICMP error from a router
 }
 
-// The ICMP types that the checks use.
-const (
-	echoReply4, echoRequest4, unreachable4 = 0, 8, 3
-	echoReply6, echoRequest6, unreachable6 = 129, 128, 1
-	echoSize                               = 16 // header and token
-)
+// echoSize is the length of the ICMP header and the token.
+const echoSize = 16
 
 // openPing opens a raw socket. Without CAP_NET_RAW, it opens the kernel's unprivileged
-// ping socket instead.
+// ping socket instead, which receives no ICMP errors.
 func openPing(v6 bool) (*pingSocket, error) {
-	s := &pingSocket{v6: v6, rawIP: true, id: uint16(rand.Uint32()), waiting: map[uint16]*echo{}}
-	family, protocol := unix.AF_INET, unix.IPPROTO_ICMP
-	if v6 {
-		family, protocol = unix.AF_INET6, unix.IPPROTO_ICMPV6
-	}
-	const flags = unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC
-	fd, err := unix.Socket(family, unix.SOCK_RAW|flags, protocol)
-	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		s.rawIP = false
-		fd, err = unix.Socket(family, unix.SOCK_DGRAM|flags, protocol)
+	types := icmp.TypesOf(v6)
+	conn, err := icmp.Open(v6, types.EchoReply, types.Unreachable)
+	if errors.Is(err, fs.ErrPermission) {
+		conn, err = icmp.OpenUnprivileged(v6)
 	}
 	switch {
-	case errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES):
+	case errors.Is(err, fs.ErrPermission):
 		return nil, errors.New("ping isn't permitted: it needs CAP_NET_RAW, or our group in sysctl net.ipv4.ping_group_range")
 	case err != nil:
 		return nil, socketError(err)
 	}
-	if s.rawIP {
-		err = filter(fd, v6)
-	}
-	if err != nil {
-		_ = unix.Close(fd)
-		return nil, fmt.Errorf("filter of the ping socket: %v", err)
-	}
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, 1<<20) // enough for ten thousand replies at once
-	s.file = os.NewFile(uintptr(fd), "ping")
-	s.conn, err = s.file.SyscallConn()
-	return s, err
-}
-
-// filter makes the socket receive only the ICMP types that the checks need, so that a
-// flood of other ICMP packets costs nothing.
-func filter(fd int, v6 bool) error {
-	if !v6 {
-		const icmpFilter = 1 // ICMP_FILTER of linux/icmp.h
-		return unix.SetsockoptInt(fd, unix.SOL_RAW, icmpFilter, ^(1<<echoReply4 | 1<<unreachable4))
-	}
-	var f unix.ICMPv6Filter
-	for i := range f.Data {
-		f.Data[i] = ^uint32(0)
-	}
-	for _, typ := range [...]int{echoReply6, unreachable6} {
-		f.Data[typ/32] &^= 1 << (typ % 32)
-	}
-	return unix.SetsockoptICMPv6Filter(fd, unix.IPPROTO_ICMPV6, unix.ICMPV6_FILTER, &f)
+	return &pingSocket{v6: v6, conn: conn, id: uint16(rand.Uint32()), waiting: map[uint16]*echo{}}, nil
 }
 
 // expect reserves a sequence number and registers a waiting check.
@@ -257,77 +201,38 @@ func (s *pingSocket) note(e *echo) string {
 // send sends the echo request of e. from is the source address; zero: the kernel
 // chooses.
 func (s *pingSocket) send(from, addr netip.Addr, e *echo) error {
-	var b [echoSize]byte
-	b[0] = echoRequest4
-	if s.v6 {
-		b[0] = echoRequest6
-	}
-	binary.BigEndian.PutUint16(b[4:], s.id)
-	binary.BigEndian.PutUint16(b[6:], e.seq)
-	binary.BigEndian.PutUint64(b[8:], e.token)
-	if !s.v6 { // for IPv6 the kernel fills in the checksum
-		binary.BigEndian.PutUint16(b[2:], icmpChecksum(b[:]))
-	}
-	zone, err := zoneID(addr)
-	if err != nil {
-		return err
-	}
-	closed := s.conn.Control(func(fd uintptr) {
-		err = unix.Sendmsg(int(fd), b[:], sourceOption(from), sockaddr(addr, zone), unix.MSG_DONTWAIT)
-	})
-	return cmp.Or(closed, err)
+	return s.conn.Send(from, addr, icmp.Request(icmp.TypesOf(s.v6).EchoRequest, s.id, e.seq, binary.BigEndian.AppendUint64(nil, e.token)))
 }
 
-// sourceOption returns the control message that sets the source address of a packet.
-func sourceOption(from netip.Addr) []byte {
-	switch {
-	case !from.IsValid():
-		return nil
-	case from.Is4():
-		return unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.As4()})
-	}
-	return unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16()})
-}
-
-// read processes received packets until the socket is closed.
+// read processes received messages until the socket is closed.
 func (s *pingSocket) read() {
-	b := make([]byte, 2048)
+	buf := make([]byte, 2048)
 	for {
-		n, err := s.file.Read(b)
-		if errors.Is(err, os.ErrClosed) {
+		b, from, err := s.conn.Receive(buf)
+		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err == nil {
-			s.take(b[:n])
+			s.take(from, b)
 		}
 	}
 }
 
-// take processes one packet: an echo reply, or an ICMP error about an echo request.
-func (s *pingSocket) take(b []byte) {
-	var from netip.Addr
-	if s.rawIP && !s.v6 {
-		from, b = trimIPv4(b)
-	}
-	if len(b) < 8 {
+// take processes one message: an echo reply, or an ICMP error about an echo request.
+func (s *pingSocket) take(from netip.Addr, b []byte) {
+	if len(b) < echoSize {
 		return
 	}
-	reply, request, gone := byte(echoReply4), byte(echoRequest4), byte(unreachable4)
-	if s.v6 {
-		reply, request, gone = echoReply6, echoRequest6, unreachable6
-	}
-	switch {
-	case b[0] == reply && len(b) >= echoSize:
+	switch types := icmp.TypesOf(s.v6); b[0] {
+	case types.EchoReply:
 		s.reply(binary.BigEndian.Uint16(b[6:]), binary.BigEndian.Uint64(b[8:]))
-	case b[0] == gone:
-		inner := b[8:]
+	case types.Unreachable: // it quotes the request with its IP header
+		header := int(b[8]&0xf) * 4
 		if s.v6 {
-			inner = inner[min(40, len(inner)):]
-		} else {
-			_, inner = trimIPv4(inner)
+			header = 40
 		}
-		if len(inner) >= 8 && inner[0] == request {
-			s.recordICMPError(inner, unreachable(s.v6, b[1], from))
+		if request := b[min(8+header, len(b)):]; len(request) >= 8 && request[0] == types.EchoRequest {
+			s.recordICMPError(request, unreachable(s.v6, b[1], from))
 		}
 	}
 }
@@ -349,16 +254,4 @@ func (s *pingSocket) recordICMPError(request []byte, note string) {
 	if e := s.waiting[binary.BigEndian.Uint16(request[6:])]; e != nil && binary.BigEndian.Uint16(request[4:]) == s.id {
 		e.note = note
 	}
-}
-
-// trimIPv4 returns the source address and the payload of an IPv4 packet.
-func trimIPv4(b []byte) (netip.Addr, []byte) {
-	if len(b) < 20 || b[0]>>4 != 4 {
-		return netip.Addr{}, nil
-	}
-	size := int(b[0]&0xf) * 4
-	if size < 20 || len(b) < size {
-		return netip.Addr{}, nil
-	}
-	return netip.AddrFrom4([4]byte(b[12:16])), b[size:]
 }

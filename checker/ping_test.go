@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/internal/icmp"
 )
 
 // mayPing skips where neither kind of ICMP socket is permitted.
@@ -16,7 +18,7 @@ func mayPing(t *testing.T, v6 bool) {
 	if err != nil {
 		t.Skip(err)
 	}
-	_ = s.file.Close()
+	_ = s.conn.Close()
 }
 
 func TestPingLoopback(t *testing.T) {
@@ -56,17 +58,11 @@ func TestPingMany(t *testing.T) {
 }
 
 // packet builds what a socket would read, for the parts that need no network.
-func packet(v6 bool, typ, code byte, id, seq uint16, token uint64) []byte {
-	b := make([]byte, echoSize)
-	b[0], b[1] = typ, code
-	binary.BigEndian.PutUint16(b[4:], id)
-	binary.BigEndian.PutUint16(b[6:], seq)
-	binary.BigEndian.PutUint64(b[8:], token)
-	if v6 {
-		return b
-	}
-	return append(ipv4Header(), b...)
+func packet(typ byte, id, seq uint16, token uint64) []byte {
+	return icmp.Request(typ, id, seq, binary.BigEndian.AppendUint64(nil, token))
 }
+
+var router = netip.MustParseAddr("10.0.0.1")
 
 func ipv4Header() []byte {
 	h := make([]byte, 20)
@@ -77,11 +73,9 @@ func ipv4Header() []byte {
 
 func TestPingTake(t *testing.T) {
 	for _, v6 := range []bool{false, true} {
-		s := &pingSocket{v6: v6, rawIP: true, id: 7, waiting: map[uint16]*echo{}}
-		reply, request, gone := byte(echoReply4), byte(echoRequest4), byte(unreachable4)
-		if v6 {
-			reply, request, gone = echoReply6, echoRequest6, unreachable6
-		}
+		s := &pingSocket{v6: v6, id: 7, waiting: map[uint16]*echo{}}
+		types := icmp.TypesOf(v6)
+		reply, request, gone := types.EchoReply, types.EchoRequest, types.Unreachable
 		e := s.expect()
 		answered := func() bool {
 			select {
@@ -91,19 +85,19 @@ func TestPingTake(t *testing.T) {
 				return false
 			}
 		}
-		s.take(packet(v6, reply, 0, 7, e.seq, e.token+1))
-		s.take(packet(v6, reply, 0, 7, e.seq+1, e.token))
-		s.take(packet(v6, request, 0, 7, e.seq, e.token))
+		s.take(router, packet(reply, 7, e.seq, e.token+1))
+		s.take(router, packet(reply, 7, e.seq+1, e.token))
+		s.take(router, packet(request, 7, e.seq, e.token))
 		if answered() {
 			t.Error("a foreign packet was taken for the answer")
 		}
-		inner := packet(v6, request, 0, 7, e.seq, e.token)
+		inner := packet(request, 7, e.seq, e.token)
 		header := make([]byte, 8)
 		header[0], header[1] = gone, map[bool]byte{false: 1, true: 3}[v6]
 		if v6 {
-			s.take(append(header, append(make([]byte, 40), inner...)...))
+			s.take(router, append(header, append(make([]byte, 40), inner...)...))
 		} else {
-			s.take(append(ipv4Header(), append(header, inner...)...))
+			s.take(router, append(header, append(ipv4Header(), inner...)...))
 		}
 		if note := s.note(e); !strings.HasPrefix(note, "host unreachable") {
 			t.Errorf("note %q", note)
@@ -111,7 +105,7 @@ func TestPingTake(t *testing.T) {
 		if answered() {
 			t.Error("an error was taken for the answer")
 		}
-		s.take(packet(v6, reply, 0, 99, e.seq, e.token)) // ping sockets have an id of their own
+		s.take(router, packet(reply, 99, e.seq, e.token)) // ping sockets have an id of their own
 		if !answered() {
 			t.Error("the answer was not seen")
 		}
@@ -123,21 +117,12 @@ func TestPingTake(t *testing.T) {
 }
 
 func FuzzPingTake(f *testing.F) {
-	f.Add(false, packet(false, 0, 0, 7, 1, 1))
-	f.Add(true, packet(true, 129, 0, 7, 1, 1))
-	f.Add(false, append(ipv4Header(), 3, 1, 0, 0, 0, 0, 0, 0, 0x45))
+	f.Add(false, packet(0, 7, 1, 1))
+	f.Add(true, packet(129, 7, 1, 1))
+	f.Add(false, append([]byte{3, 1, 0, 0, 0, 0, 0, 0}, ipv4Header()...))
 	f.Fuzz(func(_ *testing.T, v6 bool, b []byte) {
-		s := &pingSocket{v6: v6, rawIP: true, waiting: map[uint16]*echo{}}
+		s := &pingSocket{v6: v6, waiting: map[uint16]*echo{}}
 		s.expect()
-		s.take(b)
+		s.take(router, b)
 	})
-}
-
-func TestICMPChecksum(t *testing.T) {
-	b := []byte{8, 0, 0, 0, 0x12, 0x34, 0, 1, 0xde, 0xad, 0xbe, 0xef, 1, 2, 3, 4}
-	sum := icmpChecksum(b)
-	b[2], b[3] = byte(sum>>8), byte(sum)
-	if icmpChecksum(b) != 0 {
-		t.Error("a packet with its checksum doesn't add up")
-	}
 }

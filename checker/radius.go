@@ -59,7 +59,7 @@ func checkRADIUS(_ context.Context, d *datagrams) Result {
 func (a radiusAnswer) verdict() Result {
 	r := bad(a.code.String())
 	if a.message != "" {
-		r.Reason += ": " + sample([]byte(a.message), "")
+		r.Reason += ": " + sample([]byte(a.message))
 	}
 	switch a.code {
 	case accessAccept, accountingResponse: // port 1813 answers Status-Server with Accounting-Response

@@ -17,7 +17,7 @@ const (
 	DefaultTimeout  = 5 * time.Second
 )
 
-// probe is a prepared check of one target; the preparation keeps each run cheap.
+// probe is a prepared check of one target.
 // check is never called concurrently for one probe. It must return within the
 // timeout of the Spec, and soon after ctx ends. t may be nil.
 type probe interface {
@@ -103,15 +103,15 @@ func recoverPanic(check func() Result) (r Result, stack []byte) {
 	defer func() {
 		if p := recover(); p != nil {
 			stack = debug.Stack()
-			r = bad("bug in ipvsd, please report it: panic: " + sample([]byte(fmt.Sprint(p)), ""))
+			r = bad("bug in ipvsd, please report it: panic: " + sample([]byte(fmt.Sprint(p))))
 			r.Start = time.Now()
 		}
 	}()
 	return check(), nil
 }
 
-// Once runs one check immediately, without a Checker. It writes a transcript to w:
-// what was sent and received, and how long each part took.
+// Once runs one check immediately, in the same way as a Checker. It writes a transcript
+// to w: what was sent and received, and how long each part took.
 func Once(ctx context.Context, spec Spec, w io.Writer) Result { return OnceVia(ctx, spec, nil, w) }
 
 // OnceVia is like Once, for a Spec that may have a Mark. path verifies the path.
@@ -125,17 +125,15 @@ func OnceVia(ctx context.Context, spec Spec, path PathCheck, w io.Writer) Result
 	case Off:
 		r = void("not checked")
 	default:
-		env := newEnv()
-		env.path = path
-		defer env.close()
-		p, err := compile(&spec, env, map[string]*regexp.Regexp{})
-		if err != nil {
-			r = void(err.Error())
-			break
+		s := New(Options{Path: path}).newSchedule(ctx)
+		o := &outcome{result: void("stopped")}
+		s.t, s.report = t, func(ended *outcome) { o = ended; s.cancel() }
+		s.start(&sharedCheck{spec: &spec, target: spec.Target})
+		for s.step() {
 		}
-		var stack []byte
-		if r, stack = recoverPanic(func() Result { return run(ctx, p, t) }); stack != nil {
-			t.note("%s", stack)
+		s.close()
+		if r = o.result; o.stack != nil {
+			t.note("%s", o.stack)
 		}
 	}
 	t.verdict(r)

@@ -5,6 +5,8 @@ import (
 	"hash/maphash"
 	"math/rand/v2"
 	"net/netip"
+	"os"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +17,7 @@ type sharedCheck struct {
 	key     uint64 // in schedule.jobs
 	spec    *Spec  // its Target may lack the address
 	target  netip.AddrPort
-	probe   probe // if isAsync, other targets share it: use target above, not the one in its Spec
+	probe   probe // nil unless keepsState
 	watches []*watch
 	last    Result // latest result that was not void
 
@@ -24,7 +26,6 @@ type sharedCheck struct {
 	phased    bool          // the random phase is set; this happens after the first run
 	running   bool          // also true while an external command waits for its turn
 	unwatched atomic.Bool   // no watch needs the check any more
-	async     *asyncRun     // not nil while the Run goroutine runs the check itself
 }
 
 // outcome is what a check goroutine sends to the Run goroutine.
@@ -38,137 +39,172 @@ type outcome struct {
 // health of any watch.
 type schedule struct {
 	*Checker
+	ctx      context.Context // ends with the schedule
+	cancel   func()
 	begun    time.Time
-	turns    wheel                   // start times of checks
-	limits   wheel                   // deadlines of the checks that the Run goroutine runs
+	turns    wheel // start times and deadlines of checks
+	timer    *time.Timer
 	timerAt  int64                   // tick that the timer is set to; 0: none
 	jobs     map[uint64]*sharedCheck // see keyOf
 	seed     maphash.Seed
 	all      map[ID]checks
 	env      *env
-	reactor  *reactor // nil until the first check needs it
+	patterns map[string]*regexp.Regexp // each distinct pattern is compiled once
+	reactor  *reactor                  // nil until the first check needs it
 	ready    chan struct{}
+	report   func(*outcome) // receives each result: finish, except in Once
+	t        *transcript    // nil, except in Once
 	commands chan struct{}  // has a value for each running external command
-	due      []*sharedCheck // buffer reused by fire
+	due      []*entry       // buffer reused by fire
 	running  sync.WaitGroup
 }
 
 // Run runs the checks until ctx ends. It then cancels the checks in progress, waits
 // for them and returns nil.
 func (c *Checker) Run(ctx context.Context) error {
+	s := c.newSchedule(ctx)
+	defer s.close()
+	if c.opts.Probe == nil {
+		s.running.Go(func() { s.env.vrfs.watch(s.ctx) })
+	}
+	for s.step() {
+	}
+	return nil
+}
+
+func (c *Checker) newSchedule(ctx context.Context) *schedule {
 	s := &schedule{
 		Checker:  c,
 		begun:    time.Now(),
+		timer:    time.NewTimer(time.Hour),
 		jobs:     map[uint64]*sharedCheck{},
 		seed:     maphash.MakeSeed(),
 		env:      newEnv(),
 		ready:    make(chan struct{}),
 		commands: make(chan struct{}, c.opts.Commands),
 	}
-	s.env.path = c.opts.Path
-	defer s.env.close()
-	defer s.running.Wait()
-	defer s.closeAll()
-	if c.opts.Probe == nil {
-		s.running.Go(func() { s.env.vrfs.watch(ctx) })
-	}
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.env.path, s.report = c.opts.Path, s.finish
+	return s
+}
 
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
-		s.sleep(timer)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-c.pings:
-		case <-c.wake:
-			if next := c.next.Swap(nil); next != nil {
-				s.set(*next)
-			}
-		case o := <-c.ended:
-			s.finish(o)
-		case <-s.ready:
-			s.serve(ctx)
-		case <-timer.C:
-			s.timerAt = 0
-			s.fire(ctx)
-		}
+// close cancels the checks in progress and waits for them.
+func (s *schedule) close() {
+	s.cancel()
+	s.timer.Stop()
+	if s.reactor != nil {
+		s.reactor.close()
 	}
+	s.running.Wait()
+	s.env.close()
+}
+
+// step waits for one event and handles it. It returns false if the context has ended.
+func (s *schedule) step() bool {
+	s.sleep()
+	select {
+	case <-s.ctx.Done():
+	case f := <-s.calls:
+		f(s)
+	case <-s.wake:
+		if next := s.next.Swap(nil); next != nil {
+			s.set(*next)
+		}
+	case o := <-s.ended:
+		if s.ctx.Err() == nil { // otherwise the check was cut short
+			s.report(o)
+		}
+	case <-s.ready:
+		s.serve()
+	case <-s.timer.C:
+		s.timerAt = 0
+		s.fire()
+	}
+	return s.ctx.Err() == nil
 }
 
 func (s *schedule) now() time.Duration { return time.Since(s.begun) }
 
 // sleep sets the timer to the next tick at which a check starts or times out.
-func (s *schedule) sleep(timer *time.Timer) {
-	next, ok := s.turns.next()
-	if limit, some := s.limits.next(); some && (!ok || limit < next) {
-		next, ok = limit, true
-	}
-	if ok && next != s.timerAt {
+func (s *schedule) sleep() {
+	if next, ok := s.turns.next(); ok && next != s.timerAt {
 		s.timerAt = next
-		timer.Reset(time.Duration(next)*tick - s.now())
+		s.timer.Reset(time.Duration(next)*tick - s.now())
 	}
 }
 
-// fire ends checks that exceeded their timeout, starts checks that are due and
-// schedules their next run. A check that is still running skips this run, so runs
-// of one check never overlap.
-func (s *schedule) fire(ctx context.Context) {
-	now := s.now()
+// fire ends checks that exceeded their timeout, starts checks that are due and schedules their next run.
+func (s *schedule) fire() {
 	if s.reactor != nil {
 		s.reactor.closeDelayed()
-		s.serve(ctx) // if this process was paused, answers may be waiting that arrived in time
+		s.serve() // if this process was paused, answers may be waiting that arrived in time
 	}
-	s.due = s.limits.advance(int64(now/tick), s.due[:0])
-	for _, j := range s.due {
-		s.expire(j)
-	}
-	now = s.now()
+	now := s.now()
 	s.due = s.turns.advance(int64(now/tick), s.due[:0])
-	for i, j := range s.due {
-		if i%16 == 15 { // many starts take a while, which must not shorten the timeouts
-			now = s.now()
+	for _, e := range s.due {
+		if f := e.run; f != nil {
+			s.finishAsync(f, failed(os.ErrDeadlineExceeded, f.phase, f.job.spec.Timeout), nil)
 		}
-		s.start(ctx, j, now)
-		s.reschedule(j, now)
+	}
+	for _, e := range s.due {
+		if e.run == nil {
+			s.start(e.job)
+			s.reschedule(e.job, now)
+		}
 	}
 	clear(s.due)
 }
 
-// start starts j, either in the Run goroutine or in a new goroutine.
-func (s *schedule) start(ctx context.Context, j *sharedCheck, now time.Duration) {
+// start starts j, either in the Run goroutine or in a new goroutine. A check that is still
+// running skips this run, so runs of one check never overlap.
+func (s *schedule) start(j *sharedCheck) {
 	if j.running {
 		return
 	}
 	j.running = true
-	if isAsync(j.probe) {
-		s.startAsync(ctx, j, now)
+	if isAsync(j.spec) && s.opts.Probe == nil {
+		s.startAsync(j)
 		return
 	}
-	s.spawn(ctx, j, func() Result {
-		if j.spec.Type == External {
-			select {
-			case s.commands <- struct{}{}: // waits while Options.Commands run
-				defer func() { <-s.commands }()
-			case <-ctx.Done():
-			}
-			if j.unwatched.Load() {
-				return void("not needed any more")
-			}
-		}
-		return run(ctx, j.probe, nil)
-	})
+	p := j.probe
+	if p == nil {
+		p = s.compile(j)
+	}
+	if keepsState(j.spec) {
+		j.probe = p
+	}
+	s.spawn(j, func() Result { return s.check(j, p) })
 }
 
 // spawn runs a check in a new goroutine, which sends the result to the Run goroutine.
-func (s *schedule) spawn(ctx context.Context, j *sharedCheck, check func() Result) {
+func (s *schedule) spawn(j *sharedCheck, check func() Result) {
 	s.running.Go(func() {
-		r, stack := recoverPanic(check)
+		o := &outcome{job: j}
+		o.result, o.stack = recoverPanic(check)
 		select {
-		case s.ended <- outcome{j, r, stack}:
-		case <-ctx.Done():
+		case s.ended <- o:
+		case <-s.ctx.Done():
 		}
 	})
+}
+
+// keepsState reports whether a probe remembers something from one run to the next. The others
+// are created for each run, because ten thousand of them would need 8 MB between their runs.
+func keepsState(spec *Spec) bool { return spec.Ratio != 0 || spec.Type == Process }
+
+// check runs in the goroutine of the check.
+func (s *schedule) check(j *sharedCheck, p probe) Result {
+	if j.spec.Type == External {
+		select {
+		case s.commands <- struct{}{}: // waits while Options.Commands run
+			defer func() { <-s.commands }()
+		case <-s.ctx.Done():
+		}
+		if j.unwatched.Load() {
+			return void("not needed any more")
+		}
+	}
+	return run(s.ctx, p, s.t)
 }
 
 // spread is the average time between the first runs of new checks. It is shorter if
@@ -208,7 +244,7 @@ func (s *schedule) reschedule(j *sharedCheck, now time.Duration) {
 func (s *schedule) enter(j *sharedCheck) { s.turns.add(&j.turn, int64((j.at+tick/2)/tick)) }
 
 // finish applies a result to every watch of the check.
-func (s *schedule) finish(o outcome) {
+func (s *schedule) finish(o *outcome) {
 	j := o.job
 	j.running = false
 	if o.stack != nil && o.result.Reason != j.last.Reason { // log a repeated panic only once

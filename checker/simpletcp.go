@@ -7,10 +7,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // simpleTCPKind sends configured bytes over TCP or TLS and checks the answer.
@@ -105,7 +104,7 @@ func (s *session) exchange(ctx context.Context, expect func([]byte) bool) Result
 			worthwhile = len(got) + max(0, len(got)-maxLine)/4 // do not search a long answer again after each small piece
 		case isTimeout(err) && !halved && ctx.Err() == nil:
 			halved = true
-			_ = s.conn.SetReadDeadline(s.until)
+			_ = s.conn.SetReadDeadline(time.Time{})
 			s.halfClose()
 		case len(got) == 0:
 			s.fail(err)
@@ -134,5 +133,5 @@ func (s *session) halfClose() {
 		_ = secure.CloseWrite()
 		return
 	}
-	_ = s.plain.raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_WR) })
+	_ = s.plain.Conn.(*net.TCPConn).CloseWrite()
 }

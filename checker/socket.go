@@ -3,41 +3,29 @@ package checker
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"os"
+	"strconv"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// socket is a socket in Go's poller. It avoids system calls that package net makes for every
-// connection and that a check does not need. It implements net.Conn for crypto/tls and for
-// protocol libraries.
+// socket is the connection of a check. Its reads and writes fail when the time of the check
+// is over, whichever deadlines a protocol library sets.
 type socket struct {
-	file  socketFile
-	raw   syscall.RawConn
+	net.Conn
 	phase phase
 
-	until time.Time       // latest deadline
-	over  <-chan struct{} // closed when the check is canceled
-	stop  func() bool     // cancels the wait for over
+	until time.Time       // deadline of the check
+	over  <-chan struct{} // closed after until, or when the check is canceled
+	stop  func()          // releases what waits for until
 
-	certUntil          time.Time // as in Result, set by the TLS handshake
-	onNeverEstablished func()    // if not nil, Close calls it when the connection was never established
-}
-
-// socketFile is an *os.File, or a coroutine.
-type socketFile interface {
-	io.Closer
-	SetDeadline(time.Time) error
-	SetReadDeadline(time.Time) error
-	SetWriteDeadline(time.Time) error
+	certUntil time.Time // as in Result, set by the TLS handshake
 }
 
 // phase is the phase of a check, for use in the reason of a failure.
@@ -50,71 +38,7 @@ const (
 	reading     phase = "while reading the answer"
 )
 
-// dial creates a non-blocking socket and starts to connect it. mark is the firewall mark of
-// its packets; 0: none. from is the source address; zero: the kernel chooses.
-// vrf is the result of vrfs.of.
-func dial(protocol int, mark uint32, vrf string, from netip.Addr, target netip.AddrPort) (fd int, _ error) {
-	zone, err := zoneID(target.Addr().Unmap())
-	if err != nil {
-		return -1, err
-	}
-	family, kind := unix.AF_INET, unix.SOCK_STREAM
-	if target.Addr().Unmap().Is6() {
-		family = unix.AF_INET6
-	}
-	if protocol == unix.IPPROTO_UDP {
-		kind = unix.SOCK_DGRAM
-	}
-	fd, err = unix.Socket(family, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, protocol)
-	if err != nil {
-		return -1, socketError(err)
-	}
-	// Close resets an SCTP connection, because a normal shutdown would wait for a dead peer,
-	// and a marked one, because IPVS then forgets which real server the local port belongs to
-	// (conn_reuse_mode). After a FIN, IPVS remembers it for two minutes.
-	if protocol == unix.IPPROTO_SCTP || mark != 0 {
-		linger(fd)
-	}
-	if mark != 0 {
-		if err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(mark)); err != nil {
-			err = localError(fmt.Sprintf("mark the check's packets: %v (path vip needs CAP_NET_ADMIN)", err))
-		}
-	}
-	if err == nil {
-		err = bindToVRF(fd, vrf)
-	}
-	if err == nil && from.IsValid() {
-		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) // connect chooses the port from a larger set than bind
-		err = unix.Bind(fd, sockaddr(from, 0))
-	}
-	if err == nil {
-		err = rawConnect(fd, target, zone)
-	}
-	if err != nil && err != unix.EINPROGRESS {
-		_ = unix.Close(fd)
-		return -1, err
-	}
-	return fd, nil
-}
-
-// linger makes close reset the connection, so that the director does not keep it in
-// TIME_WAIT.
-func linger(fd int) {
-	reset := unix.Linger{Onoff: 1}
-	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_LINGER, uintptr(unsafe.Pointer(&reset)), unix.SizeofLinger, 0)
-}
-
-// socketErrno returns the error of a failed connection, or nil.
-func socketErrno(fd int) error {
-	code, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR)
-	if err == nil && code != 0 {
-		return syscall.Errno(code)
-	}
-	return err
-}
-
-// connect opens a connection to target. Reads and writes fail at the deadline, or as soon
-// as ctx ends.
+// connect opens a TCP or SCTP connection to target.
 func (e *env) connect(ctx context.Context, spec *Spec, target netip.AddrPort, until time.Time, t *transcript) (*socket, error) {
 	protocol, name := unix.IPPROTO_TCP, "tcp"
 	if spec.Protocol == "sctp" {
@@ -122,150 +46,194 @@ func (e *env) connect(ctx context.Context, spec *Spec, target netip.AddrPort, un
 	}
 	t.note("connect %s %s, timeout %s", name, target, spec.Timeout)
 	s, err := e.open(ctx, protocol, spec, target, until)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.established(); err != nil {
-		_ = s.Close()
-		return nil, err
-	}
-	if t != nil {
+	if err == nil && t != nil {
 		t.done("connected from %s", s.local())
 	}
-	return s, nil
+	return s, err
 }
 
-// open starts a connection to target.
+// open returns a socket that is connected to target. Connecting, reading and writing fail
+// after until, or as soon as ctx ends.
 func (e *env) open(ctx context.Context, protocol int, spec *Spec, target netip.AddrPort, until time.Time) (*socket, error) {
+	ctx, stop := withTimeLimit(ctx, until)
+	var conn net.Conn
+	var err error
+	d := &dialer{protocol: protocol, from: spec.Source}
 	if spec.Mark != 0 {
-		return e.openMarked(ctx, protocol, spec, target, until)
+		conn, err = e.dialMarked(ctx, d, spec, target)
+	} else if d.vrf, err = e.vrfs.of(spec, target.Addr()); err == nil {
+		conn, err = d.dial(ctx, target)
 	}
-	fd, err := e.dial(protocol, spec, target)
 	if err != nil {
+		stop()
+		if errors.Is(err, context.Canceled) {
+			err = context.Cause(ctx)
+		}
 		return nil, err
 	}
-	return adopt(ctx, fd, until)
+	return newSocket(ctx, stop, conn, until), nil
 }
 
-// dial starts a connection to target that has no firewall mark.
-func (e *env) dial(protocol int, spec *Spec, target netip.AddrPort) (fd int, _ error) {
-	vrf, err := e.vrfs.of(spec, target.Addr())
-	if err != nil {
-		return -1, err
-	}
-	return dial(protocol, 0, vrf, spec.Source, target)
+// newSocket returns the socket of conn. ctx and stop are the results of withTimeLimit.
+func newSocket(ctx context.Context, stop func(), conn net.Conn, until time.Time) *socket {
+	forget := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(longAgo) })
+	return &socket{Conn: conn, phase: waiting, until: until, over: ctx.Done(), stop: func() { forget(); stop() }}
 }
 
-// adopt returns a socket for fd and takes ownership of fd.
-func adopt(ctx context.Context, fd int, until time.Time) (*socket, error) {
-	file := os.NewFile(uintptr(fd), "")
-	s := &socket{file: file, phase: connecting, until: until, over: ctx.Done()}
-	var err error
-	if s.raw, err = file.SyscallConn(); err == nil {
-		err = s.file.SetDeadline(until)
-	}
-	if err != nil {
-		_ = s.file.Close()
-		return nil, err
-	}
-	s.stop = context.AfterFunc(ctx, func() { _ = s.file.SetDeadline(time.Unix(1, 0)) })
-	return s, nil
-}
+// longAgo is a deadline that interrupts reads and writes.
+var longAgo = time.Unix(1, 0)
 
-// established waits until the connection is established. It looks at the state before it
-// waits, because the poller does not report events from before the wait.
-func (s *socket) established() error {
-	var err error
-	if e := s.raw.Write(func(fd uintptr) bool {
-		if _, err = syscall.Getpeername(int(fd)); err == unix.ENOTCONN {
-			err = cmp.Or(socketErrno(int(fd)), err)
-		}
-		return err != unix.ENOTCONN
-	}); e != nil {
-		return e
-	}
-	if err == nil {
-		s.phase = waiting
-	}
-	return err
-}
-
-// linger makes Close reset the connection.
-func (s *socket) linger() { _ = s.raw.Control(func(fd uintptr) { linger(int(fd)) }) }
-
-// addr returns the local or remote address of the connection, as read by of. The
-// functions of package unix would make a second system call, and not a raw one.
-func (s *socket) addr(of func(fd int) (syscall.Sockaddr, error)) (end netip.AddrPort) {
-	_ = s.raw.Control(func(fd uintptr) {
-		if sa, err := of(int(fd)); err == nil {
-			end = addrPort(sa)
-		}
+// withTimeLimit returns a context that ends one tick after this process has noticed the deadline.
+// If the process was paused, answers that arrived in time are read during that tick.
+func withTimeLimit(ctx context.Context, until time.Time) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(time.Until(until), func() {
+		time.AfterFunc(tick, func() { cancel(os.ErrDeadlineExceeded) })
 	})
-	return end
+	return ctx, func() { timer.Stop(); cancel(nil) }
 }
 
-func (s *socket) local() netip.AddrPort  { return s.addr(syscall.Getsockname) }
-func (s *socket) remote() netip.AddrPort { return s.addr(syscall.Getpeername) }
+// dialer has the options of a socket.
+type dialer struct {
+	protocol int
+	mark     uint32             // firewall mark of the packets; 0: none
+	vrf      string             // result of vrfs.of
+	from     netip.Addr         // source address; zero: the kernel chooses
+	bind     func(fd int) error // if not nil, it binds the socket to from
+}
+
+func (d *dialer) dial(ctx context.Context, target netip.AddrPort) (net.Conn, error) {
+	addr := target.Addr().Unmap()
+	zone, err := zoneID(addr)
+	if err != nil {
+		return nil, err
+	}
+	if zone != 0 { // package net remembers the index of a name even after the interface was created again
+		addr = addr.WithZone(strconv.Itoa(int(zone)))
+	}
+	with := &net.Dialer{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) (err error) {
+		closed := c.Control(func(fd uintptr) { err = d.prepare(int(fd), addr.Is6()) })
+		return cmp.Or(closed, err)
+	}}
+	network := "tcp"
+	if d.protocol == unix.IPPROTO_UDP {
+		network = "udp"
+	}
+	conn, err := with.DialContext(ctx, network, netip.AddrPortFrom(addr, target.Port()).String()) // DialTCP would always bind
+	if call, ok := errors.AsType[*os.SyscallError](err); ok && call.Syscall == "socket" {
+		return nil, socketError(call.Err)
+	}
+	return conn, err
+}
+
+// prepare sets the options of a socket before it connects.
+func (d *dialer) prepare(fd int, v6 bool) error {
+	if d.protocol == unix.IPPROTO_SCTP {
+		if err := replaceBySCTP(fd, v6); err != nil {
+			return err
+		}
+	}
+	// Close resets an SCTP connection, because a normal shutdown would wait for a dead peer,
+	// and a marked one, because IPVS then forgets which real server the local port belongs to
+	// (conn_reuse_mode). After a FIN, IPVS remembers it for two minutes.
+	if d.protocol == unix.IPPROTO_SCTP || d.mark != 0 {
+		linger(fd)
+	}
+	if d.mark != 0 {
+		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(d.mark)); err != nil {
+			return localError(fmt.Sprintf("mark the check's packets: %v (path vip needs CAP_NET_ADMIN)", err))
+		}
+	}
+	switch err := bindToVRF(fd, d.vrf); {
+	case err != nil, !d.from.IsValid():
+		return err
+	case d.bind != nil:
+		return d.bind(fd)
+	}
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) // connect chooses the port from a larger set than bind
+	return unix.Bind(fd, sockaddr(d.from, 0, 0))
+}
+
+// replaceBySCTP makes fd an SCTP socket. Package net can't create one, but it can connect one.
+func replaceBySCTP(fd int, v6 bool) error {
+	sctp, err := streamSocket(v6, unix.IPPROTO_SCTP)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(sctp)
+	return unix.Dup3(sctp, fd, unix.O_CLOEXEC)
+}
+
+func streamSocket(v6 bool, protocol int) (fd int, err error) {
+	family := unix.AF_INET
+	if v6 {
+		family = unix.AF_INET6
+	}
+	if fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, protocol); err != nil {
+		return -1, socketError(err)
+	}
+	return fd, nil
+}
+
+// linger makes close reset the connection, so that the director does not keep it in
+// TIME_WAIT.
+func linger(fd int) {
+	_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+}
+
+func (s *socket) linger() { _ = s.Conn.(*net.TCPConn).SetLinger(0) }
+
+// end prepares Close after an HTTP answer. conn is s, or the TLS connection over it.
+func (s *socket) end(conn net.Conn, ok bool) {
+	if ok {
+		awaitClose(conn, tick)
+	} else {
+		s.linger()
+	}
+}
+
+// awaitClose gives the server some time to close the connection first. The side that closes
+// first keeps the connection in TIME_WAIT for a minute, and with thousands of checks that must
+// not be the director.
+func awaitClose(conn net.Conn, wait time.Duration) {
+	_ = conn.SetReadDeadline(time.Now().Add(wait))
+	for rest := make([]byte, 256); ; {
+		if _, err := conn.Read(rest); err != nil {
+			return
+		}
+	}
+}
+
+func (s *socket) local() netip.AddrPort { return localAddr(s.Conn) }
+
+func localAddr(conn net.Conn) netip.AddrPort {
+	at := conn.LocalAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort()
+	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
+}
 
 // Close implements net.Conn.
 func (s *socket) Close() error {
 	s.stop()
-	if s.onNeverEstablished != nil && s.phase == connecting {
-		s.onNeverEstablished()
-	}
-	return s.file.Close()
+	return s.Conn.Close()
 }
 
-// deadline sets a deadline. A library can set one that is earlier than that of the check,
-// but not a later one. The check may be canceled while the deadline is being set.
+// deadline sets a deadline, unless the check is over. That may happen while it is being set.
 func (s *socket) deadline(set func(time.Time) error, t time.Time) error {
-	if t.IsZero() || t.After(s.until) {
-		t = s.until
-	}
 	err := set(t)
 	select {
 	case <-s.over:
-		return set(time.Unix(1, 0))
+		return set(longAgo)
 	default:
 		return err
 	}
 }
 
-// Read implements net.Conn.
-func (s *socket) Read(p []byte) (int, error) {
-	n, err := whenReady(s.raw.Read, unix.SYS_READ, p)
-	if n == 0 && err == nil && len(p) > 0 {
-		err = io.EOF
-	}
-	return n, err
-}
+// The deadlines of net.Conn.
+func (s *socket) SetDeadline(t time.Time) error { return s.deadline(s.Conn.SetDeadline, t) }
 
-// Write implements net.Conn.
-func (s *socket) Write(p []byte) (written int, _ error) {
-	for {
-		n, err := whenReady(s.raw.Write, unix.SYS_WRITE, p[written:])
-		if written += n; err != nil || written == len(p) {
-			return written, err
-		}
-	}
-}
+func (s *socket) SetReadDeadline(t time.Time) error { return s.deadline(s.Conn.SetReadDeadline, t) }
 
-// whenReady calls rawIO as soon as the socket is ready. wait is a method of socket.raw.
-func whenReady(wait func(func(uintptr) bool) error, call uintptr, p []byte) (n int, err error) {
-	late := wait(func(fd uintptr) bool {
-		n, err = rawIO(call, int(fd), p)
-		return err != unix.EAGAIN
-	})
-	return max(n, 0), cmp.Or(late, err)
-}
-
-// The other methods of net.Conn.
-func (s *socket) LocalAddr() net.Addr               { return net.TCPAddrFromAddrPort(s.local()) }
-func (s *socket) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(s.remote()) }
-func (s *socket) SetDeadline(t time.Time) error     { return s.deadline(s.file.SetDeadline, t) }
-func (s *socket) SetReadDeadline(t time.Time) error { return s.deadline(s.file.SetReadDeadline, t) }
-
-func (s *socket) SetWriteDeadline(t time.Time) error { return s.deadline(s.file.SetWriteDeadline, t) }
+func (s *socket) SetWriteDeadline(t time.Time) error { return s.deadline(s.Conn.SetWriteDeadline, t) }
 
 // socketError returns the error for a socket that the kernel does not provide, with a hint
 // how to fix it if there is one. The target is never the cause.
@@ -294,61 +262,22 @@ func zoneID(addr netip.Addr) (uint32, error) {
 	return uint32(link.Index), nil
 }
 
-// sockaddr returns an address without a port. zone is the result of zoneID.
-func sockaddr(a netip.Addr, zone uint32) unix.Sockaddr {
+// sockaddr returns an address for system calls. zone is the result of zoneID.
+func sockaddr(a netip.Addr, port uint16, zone uint32) unix.Sockaddr {
 	if a.Is4() {
-		return &unix.SockaddrInet4{Addr: a.As4()}
+		return &unix.SockaddrInet4{Addr: a.As4(), Port: int(port)}
 	}
-	return &unix.SockaddrInet6{Addr: a.As16(), ZoneId: zone}
+	return &unix.SockaddrInet6{Addr: a.As16(), Port: int(port), ZoneId: zone}
 }
 
-func addrPort(sa syscall.Sockaddr) netip.AddrPort {
-	switch sa := sa.(type) {
-	case *syscall.SockaddrInet4:
-		return netip.AddrPortFrom(netip.AddrFrom4(sa.Addr), uint16(sa.Port))
-	case *syscall.SockaddrInet6:
-		return netip.AddrPortFrom(netip.AddrFrom16(sa.Addr), uint16(sa.Port))
+// boundAddr returns the local address of a socket.
+func boundAddr(fd int) netip.AddrPort {
+	at, _ := unix.Getsockname(fd)
+	switch at := at.(type) {
+	case *unix.SockaddrInet4:
+		return netip.AddrPortFrom(netip.AddrFrom4(at.Addr), uint16(at.Port))
+	case *unix.SockaddrInet6:
+		return netip.AddrPortFrom(netip.AddrFrom16(at.Addr), uint16(at.Port))
 	}
 	return netip.AddrPort{}
-}
-
-// The raw functions below make system calls without notifying Go's scheduler. This is
-// safe because the sockets are non-blocking, so no other goroutine could use the
-// processor in the meantime. With a notification, the runtime would wake its monitor
-// thread at the first call of each group. That thread then takes the processor away
-// and gives it back repeatedly, which was a third of the CPU time of a check in the lab.
-
-func rawConnect(fd int, target netip.AddrPort, zone uint32) error {
-	var be [2]byte
-	binary.BigEndian.PutUint16(be[:], target.Port())
-	port := binary.NativeEndian.Uint16(be[:])
-	if target.Addr().Unmap().Is4() {
-		to := unix.RawSockaddrInet4{Family: unix.AF_INET, Port: port, Addr: target.Addr().Unmap().As4()}
-		_, _, errno := unix.RawSyscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&to)), unix.SizeofSockaddrInet4)
-		return asError(errno)
-	}
-	to := unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: port, Addr: target.Addr().As16(), Scope_id: zone}
-	_, _, errno := unix.RawSyscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&to)), unix.SizeofSockaddrInet6)
-	return asError(errno)
-}
-
-// rawIO reads or writes: call is unix.SYS_READ or unix.SYS_WRITE.
-func rawIO(call uintptr, fd int, b []byte) (int, error) {
-	n, _, errno := unix.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
-	return int(n), asError(errno)
-}
-
-func rawClose(fd int) { _, _, _ = unix.RawSyscall(unix.SYS_CLOSE, uintptr(fd), 0, 0) }
-
-// rawEpoll returns the pending events without waiting.
-func rawEpoll(fd int, events []unix.EpollEvent) (int, error) {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), 0, 0, 0)
-	return int(n), asError(errno)
-}
-
-func asError(errno syscall.Errno) error {
-	if errno == 0 {
-		return nil
-	}
-	return errno
 }

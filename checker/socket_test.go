@@ -1,8 +1,8 @@
 package checker
 
 import (
+	"io"
 	"net/netip"
-	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -22,28 +22,27 @@ func fullListener(t *testing.T) netip.AddrPort {
 	if err := unix.Listen(fd, 0); err != nil {
 		t.Fatal(err)
 	}
-	sa, err := syscall.Getsockname(fd)
+	sa, err := unix.Getsockname(fd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	target := addrPort(sa)
+	target := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(sa.(*unix.SockaddrInet4).Port))
 	for range 4 {
-		s, err := dial(unix.IPPROTO_TCP, 0, "", netip.Addr{}, target)
+		s, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = unix.Close(s) })
+		if err := unix.Connect(s, sa); err != nil && err != unix.EINPROGRESS {
+			t.Fatal(err)
+		}
 	}
 	return target
 }
 
 func TestSCTPUnavailableIsVoid(t *testing.T) {
-	s, err := dial(unix.IPPROTO_SCTP, 0, "", netip.Addr{}, netip.MustParseAddrPort("127.0.0.1:9"))
-	if err == nil {
-		_ = unix.Close(s)
-		t.Skip("this kernel speaks SCTP")
-	}
-	if r := failed(err, connecting, 0); err != unix.ECONNREFUSED && !r.Void {
+	spec := Spec{Type: Connect, Protocol: "sctp", Target: rawServer(t, mute)} // only TCP listens
+	if r := Once(t.Context(), spec, io.Discard); !r.Refused && !r.Void {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -32,7 +32,7 @@
 //   - probe_transcript.go: how `ipvsd probe` prints what a check sent and received
 //   - validate.go: refuses settings that a type doesn't have, invalid patterns, and programs and files that can't be
 //     used; read_secret.go: password files. director/config/health_check.go has the default interval and timeout
-//   - socket.go, nonblocking.go, nonblocking_dialogue.go, read_limit.go: the connections of the checks
+//   - socket.go, nonblocking.go, read_limit.go: the connections of the checks
 package checker
 
 import (

@@ -52,27 +52,16 @@ type dialogueProbe struct {
 	talk    dialogueFunc
 	receive *regexp.Regexp // nil: any answer matches
 	tls     *tlsClient     // nil: no TLS
-	last    string         // sample of the previous check
 }
 
 func (p *dialogueProbe) check(ctx context.Context, t *transcript) Result {
-	s := p.newSession(time.Now(), t)
-	s.dial(ctx, p.spec.Target.Port())
-	return s.run(ctx)
-}
-
-func (p *dialogueProbe) newSession(start time.Time, t *transcript) *session {
-	s := &session{dialogueProbe: p, t: t, until: start.Add(p.spec.Timeout), expecting: "the greeting"}
+	s := &session{dialogueProbe: p, t: t, until: time.Now().Add(p.spec.Timeout), expecting: "the greeting"}
 	// FTP servers require that a data connection resumes the TLS session of the control
 	// connection, so that no other client can fetch the file.
 	if p.spec.Type == FTP && p.tls != nil {
 		s.resume = tls.NewLRUClientSessionCache(1)
 	}
-	return s
-}
-
-// run runs the dialogue and closes the connection.
-func (s *session) run(ctx context.Context) Result {
+	s.dial(ctx, p.spec.Target.Port())
 	defer s.close()
 	if s.tls != nil && !s.spec.StartTLS {
 		s.tlsHandshake()
@@ -88,8 +77,7 @@ func (s *session) run(ctx context.Context) Result {
 		r.CertUntil = s.plain.certUntil
 	}
 	if r.Sample == "" {
-		s.last = sample(s.received, s.last)
-		r.Sample = s.last
+		r.Sample = sample(s.received)
 	}
 	r.Reason, r.Sample = s.redact(r.Reason), s.redact(r.Sample)
 	s.ok = r.OK
@@ -119,13 +107,10 @@ type session struct {
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, maxLine) }}
 
 func (s *session) dial(ctx context.Context, port uint16) {
-	if s.plain, s.err = s.env.connect(ctx, s.spec, netip.AddrPortFrom(s.spec.Target.Addr(), port), s.until, s.t); s.err == nil {
-		s.use(s.plain)
+	if s.plain, s.err = s.env.connect(ctx, s.spec, netip.AddrPortFrom(s.spec.Target.Addr(), port), s.until, s.t); s.err != nil {
+		return
 	}
-}
-
-func (s *session) use(plain *socket) {
-	s.plain, s.conn = plain, &limitedConn{Conn: plain, now: traffic{left: maxDialog}}
+	s.conn = &limitedConn{Conn: s.plain, now: traffic{left: maxDialog}}
 	s.in = readers.Get().(*bufio.Reader)
 	s.in.Reset(s.conn)
 }
@@ -271,14 +256,8 @@ func (s *session) quit(line string) {
 
 // awaitClose waits up to closeTimeout for the server to close the connection.
 func (s *session) awaitClose() {
-	if s.err != nil {
-		return
-	}
-	_ = s.conn.SetReadDeadline(time.Now().Add(closeTimeout))
-	for {
-		if _, err := s.in.Discard(1 + s.in.Buffered()); err != nil {
-			return
-		}
+	if s.err == nil {
+		awaitClose(s.conn, closeTimeout)
 	}
 }
 
@@ -350,7 +329,7 @@ func shortened(line string) string {
 	if line == "" {
 		return "an empty line"
 	}
-	return sample([]byte(line), "")
+	return sample([]byte(line))
 }
 
 // matched checks text against the pattern of the Spec. what names the text in the

@@ -23,7 +23,8 @@ type wheel struct {
 
 type entry struct {
 	job        *sharedCheck
-	due        int64 // tick at which the check is due
+	run        *asyncRun // not nil: the entry is the deadline of this run, not a start of job
+	due        int64     // tick at which the check is due
 	in         bool
 	prev, next *entry
 }
@@ -61,14 +62,14 @@ func (w *wheel) remove(e *entry) {
 }
 
 // advance processes all ticks up to and including to. It removes the entries that are due
-// and appends their checks to due.
-func (w *wheel) advance(to int64, due []*sharedCheck) []*sharedCheck {
+// and appends them to due.
+func (w *wheel) advance(to int64, due []*entry) []*entry {
 	for t := max(w.now+1, to-slots+1); t <= to; t++ {
 		for e := w.slot[t&(slots-1)]; e != nil; {
 			next := e.next
 			if e.due <= to {
 				w.remove(e)
-				due = append(due, e.job)
+				due = append(due, e)
 			}
 			e = next
 		}

@@ -41,7 +41,7 @@ func TestWheel(t *testing.T) {
 					}
 				}
 				got := w.advance(to, nil)
-				if len(got) != want || slices.ContainsFunc(got, func(j *sharedCheck) bool { return !jobs[j] }) {
+				if len(got) != want || slices.ContainsFunc(got, func(e *entry) bool { return !jobs[e.job] }) {
 					t.Fatalf("advance to %d: %d jobs, want %d", to, len(got), want)
 				}
 			}

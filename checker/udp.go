@@ -3,7 +3,6 @@ package checker
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"strconv"
 	"sync"
@@ -64,7 +63,6 @@ func (p datagramProbe) check(ctx context.Context, t *transcript) Result {
 		return failed(err, connecting, p.spec.Timeout)
 	}
 	defer s.Close()
-	s.phase = waiting
 	return p.talk(ctx, &datagrams{socket: s, spec: p.spec, t: t, start: start})
 }
 
@@ -122,7 +120,7 @@ func (d *datagrams) ask(question []byte, judge datagramFunc) Result {
 func (d *datagrams) receive(buf []byte, judge datagramFunc) (Result, error) {
 	for {
 		n, err := d.Read(buf)
-		if err != nil && err != io.EOF { // io.EOF stands for an empty datagram
+		if err != nil {
 			return Result{}, err
 		}
 		d.t.done("received %d bytes", n)
@@ -132,7 +130,7 @@ func (d *datagrams) receive(buf []byte, judge datagramFunc) (Result, error) {
 		r, stray := judge(buf[:n])
 		if stray == nil {
 			if r.Sample == "" && !d.private {
-				r.Sample = sample(buf[:n], "")
+				r.Sample = sample(buf[:n])
 			}
 			return r, nil
 		}

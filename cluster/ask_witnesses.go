@@ -3,18 +3,17 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"net"
+	"encoding/binary"
 	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	linux "github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/internal/icmp"
 )
 
 // witness is a machine whose answer shows that this director is not the one
@@ -202,7 +201,7 @@ type icmpProber struct {
 	heard chan netip.Addr
 	wake  worker.Signal
 	want  atomic.Pointer[[]witness]
-	conns sync.Map // witness -> *net.IPConn
+	conns sync.Map // witness -> *icmp.Conn
 }
 
 func newICMPProber() *icmpProber {
@@ -216,18 +215,14 @@ func (e *icmpProber) set(far []witness) {
 	e.wake.Set()
 }
 
+// witnessEcho is the identifier of the echo requests.
+const witnessEcho = 0x7669
+
 // ask sends one echo request. It ignores errors: the answer will be missing.
 func (e *icmpProber) ask(w witness) {
-	c, ok := e.conns.Load(w)
-	if !ok {
-		return
+	if c, ok := e.conns.Load(w); ok {
+		_ = c.(*icmp.Conn).Send(netip.Addr{}, w.addr.WithZone(""), icmp.Request(icmp.TypesOf(w.addr.Is6()).EchoRequest, witnessEcho, 1, nil))
 	}
-	request := []byte{8, 0, 0x81, 0x95, 0x76, 0x69, 0, 1} // type, code, checksum, identifier, sequence
-	if w.addr.Is6() {
-		request = []byte{128, 0, 0, 0, 0x76, 0x69, 0, 1} // the kernel adds the checksum
-	}
-	_ = c.(*net.IPConn).SetWriteDeadline(time.Now().Add(time.Millisecond)) // never wait for the network
-	_, _ = c.(*net.IPConn).Write(request)
 }
 
 // run keeps a socket open for each witness until ctx ends. After an error, such as a
@@ -239,27 +234,25 @@ func (e *icmpProber) run(ctx context.Context) {
 }
 
 func (e *icmpProber) read(ctx context.Context, w witness) error {
-	network, reply := "ip4:icmp", byte(0)
-	if w.addr.Is6() {
-		network, reply = "ip6:ipv6-icmp", 129
-	}
-	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error { return linux.BindToDevice(c, w.via.name) }}
-	conn, err := d.DialContext(ctx, network, w.addr.WithZone("").String())
+	reply := icmp.TypesOf(w.addr.Is6()).EchoReply
+	c, err := icmp.Open(w.addr.Is6(), reply)
 	if err != nil {
 		return err
 	}
-	c := conn.(*net.IPConn)
 	defer c.Close()
+	if err := cmp.Or(c.BindToDevice(w.via.name), c.Connect(w.addr.WithZone(""))); err != nil {
+		return err
+	}
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	e.conns.Store(w, c)
 	defer e.conns.Delete(w)
-	b := make([]byte, 256)
+	buf := make([]byte, 256)
 	for {
-		n, _, err := c.ReadFromIP(b) // without the IP header, unlike Read
+		b, from, err := c.Receive(buf)
 		if err != nil {
 			return err
 		}
-		if n < 8 || b[0] != reply || b[1] != 0 || b[4] != 0x76 || b[5] != 0x69 {
+		if from != w.addr.WithZone("") || len(b) < 8 || b[0] != reply || b[1] != 0 || binary.BigEndian.Uint16(b[4:]) != witnessEcho {
 			continue // not a reply to one of our requests
 		}
 		select {

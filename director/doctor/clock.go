@@ -5,12 +5,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/netip"
-	"syscall"
 	"time"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/internal/icmp"
 )
 
 // ClockOffset is how far another machine's clock is ahead of the local clock. The
@@ -62,20 +60,9 @@ func timeOfDay(t time.Time) uint32 {
 
 // timestampQuery builds an ICMP timestamp request that is sent at the time of day now.
 func timestampQuery(id, seq uint16, now uint32) []byte {
-	b := []byte{timestampRequest, 0, 0, 0}
-	b = binary.BigEndian.AppendUint16(b, id)
-	b = binary.BigEndian.AppendUint16(b, seq)
-	b = binary.BigEndian.AppendUint32(b, now)
-	b = append(b, make([]byte, 8)...)
-	var sum uint32
-	for i := 0; i < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	binary.BigEndian.PutUint16(b[2:], ^uint16(sum))
-	return b
+	var times [12]byte // the other machine fills in the second and the third
+	binary.BigEndian.PutUint32(times[:], now)
+	return icmp.Request(timestampRequest, id, seq, times[:])
 }
 
 // parseTimestampReply parses a reply that was received at the time of day back. It
@@ -121,13 +108,15 @@ func (f *Facts) measureClocks(ctx context.Context) {
 	if f.Config == nil || f.Config.Cluster == nil {
 		return
 	}
-	inVRF := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error { return host.BindToDevice(c, f.Net.Home) }}
-	conn, err := inVRF.ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
+	conn, err := icmp.Open(false, timestampReply)
+	if err == nil {
+		defer conn.Close()
+		err = conn.BindToDevice(f.Net.Home)
+	}
 	if err != nil {
 		f.unknown("the other directors' clocks", withPermissionHint(err), skewCheck)
 		return
 	}
-	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	id := uint16(rand.Uint32())
 	var asked []netip.Addr
@@ -135,18 +124,18 @@ func (f *Facts) measureClocks(ctx context.Context) {
 		if addr := j.Addr(); addr.Is4() {
 			b := timestampQuery(id, uint16(len(asked)), timeOfDay(time.Now()))
 			asked = append(asked, addr)
-			_, _ = conn.WriteTo(b, &net.IPAddr{IP: addr.AsSlice()}) // without a route there is no reply
+			_ = conn.Send(netip.Addr{}, addr, b) // without a route there is no reply
 		}
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(clockWait)) // fails only if ctx has ended
 	buf := make([]byte, 1500)
 	for len(f.Skews) < len(asked) {
-		n, from, err := conn.ReadFrom(buf)
+		b, from, err := conn.Receive(buf)
 		if err != nil {
 			return // the deadline has passed
 		}
-		theirs, seq, s, ok := parseTimestampReply(buf[:n], timeOfDay(time.Now()))
-		if ok && theirs == id && int(seq) < len(asked) && from.String() == asked[seq].String() {
+		theirs, seq, s, ok := parseTimestampReply(b, timeOfDay(time.Now()))
+		if ok && theirs == id && int(seq) < len(asked) && from == asked[seq] {
 			f.Skews[asked[seq]] = s
 		}
 	}
