@@ -16,7 +16,7 @@ DEPS_TEST := $(DEPS_RUN) adduser kmod procps lintian systemd dbus polkitd ipvsad
 
 # Real servers for every check; test/servers starts them, and only on loopback.
 DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgresql redis-server memcached \
-	dovecot-imapd dovecot-pop3d exim4-daemon-light jamnntpd vsftpd kamailio
+	dovecot-imapd dovecot-pop3d exim4-daemon-light jamnntpd vsftpd kamailio haproxy pgbouncer openssl
 
 DEPS_BROWSER := chromium
 DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables nftables conntrack ufw firewalld dbus

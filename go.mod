@@ -2,6 +2,9 @@ module github.com/ipvsd/ipvsd
 
 go 1.26.0
 
+// Appliances have such certificates, and checks must be able to read them.
+godebug x509negativeserial=1
+
 require (
 	github.com/BurntSushi/toml v1.6.0 // the file; tells unknown keys
 	github.com/coreos/go-systemd/v22 v22.7.0 // sd_notify, watchdog, journal detection
@@ -21,6 +24,7 @@ require (
 	github.com/vishvananda/netlink v1.3.1 // addresses, links, generic netlink
 	go.uber.org/goleak v1.3.0 // no goroutine outlives a test
 	go.yaml.in/yaml/v3 v3.0.5 // lists of real servers in YAML; client_golang asks for it already
+	golang.org/x/net v0.59.0 // ICMP messages and filters; miekg/dns links it already
 	golang.org/x/sys v0.49.0 // raw sockets, sysctls, namespaces
 	golang.org/x/term v0.47.0 // status --watch
 	google.golang.org/protobuf v1.36.12 // grpc checks: only protowire; client_golang links it already
@@ -46,6 +50,5 @@ require (
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
-	golang.org/x/net v0.59.0 // indirect
 	golang.org/x/text v0.42.0 // indirect
 )
