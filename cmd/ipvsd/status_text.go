@@ -37,6 +37,7 @@ func renderStatus(w io.Writer, st status.Status, o renderOptions) error {
 	r.held(&st)
 	r.addresses(st.Addresses)
 	r.cluster(&st)
+	r.shadow(st.Shadow)
 	r.problems(&st)
 	_, err := w.Write(r.out.Bytes())
 	return err
@@ -85,7 +86,7 @@ func (r *renderer) head(st *status.Status) {
 			r.labelled("", terminal.Yellow, line)
 		}
 	}
-	if !onlyAddresses(st) || st.Kernel.Error != "" || st.Kernel.ReadError != "" {
+	if !onlyAddresses(st) && st.Shadow == nil || st.Kernel.Error != "" || st.Kernel.ReadError != "" {
 		r.kernel(&st.Kernel)
 	}
 	if d := st.Doctor; d != nil && d.Findings > 0 {
@@ -112,6 +113,9 @@ func role(st *status.Status) string {
 		if active > 0 && active < len(c.Groups) {
 			return fmt.Sprintf("active for %d of %d groups", active, len(c.Groups))
 		}
+	}
+	if st.Shadow != nil {
+		return "shadow (its table is only in memory)"
 	}
 	if len(st.Addresses) > 0 && st.Addresses[0].Unmanaged {
 		return "addresses left to another program"
@@ -269,6 +273,7 @@ func problems(st *status.Status) []string {
 		list = append(list, "kernel: "+st.Kernel.ReadError)
 	}
 	list = append(list, clusterProblems(st.Cluster)...)
+	list = append(list, shadowProblems(st.Shadow)...)
 	if d := st.Doctor; d != nil && d.Error != "" {
 		list = append(list, "doctor: "+d.Error+cureMark+strings.ReplaceAll(d.Cure, "\n", "; "))
 	}

@@ -10,6 +10,7 @@ func (e *exposition) status(st *status.Status) {
 	e.director(st)
 	e.cluster(st.Cluster)
 	e.addresses(st)
+	e.shadow(st.Shadow)
 	e.services(st)
 }
 

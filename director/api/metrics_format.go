@@ -73,8 +73,8 @@ func (e *exposition) sample(name string, value uint64, labels ...string) {
 	e.end()
 }
 
-func (e *exposition) ratio(name string, value float64) {
-	e.series(name, nil)
+func (e *exposition) ratio(name string, value float64, labels ...string) {
+	e.series(name, labels)
 	e.buf = strconv.AppendFloat(e.buf, value, 'g', -1, 64)
 	e.end()
 }

@@ -24,6 +24,7 @@ type Status struct {
 
 	Cluster *cluster.Status `json:"cluster,omitempty"` // the cluster as this director sees it; nil: no cluster is configured
 	Doctor  *Doctor         `json:"doctor,omitempty"`  // result of the daemon's latest `ipvsd doctor` run; nil: none has ended yet
+	Shadow  *Shadow         `json:"shadow,omitempty"`  // how the table differs from the kernel's; nil: the director runs without --shadow
 }
 
 // Config is the running configuration and the result of the last reload.

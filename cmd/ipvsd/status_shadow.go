@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// differenceKinds has the words for each kind of difference, in the order of the summary.
+var differenceKinds = []struct{ kind, words string }{
+	{status.OutSooner, "out sooner with ipvsd"},
+	{status.OutLater, "out later with ipvsd"},
+	{status.InSooner, "back sooner with ipvsd"},
+	{status.InLater, "back later with ipvsd"},
+	{status.DiffersOut, "out only with ipvsd"},
+	{status.DiffersIn, "in service only with ipvsd"},
+	{status.DiffersWeight, "another weight"},
+	{status.DiffersSettings, "other settings"},
+}
+
+// shadow writes how the table of a director with --shadow differs from the kernel's. It is also the summary at its end.
+func (r *renderer) shadow(s *status.Shadow) {
+	if s == nil {
+		return
+	}
+	r.newline()
+	if s.Since.IsZero() {
+		r.labelled("shadow", terminal.Yellow, "nothing is compared yet")
+		return
+	}
+	rows, ended := [][]cell{heading("ENDED DIFFERENCES", "TIMES", "AVERAGE", "LONGEST", "IN ALL")}, 0
+	for _, k := range differenceKinds {
+		if t := s.Totals[k.kind]; t.Count > 0 {
+			ended += int(t.Count)
+			rows = append(rows, []cell{
+				{text: k.words},
+				{text: fmt.Sprint(t.Count)},
+				{text: lasted(t.Seconds / float64(t.Count))},
+				{text: lasted(t.Longest)},
+				{text: lasted(t.Seconds)},
+			})
+		}
+	}
+	r.labelled("shadow", terminal.Plain, fmt.Sprintf("compared with the kernel's table for %s: %s, %d of them open",
+		r.age(s.Since), table.Count(ended+s.Differing, "difference"), s.Differing))
+	if t := s.Totals[status.OutSooner]; t.Count > 0 {
+		r.labelled("", terminal.Green, "dead real servers would have been out "+lasted(t.Seconds/float64(t.Count))+" sooner on average")
+	}
+	if t := s.Totals[status.OutLater]; t.Count > 0 {
+		r.labelled("", terminal.Yellow, fmt.Sprintf("%s a real server would have been out later, by %s on average",
+			table.Count(int(t.Count), "time"), lasted(t.Seconds/float64(t.Count))))
+	}
+	if len(s.NotInFile) > 0 {
+		r.labelled("", terminal.Yellow, "not compared, because the file doesn't have them: "+config.JoinNames(s.NotInFile))
+	}
+	if ended > 0 {
+		r.newline()
+		r.rows(0, rows)
+	}
+	r.differences("Open differences:", s.Open)
+	latest := slices.Clone(s.Recent[max(len(s.Recent)-10, 0):])
+	slices.Reverse(latest)
+	r.differences("Latest ended differences:", latest)
+}
+
+func (r *renderer) differences(title string, list []status.Difference) {
+	var entries []cell
+	for _, d := range list {
+		words := d.Kind
+		for _, k := range differenceKinds {
+			if k.kind == d.Kind {
+				words = k.words
+			}
+		}
+		text := fmt.Sprintf("%s %s: %s, for %s (ipvsd: %s; kernel: %s); why: %s", d.Since.Local().Format(time.DateTime),
+			strings.TrimSpace(d.Virtual+" "+d.Real), words, lasted(d.Seconds), d.Ipvsd, d.Kernel, d.Why)
+		entries = append(entries, cell{text: strings.Join(terminal.Wrap(terminal.Clean(text), r.opts.width-4), "\n    ")})
+	}
+	r.list(title, entries)
+}
+
+func lasted(seconds float64) string {
+	if seconds < 100 {
+		return fmt.Sprintf("%.1fs", seconds)
+	}
+	return span(time.Duration(seconds) * time.Second)
+}
+
+func shadowProblems(s *status.Shadow) []string {
+	switch {
+	case s == nil:
+	case s.Error != "":
+		return []string{"shadow: the kernel's table can't be read: " + s.Error}
+	case s.Differing > 0:
+		return []string{"shadow: " + table.Count(s.Differing, "difference") + " from the kernel's table"}
+	}
+	return nil
+}
