@@ -16,7 +16,7 @@ var arrows = map[string][]string{
 	"cluster/gossip": {"cluster/worker", "realserver/host"},
 	"cluster/vip":    {"cluster/worker", "realserver/host"},
 	"cmd/ipvsd": {
-		"cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog",
+		"cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/shadow",
 		"checker", "cluster", "cluster/gossip", "cluster/vip", "cmd/ipvsd/terminal", "director", "director/api", "director/config",
 		"director/config/convert", "director/config/convert/ipvsadm",
 		"director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",
@@ -25,6 +25,7 @@ var arrows = map[string][]string{
 	},
 	"cmd/ipvsd/internal/instance": {"realserver/host"},
 	"cmd/ipvsd/internal/ldlog":    {"checker", "cluster/worker", "director/config", "director/notify", "director/table", "realserver/host"},
+	"cmd/ipvsd/internal/shadow":   {"cluster/worker", "director", "director/config", "director/status", "director/table"},
 	"director": {
 		"checker", "cluster", "cluster/core", "cluster/worker", "director/config", "director/discovery", "director/event", "director/firewall", "director/member",
 		"director/internal/served",

@@ -28,6 +28,9 @@ func newDirectorCommand(e *env) *cobra.Command {
   SIGUSR2          stop for a restart: addresses and table stay, and traffic continues`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.shadow {
+				return e.runShadow(cmd.Context(), o)
+			}
 			return e.runDirector(cmd.Context(), o)
 		},
 	}
@@ -35,11 +38,13 @@ func newDirectorCommand(e *env) *cobra.Command {
 	socketFlag(c, &o.socket)
 	c.Flags().StringVar(&o.logFormat, "log-format", "text", "text or json")
 	c.Flags().StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
+	c.Flags().BoolVar(&o.shadow, "shadow", false, "change nothing; report how the table would differ from that of a running ldirectord or keepalived")
 	return c
 }
 
 type daemonOptions struct {
 	file, socket, logFormat, logLevel string
+	shadow                            bool
 }
 
 func (e *env) runDirector(stop context.Context, o daemonOptions) error {
