@@ -1,6 +1,7 @@
 package cloudtest
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -29,7 +30,8 @@ func (c *Cloud) ec2(w http.ResponseWriter, r *http.Request, body []byte, q url.V
 		held := ""
 		if c.holder != "" {
 			held = fmt.Sprintf("<associationId>eipassoc-0a</associationId><networkInterfaceId>%s</networkInterfaceId>"+
-				"<networkInterfaceOwnerId>123456789012</networkInterfaceOwnerId><privateIpAddress>10.0.1.11</privateIpAddress>", c.holder)
+				"<networkInterfaceOwnerId>123456789012</networkInterfaceOwnerId><privateIpAddress>%s</privateIpAddress>",
+				c.holder, cmp.Or(c.private, c.privateAddresses(c.holder)[0]))
 		}
 		fmt.Fprintf(w, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<DescribeAddressesResponse xmlns=\"http://ec2.amazonaws.com/doc/2016-11-15/\">\n"+
 			"    <requestId>f7de5e98-491a-4c19-a92d-908d6EXAMPLE</requestId>\n    <addressesSet>\n        <item>\n"+
@@ -46,6 +48,15 @@ func (c *Cloud) ec2(w http.ResponseWriter, r *http.Request, body []byte, q url.V
 			c.fail(w, failure{400, "Resource.AlreadyAssociated", "The address is already associated"})
 			return
 		}
+		own := c.privateAddresses(to)
+		private := cmp.Or(q.Get("PrivateIpAddress"), own[0])
+		if !slices.Contains(own, private) {
+			c.fail(w, failure{400, "InvalidParameterValue", "The private address is not assigned to the interface"})
+			return
+		}
+		if c.private = private; private == own[0] {
+			c.displaced = append(c.displaced, to)
+		}
 		if !c.move(w, to, f) {
 			return
 		}
@@ -55,6 +66,26 @@ func (c *Cloud) ec2(w http.ResponseWriter, r *http.Request, body []byte, q url.V
 		c.refuse("%s %s %s", r.Method, r.URL, body)
 		c.fail(w, failure{400, "InvalidAction", "The action is not valid for this web service"})
 	}
+}
+
+// privateAddresses returns the primary and the secondary address of a machine: 10.0.1.11 and 10.0.1.111 for the first.
+func (c *Cloud) privateAddresses(machine string) []string {
+	i := slices.Index(c.machines, machine)
+	return []string{fmt.Sprintf("10.0.1.%d", 11+i), fmt.Sprintf("10.0.1.%d", 111+i)}
+}
+
+// PublicAddress returns the public address of a machine's primary private address on AWS, or "". A machine
+// has its own until the Elastic IP takes that place.
+func (c *Cloud) PublicAddress(machine string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.holder == machine && c.private == c.privateAddresses(machine)[0]:
+		return c.public
+	case slices.Contains(c.displaced, machine):
+		return ""
+	}
+	return fmt.Sprintf("198.51.100.%d", 11+slices.Index(c.machines, machine))
 }
 
 var authorization = regexp.MustCompile(`^AWS4-HMAC-SHA256 Credential=(.*), *SignedHeaders=(.*), *Signature=(.*)$`)

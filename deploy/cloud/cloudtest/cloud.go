@@ -60,6 +60,9 @@ type Cloud struct {
 	next   string // … and the machine that then gets the address
 	asked  []string
 	bad    []string
+
+	private   string   // AWS: the private address that has the Elastic IP
+	displaced []string // AWS: the machines that have lost their own public address to it
 }
 
 // New returns a cloud whose address is not assigned. If moved is not nil, it is

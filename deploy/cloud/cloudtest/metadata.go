@@ -3,6 +3,7 @@ package cloudtest
 import (
 	"fmt"
 	"net/http"
+	"strings"
 )
 
 // metadataToken is the session token that IMDSv2 returns.
@@ -46,6 +47,10 @@ func (c *Cloud) imds(w http.ResponseWriter, r *http.Request, machine string) {
 		root + "iam/security-credentials/":                             Role,
 		root + "iam/security-credentials/" + Role: fmt.Sprintf("{\n  \"Code\" : \"Success\",\n  \"LastUpdated\" : \"2026-11-22T10:00:00Z\",\n  \"Type\" : \"AWS-HMAC\",\n"+
 			"  \"AccessKeyId\" : %q,\n  \"SecretAccessKey\" : %q,\n  \"Token\" : %q,\n  \"Expiration\" : \"2026-11-22T16:00:00Z\"\n}", Key, Secret, Session),
+	}
+	answers[root+"network/interfaces/macs/"+hardware+"/local-ipv4s"] = strings.Join(c.privateAddresses(machine), "\n")
+	if public := c.PublicAddress(machine); public != "" {
+		answers[root+"public-ipv4"] = public
 	}
 	answer, ok := answers[r.URL.Path]
 	if !ok {

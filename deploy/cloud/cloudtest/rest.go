@@ -48,7 +48,7 @@ func (c *Cloud) rest(w http.ResponseWriter, r *http.Request, body []byte, f Faul
 
 func (c *Cloud) describe(w http.ResponseWriter) {
 	if c.kind == Hetzner {
-		fmt.Fprintf(w, "{\n  \"floating_ip\": {\n    \"id\": %s,\n    \"ip\": %q,\n    \"type\": \"ipv4\",\n    \"server\": %s,\n    \"home_location\": {\n      \"id\": 1,\n      \"name\": \"fsn1\"\n    },\n    \"blocked\": false\n  }\n}\n", c.address, c.public, cmp.Or(c.holder, "null"))
+		fmt.Fprintf(w, "{\n  \"floating_ip\": {\n    \"id\": %s,\n    \"ip\": %q,\n    \"type\": \"ipv4\",\n    \"server\": %s,\n    \"home_location\": {\n      \"id\": 1,\n      \"name\": \"fsn1\"\n    },\n    \"blocked\": false,\n    \"labels\": {\n      \"server\": \"42\"\n    }\n  }\n}\n", c.address, c.public, cmp.Or(c.holder, "null"))
 		return
 	}
 	droplet := "null"
