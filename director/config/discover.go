@@ -21,6 +21,8 @@ type Discover struct {
 
 	Resolver netip.AddrPort `json:",omitzero"` // DNS server to ask; zero: those of /etc/resolv.conf
 	Family   table.Family   `json:",omitzero"` // other addresses are ignored; 0: none are
+
+	ListsNothing bool `json:"-"` // the source says that there is no real server; false in a file's configuration
 }
 
 // defaultMax is the default of max. It is more than most virtual services need,
@@ -42,9 +44,10 @@ func (d Discover) String() string {
 	return "http " + (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
-// AwaitsDiscovery reports whether [virtual.discover] has found no real server yet.
+// AwaitsDiscovery reports whether [virtual.discover] has found no real server yet, nor that there is none.
 func (v Virtual) AwaitsDiscovery() bool {
-	return v.Discover != nil && !slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Origin.Source != "" })
+	return v.Discover != nil && !v.Discover.ListsNothing &&
+		!slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Origin.Source != "" })
 }
 
 // readDiscover reads [virtual.discover]. It returns nil if there is none.
@@ -72,9 +75,9 @@ func readDiscover(r *diagnostics, raw *rawDiscover, reals *realReader) *Discover
 		r.errorf(raw.line, "[virtual.discover] has no source; write file = \"/run/ipvsd/web.json\", dns = \"…\" or http = \"…\"")
 	case r.isInvalid(raw, first):
 	case first == "file" && !filepath.IsAbs(d.File):
-		r.keyErrorf(raw, "file", "%q doesn't begin with /; write the whole path, such as \"/run/ipvsd/web.json\"", d.File)
+		r.keyErrorf(raw, "file", "%.200q doesn't begin with /; write the whole path, such as \"/run/ipvsd/web.json\"", d.File)
 	case first == "file" && !slices.Contains([]string{".json", ".yml", ".yaml"}, filepath.Ext(d.File)):
-		r.keyErrorf(raw, "file", "%q must end in .json, .yml or .yaml, which is its format", d.File)
+		r.keyErrorf(raw, "file", "%.200q must end in .json, .yml or .yaml, which is its format", d.File)
 	case first == "file" && r.here != nil:
 		for _, dir := range r.here.hidden {
 			if strings.HasPrefix(d.File, dir+"/") {
@@ -82,9 +85,9 @@ func readDiscover(r *diagnostics, raw *rawDiscover, reals *realReader) *Discover
 			}
 		}
 	case first == "dns" && !validName(d.DNS):
-		r.keyErrorf(raw, "dns", "%q is not a name in DNS; write it like \"_web._tcp.service.consul\" or \"web.example.org\"", d.DNS)
+		r.keyErrorf(raw, "dns", "%.200q is not a name in DNS; write it like \"_web._tcp.service.consul\" or \"web.example.org\"", d.DNS)
 	case first == "http" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https"):
-		r.keyErrorf(raw, "http", "%q is not a URL; write it like \"http://127.0.0.1:8080/targets\"", d.HTTP)
+		r.keyErrorf(raw, "http", "%.200q is not a URL; write it like \"http://127.0.0.1:8080/targets\"", d.HTTP)
 	}
 	if raw.Resolver != nil {
 		addr, port, problem := parseAddress(*raw.Resolver)

@@ -3,7 +3,8 @@
 //	Source.Find ─▶ servers or an error ─▶ List.update ─▶ List ─▶ real servers of the configuration
 //
 // The files:
-//   - file_source.go, http_source.go, dns_source.go: where the list comes from, and how often each source is asked
+//   - file_source.go, http_source.go, dns_source.go: where the list comes from, and how often each source is asked;
+//     dns_partial.go: DNS servers that answer with a part of the list; details.go: what is skipped or ignored
 //   - parse_list.go, parse_json.go, parse_yaml.go: Prometheus' file_sd and http_sd, mistakes in them, and labels such as
 //     weight; limits.go: how large a list and its errors may be
 //   - update_list.go: what a new answer changes, also an empty one, and how long servers stay that have vanished
@@ -29,6 +30,7 @@ type Server struct {
 	Addr   netip.AddrPort `json:"address"` // port 0: that of the virtual service
 	Weight uint32         `json:"weight"`
 	Tier   int            `json:"tier"`
+	Listed netip.AddrPort `json:"listed,omitzero"` // the address in the list, if this machine needs another one; zero: Addr
 }
 
 // Source lists real servers.
@@ -38,21 +40,32 @@ type Source interface {
 	Find(ctx context.Context) (servers []Server, next time.Duration, err error)
 }
 
-// newSource returns the source that the configuration describes.
-func newSource(d config.Discover) Source {
+// source is a Source that also has the details of the latest list that Find returned.
+type source interface {
+	Source
+	lastDetails() details
+}
+
+// newSource returns the source that the configuration describes. known are the real servers in use.
+func newSource(d config.Discover, known []Found) source {
 	switch {
 	case d.File != "":
 		return &fileSource{path: d.File, most: d.Max}
 	case d.DNS != "":
-		return &dnsSource{name: d.DNS, resolver: d.Resolver, family: d.Family, most: d.Max}
+		return &dnsSource{name: d.DNS, resolver: d.Resolver, family: d.Family, union: newUnion(d.Max, known), system: net.DefaultResolver.LookupNetIP}
 	}
-	return &httpSource{url: d.HTTP, most: d.Max}
+	return &httpSource{url: d.HTTP, most: d.Max, client: newHTTPClient()}
+}
+
+func isTimeout(err error) bool {
+	e, ok := errors.AsType[net.Error](err)
+	return ok && e.Timeout()
 }
 
 // plain returns an error without the path, URL or address that it is about: the name of
 // the source has it, and a URL may have a secret.
 func plain(err error) error {
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+	if isTimeout(err) {
 		return fmt.Errorf("no answer within %s", findTimeout)
 	}
 	switch e := err.(type) {

@@ -18,6 +18,7 @@ const fileInterval = 500 * time.Millisecond
 
 // fileSource reads a file that another program writes.
 type fileSource struct {
+	details
 	path    string
 	most    int         // real servers
 	info    fs.FileInfo // of the file when it was last read; nil: never
@@ -39,9 +40,9 @@ func (s *fileSource) Find(ctx context.Context) ([]Server, time.Duration, error) 
 		if data != nil {
 			s.info, s.data = info, data
 		}
-		if data == nil || !isYAML(s.path) && json.Valid(data) {
+		if data == nil || !isYAML(s.path) && isJSON(data) {
 			if s.data != nil {
-				s.servers, s.err = s.parse()
+				s.servers, s.details, s.err = s.parse()
 				s.data = nil
 			}
 			return s.servers, fileInterval, s.err
@@ -54,11 +55,20 @@ func (s *fileSource) Find(ctx context.Context) ([]Server, time.Duration, error) 
 	}
 }
 
-func (s *fileSource) parse() ([]Server, error) {
-	if isYAML(s.path) {
-		return parseYAML(s.data, s.most)
+func (s *fileSource) parse() ([]Server, details, error) {
+	data, err := listText(s.data)
+	switch {
+	case err != nil:
+		return nil, details{}, err
+	case isYAML(s.path):
+		return parseYAML(data, s.most)
 	}
-	return parseJSON(s.data, s.most)
+	return parseJSON(data, s.most)
+}
+
+func isJSON(data []byte) bool {
+	data, err := listText(data)
+	return err == nil && json.Valid(data)
 }
 
 func isYAML(path string) bool { return filepath.Ext(path) != ".json" }

@@ -17,14 +17,18 @@ const (
 
 // httpSource requests a list in the format http_sd.
 type httpSource struct {
-	url  string
-	most int // real servers
+	details
+	url    string
+	most   int // real servers
+	client *http.Client
 }
 
-// httpClient stays on the host of the URL, and accepts less header than the default of 10 MB.
-var httpClient = func() *http.Client {
+// newHTTPClient returns a client that stays on the host of the URL, and accepts less header than the default of 10 MB.
+func newHTTPClient() *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxResponseHeaderBytes = 64 << 10
+	// A request that times out doesn't close its HTTP/2 connection. Without pings, a dead one would be used again.
+	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: httpInterval + time.Second, PingTimeout: findTimeout / 2}
 	return &http.Client{Transport: transport, CheckRedirect: func(next *http.Request, before []*http.Request) error {
 		if host := next.URL.Hostname(); !strings.EqualFold(host, before[0].URL.Hostname()) {
 			return fmt.Errorf("the answer redirects to another host, %q; if that is right, write its URL", host)
@@ -34,14 +38,18 @@ var httpClient = func() *http.Client {
 		}
 		return nil
 	}}
-}()
+}
 
 func (s *httpSource) Find(ctx context.Context) ([]Server, time.Duration, error) {
 	data, err := s.get(ctx)
+	if err == nil {
+		data, err = listText(data)
+	}
 	if err != nil {
 		return nil, httpInterval, err
 	}
-	servers, err := parseJSON(data, s.most)
+	var servers []Server
+	servers, s.details, err = parseJSON(data, s.most)
 	return servers, httpInterval, err
 }
 
@@ -54,7 +62,7 @@ func (s *httpSource) get(ctx context.Context) ([]byte, error) {
 	}
 	q.Header.Set("Accept", "application/json")
 	q.Header.Set("X-Prometheus-Refresh-Interval-Seconds", fmt.Sprint(httpInterval.Seconds()))
-	r, err := httpClient.Do(q)
+	r, err := s.client.Do(q)
 	if err != nil {
 		return nil, plain(err)
 	}

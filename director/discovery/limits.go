@@ -3,6 +3,8 @@ package discovery
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Whoever writes a list is not trusted with the director's memory, so what a list may
@@ -28,6 +30,12 @@ const maxHeld = 3
 // are. Each record can stand for thousands of addresses.
 const maxSurplus = 4096
 
+// maxMessages limits the problems of a list that are named, and its notes.
+const maxMessages = 10
+
+// maxText is how many bytes of a target or a label are kept.
+const maxText = 2 << 10
+
 func tooLarge(limit, most int) error {
 	if limit == maxBytes {
 		return fmt.Errorf("more than %d MB; this can't be a list of real servers", maxBytes>>20)
@@ -39,9 +47,15 @@ func tooMany(n int) error {
 	return fmt.Errorf("the list has %d real servers; if that is right, write max = %d or more", n, n)
 }
 
-// short cuts the middle out of a long error, which may quote the source. Its end often has
-// the cure.
+// short cuts the middle out of a long error, which may quote the source, and removes control
+// characters. The end of an error often has the cure.
 func short(text string) string {
+	text = strings.Map(func(c rune) rune {
+		if host.IsControl(c) {
+			return ' '
+		}
+		return c
+	}, text)
 	const head, tail, gap = 200, 150, " … "
 	if len(text) <= head+len(gap)+tail {
 		return text

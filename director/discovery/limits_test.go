@@ -28,8 +28,9 @@ func ask(ctx context.Context, d config.Discover) (list List, mb float64) {
 	var before, after runtime.MemStats
 	d.Max = usualMax
 	runtime.ReadMemStats(&before)
-	servers, _, err := newSource(d).Find(ctx)
-	list = list.update(servers, err, time.Now())
+	source := newSource(d, nil)
+	servers, _, err := source.Find(ctx)
+	list = list.update(servers, source.lastDetails(), err, time.Now())
 	runtime.ReadMemStats(&after)
 	return list, float64(after.TotalAlloc-before.TotalAlloc) / 1e6
 }
@@ -61,7 +62,7 @@ func costlyLists() []costlyList {
 	)
 	x := strings.Repeat
 	labelled := targets(`{"targets": ["10.0.%d.%d:80"], "labels": {%s"weight": "2"}},`, `"`+label+`": "`+x("v", 40)+`",`, 60)
-	laughs := "- &a0 {a: b}\n"
+	laughs := "- &a0 {labels: {}}\n"
 	for i := range 15 {
 		laughs += fmt.Sprintf("- &a%d {<<: [%s]}\n", i+1, x(fmt.Sprintf("*a%d,", i), 9))
 	}
@@ -76,7 +77,7 @@ func costlyLists() []costlyList {
 		{"elements.json", "[" + x("{},", json/3) + good + "}]", "", 45},
 		{"one target.json", `[{"targets": ["` + x("A", json) + `"]}]`, `"AAAA`, 70},
 		{"one label.json", "[" + good + `, "labels": {"a": [` + x("[],", json/3) + "1]}}]", "", 70},
-		{"one weight.json", "[" + good + `, "labels": {"weight": [` + x("[],", json/3) + "1]}}]", `["10.0.0.1"]: label weight = "[[],`, 70},
+		{"one weight.json", "[" + good + `, "labels": {"weight": [` + x("[],", json/3) + "1]}}]", `"10.0.0.1": label weight = "[[],`, 70},
 		{"one key.json", "[" + good + `, "` + x("\xff", json) + `": 1}]`, "", 150},
 		{"targets.json", `[{"targets": [` + x(`"::1",`, 100_000) + `"::1"]}]`, "the list has 100001 real servers", 45},
 		{"deep.json", x("[", json), "line 1: invalid character '[' exceeded max depth", 45},
@@ -177,7 +178,7 @@ func TestCostOfDNS(t *testing.T) {
 // TestLongStoredError: the state of a release that stored errors whole.
 func TestLongStoredError(t *testing.T) {
 	dir, source := t.TempDir(), config.Discover{DNS: "web.example.org"}
-	list := List{}.update(servers("1 2"), nil, time.Now())
+	list := List{}.update(servers("1 2"), details{}, nil, time.Now())
 	list.Error = strings.Repeat("ä", 1<<20)
 	if err := (Lists{source: list}).write(dir); err != nil {
 		t.Fatal(err)
@@ -219,7 +220,7 @@ func TestHeldAreLimited(t *testing.T) {
 		cfg, w := configOf(t, web), New(t.TempDir(), slog.New(slog.DiscardHandler))
 		w.Set(cfg)
 		for i := range 20 {
-			w.apply(t.Context(), sourceOf(*cfg.Virtuals[0].Discover), servers(fmt.Sprint(3*i+1, 3*i+2, 3*i+3)), nil)
+			w.apply(t.Context(), sourceOf(*cfg.Virtuals[0].Discover), servers(fmt.Sprint(3*i+1, 3*i+2, 3*i+3)), details{rotates: true}, nil)
 			time.Sleep(time.Second)
 		}
 		got := w.Lists().Of(cfg.Virtuals[0]).Servers

@@ -12,7 +12,7 @@ type Lists map[config.Discover]List
 
 // sourceOf returns the key of a source in Lists.
 func sourceOf(d config.Discover) config.Discover {
-	d.Max = 0
+	d.Max, d.ListsNothing = 0, false
 	return d
 }
 
@@ -21,15 +21,25 @@ func sourceOf(d config.Discover) config.Discover {
 // the reason.
 func (l Lists) Merge(cfg *config.Config) (*config.Config, []config.Refusal) {
 	var changes []config.RealChange
-	for _, v := range cfg.Virtuals {
+	var problems []config.Refusal
+	var empty []int
+	for i, v := range cfg.Virtuals {
 		if v.Discover == nil {
 			continue
+		}
+		list := l.Of(v)
+		if len(list.Servers) == 0 && !list.Read.IsZero() {
+			empty = append(empty, i)
+		}
+		for _, text := range list.Problems {
+			entry := config.RealChange{Service: v.Service.ServiceKey, Origin: config.Origin{Source: v.Discover.String()}}
+			problems = append(problems, config.Refusal{RealChange: entry, Reason: text})
 		}
 		inFile := make(map[netip.AddrPort]bool, len(v.Reals))
 		for _, r := range v.Reals {
 			inFile[r.Addr] = true
 		}
-		for _, s := range l.Of(v).Servers {
+		for _, s := range list.Servers {
 			addr := s.Addr
 			if addr.Port() == 0 {
 				addr = netip.AddrPortFrom(addr.Addr(), v.Service.Addr.Port())
@@ -39,14 +49,20 @@ func (l Lists) Merge(cfg *config.Config) (*config.Config, []config.Refusal) {
 			}
 			changes = append(changes, config.RealChange{
 				Service: v.Service.ServiceKey, Addr: addr, Weight: s.Weight, Tier: s.Tier,
-				Origin: config.Origin{Source: v.Discover.String(), Since: s.Since, Until: s.Until()},
+				Origin: config.Origin{Source: v.Discover.String(), Since: s.Since, Until: s.Until(), Listed: s.Listed},
 			})
 		}
 	}
-	if changes == nil {
-		return cfg, nil
+	if changes == nil && empty == nil {
+		return cfg, problems
 	}
-	return cfg.WithReals(changes)
+	cfg, refused := cfg.WithReals(changes)
+	for _, i := range empty { // WithReals has copied the virtual services
+		d := *cfg.Virtuals[i].Discover
+		d.ListsNothing = true
+		cfg.Virtuals[i].Discover = &d
+	}
+	return cfg, append(refused, problems...)
 }
 
 // Of returns the list for a virtual service that has [virtual.discover].

@@ -2,22 +2,31 @@ package discovery
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // parseJSON reads a list in JSON with at most most real servers. Its errors name the line.
-func parseJSON(data []byte, most int) ([]Server, error) {
+func parseJSON(data []byte, most int) ([]Server, details, error) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(ignored))); ok {
-		return nil, fmt.Errorf("line %d: %v", lineAt(data, syntax.Offset), syntax)
+		cause := syntax.Error()
+		if c, _ := utf8.DecodeRune(data[max(syntax.Offset-1, 0):]); strings.ContainsRune(typographicQuotes, c) {
+			cause = fmt.Sprintf("%c is a typographic quote; write \"", c)
+		}
+		return nil, details{}, fmt.Errorf("line %d: %s", lineAt(data, syntax.Offset), cause)
 	}
 	r := &jsonReader{json.NewDecoder(bytes.NewReader(data)), collector{most: most}}
 	r.UseNumber()
 	err := r.each('[', r.group)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = fmt.Errorf("line %d: an unexpected %s; write a list like %s", lineAt(data, r.InputOffset()), wrong.Value, example)
+		err = fmt.Errorf("an unexpected %s; write a list like %s", wrong.Value, example)
+	}
+	if err != nil {
+		err = fmt.Errorf("line %d: %w", lineAt(data, r.InputOffset()), err)
 	}
 	return r.result(err)
 }
@@ -41,12 +50,17 @@ func (r *jsonReader) each(open json.Delim, read func() error) error {
 	if t != open {
 		return &json.UnmarshalTypeError{Value: kindOf(t)}
 	}
+	return r.rest(read)
+}
+
+// rest is like each for an array or object that has begun.
+func (r *jsonReader) rest(read func() error) error {
 	for r.More() {
 		if err := read(); err != nil {
 			return err
 		}
 	}
-	_, err = r.Token()
+	_, err := r.Token()
 	return err
 }
 
@@ -65,16 +79,27 @@ func kindOf(t json.Token) string {
 	return "number"
 }
 
+// members calls read with each key of the object that comes next.
+func (r *jsonReader) members(read func(key string) error) error {
+	return r.each('{', func() error {
+		t, err := r.Token()
+		if err != nil {
+			return err
+		}
+		key, _ := t.(string)
+		return read(key)
+	})
+}
+
 func (r *jsonReader) group() error {
 	var g group
-	err := r.each('{', func() error {
-		t, err := r.Token()
-		switch key, _ := t.(string); {
+	err := r.members(func(text string) error {
+		switch key, err := g.key(text, false); {
 		case err != nil:
 			return err
-		case strings.EqualFold(key, "targets"):
+		case key == "targets":
 			return r.targets(&g)
-		case strings.EqualFold(key, "labels"):
+		case key == "labels":
 			return r.labels(&g)
 		}
 		return r.Decode(new(ignored))
@@ -86,31 +111,36 @@ func (r *jsonReader) group() error {
 }
 
 func (r *jsonReader) targets(g *group) error {
-	g.targets, g.surplus = nil, 0
-	var target string
-	return r.each('[', func() error {
-		target = ""
+	t, err := r.Token()
+	if one, ok := t.(string); ok {
+		r.addTarget(g, one)
+		return nil
+	}
+	if err != nil || t == nil {
+		return err
+	}
+	if t != json.Delim('[') {
+		return &json.UnmarshalTypeError{Value: kindOf(t)}
+	}
+	var target value
+	return r.rest(func() error {
 		err := r.Decode(&target)
-		r.addTarget(g, target)
+		r.addTarget(g, string(target))
 		return err
 	})
 }
 
 func (r *jsonReader) labels(g *group) error {
-	var labels map[labelName]labelValue
-	err := r.Decode(&labels)
-	g.labels = map[string]any{}
-	for name, text := range labels {
-		if name == "" {
-			continue
+	return r.members(func(text string) error {
+		name, err := r.label(g, text, false)
+		if err != nil || name == "" {
+			return cmp.Or(err, r.Decode(new(ignored)))
 		}
-		var v any
-		if json.Unmarshal(text.start[:text.size], &v) != nil { // it was cut
-			v = string(text.start[:text.size])
-		}
-		g.labels[string(name)] = v
-	}
-	return err
+		var v value
+		err = r.Decode(&v)
+		g.setLabel(name, string(v))
+		return err
+	})
 }
 
 // ignored is any value.
@@ -118,23 +148,13 @@ type ignored struct{}
 
 func (*ignored) UnmarshalJSON([]byte) error { return nil }
 
-// labelName is weight, tier, or "" for all other labels, which so share one place in a map.
-type labelName string
+// value is a short string, or the beginning of any other JSON. null is empty.
+type value string
 
-func (n *labelName) UnmarshalText(text []byte) error {
-	if string(text) == "weight" || string(text) == "tier" {
-		*n = labelName(text)
+func (v *value) UnmarshalJSON(text []byte) error {
+	*v = ""
+	if len(text) > maxText || json.Unmarshal(text, (*string)(v)) != nil {
+		*v = value(bytes.TrimPrefix(text[:min(len(text), maxText)], []byte(`"`)))
 	}
-	return nil
-}
-
-// labelValue is the beginning of a value's JSON.
-type labelValue struct {
-	start [maxValue]byte
-	size  int
-}
-
-func (v *labelValue) UnmarshalJSON(text []byte) error {
-	v.size = copy(v.start[:], text)
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -15,25 +17,37 @@ const maxMerges = 16
 //
 // The library can only parse a whole document, so its size is judged first. Its decoder isn't
 // used: that expands aliases, and compares each key of a mapping with all others.
-func parseYAML(data []byte, most int) ([]Server, error) {
+func parseYAML(data []byte, most int) ([]Server, details, error) {
 	limit := yamlItems(most)
 	if countItems(data) > limit {
-		return nil, fmt.Errorf("the list has more than %d keys, elements and comments, the limit for YAML with max = %d; "+
+		return nil, details{}, fmt.Errorf("the list has more than %d keys, elements and comments, the limit for YAML with max = %d; "+
 			"write it in JSON, or raise max", limit, most)
 	}
 	if bytes.Contains(bytes.ReplaceAll(data, []byte{0}, nil), []byte("%TAG")) { // also in UTF-16; the parser copies its text for each use
-		return nil, errors.New("the list has the directive %TAG; leave it out")
+		return nil, details{}, errors.New("the list has the directive %TAG; leave it out")
 	}
-	var document yaml.Node
-	if err := yaml.Unmarshal(data, &document); err != nil || len(document.Content) == 0 {
-		return nil, err
+	if !utf8.Valid(data) { // such as a comment in Latin-1
+		data = bytes.ToValidUTF8(data, []byte("_"))
 	}
 	r := &yamlReader{collector{most: most}, 16 * limit}
-	groups, err := r.content(document.Content[0], yaml.SequenceNode)
-	for i := 0; err == nil && i < len(groups); i++ {
-		err = r.group(groups[i])
+	documents := yaml.NewDecoder(bytes.NewReader(data))
+	for {
+		var document yaml.Node
+		err := documents.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return r.result(nil)
+		}
+		var groups []*yaml.Node
+		if err == nil && len(document.Content) > 0 {
+			groups, err = r.content(document.Content[0], yaml.SequenceNode)
+		}
+		for i := 0; err == nil && i < len(groups); i++ {
+			err = r.group(groups[i])
+		}
+		if err != nil {
+			return r.result(err)
+		}
 	}
-	return r.result(err)
 }
 
 // countItems counts the characters that can begin a key, an element or a comment. It also counts
@@ -88,65 +102,88 @@ func (r *yamlReader) content(n *yaml.Node, kind yaml.Kind) ([]*yaml.Node, error)
 	return n.Content, nil
 }
 
-// lookUp returns the value of a key in a mapping or in those that are merged into it, or nil.
-func (r *yamlReader) lookUp(mapping *yaml.Node, key string, depth int) (value *yaml.Node, err error) {
+// members calls read with each key and value of a mapping, and then with those that are merged into it.
+func (r *yamlReader) members(mapping *yaml.Node, depth int, read func(key, value *yaml.Node, merged bool) error) error {
 	if depth > maxMerges {
-		return nil, errAliases
+		return errAliases
 	}
 	pairs, err := r.content(mapping, yaml.MappingNode)
 	var merged []*yaml.Node
-	for i := 0; i+1 < len(pairs); i += 2 {
+	for i := 0; err == nil && i+1 < len(pairs); i += 2 {
 		switch k, v := resolve(pairs[i]), resolve(pairs[i+1]); {
-		case k.Value == key && value != nil:
-			return nil, fmt.Errorf("line %d: %s is set a second time; is a \"-\" missing?", pairs[i].Line, key)
-		case k.Value == key:
-			value = v
-		case k.Tag == "!!merge" && v.Kind == yaml.SequenceNode:
-			merged, err = r.content(v, yaml.SequenceNode)
-		case k.Tag == "!!merge":
-			merged = pairs[i+1 : i+2]
+		case k.Tag != "!!merge":
+			err = read(k, v, depth > 0)
+		case v.Kind == yaml.SequenceNode:
+			var more []*yaml.Node
+			more, err = r.content(v, yaml.SequenceNode)
+			merged = append(merged, more...)
+		default:
+			merged = append(merged, v)
 		}
 	}
-	for i := 0; err == nil && value == nil && i < len(merged); i++ {
-		value, err = r.lookUp(merged[i], key, depth+1)
+	for i := 0; err == nil && i < len(merged); i++ {
+		err = r.members(merged[i], depth+1, read)
 	}
-	return value, err
+	return err
+}
+
+func atLine(n *yaml.Node, err error) error {
+	if err != nil {
+		return fmt.Errorf("line %d: %w", n.Line, err)
+	}
+	return nil
+}
+
+// textOf returns a value as it is written, and for a list or a mapping its brackets.
+func textOf(n *yaml.Node) string {
+	switch n = resolve(n); {
+	case isNull(n):
+		return ""
+	case n.Kind == yaml.SequenceNode:
+		return "[…]"
+	case n.Kind == yaml.MappingNode:
+		return "{…}"
+	}
+	return n.Value[:min(len(n.Value), maxText)]
 }
 
 func (r *yamlReader) group(n *yaml.Node) error {
-	list, err := r.lookUp(n, "targets", 0)
+	var g group
+	err := r.members(n, 0, func(k, v *yaml.Node, merged bool) error {
+		key, err := g.key(textOf(k), merged)
+		switch key {
+		case "targets":
+			return r.targets(&g, v)
+		case "labels":
+			return r.labels(&g, v)
+		}
+		return atLine(k, err)
+	})
 	if err != nil {
 		return err
 	}
-	targets, err := r.content(list, yaml.SequenceNode)
-	if err != nil {
-		return err
+	return atLine(n, r.add(g))
+}
+
+func (r *yamlReader) targets(g *group, n *yaml.Node) (err error) {
+	targets := []*yaml.Node{n}
+	if n.Kind != yaml.ScalarNode {
+		targets, err = r.content(n, yaml.SequenceNode)
 	}
-	g := group{labels: map[string]any{}}
 	for _, t := range targets {
-		if t = resolve(t); t.Kind != yaml.ScalarNode {
-			return unexpected(t)
-		}
-		if !isNull(t) {
-			r.addTarget(&g, t.Value)
+		if !isNull(resolve(t)) {
+			r.addTarget(g, textOf(t))
 		}
 	}
-	labels, err := r.lookUp(n, "labels", 0)
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{"weight", "tier"} {
-		value, err := r.lookUp(labels, name, 0)
-		var v any
-		switch {
-		case err != nil:
-			return err
-		case value == nil:
-			continue
-		case value.Kind != yaml.ScalarNode || len(value.Value) > maxValue || value.Decode(&v) != nil:
-			return unexpected(value)
+	return err
+}
+
+func (r *yamlReader) labels(g *group, n *yaml.Node) error {
+	return r.members(n, 0, func(k, v *yaml.Node, merged bool) error {
+		name, err := r.label(g, textOf(k), merged)
+		if name != "" {
+			g.setLabel(name, textOf(v))
 		}
-		g.labels[name] = v
-	}
-	return r.add(g)
+		return atLine(k, err)
+	})
 }

@@ -1,8 +1,10 @@
 package discovery
 
 import (
+	"encoding/binary"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -11,9 +13,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode/utf16"
 
 	"github.com/miekg/dns"
 
@@ -37,39 +41,162 @@ func words(list []Server, err error) string {
 	return strings.Join(out, " ")
 }
 
+// parsed describes the list that a director has after it has read a text.
+func parsed(name string, data []byte, before List) string {
+	servers, d, err := (&fileSource{path: name, data: data, most: 3}).parse()
+	list := before.update(servers, d, err, time.Now())
+	if list.Error != "" {
+		return "error: " + list.Error
+	}
+	servers = nil
+	for _, f := range list.Servers {
+		servers = append(servers, f.Server)
+	}
+	return strings.Join(slices.Concat([]string{words(servers, nil)}, list.Problems, list.Notes), " | ")
+}
+
+const (
+	likeExample = "; write a list like " + example
+	noAddress   = ` is not an IP address with or without a port, such as "10.0.0.11:80"`
+)
+
+// TestFormats has lists that are both JSON and YAML.
 func TestFormats(t *testing.T) {
-	for text, want := range map[string]string{
-		`[{"targets": ["10.0.0.1:80", "10.0.0.2"], "labels": {"weight": "3", "job": "web"}}, {"targets": ["[2001:db8::1]:80"], "labels": {"tier": 2}}]`: "10.0.0.1:80/3/1 10.0.0.2:0/3/1 [2001:db8::1]:80/1/2",
+	const one, two = `{"targets": ["10.0.0.1"]`, `{"targets": ["10.0.0.2"]`
+	for _, tt := range [][2]string{
+		{
+			`[{"targets": ["10.0.0.1:80", "10.0.0.2"], "labels": {"weight": "3", "job": "web"}},
+			  {"targets": ["[2001:db8::1]:80"], "labels": {"tier": 2}}]`,
+			"10.0.0.1:80/3/1 10.0.0.2:0/3/1 [2001:db8::1]:80/1/2",
+		},
+		{`[null, {"Targets": [" 10.0.0.1 "], "LABELS": {"Weight": "010", "tier": 2.0, "a": {}}}]`, "10.0.0.1:0/10/2"},
+		{`[{"targets": "10.0.0.1", "labels": {"weight": "", "tier": null}}]`, "10.0.0.1:0"},
+		{`[{"targets": ["::1", "::2"]}, {"targets": ["::3", "::4"]}]`, "error: " + tooMany(4).Error()},
+		{`[]`, "error: the list is empty"},
+		{`[{"targets": [], "labels": {"ipvsd_complete": "true"}}]`, ""},
+		{`[{"targets": [], "labels": {"ipvsd_complete": "false"}}]`, "error: the list is empty"},
 
-		`[null, {"Targets": ["10.0.0.1"], "labels": {"Weight": "x", "tier": 2.0, "a": {}}, "b": [1]}]`: "10.0.0.1:0/1/2",
+		// A mistake in the structure fails the list.
+		{`[` + one + `}, {"target": ["10.0.0.2"]}]`, `error: line 1: unknown key "target"` + likeExample},
+		{`[` + one + `}, {"hosts": ["10.0.0.2"]}]`, `error: line 1: unknown key "hosts"` + likeExample},
+		{`[` + one + `, "label": {"tier": 2}}]`, `error: line 1: unknown key "label"` + likeExample},
+		{`[` + one + `, "lables": {"tier": 2}}]`, `error: line 1: unknown key "lables"` + likeExample},
+		{`[` + one + `, "weight": 0}]`, `error: line 1: weight belongs below labels` + likeExample},
+		{`[` + one + `, "Tier": 2}]`, `error: line 1: Tier belongs below labels` + likeExample},
+		{`[` + one + `, "targets": []}]`, `error: line 1: targets is set a second time; begin a new element for it`},
+		{`[` + one + `, "labels": {"weight": 1, "WEIGHT": 2}}]`, `error: line 1: the label weight is set a second time`},
 
-		`[{"targets": ["::1", "::2"]}, {"targets": ["::3", "::4"]}]`: tooMany(4).Error(),
+		// A mistake in a value only affects its entry.
+		{`[{"targets": ["web1:80"]}]`, `error: "web1:80"` + noAddress},
+		{`[{"targets": ["10.0.0.1", "null:80", 80]}]`, `10.0.0.1:0 | skipped: "null:80"` + noAddress + ` | skipped: "80"` + noAddress},
+		{
+			`[` + one + `}, ` + two + `, "labels": {"weight": "heavy"}}]`,
+			`10.0.0.1:0 | skipped: "10.0.0.2": label weight = "heavy"; write a number from 0 to 65535`,
+		},
+		{`[` + one + `, "labels": {"tier": 0}}]`, `error: "10.0.0.1": label tier = "0"; write a number from 1 to 9`},
+		{`[` + one + `, "labels": {"ipvsd_problem": "a\u001b[2J"}}]`, `10.0.0.1:0 | a\x1b[2J`},
 
-		`[]`:                           "",
-		`[{"targets": ["web1:80"]}]`:   `"web1:80" is not an IP address with or without a port, such as "10.0.0.11:80"`,
-		`[{"targets": [80]}]`:          `line 1: an unexpected number; write a list like [{"targets": ["10.0.0.11:80"], "labels": {"weight": "2"}}]`,
-		"{\n\"targets\": []}":          `line 1: an unexpected object; write a list like [{"targets": ["10.0.0.11:80"], "labels": {"weight": "2"}}]`,
-		"[\n{\"targets\": [\"10.0.0.1": "line 2: unexpected end of JSON input",
-		`[{"targets": ["10.0.0.1"], "labels": {"weight": "heavy"}}]`: `["10.0.0.1"]: label weight = "heavy"; write a number from 0 to 65535`,
-		`[{"targets": ["10.0.0.1"], "labels": {"tier": 0}}]`:         `["10.0.0.1"]: label tier = "0"; write a number from 1 to 9`,
+		// What is ignored is named.
+		{`[` + one + `, "labels": {"tier": "db"}}]`, `10.0.0.1:0 | the label tier = "db" is not a number, so its targets are in tier 1`},
+		{`[` + one + `, "labels": {"wieght": 2}}]`, `10.0.0.1:0 | the label "wieght" is ignored; the weight is in the label "weight"`},
+		{`[` + one + `, "comment": [1]}]`, `10.0.0.1:0 | the key "comment" is ignored`},
+		{`[` + one + `}, ` + one + `, "labels": {"weight": 2}}]`, `10.0.0.1:0 | 10.0.0.1:0 is listed twice; weight 1 and tier 1 are used`},
+
+		// 127.0.0.1 is an address of this machine.
+		{
+			`[{"targets": ["127.0.0.1:80", "192.0.2.99:80"], "labels": {"ipvsd_local": "172.18.0.2:80"}}]`,
+			"172.18.0.2:80 192.0.2.99:80 | 127.0.0.1:80 is on this machine, where its address is 172.18.0.2:80",
+		},
+		{
+			`[{"targets": ["127.0.0.1:80", "192.0.2.99:80"], "labels": {"ipvsd_local": "none"}}]`,
+			"127.0.0.1:80/0/1 192.0.2.99:80 | 127.0.0.1:80 has weight 0, because IPVS can't reach that port on its own machine",
+		},
 	} {
-		if got := words(parseJSON([]byte(text), 3)); got != want {
-			t.Errorf("%s\ngot  %s\nwant %s", text, got, want)
+		for _, name := range []string{"list.json", "list.yml"} {
+			if got := parsed(name, []byte(tt[0]), List{}); got != tt[1] {
+				t.Errorf("%s: %s\ngot  %s\nwant %s", name, tt[0], got, tt[1])
+			}
 		}
 	}
-	for text, want := range map[string]string{
-		"- targets: [10.0.0.1:80, 10.0.0.2]\n  labels:\n    weight: 3\n    tier: '2'\n": "10.0.0.1:80/3/2 10.0.0.2:0/3/2",
-		"":                      "",
-		"- targets: 10.0.0.1\n": "line 1: an unexpected value; write a list like " + example,
-		"- targets: [10.0.0.1]\n  targets: [10.0.0.2]\n":                 `line 2: targets is set a second time; is a "-" missing?`,
-		"- targets:\n  -\n  - 10.0.0.1\n-\n- labels:\n":                  "10.0.0.1:0",
-		"- targets: [10.0.0.1, 10.0.0.2]\n- targets: [10.0.0.3, a, b]\n": tooMany(5).Error(),
-		"- {targets: [10.0.0.1], labels: &l {weight: 2, tier: 3}}\n- {targets: [10.0.0.2], labels: {<<: *l, tier: 4}}\n" +
-			"- <<: [{targets: [10.0.0.3]}, {labels: *l}]\n": "10.0.0.1:0/2/3 10.0.0.2:0/2/4 10.0.0.3:0/2/3",
+	for _, tt := range [][3]string{
+		{"list.json", "{\n\"targets\": []}", "error: line 1: an unexpected object" + likeExample},
+		{"list.json", "[\n{\"targets\": [\"10.0.0.1", "error: line 2: unexpected end of JSON input"},
+		{"list.json", "[\n{“targets”: []}]", `error: line 2: “ is a typographic quote; write "`},
+		{"list.json", "[" + one + "}]\n[" + two + "}]", "error: line 2: invalid character '[' after top-level value"},
+		{"list.yml", "- targets: [“10.0.0.1”] # Gr\xfc\xdfe\n", "10.0.0.1:0"},
+		{"list.yml", "", "error: the list is empty"},
+		{"list.yml", "targets: [10.0.0.1]\n", "error: line 1: an unexpected mapping" + likeExample},
+		{"list.yml", "---\n- targets: [10.0.0.1]\n---\n- targets: [10.0.0.2]\n...\n---\n", "10.0.0.1:0 10.0.0.2:0"},
+		{"list.yml", "- targets: [10.0.0.1]\n---\ntargets: [10.0.0.2]\n", "error: line 3: an unexpected mapping" + likeExample},
+		{"list.yml", "- targets:\n  -\n  - 10.0.0.1\n-\n- labels:\n", "10.0.0.1:0"},
+		{"list.yml", "- targets: [10.0.0.1, 10.0.0.2]\n- targets: [10.0.0.3, a, b]\n", "error: " + tooMany(5).Error()},
+		{
+			"list.yml", "- {targets: [10.0.0.1], labels: &l {weight: 2, tier: 3}}\n- {targets: [10.0.0.2], labels: {<<: *l, tier: 4}}\n" +
+				"- <<: [{targets: [10.0.0.3]}, {labels: *l}]\n", "10.0.0.1:0/2/3 10.0.0.2:0/2/4 10.0.0.3:0/2/3",
+		},
 	} {
-		if got := words(parseYAML([]byte(text), 3)); got != want {
-			t.Errorf("%s\ngot  %s\nwant %s", text, got, want)
+		if got := parsed(tt[0], []byte(tt[1]), List{}); got != tt[2] {
+			t.Errorf("%s\ngot  %s\nwant %s", tt[1], got, tt[2])
 		}
+	}
+}
+
+// TestTypoKeepsServer: a real server in use stays as it is while its label is wrong.
+func TestTypoKeepsServer(t *testing.T) {
+	before := List{}.update([]Server{{Addr: netip.MustParseAddrPort("10.0.0.1:80"), Weight: 5, Tier: 2}}, details{}, nil, time.Now())
+	got := parsed("list.yml", []byte("- {targets: [10.0.0.1:80], labels: {weight: 6x}}\n- targets: [10.0.0.2:80]"), before)
+	if !strings.HasPrefix(got, `10.0.0.1:80/5/2 10.0.0.2:80 | skipped: "10.0.0.1:80": label weight = "6x"`) {
+		t.Error(got)
+	}
+}
+
+// TestSpellings: a list means the same however an editor saves it.
+func TestSpellings(t *testing.T) {
+	lists := map[string]string{
+		"list.json": "[\n {\"targets\": [\"10.0.0.1:80\"],\n  \"labels\": {\"weight\": 3, \"tier\": \"2\"}}\n]\n",
+		"list.yml":  "# web\n- targets:\n  - 10.0.0.1:80\n  labels:\n    weight: 3\n    tier: \"2\"\n",
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		for _, name := range []string{"list.json", "list.yml"} {
+			text := lists[name]
+			for _, change := range [][2]string{
+				{"targets", "Targets"},
+				{"labels", "LABELS"},
+				{"weight", "Weight"},
+				{"3", `"3"`},
+				{`"2"`, "2.0"},
+				{" ", "\u00a0"},
+				{"\n", "\n\n"},
+				{"\n", "\r\n"},
+			} {
+				if random.IntN(2) == 0 {
+					text = strings.ReplaceAll(text, change[0], change[1])
+				}
+			}
+			order := []binary.ByteOrder{nil, binary.LittleEndian, binary.BigEndian}[random.IntN(3)]
+			if order != nil || random.IntN(2) == 0 {
+				text = "\ufeff" + text
+			}
+			data := []byte(text)
+			if order != nil {
+				data, _ = binary.Append(nil, order, utf16.Encode([]rune(text)))
+			}
+			if got := parsed(name, data, List{}); got != "10.0.0.1:80/3/2" {
+				t.Fatalf("%s %q: %s", name, data, got)
+			}
+		}
+	}
+}
+
+func TestMessagesAreLimited(t *testing.T) {
+	var text strings.Builder
+	for i := range 900 {
+		fmt.Fprintf(&text, "- targets: [web%d%s]\n", i, strings.Repeat("x", 500))
+	}
+	_, d, err := parseYAML([]byte(text.String()), usualMax)
+	if size := len(strings.Join(d.problems, "")); err != nil || len(d.problems) != maxMessages+1 || size > 2000 {
+		t.Errorf("%v, %d problems with %d bytes", err, len(d.problems), size)
 	}
 }
 
@@ -77,8 +204,8 @@ func FuzzFormats(f *testing.F) {
 	f.Add([]byte(`[{"targets": ["10.0.0.1:80"], "labels": {"weight": "3"}}]`))
 	f.Add([]byte("- targets: [10.0.0.1:80]\n  labels: {weight: 3}\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, parse := range []func([]byte, int) ([]Server, error){parseJSON, parseYAML} {
-			list, err := parse(data, 3)
+		for _, parse := range []func([]byte, int) ([]Server, details, error){parseJSON, parseYAML} {
+			list, _, err := parse(data, 3)
 			for _, s := range list {
 				if err != nil || !s.Addr.IsValid() || s.Weight > maxWeight || s.Tier < 1 || s.Tier > maxTier {
 					t.Errorf("%+v, %v", s, err)
@@ -147,7 +274,7 @@ func TestHTTP(t *testing.T) {
 		_, _ = io.WriteString(w, body)
 	}))
 	defer server.Close()
-	s := &httpSource{url: server.URL + "/web?token=secret", most: 1}
+	s := &httpSource{url: server.URL + "/web?token=secret", most: 1, client: newHTTPClient()}
 	find := func() string {
 		list, _, err := s.Find(t.Context())
 		return words(list, err)
@@ -176,12 +303,8 @@ func zone(t *testing.T, records string, rcode int) netip.AddrPort {
 	if err := z.Err(); err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &dns.Server{Listener: l, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
-		m := new(dns.Msg).SetRcode(q, rcode)
+	return nameServer(t, func(q, m *dns.Msg) {
+		m.Rcode = rcode
 		for _, rr := range all {
 			if h := rr.Header(); h.Rrtype == q.Question[0].Qtype && strings.EqualFold(h.Name, q.Question[0].Name) {
 				m.Answer = append(m.Answer, rr)
@@ -189,6 +312,22 @@ func zone(t *testing.T, records string, rcode int) netip.AddrPort {
 				m.Extra = append(m.Extra, rr)
 			}
 		}
+	})
+}
+
+// nameServer closes a connection after 100 questions, as dnsmasq does.
+func nameServer(t *testing.T, answer func(q, m *dns.Msg)) netip.AddrPort {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var mu sync.Mutex
+	server := &dns.Server{Listener: l, MaxTCPQueries: 100, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+		mu.Lock()
+		defer mu.Unlock()
+		m := new(dns.Msg).SetReply(q)
+		answer(q, m)
 		_ = w.WriteMsg(m)
 	})}
 	go func() { _ = server.ActivateAndServe() }()

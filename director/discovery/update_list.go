@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -14,10 +15,13 @@ const holdTime = time.Minute
 
 // List is what a source has found. It is never modified after it was published.
 type List struct {
-	Servers []Found   `json:"servers"`         // in use, by address; empty: the source has never found any
+	Servers []Found   `json:"servers"`         // in use, by address; empty: the source has never found any, or says that there is none
 	Read    time.Time `json:"read,omitzero"`   // when the source last returned a usable list; zero: not yet, and Servers are those of the source that it replaced
 	Failed  time.Time `json:"failed,omitzero"` // since when the source fails; zero: it does not
 	Error   string    `json:"error,omitempty"` // why it fails
+
+	Problems []string `json:"problems,omitempty"` // the entries of that list that can't be used, each with the reason
+	Notes    []string `json:"notes,omitempty"`    // what else in it is ignored or changed
 }
 
 // Found is a real server of a List.
@@ -51,11 +55,25 @@ func (l List) Held() (n int, until time.Time) {
 
 var errEmpty = errors.New("the list is empty")
 
-// update returns the list after an answer of the source. An error and an empty
-// list change no server. If more than half of the servers vanish at once, they
-// stay for holdTime.
-func (l List) update(found []Server, err error, now time.Time) List {
-	if err == nil && len(found) == 0 {
+// update returns the list after an answer of the source. An error changes no server. Unless the
+// source says that its list is complete, an empty one is an error, and if the list gets shorter
+// and more than half of the servers vanish at once, they stay for holdTime.
+func (l List) update(found []Server, d details, err error, now time.Time) List {
+	before := make(map[netip.AddrPort]Found, len(l.Servers))
+	for _, s := range l.Servers {
+		before[s.Addr] = s
+	}
+	found = slices.Clip(found)
+	for _, addr := range d.odd {
+		if s, ok := before[addr]; ok {
+			found = append(found, s.Server)
+		}
+	}
+	switch {
+	case err != nil || len(found) > 0 || d.complete:
+	case len(d.problems) > 0:
+		err = errors.New(strings.TrimPrefix(d.problems[0], skipped))
+	default:
 		err = errEmpty
 	}
 	if err != nil {
@@ -65,27 +83,16 @@ func (l List) update(found []Server, err error, now time.Time) List {
 		}
 		return l
 	}
-	listed := make(map[netip.AddrPort]bool, len(found))
-	before := make(map[netip.AddrPort]Found, len(l.Servers))
-	for _, s := range found {
-		listed[s.Addr] = true
-	}
-	present, gone := 0, 0
-	for _, s := range l.Servers {
-		before[s.Addr] = s
-		if s.Vanished.IsZero() {
-			present++
-			if !listed[s.Addr] {
-				gone++
-			}
-		}
-	}
 	out := List{Read: now, Servers: make([]Found, 0, len(found))}
+	listed := make(map[netip.AddrPort]Server, len(found))
 	for _, s := range found {
-		if !listed[s.Addr] {
-			continue // listed twice
+		if first, twice := listed[s.Addr]; twice {
+			if first != s {
+				d.note("%s is listed twice; weight %d and tier %d are used", s.Addr, first.Weight, first.Tier)
+			}
+			continue
 		}
-		listed[s.Addr] = false
+		listed[s.Addr] = s
 		since := now
 		if old, ok := before[s.Addr]; ok {
 			since = old.Since
@@ -93,11 +100,22 @@ func (l List) update(found []Server, err error, now time.Time) List {
 		delete(before, s.Addr)
 		out.Servers = append(out.Servers, Found{Server: s, Since: since})
 	}
+	out.Problems, out.Notes = d.problems, d.notes
+	present, gone := 0, 0
+	for _, s := range l.Servers {
+		if s.Vanished.IsZero() {
+			present++
+			if _, ok := listed[s.Addr]; !ok {
+				gone++
+			}
+		}
+	}
+	suspect := 2*gone > present && (len(listed) < present || d.rotates)
 	for _, s := range before {
-		if s.Vanished.IsZero() && 2*gone > present {
+		if s.Vanished.IsZero() && suspect {
 			s.Vanished = now
 		}
-		if !l.Read.IsZero() && now.Before(s.Until()) {
+		if !d.complete && !l.Read.IsZero() && now.Before(s.Until()) {
 			out.Servers = append(out.Servers, s)
 		}
 	}
@@ -107,5 +125,6 @@ func (l List) update(found []Server, err error, now time.Time) List {
 
 // same reports whether nothing has changed but the time of the last answer.
 func (l List) same(other List) bool {
-	return l.Failed == other.Failed && l.Read.IsZero() == other.Read.IsZero() && slices.Equal(l.Servers, other.Servers)
+	return l.Failed == other.Failed && l.Read.IsZero() == other.Read.IsZero() && slices.Equal(l.Servers, other.Servers) &&
+		slices.Equal(l.Problems, other.Problems) && slices.Equal(l.Notes, other.Notes)
 }

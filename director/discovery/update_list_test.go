@@ -32,11 +32,14 @@ func TestUpdate(t *testing.T) {
 		"half":                {{0, "1 2 3 4", "1 2 3 4"}, {1, "1 2", "1 2"}},
 		"more than half":      {{0, "1 2 3", "1 2 3"}, {1, "1", "1 2~ 3~"}, {holdTime - 1, "1", "1 2~ 3~"}, {1, "1", "1"}},
 		"back in time":        {{0, "1 2 3", "1 2 3"}, {1, "1", "1 2~ 3~"}, {1, "1 3", "1 2~ 3"}, {holdTime, "1 3", "1 3"}},
-		"all are replaced":    {{0, "1 2", "1 2"}, {1, "3 4", "1~ 2~ 3 4"}, {1, "3 4", "1~ 2~ 3 4"}, {holdTime, "3 4", "3 4"}},
+		"all are replaced":    {{0, "1 2", "1 2"}, {1, "3 4", "3 4"}, {1, "5 6 7", "5 6 7"}, {1, "8 9", "5~ 6~ 7~ 8 9"}},
+		"complete":            {{0, "1 2 3", "1 2 3"}, {1, "1", "1"}, {1, "error", "1"}, {1, "", ""}, {1, "2", "2"}},
+		"DNS replaces all":    {{0, "1 2", "1 2"}, {1, "3 4", "1~ 2~ 3 4"}, {1, "3 4", "1~ 2~ 3 4"}, {holdTime, "3 4", "3 4"}},
 		"errors in between":   {{0, "1 2 3", "1 2 3"}, {1, "1", "1 2~ 3~"}, {2 * holdTime, "error", "1 2~ 3~"}, {1, "1", "1"}},
 		"again while held":    {{0, "1 2 3 4 5", "1 2 3 4 5"}, {1, "1 2", "1 2 3~ 4~ 5~"}, {holdTime / 2, "1", "1 3~ 4~ 5~"}, {holdTime, "1", "1"}},
 		"one after another":   {{0, "1 2 3 4", "1 2 3 4"}, {1, "2 3 4", "2 3 4"}, {1, "3 4", "3 4"}, {1, "4", "4"}},
-		"the last one leaves": {{0, "1", "1"}, {1, "2", "1~ 2"}},
+		"the last one leaves": {{0, "1", "1"}, {1, "2", "2"}},
+		"DNS has one of two":  {{0, "1", "1"}, {1, "2", "1~ 2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var l List
@@ -47,7 +50,8 @@ func TestUpdate(t *testing.T) {
 				if a.list == "error" {
 					a.list, err = "", errors.New("broken")
 				}
-				l = l.update(servers(a.list), err, now)
+				complete, rotates := strings.HasPrefix(name, "complete"), strings.HasPrefix(name, "DNS")
+				l = l.update(servers(a.list), details{complete: complete, rotates: rotates}, err, now)
 				var got []string
 				for _, s := range l.Servers {
 					host := fmt.Sprint(s.Addr.Addr().As4()[3])
@@ -56,7 +60,7 @@ func TestUpdate(t *testing.T) {
 					}
 					got = append(got, host)
 				}
-				if strings.Join(got, " ") != a.want || (l.Error == "") != (a.list != "") {
+				if strings.Join(got, " ") != a.want || (l.Error == "") != (a.list != "" || complete && err == nil) {
 					t.Errorf("answer %d: %v, error %q; want %s", i+1, got, l.Error, a.want)
 				}
 			}
@@ -67,13 +71,13 @@ func TestUpdate(t *testing.T) {
 // TestSince: a real server keeps the time when it was first listed.
 func TestSince(t *testing.T) {
 	begin := time.Unix(1e9, 0)
-	l := List{}.update(servers("1 2"), nil, begin)
-	l = l.update(servers("1 2 3"), nil, begin.Add(time.Minute))
+	l := List{}.update(servers("1 2"), details{}, nil, begin)
+	l = l.update(servers("1 2 3"), details{}, nil, begin.Add(time.Minute))
 	if l.Servers[0].Since != begin || l.Servers[2].Since != begin.Add(time.Minute) {
 		t.Errorf("%+v", l.Servers)
 	}
-	failed := l.update(nil, errors.New("one"), begin.Add(2*time.Minute))
-	again := failed.update(nil, errors.New("two"), begin.Add(3*time.Minute))
+	failed := l.update(nil, details{}, errors.New("one"), begin.Add(2*time.Minute))
+	again := failed.update(nil, details{}, errors.New("two"), begin.Add(3*time.Minute))
 	if failed.same(l) || !again.same(failed) || again.Error != "two" || again.Read != l.Read {
 		t.Errorf("after errors: %+v", again)
 	}

@@ -18,7 +18,7 @@ import (
 type Watcher struct {
 	dir       string
 	log       *slog.Logger
-	newSource func(config.Discover) Source // newSource, or a test's
+	newSource func(config.Discover, []Found) source // newSource, or a test's
 
 	limits    atomic.Pointer[map[config.Discover]int] // the wanted sources, each with the length of the longest accepted list
 	sources   map[table.ServiceKey]config.Discover    // the source of each virtual service; only for Set
@@ -51,7 +51,7 @@ func (w *Watcher) Set(cfg *config.Config) {
 			if n, ok := limits[key]; !ok || d.Max < n {
 				limits[key] = d.Max
 			}
-			if list := lists[key]; len(list.Servers) == 0 {
+			if list := lists[key]; len(list.Servers) == 0 && list.Read.IsZero() {
 				list.Servers = lists[w.sources[v.Service.ServiceKey]].Servers
 				lists[key] = list
 			}
@@ -99,10 +99,10 @@ func (w *Watcher) Run(ctx context.Context) error {
 
 // follow applies the answers of a source until ctx ends.
 func (w *Watcher) follow(ctx context.Context, d config.Discover) {
-	source := w.newSource(d)
+	source := w.newSource(d, w.Lists()[sourceOf(d)].Servers)
 	for {
 		servers, next, err := source.Find(ctx)
-		w.apply(ctx, sourceOf(d), servers, err)
+		w.apply(ctx, sourceOf(d), servers, source.lastDetails(), err)
 		select {
 		case <-time.After(next):
 		case <-ctx.Done():
@@ -113,7 +113,7 @@ func (w *Watcher) follow(ctx context.Context, d config.Discover) {
 
 // apply publishes the list after an answer. It saves changes first, because
 // other commands read the file.
-func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server, err error) {
+func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server, more details, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	limits := *w.limits.Load()
@@ -127,7 +127,13 @@ func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server
 	lists := maps.Clone(w.Lists())
 	before := lists[d]
 	now := time.Now()
-	after := before.update(servers, err, now)
+	more.reportFamily(servers, d.Family)
+	after := before.update(servers, more, err, now)
+	for _, note := range after.Notes {
+		if !slices.Contains(before.Notes, note) {
+			w.log.Info("note about a list of real servers", "source", d.String(), "note", note)
+		}
+	}
 	if held, _ := before.Held(); err == nil && len(servers) > 0 && held >= maxHeld*most {
 		after.Servers = slices.DeleteFunc(after.Servers, func(f Found) bool { return f.Vanished.Equal(now) })
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +17,10 @@ import (
 
 // answers is a source that returns one answer after another, and the last one
 // for ever.
-type answers struct{ lists []string }
+type answers struct {
+	details
+	lists []string
+}
 
 func (a *answers) Find(context.Context) ([]Server, time.Duration, error) {
 	next := a.lists[0]
@@ -56,7 +60,7 @@ func TestWatcher(t *testing.T) {
 		cfg := configOf(t, web)
 		run := func(lists ...string) (*Watcher, func()) {
 			w := New(dir, slog.New(slog.DiscardHandler))
-			w.newSource = func(config.Discover) Source { return &answers{lists} }
+			w.newSource = func(config.Discover, []Found) source { return &answers{lists: lists} }
 			w.Set(cfg)
 			ctx, stop := context.WithCancel(t.Context())
 			go func() { _ = w.Run(ctx) }()
@@ -100,7 +104,7 @@ func TestWatcher(t *testing.T) {
 		want(w, "1 5 6")
 		time.Sleep(1500 * time.Millisecond)
 		want(w, "1 5 6 7") // 5 and 6 have vanished
-		w.newSource = func(config.Discover) Source { return &answers{[]string{"error", "8 9"}} }
+		w.newSource = func(config.Discover, []Found) source { return &answers{lists: []string{"error", "8 9"}} }
 		next := strings.Replace(web, "web.example.org", "www.example.org", 1)
 		added := strings.NewReplacer(`"web"`, `"new"`, "192.0.2.10", "192.0.2.11").Replace(next)
 		cfg = configOf(t, added+next)
@@ -114,4 +118,36 @@ func TestWatcher(t *testing.T) {
 		time.Sleep(time.Minute) // nobody asks the source any more, and its goroutine ends
 		stop()
 	})
+}
+
+// TestMergeReports: what the director can't use of a list is a refusal, and a complete list may be empty.
+func TestMergeReports(t *testing.T) {
+	cfg, w := configOf(t, web), New(t.TempDir(), slog.New(slog.DiscardHandler))
+	w.Set(cfg)
+	v6 := Server{Addr: netip.MustParseAddrPort("[2001:db8::1]:80"), Weight: 1, Tier: 1}
+	const unused = "IPv6 addresses such as 2001:db8::1 are not used, because the virtual service is IPv4"
+	for _, tt := range []struct {
+		servers        []Server
+		complete       bool
+		refused, notes string
+		reals          int // with the one in the file
+		awaits         bool
+	}{
+		{[]Server{v6}, false, skipped + unused, "", 1, true},
+		{append(servers("2"), v6), false, "", unused, 2, false},
+		{nil, false, "", unused, 2, false},
+		{nil, true, "", "", 1, false},
+	} {
+		w.apply(t.Context(), sourceOf(*cfg.Virtuals[0].Discover), tt.servers, details{complete: tt.complete}, nil)
+		stored, err := Stored(w.dir)
+		merged, refused := stored.Merge(cfg)
+		v, reasons := merged.Virtuals[0], ""
+		for _, r := range refused {
+			reasons += r.Reason
+		}
+		notes := strings.Join(stored.Of(v).Notes, "")
+		if err != nil || reasons != tt.refused || notes != tt.notes || len(v.Reals) != tt.reals || v.AwaitsDiscovery() != tt.awaits {
+			t.Errorf("%+v: %v, refused %q, notes %q, %d real servers, awaits %t", tt, err, reasons, notes, len(v.Reals), v.AwaitsDiscovery())
+		}
+	}
 }

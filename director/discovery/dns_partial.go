@@ -1,0 +1,102 @@
+package discovery
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// Some DNS servers answer with another part of the records each time, and don't say so.
+const (
+	route53Records = 8                      // the most that Route 53 gives, and so ECS and Cloud Map
+	fullAnswer     = dns.MaxMsgSize - 1<<10 // bytes; Consul drops the records that don't fit into 64 KiB
+	repeatQuestion = 4                      // times, to see whether the part changes from one answer to the next
+)
+
+// isFull reports whether an answer is about as large as one can be, with or without compression.
+func isFull(m *dns.Msg) bool {
+	for _, m.Compress = range []bool{false, true} {
+		if n := m.Len(); n >= fullAnswer && n <= dns.MaxMsgSize {
+			return true
+		}
+	}
+	return false
+}
+
+// union joins partial answers to the whole list.
+type union struct {
+	most  int
+	seen  map[netip.AddrPort]sighting
+	limit int // the length of answers that were seen to differ without a change; 0: none
+}
+
+type sighting struct {
+	Server
+	missing time.Duration // for how long answers have lacked it; the time without answers doesn't count
+}
+
+func newUnion(most int, known []Found) union {
+	u := union{most: most, seen: map[netip.AddrPort]sighting{}}
+	for _, f := range known {
+		if f.Vanished.IsZero() {
+			u.seen[f.Addr] = sighting{Server: f.Server}
+		}
+	}
+	return u
+}
+
+// lacks reports whether an answer lacks a real server of the previous ones.
+func (u *union) lacks(servers []Server) bool {
+	listed := addressesOf(servers)
+	for addr := range u.seen {
+		if !listed[addr] {
+			return true
+		}
+	}
+	return false
+}
+
+// add returns the list after an answer, which is valid for ttl and is followed by another one after next.
+//
+// An answer with n of N real servers lacks a given one k times in a row with a probability below e^(-kn/N).
+// So a server stays for k = 14 N/n TTLs, after which the probability that it exists is below one in a million.
+func (u *union) add(servers []Server, partial bool, ttl, next time.Duration) []Server {
+	if !partial || u.seen == nil {
+		u.seen = map[netip.AddrPort]sighting{}
+	}
+	for addr, s := range u.seen {
+		s.missing += next
+		u.seen[addr] = s
+	}
+	for _, s := range servers {
+		u.seen[s.Addr] = sighting{Server: s}
+	}
+	if !partial {
+		return servers
+	}
+	all := slices.SortedFunc(maps.Values(u.seen), func(a, b sighting) int {
+		return cmp.Or(cmp.Compare(a.missing, b.missing), a.Addr.Compare(b.Addr))
+	})
+	keep := ttl * time.Duration(14*len(all)/len(servers))
+	var out []Server
+	for i, s := range all {
+		if s.missing > keep || s.missing > 0 && i >= u.most {
+			delete(u.seen, s.Addr)
+		} else {
+			out = append(out, s.Server)
+		}
+	}
+	return out
+}
+
+func addressesOf(servers []Server) map[netip.AddrPort]bool {
+	set := make(map[netip.AddrPort]bool, len(servers))
+	for _, s := range servers {
+		set[s.Addr] = true
+	}
+	return set
+}
