@@ -1,0 +1,175 @@
+package orchestrator
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	maxAnswer      = 128 << 20 // a Kubernetes node has about 15 KB
+)
+
+// get requests JSON from the API and decodes it into answer. Each request has its own connection and reads
+// token_file and ca again, so neither a dead connection nor an old token outlasts it.
+func (o *Lister) get(ctx context.Context, path, query string, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	u := cmp.Or(o.api, &url.URL{Scheme: "http", Host: "docker"}).JoinPath(path)
+	u.RawQuery = query
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return err
+	}
+	token := o.token
+	if o.tokenFile != "" {
+		if token, err = readText(o.tokenFile); err != nil {
+			return fmt.Errorf("token_file: %w", err)
+		}
+	}
+	if token != "" {
+		q.Header.Set("Authorization", "Bearer "+token)
+	}
+	q.Header.Set("Accept", "application/json")
+	transport, server, err := o.transport(u)
+	if err != nil {
+		return err
+	}
+	data, err := fetch(transport, q)
+	if err == nil {
+		err = decode(data, answer)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("no answer within %s", requestTimeout)
+	}
+	if err != nil {
+		return fmt.Errorf("GET %s from %s: %s", host.Excerpt(path), server, host.Excerpt(err.Error()))
+	}
+	return nil
+}
+
+// transport returns the way to the API, and its name for messages.
+func (o *Lister) transport(u *url.URL) (t *http.Transport, server string, err error) {
+	t = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	server = u.Hostname() + " port " + cmp.Or(u.Port(), u.Scheme)
+	if o.source == "docker" || o.source == "swarm" {
+		t.Proxy, server = nil, o.socket
+		t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", o.socket)
+		}
+	}
+	if o.ca != "" && u.Scheme == "https" {
+		text, err := readText(o.ca)
+		if err != nil {
+			return nil, "", fmt.Errorf("ca: %w", err)
+		}
+		t.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(text)) {
+			return nil, "", fmt.Errorf("ca: %s has no certificate in PEM format", o.ca)
+		}
+	}
+	return t, host.Excerpt(server), nil
+}
+
+func readText(path string) (string, error) {
+	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxFile})
+	if err != nil {
+		return "", err
+	}
+	text, err := host.Text(f.Data)
+	return strings.TrimSpace(string(text)), err
+}
+
+// fetch returns the body of an answer. It follows no redirect, which might take the token elsewhere.
+func fetch(t *http.Transport, q *http.Request) ([]byte, error) {
+	client := http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	r, err := client.Do(q)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL
+	}
+	defer r.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(r.Body, maxAnswer+1))
+	switch {
+	case r.StatusCode != http.StatusOK:
+		var why struct{ Message string } // of Docker, Marathon and Kubernetes; Nomad sends text
+		if json.Unmarshal(data, &why) != nil {
+			why.Message = strings.TrimSpace(string(data))
+		}
+		if to := r.Header.Get("Location"); to != "" {
+			why.Message = "it redirects to " + to + "; correct the setting api"
+		}
+		return nil, errors.New(strings.TrimSuffix(r.Status+": "+why.Message, ": "))
+	case len(data) > maxAnswer:
+		return nil, fmt.Errorf("the answer has more than %d MiB", maxAnswer>>20)
+	}
+	return data, err
+}
+
+func decode(data []byte, answer any) error {
+	if json.Unmarshal(data, answer) != nil {
+		return fmt.Errorf("the answer is not that of this kind of API: %.80q", data)
+	}
+	return nil
+}
+
+// entries is an array in an answer. Its elements are decoded one by one, so an odd one spoils no other.
+type entries[T any] []json.RawMessage
+
+// decode returns the elements that have the expected form, and skips the others.
+func (e entries[T]) decode(l *list, kind string) ([]T, error) {
+	if e == nil {
+		return nil, fmt.Errorf("the answer has no list of %ss", kind)
+	}
+	var out []T
+	for i, text := range e {
+		var v T
+		err := json.Unmarshal(text, &v)
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			l.skip(fmt.Sprintf("%s number %d", kind, i+1), "%s is an unexpected %s", cmp.Or(wrong.Field, "it"), wrong.Value)
+			l.doubtful = true
+			continue
+		}
+		out = append(out, v)
+	}
+	return out, nil
+}
+
+// getAll requests an array and returns its elements.
+func getAll[T any](ctx context.Context, o *Lister, l *list, kind, path, query string) ([]T, error) {
+	var answer entries[T]
+	if err := o.get(ctx, path, query, &answer); err != nil {
+		return nil, err
+	}
+	return answer.decode(l, kind)
+}
+
+// addHost is like list.add for an address that may be a host name.
+func (l *list) addHost(ctx context.Context, entry, name string, port int, s server) {
+	if name != "" && net.ParseIP(name) == nil {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+		if err != nil {
+			l.skip(entry, "the address of %s can't be looked up", name)
+			l.doubtful = true
+			return
+		}
+		name = slices.MinFunc(addrs, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) }).String() // IPv4 first
+	}
+	l.add(entry, name, port, s)
+}
