@@ -18,7 +18,7 @@ var arrows = map[string][]string{
 	"cmd/ipvsd": {
 		"cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/shadow",
 		"checker", "cluster", "cluster/gossip", "cluster/vip", "cmd/ipvsd/terminal", "director", "director/api", "director/config",
-		"director/config/convert", "director/config/convert/ipvsadm",
+		"director/config/convert", "director/config/convert/ipvsadm", "director/discovery/orchestrator",
 		"director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",
 		"director/discovery", "director/doctor", "director/event", "director/firewall", "director/ipvs", "director/member", "director/override", "director/reload", "director/rollout",
 		"director/snat", "director/status", "director/sysctl", "director/table", "realserver", "realserver/host", "test/demo", "test/lab",
@@ -40,7 +40,11 @@ var arrows = map[string][]string{
 	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/ldirectord": {"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table", "realserver/host"},
 	"director/discovery":                 {"cluster/worker", "director/config", "director/table", "realserver/host"},
+<<<<<<< Updated upstream
 	"internal/icmp":                      {"realserver/host"},
+=======
+	"director/discovery/orchestrator":    {"realserver/host"},
+>>>>>>> Stashed changes
 	"director/doctor": {
 		"internal/icmp",
 		"cluster/worker", "director/internal/conns", "director/ipvs",

@@ -140,6 +140,7 @@ func newRootCommand(e *env) *cobra.Command {
 		withInstances(newProbeCommand(e)),
 		withInstances(newDoctorCommand(e)),
 		newFirewallCommand(e),
+		newDiscoverCommand(e),
 		newFailoverCommand(e),
 		newWithdrawCommand(e),
 		newAnnounceCommand(e),
