@@ -66,7 +66,11 @@ func (rec *recorder) recordSources(before, now discovery.Lists) {
 func (rec *recorder) recordRefused(before, refused []config.Refusal) {
 	for _, r := range refused {
 		if !slices.Contains(before, r) {
-			rec.log.Warn("real server in a list can't be used", "service", r.Service.String(), "real", r.Addr.String(), "source", r.Origin.Source, "reason", r.Reason)
+			attrs := []any{"service", r.Service.String()}
+			if r.Addr.IsValid() { // otherwise the reason names the entry
+				attrs = append(attrs, "real", r.Addr.String())
+			}
+			rec.log.Warn("real server in a list can't be used", append(attrs, "source", r.Origin.Source, "reason", r.Reason)...)
 		}
 	}
 }
@@ -122,6 +126,7 @@ func (d *Director) addDiscovery(out *status.Virtual, v config.Virtual, refused [
 	list := d.opts.Discovery.Lists().Of(v)
 	out.Discovery = &status.Discovery{Source: v.Discover.String(), Servers: len(list.Servers), Read: list.Read, Failed: list.Failed, Error: list.Error}
 	out.Discovery.Held, _ = list.Held()
+	out.Discovery.Notes = list.Notes
 	for _, r := range refused {
 		if r.Service == v.Service.ServiceKey {
 			out.Discovery.Refused = append(out.Discovery.Refused, strings.TrimPrefix(r.Reason, "address: "))

@@ -79,6 +79,7 @@ func (r *renderer) virtualRow(v *status.Virtual) []cell {
 		if d.Error != "" {
 			source = cell{text: fmt.Sprintf("fails for %s: %s", r.age(d.Failed), d.Source), style: terminal.Yellow}
 		}
+		source.text = strings.Join(append([]string{source.text}, d.Notes...), "; ")
 		row = append(row, source)
 	}
 	if v.Comment != "" {

@@ -62,6 +62,9 @@ func (p *Health) Use(cfg *config.Config) {
 			if v.HeldByAll {
 				p.shared = append(p.shared, pair)
 			}
+			if r.Origin.Listed.IsValid() && !v.HeldByAll { // UpReals needs the same order on all directors
+				id = config.CheckID(table.Pair{Service: pair.Service, Real: r.Origin.Listed})
+			}
 			h := fnv.New64a()
 			h.Write([]byte(id))
 			p.own.ConfigHash += h.Sum64() // the order in the file doesn't matter

@@ -115,6 +115,7 @@ type Discovery struct {
 	Error   string    `json:"error,omitempty"`   // why the source fails
 	Held    int       `json:"held,omitempty"`    // number of real servers that stay although they vanished from the list, because more than half of it did at once
 	Refused []string  `json:"refused,omitempty"` // real servers in the list that can't be used, each with the reason
+	Notes   []string  `json:"notes,omitempty"`   // what else in the list is ignored or changed, and needs no repair
 }
 
 // Traffic is the kernel's 64-bit traffic counters since the entry was created.
