@@ -176,7 +176,7 @@ func (o *doctorOptions) ask(ctx context.Context) (a doctor.Request, file configF
 	daemon := host.WritersOf(o.socket)
 	switch st, err := api.NewClient(o.socket).Status(ctx); {
 	case err == nil:
-		a.PID, a.Virtuals = st.PID, st.Virtuals
+		a.PID, a.Virtuals, a.KernelError = st.PID, st.Virtuals, st.Kernel.Error
 		if !o.named && st.Config.File != o.file {
 			o.file, namedBy = st.Config.File, daemon
 		}

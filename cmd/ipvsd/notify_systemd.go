@@ -20,7 +20,11 @@ import (
 // notify tells systemd that the daemon is ready, and then regularly that it works, as long as all
 // loops respond (WATCHDOG=1 in sd_notify(3)).
 func notify(ctx context.Context, d *director.Director, log *slog.Logger) error {
-	log.Info("ready: the kernel's table is as wanted")
+	if cause := d.Status(ctx).Kernel.Error; cause != "" {
+		log.Warn("started, but a change of the kernel fails", "err", cause)
+	} else {
+		log.Info("ready: the kernel's table is as wanted")
+	}
 	notifySystemd(daemon.SdNotifyReady)
 	every := 10 * time.Second
 	if limit, err := daemon.SdWatchdogEnabled(false); err == nil && limit > 0 {

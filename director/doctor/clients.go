@@ -1,6 +1,21 @@
 package doctor
 
-const clientsCheck = "clients"
+import "strings"
+
+const clientsCheck, changesCheck = "clients", "changes"
+
+// failingChanges repeats why the running director can't give the kernel what the configuration says.
+func failingChanges(f *Facts) []Finding {
+	if f.kernelError == "" {
+		return nil
+	}
+	x := Finding{Object: "kernel", Reason: f.kernelError, Fix: "remove that cause; the director tries again by itself"}
+	if strings.HasPrefix(f.kernelError, "snat: ") {
+		x.Object, x.Fix = "snat", "snat needs a kernel with nftables and NAT (modprobe nft_chain_nat); or do without snat, "+
+			"and make the director the gateway of the real servers"
+	}
+	return []Finding{x}
+}
 
 // failingClients repeats what the running director has found out about its clients.
 func failingClients(f *Facts) (out []Finding) {

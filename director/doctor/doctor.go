@@ -70,6 +70,7 @@ func Checks() []Check {
 		{"scheduler", Error, "this kernel lacks a configured scheduler or persistence engine: the virtual services that use it can't be created", false, missingScheduler},
 		{"forwarding", Error, "nat without forwarding: the director drops the answers of real servers", true, sysctls("forwarding")},
 		{"snat", Error, "snat, or nat behind a stateful firewall, without connection tracking in IPVS: connections fail", true, sysctls("snat")},
+		{changesCheck, Error, "the running director can't write its table or its rules for snat", false, failingChanges},
 		{"firewall", Error, "the firewall drops packets of a virtual service, the cluster or the connection sync", false, firewallDrops},
 		{"firewall-close", Warning, "the firewall drops the clients' FIN and RST: connections and drains don't end", false, firewallLosesCloses},
 		{"firewall-note", Note, "the firewall admits only some clients, or stops downloads through nat at a failover", false, firewallLimits},

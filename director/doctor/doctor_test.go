@@ -57,6 +57,11 @@ func TestDiagnose(t *testing.T) {
 			"no answers",
 		},
 		{
+			"the kernel refuses a change", func(f *Facts) { f.kernelError = "no memory" },
+			[]string{"changes kernel: remove that cause; the director tries again by itself"},
+			"no memory",
+		},
+		{
 			"real server in a VRF", func(f *Facts) { f.Net.Links[1].VRF = host.VRF{Name: "blue", Table: 10} },
 			[]string{"vrf 192.0.2.0/24: ip rule add pref 2000 iif lo to 192.0.2.0/24 lookup 10"},
 			"in the VRF blue",

@@ -58,13 +58,14 @@ type Facts struct {
 	addresses []netip.Addr          // virtual addresses in the configuration file that one director has
 	places    map[netip.Addr]string // interface name of each virtual address
 
-	running    []status.Virtual // as the running director reports them
-	missing    routeFacts
-	localPaths []localPath
-	ftp        ftpFacts
-	table      tableFacts
-	tracked    []config.Virtual         // without need
-	ipvsRoutes map[netip.Addr]ipvsRoute // to the real servers that have one; only read if there are VRFs
+	running     []status.Virtual // as the running director reports them
+	missing     routeFacts
+	localPaths  []localPath
+	ftp         ftpFacts
+	table       tableFacts
+	tracked     []config.Virtual         // without need
+	kernelError string                   // why the running director can't change the kernel
+	ipvsRoutes  map[netip.Addr]ipvsRoute // to the real servers that have one; only read if there are VRFs
 }
 
 // MAC is a 48-bit hardware address.

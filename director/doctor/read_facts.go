@@ -47,6 +47,8 @@ type Request struct {
 	PID      int              // of the running director; 0: none was found
 	Network  bool             // probe the network for the virtual addresses and the clocks of the other directors
 	Virtuals []status.Virtual // from the status of the running director; nil: it was not asked
+
+	KernelError string // from the same status
 }
 
 // SetsItself reports whether the director sets the sysctls of this check when it starts.
@@ -58,9 +60,9 @@ func (a Request) SetsItself(check string) bool {
 // Network it takes about 300 ms for each interface that has virtual addresses, without
 // it a few milliseconds. It also asks the real servers of FTP services with nat, if there are any.
 func (s Sources) Gather(ctx context.Context, a Request) Facts {
-	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID, running: a.Virtuals}
+	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID, running: a.Virtuals, kernelError: a.KernelError}
 	if a.Virtuals == nil {
-		f.Blind = append(f.Blind, clientsCheck)
+		f.Blind = append(f.Blind, clientsCheck, changesCheck)
 	}
 	f.discovered()
 	s.kernel(&f)
