@@ -91,7 +91,11 @@ func (g *Gossip) reportNoRoute(to netip.AddrPort) string {
 // whyNoListener explains an error of listenNet.
 func (g *Gossip) whyNoListener(err error) string {
 	if errors.Is(err, unix.EADDRINUSE) {
-		return err.Error() + "; another program uses the port"
+		cause := err.Error() + "; another program uses the port"
+		if g.opts.Listen.Port() == 7946 {
+			cause += ", as Docker Swarm does on each node; write another one, such as 7947, in listen and join of all directors"
+		}
+		return cause
 	}
 	links, unreadable := host.ReadInterfaces()
 	link, missing := links.With(g.opts.Listen.Addr(), g.opts.Interfaces)
