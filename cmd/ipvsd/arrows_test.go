@@ -40,11 +40,8 @@ var arrows = map[string][]string{
 	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/ldirectord": {"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table", "realserver/host"},
 	"director/discovery":                 {"cluster/worker", "director/config", "director/table", "realserver/host"},
-<<<<<<< Updated upstream
 	"internal/icmp":                      {"realserver/host"},
-=======
 	"director/discovery/orchestrator":    {"realserver/host"},
->>>>>>> Stashed changes
 	"director/doctor": {
 		"internal/icmp",
 		"cluster/worker", "director/internal/conns", "director/ipvs",
