@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -60,6 +61,24 @@ case "$*" in
 esac
 `
 )
+
+// TestMain builds ipvsd, unless the environment names a binary, and puts it into PATH.
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "ipvsd-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	provide := exec.Command("go", "build", "-o", dir+"/ipvsd", "../../cmd/ipvsd")
+	if binary := os.Getenv("IPVSD_BINARY"); binary != "" {
+		provide = exec.Command("ln", "-s", binary, dir+"/ipvsd")
+	}
+	if out, err := provide.CombinedOutput(); err != nil {
+		log.Fatalf("%v: %s", err, out)
+	}
+	os.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	m.Run()
+}
 
 // orchestrators answers as all of them, on a TCP port and as Docker's socket.
 func orchestrators(t *testing.T, answers map[string]string) (api *httptest.Server, socket string, env []string) {
@@ -205,20 +224,20 @@ func TestUntrustedSettings(t *testing.T) {
 	}
 	server, _, _ := orchestrators(t, map[string]string{"/v1/service/web": nomadService})
 	for change, want := range map[string]string{
-		"true":                          "",
-		"mv a/b c; ln -s ../c a/b":      "",
-		"chmod 1777 a":                  "",
-		"chown 65534 a/b/web.conf":      "web.conf belongs to user ID 65534",
-		"chown 65534 a/b":               "b belongs to user ID 65534",
-		"chown 65534 a":                 "a belongs to user ID 65534",
-		"chmod 620 a/b/web.conf":        "other users can write",
-		"chmod 1775 a/b":                "other users can write",
-		"chmod 757 a":                   "other users can write",
-		"rm a/b/web.conf":               "can't be read",
-		"cd a/b; rm *; mkfifo web.conf": "can't be read",
+		"true":                               "",
+		"mv a/b c; ln -s ../c a/b":           "",
+		"chmod 1777 a":                       "",
+		"chown 65534 a/b/web.conf":           "web.conf belongs to the user nobody",
+		"chown 65534 a/b":                    "b belongs to the user nobody",
+		"chown 65534 a":                      "a belongs to the user nobody",
+		"cd a/b; chgrp 65534 *; chmod 620 *": "can write",
+		"chgrp 65534 a/b; chmod 775 a/b":     "can write",
+		"chmod 757 a":                        "other users can write",
+		"rm a/b/web.conf":                    "no such file",
+		"cd a/b; rm *; mkfifo web.conf":      "not a regular file",
 		"cd a/b; ln -sf loop web.conf; ln -s web.conf loop": "too many",
 		"mkdir -m 777 c; mv a/b c; ln -s $PWD/c/b a/b":      "other users can write",
-		"mv a/b c; ln -s ../c a/b; chown -h 65534 a/b":      "belongs to user ID 65534",
+		"mv a/b c; ln -s ../c a/b; chown -h 65534 a/b":      "belongs to the user nobody",
 	} {
 		dir := t.TempDir()
 		prepare := exec.CommandContext(t.Context(), "sh", "-ec", `umask 022; mkdir -p a/b; echo "$0" >a/b/web.conf; `+change,
@@ -234,7 +253,7 @@ func TestUntrustedSettings(t *testing.T) {
 	}
 }
 
-// TestSettingsAreNoOptions: no setting makes curl read or write a file.
+// TestSettingsAreNoOptions: no setting makes a program read or write a file.
 func TestSettingsAreNoOptions(t *testing.T) {
 	server, socket, env := orchestrators(t, map[string]string{"/v1/service/web": nomadService})
 	dir := t.TempDir()

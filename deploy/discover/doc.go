@@ -1,3 +1,3 @@
-// Package discover contains the script that lists the real servers of Docker, Swarm, Nomad, Marathon, Kubernetes and
-// AWS: which containers, nodes and instances count, and how often they are listed. docs/discovery.md has its use.
+// Package discover contains the unit and the script that run `ipvsd discover`, and tests them from outside.
+// docs/discovery.md has their use.
 package discover

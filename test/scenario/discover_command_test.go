@@ -1,0 +1,75 @@
+package scenario
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// TestRemovedContainer: `ipvsd discover` feeds a director. While Docker fails, the last container serves on.
+// When it is removed, whatever gets its address next is not published.
+func TestRemovedContainer(t *testing.T) {
+	long(t)
+	f := newFarm(t, 1)
+	f.behind()
+	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+	f.webs()
+	var answer atomic.Value
+	const good = `{"State": "running", "NetworkSettings": {"Networks": {"bridge": {"IPAddress": "192.168.0.101"}}}}`
+	answer.Store(`[` + good + `, {"Names": ["/odd"], "State": "running"}]`)
+	docker, err := net.Listen("unix", filepath.Join(f.dir, "docker.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer docker.Close()
+	go func() {
+		_ = http.Serve(docker, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, answer.Load()) }))
+	}()
+	settings, list := filepath.Join(f.dir, "web.conf"), filepath.Join(f.dir, "list.json")
+	if err := os.WriteFile(settings, fmt.Appendf(nil, "source=docker\nlabel=web\nport=80\nsocket=%s\n", docker.Addr()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.director.Start(os.Getenv(binaryVar), "discover", settings, list)
+	f.start(fmt.Sprintf("[[virtual]]\naddress = \"%s:80\"\nforward = \"nat\"\ndiscover = { file = %q }\n", vip4, list))
+	step := func(what string, served bool, ok func(*status.Discovery) bool) {
+		t.Helper()
+		f.eventually(5*time.Second, what, func(s status.Status) bool { return ok(s.Virtuals[0].Discovery) })
+		time.Sleep(time.Second)
+		if name, err := f.client.Get("http://"+vip4+"/", time.Second); (err == nil) != served {
+			t.Errorf("%s: the client gets %q, %v", what, name, err)
+		}
+	}
+	step("the odd container is reported", true, func(d *status.Discovery) bool {
+		return d.Servers == 1 && strings.Join(d.Refused, "") == "container odd is skipped: it has no address"
+	})
+	answer.Store("<html>")
+	step("the source fails", true, func(d *status.Discovery) bool { return d.Error != "" })
+	answer.Store("[]")
+	step("the container is removed", false, func(d *status.Discovery) bool { return d.Error == "" && d.Servers == 0 })
+	answer.Store("[" + good + "]")
+	step("another one has the label", true, func(d *status.Discovery) bool { return d.Servers == 1 && d.Refused == nil })
+}
+
+// TestFailingSNATIsReported: on a kernel without nftables for IPv4, neither the log nor the doctor says that all is well.
+func TestFailingSNATIsReported(t *testing.T) {
+	long(t)
+	f := newFarm(t, 1)
+	f.webs()
+	_, noNAT := f.director.Try("modprobe", "nft_chain_nat")
+	f.write("[[virtual]]\naddress = \"" + vip4 + ":80\"\nforward = \"nat\"\nsnat = true\nreal = [{ address = \"192.168.0.101\" }]\n")
+	p := f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
+	f.eventually(10*time.Second, "the real server is up", func(s status.Status) bool { return len(s.Virtuals) > 0 && s.Virtuals[0].Up })
+	time.Sleep(3 * time.Second)
+	doctor, _ := f.try("doctor", "--socket", f.socket())
+	if fails := noNAT != nil; strings.Contains(p.Output(), "ready") == fails || strings.Contains(doctor, "nft_chain_nat") != fails {
+		t.Errorf("modprobe: %v\ndoctor:\n%s\ndirector:\n%s", noNAT, doctor, p.Output())
+	}
+}
