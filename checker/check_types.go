@@ -93,7 +93,21 @@ func (k *kind) uses(s *Spec) keySet {
 	if k.target == portNeeded && k.typ != Connect {
 		keys |= ratioKey
 	}
+	if k.usesTCP(s) {
+		keys |= proxyKey
+	}
 	return keys
+}
+
+// usesTCP reports whether the check always connects by TCP.
+func (k *kind) usesTCP(s *Spec) bool {
+	switch k.typ {
+	case Connect:
+		return s.Protocol == "" || s.Protocol == "tcp"
+	case DNS, SIP:
+		return s.Protocol == "tcp" || s.TLS
+	}
+	return k.target == portNeeded && !s.Datagrams()
 }
 
 // speaksTLS reports whether the check makes or may make a TLS handshake. With
@@ -164,10 +178,13 @@ var fields = [...]Field{
 	{"follow_redirects", func(s *Spec) any { return &s.Follow }},
 	{"json_field", func(s *Spec) any { return &s.JSONField }},
 	{"json_value", func(s *Spec) any { return &s.JSONValue }},
+	{"digest", func(s *Spec) any { return &s.Digest }},
+	{"http2", func(s *Spec) any { return &s.HTTP2 }},
 	{"record", func(s *Spec) any { return &s.Record }},
 	{"grpc_service", func(s *Spec) any { return &s.GRPCService }},
 	{"tls", func(s *Spec) any { return &s.TLS }},
 	{"starttls", func(s *Spec) any { return &s.StartTLS }},
+	{"proxy_protocol", func(s *Spec) any { return &s.ProxyProtocol }},
 	{"server_name", func(s *Spec) any { return &s.ServerName }},
 	{"ca_file", func(s *Spec) any { return &s.CAFile }},
 	{"verify", func(s *Spec) any { return &s.Insecure }},
@@ -195,6 +212,7 @@ type keySet uint64
 var (
 	tlsKeys  = keysOf("server_name", "ca_file", "verify", "min_tls", "client_cert", "client_key", "min_days")
 	ratioKey = keysOf("connect_ratio")
+	proxyKey = keysOf("proxy_protocol")
 )
 
 func keysOf(names ...string) keySet {

@@ -48,6 +48,7 @@ type ratioProbe struct {
 
 func newRatioProbe(spec *Spec, whole probe, with buildContext) (probe, error) {
 	light := Spec{Type: Connect, Protocol: "tcp", Target: spec.Target, Mark: spec.Mark, Via: spec.Via, Source: spec.Source, Interval: spec.Interval, Timeout: spec.Timeout}
+	light.ProxyProtocol = spec.ProxyProtocol
 	if spec.Datagrams() {
 		light.Protocol = "udp"
 	}

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"strings"
 	"syscall"
-
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // fileKind reads the state and the weight of the real server from a file on the
@@ -41,15 +40,22 @@ func (p fileProbe) check(_ context.Context, t *transcript) Result {
 	case line == "":
 		line = "up"
 	}
-	return parseWeightLine(p.spec.File+" has ", line)
+	return parseWeights(p.spec.File+" has ", line, true) // a person wrote it, so an unknown word is a typo
 }
 
-// readFirstLine returns the first line of a regular file.
+// maxWeightFile is the maximum size of the file in bytes.
+const maxWeightFile = 64 << 10
+
+// readFirstLine returns the first line of a regular file that is neither blank nor a comment.
 func readFirstLine(path string) (string, error) {
-	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxSample, Head: true})
-	if f.Info != nil && f.Info.IsDir() {
+	text, err := readText(path, maxWeightFile)
+	if info, _ := os.Stat(path); err != nil && info != nil && info.IsDir() {
 		err = &fs.PathError{Op: "read", Path: path, Err: syscall.EISDIR}
 	}
-	line, _, _ := strings.Cut(string(f.Data), "\n")
-	return strings.TrimSpace(line), err
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			return line, nil
+		}
+	}
+	return "", err
 }

@@ -62,7 +62,9 @@ func (s *session) fetch(ctx context.Context) Result {
 	if s.err != nil {
 		return Result{}
 	}
-	data := &session{dialogueProbe: s.dialogueProbe, resume: s.resume, t: s.t, until: s.until}
+	probe, spec := *s.dialogueProbe, *s.spec
+	probe.spec, spec.ProxyProtocol = &spec, "" // servers expect the header only on the control connection
+	data := &session{dialogueProbe: &probe, resume: s.resume, t: s.t, until: s.until}
 	defer data.close()
 	data.dial(ctx, port)
 	if data.err == nil {

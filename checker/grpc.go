@@ -2,11 +2,9 @@ package checker
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -19,30 +17,17 @@ import (
 
 var grpcKind = kind{
 	typ: GRPC, keys: keysOf("grpc_service", "virtualhost", "tls"),
-	build: newGRPCProbe,
-}
-
-func newGRPCProbe(spec *Spec, with buildContext) (probe, error) {
-	p, err := dialogue(checkGRPC)(spec, with)
-	if d, ok := p.(*dialogueProbe); ok && d.tls != nil {
-		d.tls.config.NextProtos = []string{"h2"}
-	}
-	return p, err
+	build: dialogue(checkGRPC),
 }
 
 // checkGRPC calls grpc.health.v1.Health/Check over the HTTP/2 client of net/http.
 func checkGRPC(ctx context.Context, s *session) Result {
 	ctx, cancel := context.WithDeadline(ctx, s.until)
 	defer cancel()
-	if secure, ok := s.conn.Conn.(*tls.Conn); ok && secure.ConnectionState().NegotiatedProtocol != "h2" {
-		return bad("the server doesn't support HTTP/2 over TLS (it didn't select h2)")
-	}
-	transport := s.http2()
-	defer transport.CloseIdleConnections()
 	req := s.grpcRequest(ctx)
 	s.t.sent("POST " + req.URL.String() + " service " + quote(s.spec.GRPCService))
 	s.await("the answer to Check")
-	resp, err := transport.RoundTrip(req)
+	resp, err := s.conn.roundTrip(req)
 	if err != nil {
 		return s.failGRPC(err)
 	}
@@ -65,23 +50,6 @@ func checkGRPC(ctx context.Context, s *session) Result {
 
 // maxGRPC is the maximum length of an answer. A normal one has seven bytes.
 const maxGRPC = 16 << 10
-
-// http2 returns an HTTP/2 transport over the connection of the session. With TLS, the
-// transport needs the TLS connection itself, on which the server has already selected
-// HTTP/2.
-func (s *session) http2() *http.Transport {
-	t := &http.Transport{
-		DialContext:            s.conn.dialOnce(),
-		DialTLSContext:         func(context.Context, string, string) (net.Conn, error) { return s.conn.Conn, nil },
-		DisableKeepAlives:      true,
-		DisableCompression:     true,
-		MaxResponseHeaderBytes: maxHead,
-		Protocols:              new(http.Protocols),
-	}
-	t.Protocols.SetHTTP2(s.usesTLS())
-	t.Protocols.SetUnencryptedHTTP2(!s.usesTLS())
-	return t
-}
 
 func (s *session) grpcRequest(ctx context.Context) *http.Request {
 	u := &url.URL{Scheme: "http", Host: or(s.spec.VirtualHost, s.spec.Target.String()), Path: "/grpc.health.v1.Health/Check"}
@@ -109,8 +77,8 @@ func (s *session) grpcRequest(ctx context.Context) *http.Request {
 func (s *session) failGRPC(err error) Result {
 	seen := s.conn.traffic()
 	switch {
-	case strings.HasPrefix(seen.start, "HTTP/1"):
-		return bad("the server uses HTTP/1.1, not HTTP/2")
+	case errors.As(err, new(unexpectedReply)):
+		return bad(err.Error())
 	case !time.Now().Before(s.until), isTimeout(err):
 		r := failed(os.ErrDeadlineExceeded, waiting, s.spec.Timeout) // the server may have sent frames, but no answer
 		r.Reason = s.step(r.Reason)

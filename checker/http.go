@@ -2,7 +2,10 @@ package checker
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/hex"
 	"fmt"
+	"hash"
 	"io"
 	"net"
 	"net/http"
@@ -17,7 +20,8 @@ import (
 const userAgent = "ipvsd (health check)"
 
 var (
-	httpKeys = keysOf("request", "receive", "method", "virtualhost", "status", "headers", "follow_redirects", "json_field", "json_value")
+	httpKeys = keysOf("request", "receive", "method", "virtualhost", "status", "headers", "follow_redirects", "json_field", "json_value",
+		"digest", "http2")
 
 	httpKind  = kind{typ: HTTP, keys: httpKeys, port: 80, fill: fillHTTP, valid: (*problems).http, build: newHTTPProbe}
 	httpsKind = kind{typ: HTTPS, keys: httpKeys, port: 443, tls: alwaysTLS, fill: fillHTTP, valid: (*problems).http, build: newHTTPProbe}
@@ -33,15 +37,28 @@ func (v *problems) http(s Spec) {
 	}
 	v.method(s)
 	v.json(s)
-	if s.Status != "" {
-		if _, err := parseStatus(s.Status); err != nil {
-			v.add("status", "%v", err)
-		}
-	}
+	v.status(s)
+	v.digest(s)
 	if s.VirtualHost != "" && !hostLike(s.VirtualHost) {
 		v.add("virtualhost", `%q is no host name; write "www.example.org" or "www.example.org:8080", without scheme and path`, s.VirtualHost)
 	}
 	v.headers(s)
+}
+
+func (v *problems) status(s Spec) {
+	if _, err := parseStatus(or(s.Status, "200")); err != nil {
+		v.add("status", "%v", err)
+	}
+}
+
+func (v *problems) digest(s Spec) {
+	switch sum, err := hex.DecodeString(s.Digest); {
+	case s.Digest == "":
+	case err != nil || len(sum) != md5.Size:
+		v.add("digest", "%q is no MD5 sum; write the 32 digits that `curl -s URL | md5sum` prints", s.Digest)
+	case s.Method == http.MethodHead:
+		v.add("digest", "an answer to HEAD has no body; use method GET")
+	}
 }
 
 func (v *problems) method(s Spec) {
@@ -81,13 +98,10 @@ func (v *problems) headers(s Spec) {
 	}
 }
 
-// httpProbe sends one request over a new connection and reads the answer. This package
-// handles the connection, the request and the size limits. net/http parses the answer,
-// because it supports chunked bodies and unusual headers.
+// httpProbe sends one request over a new connection and reads the answer.
 type httpProbe struct {
 	spec    *Spec
 	env     *env
-	asked   *http.Request // nil, or tells http.ReadResponse that the request was a HEAD
 	status  statusSet
 	receive *regexp.Regexp // nil: any body matches
 	json    *jsonField     // nil: any body matches
@@ -98,9 +112,6 @@ type httpProbe struct {
 
 func newHTTPProbe(spec *Spec, with buildContext) (probe, error) {
 	p := &httpProbe{spec: spec, env: with.env}
-	if spec.Method == http.MethodHead {
-		p.asked = &http.Request{Method: http.MethodHead}
-	}
 	var err error
 	if p.status, err = parseStatus(or(spec.Status, "200-299")); err != nil {
 		return nil, err
@@ -116,6 +127,9 @@ func newHTTPProbe(spec *Spec, with buildContext) (probe, error) {
 	}
 	if p.json != nil {
 		p.matches += ", " + p.json.name + " matches"
+	}
+	if spec.Digest != "" {
+		p.matches += ", digest matches"
 	}
 	if with.kind.speaksTLS(spec) {
 		p.tls = newTLSClient(spec, with.env)
@@ -171,6 +185,11 @@ func (p *httpProbe) exchange(ctx context.Context, until time.Time, t *transcript
 	if p.spec.Type == HTTPS {
 		conn, err = p.tls.handshake(s, t, nil)
 	}
+	if err == nil && p.spec.HTTP2 {
+		r, next = p.exchangeHTTP2(ctx, conn, until, t)
+		r.CertUntil = s.certUntil
+		return r, next
+	}
 	if err == nil {
 		request := requestBytes(p.spec)
 		t.sent(string(request))
@@ -191,7 +210,7 @@ func (p *httpProbe) readResponse(src io.Reader, t *transcript) (Result, *Spec) {
 	a := answers.Get().(*answer)
 	defer a.release()
 	a.from(src)
-	resp, err := a.head(p.asked)
+	resp, err := a.head(p.spec.Method)
 	if err != nil {
 		return p.headerError(err, a), nil
 	}
@@ -225,13 +244,26 @@ func (p *httpProbe) judge(resp *http.Response, a *answer, t *transcript) Result 
 		a.readBuffered(resp.Body)
 		return p.sampled(bad("status "+strconv.Itoa(resp.StatusCode)), a, t)
 	}
-	cut, err := a.readBody(resp.Body, p.receive != nil || p.json != nil)
+	var sum hash.Hash
+	if p.spec.Digest != "" {
+		sum = md5.New()
+	}
+	content := p.receive != nil || p.json != nil
+	cut, err := a.readBody(resp.Body, content, sum)
 	if t != nil {
 		t.done("body, %d bytes", a.size)
+	}
+	if err == errShortBody && !content && sum == nil { // health scripts often miscount their Content-Length
+		err = nil
+	}
+	if err == nil && content && strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
+		cut = a.gunzip() || cut
 	}
 	switch {
 	case err != nil:
 		return p.sampled(failed(err, reading, p.spec.Timeout), a, t)
+	case sum != nil && !strings.EqualFold(hex.EncodeToString(sum.Sum(nil)), p.spec.Digest):
+		return p.sampled(bad(fmt.Sprintf("the body's digest is %x, not %s", sum.Sum(nil), p.spec.Digest)), a, t)
 	case p.receive != nil && !p.receive.Match(a.body):
 		reason := "body lacks "
 		if cut {
@@ -266,7 +298,7 @@ func headText(resp *http.Response) string {
 // httpProxyKind requests an absolute URL, which the proxy must be able to fetch. The
 // check does not follow redirects: a redirect is the answer of the proxy.
 var httpProxyKind = kind{
-	typ: HTTPProxy, keys: httpKeys &^ keysOf("follow_redirects"), port: 3128,
+	typ: HTTPProxy, keys: httpKeys &^ keysOf("follow_redirects", "http2"), port: 3128,
 	fill: fillProxy, valid: (*problems).proxy, build: newHTTPProbe,
 }
 

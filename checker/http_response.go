@@ -2,10 +2,14 @@ package checker
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
+	"compress/gzip"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -24,7 +28,7 @@ var errTooLong = errors.New("the answer's header is longer than 64 KiB")
 // answer reads one HTTP answer, within the limits above, into reusable buffers.
 type answer struct {
 	src  io.Reader
-	err  error // last error of src, because net/http may drop it after an incomplete line
+	err  error // last error of src, which explains an incomplete line
 	left int   // number of bytes that may still be read from src
 	got  int
 	buf  *bufio.Reader
@@ -46,7 +50,7 @@ func (a *answer) from(src io.Reader) {
 func (a *answer) release() {
 	a.src = nil
 	a.buf.Reset(nil)
-	if cap(a.body) > 64<<10 {
+	if cap(a.body) > 64<<10 || cap(a.body) < maxSample {
 		a.body = make([]byte, 0, 4<<10)
 	}
 	answers.Put(a)
@@ -68,15 +72,17 @@ func (a *answer) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// head reads the status line and the headers. It skips informational (1xx) answers.
-func (a *answer) head(asked *http.Request) (*http.Response, error) {
+// head reads the status line and the headers of the answer to a request with this method. It skips
+// informational (1xx) answers.
+func (a *answer) head(method string) (*http.Response, error) {
 	for range 5 {
-		resp, err := http.ReadResponse(a.buf, asked)
+		resp, err := readHead(a.buf)
 		if err != nil {
 			return nil, err
 		}
 		if resp.StatusCode >= 200 || resp.StatusCode == http.StatusSwitchingProtocols {
 			a.left = 2 * maxBody // twice the limit, because chunked encoding adds bytes
+			resp.Body = io.NopCloser(bodyOf(resp, method, a.buf))
 			return resp, nil
 		}
 	}
@@ -91,10 +97,12 @@ func (a *answer) readBuffered(body io.Reader) {
 	}
 }
 
-// readBody reads the body up to its end or up to maxBody. It stores all of it if keep
-// is true, else only the beginning. It does not close the body, because Close would
-// read the rest.
-func (a *answer) readBody(body io.Reader, keep bool) (cut bool, err error) {
+// readBody reads the body up to its end or up to maxBody. It stores all of that if keep is true,
+// else only the beginning. If sum is not nil, it reads the whole body and writes it to sum.
+func (a *answer) readBody(body io.Reader, keep bool, sum hash.Hash) (cut bool, err error) {
+	if sum != nil {
+		a.left, body = math.MaxInt, io.TeeReader(body, sum)
+	}
 	for a.size < maxBody {
 		if len(a.body) == cap(a.body) {
 			if keep {
@@ -115,7 +123,19 @@ func (a *answer) readBody(body io.Reader, keep bool) (cut bool, err error) {
 			return false, err
 		}
 	}
-	return true, nil
+	if sum != nil {
+		_, err = io.Copy(io.Discard, body)
+	}
+	return true, err
+}
+
+// gunzip replaces the stored body by up to maxBody bytes of its content. Some servers compress
+// although the check doesn't ask for it.
+func (a *answer) gunzip() (cut bool) {
+	if r, err := gzip.NewReader(bytes.NewReader(a.body)); err == nil {
+		a.body, _ = io.ReadAll(io.LimitReader(r, maxBody)) // of a damaged body, the beginning counts
+	}
+	return len(a.body) == maxBody
 }
 
 // statusSet is a set of HTTP status codes, such as "200-299,304": ranges with both ends.

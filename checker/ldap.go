@@ -147,6 +147,9 @@ func ldapOperation(id int, op ber.Tag, parts ...*ber.Packet) []byte {
 	message := ber.NewSequence("")
 	message.AppendChild(ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagInteger, int64(id), ""))
 	body := ber.Encode(ber.ClassApplication, ber.TypeConstructed, op, nil, "")
+	if op == ldapUnbind { // it is a NULL: section 4.3
+		body.TagType = ber.TypePrimitive
+	}
 	for _, part := range parts {
 		body.AppendChild(part)
 	}
@@ -170,7 +173,10 @@ func ldapNumber(tag ber.Tag, n int64) *ber.Packet {
 // none.
 func searchRequest(id int, base string, attributes bool) []byte {
 	wanted := ber.NewSequence("")
-	if !attributes {
+	if attributes {
+		wanted.AppendChild(ldapText("*"))
+		wanted.AppendChild(ldapText("+")) // the operational ones, such as namingContexts: RFC 3673
+	} else {
 		wanted.AppendChild(ldapText(ldapNoAttributes))
 	}
 	return ldapOperation(

@@ -78,7 +78,7 @@ func (d directory) find(conn net.Conn, id int, bound bool, op *ber.Packet) {
 
 func (d directory) entry(id int, op *ber.Packet) []byte {
 	attributes := ber.NewSequence("")
-	if len(op.Children[7].Children) == 0 {
+	if wanted := op.Children[7].Children; len(wanted) == 0 || string(wanted[0].ByteValue) == "*" {
 		for _, line := range d.lines {
 			name, value, _ := strings.Cut(line, ": ")
 			one, set := ber.NewSequence(""), ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSet, nil, "")

@@ -20,8 +20,8 @@ import (
 
 // isAsync reports whether the Run goroutine can run a check itself.
 func isAsync(s *Spec) bool {
-	simple := s.Type == Connect && s.Protocol == "tcp" || s.Type == HTTP && !s.Follow || s.Type == HTTPProxy
-	return simple && s.Ratio == 0 && s.Mark == 0
+	simple := s.Type == Connect && s.Protocol == "tcp" || s.Type == HTTP && !s.Follow && !s.HTTP2 || s.Type == HTTPProxy
+	return simple && s.Ratio == 0 && s.Mark == 0 && s.ProxyProtocol == ""
 }
 
 // reactor waits for the sockets of the checks that the Run goroutine runs. It has its

@@ -48,6 +48,9 @@ func checkOracle(_ context.Context, s *session) Result {
 		if reply.kind != tnsResend { // the listener sends RESEND when it has started a process for the connection
 			return reply.verdict(s.spec.Database).withSample(reply.data)
 		}
+		if reply.newTLS && s.usesTLS() {
+			s.tlsHandshake()
+		}
 	}
 	return bad("the listener keeps asking to resend the CONNECT")
 }
@@ -88,6 +91,7 @@ func (t tnsType) String() string {
 const (
 	tnsHead        = 8  // length, checksum, type, flags, header checksum
 	tnsConnectHead = 58 // offset of the connect data
+	tnsFlagNewTLS  = 0x08
 	maxTNS         = 8 << 10
 )
 
@@ -124,8 +128,9 @@ func connectPacket(data string) []byte {
 
 // tnsReply is an answer to a CONNECT.
 type tnsReply struct {
-	kind tnsType
-	data string // data of REFUSE and REDIRECT
+	kind   tnsType
+	data   string // data of REFUSE and REDIRECT
+	newTLS bool   // the process that now has the connection expects a TLS handshake of its own
 }
 
 const errNotTNS = unexpectedReply("not a TNS answer")
@@ -145,7 +150,9 @@ func readTNS(r io.Reader) (tnsReply, error) {
 	if _, err := io.ReadFull(r, body); err != nil {
 		return tnsReply{}, err
 	}
-	return parseTNS(tnsType(head[4]), body)
+	reply, err := parseTNS(tnsType(head[4]), body)
+	reply.newTLS = head[5]&tnsFlagNewTLS != 0
+	return reply, err
 }
 
 // likeTNS reports whether head can be the beginning of a TNS packet.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -196,7 +197,7 @@ func readyPgSQL(_ context.Context, s *session) Result {
 	s.await("the answer to the login")
 	front.Send(&pgproto3.StartupMessage{
 		ProtocolVersion: pgproto3.ProtocolVersion30,
-		Parameters:      map[string]string{"user": "ipvsd", "application_name": "ipvsd"},
+		Parameters:      map[string]string{"user": "ipvsd", "database": "postgres", "application_name": "ipvsd"},
 	})
 	s.fail(front.Flush())
 	msg, err := front.Receive()
@@ -219,10 +220,17 @@ func pgReady(msg pgproto3.BackendMessage) Result {
 	case *pgproto3.ErrorResponse:
 		// Class 28 rejects the user, 3D000 rejects the database. In both cases the
 		// server works well enough to process the login.
-		if strings.HasPrefix(msg.Code, "28") || msg.Code == "3D000" {
+		if strings.HasPrefix(msg.Code, "28") || msg.Code == "3D000" || poolerRefusesUser(msg) {
 			return good("accepts logins (not this one: " + printable(msg.Code) + ")")
 		}
 		return bad(fmt.Sprintf("accepts no logins: %s (%s)", sample([]byte(msg.Message)), printable(msg.Code)))
 	}
 	return bad(errNotPg.Error())
+}
+
+// poolerRefusesUser reports whether PgBouncer refuses only this login. It has one code for all of its
+// errors, so only the text tells that it can serve nobody.
+func poolerRefusesUser(msg *pgproto3.ErrorResponse) bool {
+	troubles := []string{"no more connections", "cannot connect", "server login", "server conn", "shutting down", "timeout", "memory"}
+	return msg.Code == "08P01" && !slices.ContainsFunc(troubles, func(words string) bool { return strings.Contains(msg.Message, words) })
 }

@@ -1,9 +1,12 @@
 package checker
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -15,19 +18,33 @@ const maxSecret = 4 << 10
 // maxPEM is the maximum size of a file of certificates or keys. All public authorities together need about 250 kB.
 const maxPEM = 16 << 20
 
-// ReadSecret returns the content of a file that holds one secret, without the line ending.
-// Errors never contain the secret.
-func ReadSecret(file string) (string, error) {
-	f, err := host.ReadFile(file, host.ReadOptions{Limit: 2 * maxSecret, Head: true})
+// readText reads a file that a person has saved.
+func readText(file string, limit int64) (string, error) {
+	f, err := host.ReadFile(file, host.ReadOptions{Limit: limit})
 	if err != nil {
 		return "", err
 	}
-	text := strings.TrimSuffix(strings.TrimSuffix(string(f.Data), "\n"), "\r")
+	text, err := host.Text(f.Data)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	return string(text), nil
+}
+
+// ReadSecret returns the content of a file that holds one secret, without the line ending and
+// without blank lines. Errors never contain the secret.
+func ReadSecret(file string) (string, error) {
+	all, err := readText(file, 4*maxSecret) // UTF-16 needs twice the bytes
+	if err != nil && !errors.Is(err, host.ErrTooLarge) {
+		return "", err
+	}
+	lines := slices.DeleteFunc(strings.Split(all, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })
+	text := strings.Join(lines, "\n")
 	switch {
+	case err != nil || len(text) > maxSecret:
+		return "", fmt.Errorf("%s is longer than 4 KiB", file)
 	case text == "":
 		return "", fmt.Errorf("%s is empty", file)
-	case len(text) > maxSecret:
-		return "", fmt.Errorf("%s is longer than 4 KiB", file)
 	case strings.ContainsAny(text, "\r\n\x00"):
 		return "", fmt.Errorf("%s holds more than one line", file)
 	}
@@ -59,13 +76,29 @@ func (s Secret) or(what, file string) (string, error) {
 	return text, nil
 }
 
+// readPEM reads a file of certificates or keys. It drops the spaces that pasting adds to lines.
+func readPEM(file string) ([]byte, error) {
+	text, err := readText(file, maxPEM)
+	if strings.HasPrefix(text, "\x30\x82") || strings.HasPrefix(text, "\x30\x81") { // a long ASN.1 sequence
+		return nil, fmt.Errorf("%s is binary (DER or PKCS #12); convert it to PEM with openssl", file)
+	}
+	var clean []byte
+	for line := range strings.Lines(text) {
+		clean = append(append(clean, strings.Join(strings.Fields(line), " ")...), '\n')
+	}
+	return clean, err
+}
+
 func readPair(cert, key string) (*tls.Certificate, error) {
 	var pair tls.Certificate
-	certs, certErr := host.ReadFile(cert, host.ReadOptions{Limit: maxPEM})
-	private, keyErr := host.ReadFile(key, host.ReadOptions{Limit: maxPEM})
+	certs, certErr := readPEM(cert)
+	private, keyErr := readPEM(key)
 	err := cmp.Or(certErr, keyErr)
 	if err == nil {
-		pair, err = tls.X509KeyPair(certs.Data, private.Data)
+		pair, err = tls.X509KeyPair(certs, private)
+	}
+	if err != nil && bytes.Contains(private, []byte("ENCRYPTED")) {
+		err = errors.New("the key has a passphrase; remove it with `openssl pkey`")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %s", cert, key, strings.TrimPrefix(err.Error(), "tls: "))

@@ -18,7 +18,7 @@ import (
 
 var sipKind = kind{
 	typ:    SIP,
-	keys:   keysOf("request", "receive", "login", "protocol", "tls"),
+	keys:   keysOf("request", "receive", "login", "status", "protocol", "tls"),
 	port:   5060,
 	secure: 5061,
 	fill:   fillSIP,
@@ -36,6 +36,7 @@ func fillSIP(s *Spec) {
 }
 
 func (v *problems) sip(s Spec) {
+	v.status(s)
 	odd := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`<>"`, r) }
 	if s.Request != "" && (!strings.HasPrefix(s.Request, "sip:") && !strings.HasPrefix(s.Request, "sips:") || strings.ContainsFunc(s.Request, odd)) {
 		v.add("request", `%q is no SIP address to ask; write "sip:user@example.org" or "sip:example.org"`, s.Request)
@@ -45,9 +46,14 @@ func (v *problems) sip(s Spec) {
 	}
 }
 
-// sipProbe sends an OPTIONS request and expects status 200.
+// sipStatus is the default of status. Asterisk asks senders that it doesn't know to authenticate, with
+// 401; a proxy does so with 407.
+const sipStatus = "200,401,407"
+
+// sipProbe sends an OPTIONS request.
 type sipProbe struct {
 	spec    *Spec
+	status  statusSet
 	receive *regexp.Regexp // nil: any answer matches
 }
 
@@ -56,7 +62,11 @@ func newSIPProbe(spec *Spec, with buildContext) (probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &sipProbe{spec, receive}
+	status, err := parseStatus(or(spec.Status, sipStatus))
+	if err != nil {
+		return nil, err
+	}
+	p := &sipProbe{spec, status, receive}
 	if spec.Protocol == "tcp" {
 		return dialogue(p.talk)(spec, with)
 	}
@@ -117,7 +127,7 @@ func (p *sipProbe) talk(_ context.Context, s *session) Result {
 func (p *sipProbe) verdict(a sipAnswer) Result {
 	r := good(a.status())
 	switch {
-	case a.code != 200:
+	case !p.status.has(a.code):
 		r = bad(a.status())
 	case p.receive != nil && !p.receive.MatchString(a.head):
 		r = bad(a.status() + ", but it lacks " + quote(p.spec.Receive))

@@ -46,10 +46,21 @@ func (e *env) connect(ctx context.Context, spec *Spec, target netip.AddrPort, un
 	}
 	t.note("connect %s %s, timeout %s", name, target, spec.Timeout)
 	s, err := e.open(ctx, protocol, spec, target, until)
-	if err == nil && t != nil {
+	if err != nil {
+		return nil, err
+	}
+	if t != nil {
 		t.done("connected from %s", s.local())
 	}
-	return s, err
+	if spec.ProxyProtocol != "" {
+		header := proxyHeader(spec.ProxyProtocol, s.local(), target)
+		t.sentBytes(header)
+		if _, err := s.Write(header); err != nil {
+			_ = s.Close()
+			return nil, err
+		}
+	}
+	return s, nil
 }
 
 // open returns a socket that is connected to target. Connecting, reading and writing fail

@@ -125,6 +125,12 @@ type Spec struct {
 	JSONField   string // dotted path of a field in the JSON answer, such as "checks.0.status"
 	JSONValue   string // expected value of the field: text or "/pattern/"; "": any value except null and false
 
+	// Like ProxyProtocol, these are omitted from JSON when unset, for the fingerprint of older directors.
+	Digest string `json:",omitempty"` // MD5 of the whole body in hexadecimal
+	HTTP2  bool   `json:",omitempty"` // use HTTP/2 instead of HTTP/1.1
+
+	ProxyProtocol string `json:",omitempty"` // "v1" or "v2": begin TCP connections with this header of the PROXY protocol
+
 	// Used by all checks that use TLS.
 	TLS        bool   // use TLS from the first byte, for types where TLS is optional
 	StartTLS   bool   // switch to TLS with the protocol's own command

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // tlsClient holds the TLS settings of one probe.
@@ -56,13 +54,30 @@ func newTLSClient(spec *Spec, env *env) *tlsClient {
 			InsecureSkipVerify: spec.Insecure || spec.Type == HTTP && spec.VirtualHost+spec.ServerName+spec.CAFile == "", // a redirect to an address has no name to verify
 			MinVersion:         spec.MinTLS,
 			VerifyConnection:   minValidity(spec.MinDays),
+			CipherSuites:       cipherSuites(spec.Insecure),
+			Renegotiation:      tls.RenegotiateOnceAsClient, // old servers ask for client certificates in this way
 			CurvePreferences:   []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521},
 		},
+	}
+	if spec.HTTP2 || spec.Type == GRPC {
+		c.config.NextProtos = []string{"h2"}
 	}
 	if spec.AnyName && !c.config.InsecureSkipVerify {
 		c.config.InsecureSkipVerify, c.config.VerifyConnection = true, verifyChain
 	}
 	return c
+}
+
+// cipherSuites returns the suites to offer below TLS 1.3. Go's default leaves out some that are all
+// that an old server has, such as the RSA key exchange. Broken ciphers are offered only if the check
+// accepts any server anyway. crypto/tls puts the best ones first.
+func cipherSuites(broken bool) (ids []uint16) {
+	for _, s := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
+		if broken || !strings.Contains(s.Name, "RC4") && !strings.Contains(s.Name, "3DES") {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
 }
 
 // verifyChain verifies a certificate with the system's authorities, whichever name it has.
@@ -223,12 +238,12 @@ func cached[V any](c *fileCache, file, other string, read func() (V, error)) (V,
 }
 
 func readCA(file string) (*x509.CertPool, error) {
-	f, err := host.ReadFile(file, host.ReadOptions{Limit: maxPEM})
+	text, err := readPEM(file)
 	if err != nil {
 		return nil, err
 	}
 	certs := x509.NewCertPool()
-	if !certs.AppendCertsFromPEM(f.Data) {
+	if !certs.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", file)
 	}
 	return certs, nil

@@ -43,6 +43,7 @@ func (s Spec) Validate() []Problem {
 	if k.speaksTLS(&s) {
 		v.tls(s)
 	}
+	v.proxyProtocol(s)
 	v.secrets(s)
 	return v
 }
@@ -104,8 +105,11 @@ func fixHint(k *kind, i int) string {
 		}
 		return out + ", or use type https"
 	}
-	if fields[i].Key == "connect_ratio" {
+	switch fields[i].Key {
+	case "connect_ratio":
 		return out
+	case "proxy_protocol":
+		return out + ": only checks over TCP can send it"
 	}
 	var names []string
 	for _, k := range kinds {

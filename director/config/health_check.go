@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"crypto/tls"
 	"net/netip"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -183,10 +185,14 @@ func (b *checkReader) fields(c *check) {
 	if !c.spec.Type.Checked() {
 		return
 	}
+	b.setServiceFields(&c.spec)
 	raw, keys := reflect.ValueOf(c.raw).Elem(), keysOf(reflect.TypeFor[rawCheck]())
 	for _, f := range checker.Fields() {
 		if !c.raw.has(f.Key) || !c.own.has(f.Key) && !c.spec.Uses(f.Key) {
 			continue
+		}
+		if f.Key == "status" && c.spec.Type == checker.SIP && b.defaults.has(f.Key) && c.raw.keys[f.Key] == b.defaults.keys[f.Key] {
+			continue // [check] has the codes of HTTP
 		}
 		field := slices.IndexFunc(keys, func(k tableKey) bool { return k.name == f.Key })
 		value := raw.FieldByIndex(keys[field].Index)
@@ -209,15 +215,15 @@ func (b *checkReader) fields(c *check) {
 		}
 	}
 	// Equivalent settings get one form, so that checks that do the same are equal.
-	if c.spec.Status == "200-299" {
+	if c.spec.Status == "200-299" && c.spec.Type != checker.SIP {
 		c.spec.Status = ""
 	}
 	c.spec.Method = strings.ToUpper(c.spec.Method)
+	c.spec.Digest = strings.ToLower(c.spec.Digest)
 	c.spec.Record = strings.ToUpper(c.spec.Record)
 	if c.spec.Uses("method") {
 		c.spec.Method = cmp.Or(c.spec.Method, "GET")
 	}
-	b.setServiceFields(&c.spec)
 }
 
 // setServiceFields fills in what some checks need to know about the virtual
@@ -256,8 +262,26 @@ func (b *checkReader) warn(c check) {
 	if raw.has("timeout") && !b.isInvalid(raw, "timeout") && !b.isInvalid(raw, "interval") && c.spec.Timeout > c.spec.Interval {
 		b.warnf(raw.lineOf("timeout"), "timeout: %s is longer than the interval %s; a check that takes so long delays the next one", c.spec.Timeout, c.spec.Interval)
 	}
+	b.warnOfSpace(raw, "password_file", c.spec.PasswordFile)
+	b.warnOfSpace(raw, "secret_file", c.spec.SecretFile)
 	if own.has("port") && !c.spec.Uses("port") {
 		b.warnf(own.lineOf("port"), "port: a check of type %q uses no port; leave it out", t)
+	}
+}
+
+// warnOfSpace warns if the secret in a file begins or ends with a space, which editors don't show.
+func (r *diagnostics) warnOfSpace(t tableInFile, key, file string) {
+	if r.here == nil || !filepath.IsAbs(file) {
+		return
+	}
+	secret, _ := checker.ReadSecret(file) // the validation reports errors
+	end := "ends"
+	if strings.TrimRightFunc(secret, unicode.IsSpace) == secret {
+		end = "begins"
+	}
+	if strings.TrimSpace(secret) != secret {
+		r.warnf(t.where().lineOf(key), "%s: the password in %s %s with a space, which is sent with it; remove the space unless it belongs there",
+			key, file, end)
 	}
 }
 

@@ -105,6 +105,29 @@ CREATE TABLE health (id int, state text); INSERT INTO health VALUES (1, 'startin
 	)
 }
 
+// TestPgBouncer checks without a login. PgBouncer answers that itself, so it needs no PostgreSQL.
+func TestPgBouncer(t *testing.T) {
+	h := newHost(t, "trust", "scram", "full")
+	users := h.file("users.txt", `"app" "$password"`)
+	for name, settings := range map[string]string{
+		"trust": "auth_type = trust", "scram": "auth_type = scram-sha-256", "full": "auth_type = trust\nmax_client_conn = 0",
+	} {
+		h.serveAs("postgres", "pgbouncer", h.file(name+".ini", `[databases]
+* = host=127.0.0.1 port=1
+[pgbouncer]
+listen_addr = 127.0.0.1,::1
+listen_port = ${`+name+`}
+unix_socket_dir =
+auth_file = `+users+"\n"+settings+"\n"))
+	}
+	ready := checker.Spec{Type: checker.PgSQL}
+	h.trials(
+		try{name: "trust", port: "trust", spec: ready},
+		try{name: "SCRAM", port: "scram", spec: ready},
+		try{name: "full", port: "full", spec: ready, bad: "no more connections"},
+	)
+}
+
 func TestRedis(t *testing.T) {
 	h := newHost(t, "redis", "secure")
 	h.serve("redis-server", h.file("redis.conf", `bind 127.0.0.1 ::1

@@ -90,6 +90,7 @@ ou: closed
 	h.trials(
 		try{name: "root", port: "ldap", spec: root},
 		try{name: "naming context", port: "ldap", spec: with(root, func(s *checker.Spec) { s.Receive = "^structuralObjectClass|^objectClass: OpenLDAProotDSE" })},
+		try{name: "operational", port: "ldap", spec: with(root, func(s *checker.Spec) { s.Receive = "^namingContexts: dc=example" })},
 		try{name: "bound", port: "ldap", spec: with(bound, func(s *checker.Spec) { s.Receive = "^ou=closed" })},
 		try{name: "starttls", port: "ldap", spec: with(bound, func(s *checker.Spec) { s.StartTLS, s.CAFile = true, h.ca })},
 		try{name: "ldaps", port: "ldaps", spec: with(bound, func(s *checker.Spec) { s.Type, s.CAFile = checker.LDAPS, h.ca })},

@@ -13,7 +13,7 @@ import (
 )
 
 func TestNginx(t *testing.T) {
-	h := newHost(t, "http", "https")
+	h := newHost(t, "http", "https", "proxied", "h2c", "h2")
 	h.file("www/index.html", "<html><body>Test Page</body></html>\n")
 	h.serve("nginx", "-e", "$dir/nginx.log", "-c", h.file("nginx.conf", `daemon off;
 user root;
@@ -32,6 +32,12 @@ http {
     listen [::1]:${http};
     listen 127.0.0.1:${https} ssl;
     listen [::1]:${https} ssl;
+    listen 127.0.0.1:${proxied} ssl proxy_protocol;
+    listen [::1]:${proxied} ssl proxy_protocol;
+    listen 127.0.0.1:${h2c} http2;
+    listen [::1]:${h2c} http2;
+    listen 127.0.0.1:${h2} ssl http2;
+    listen [::1]:${h2} ssl http2;
     ssl_certificate $cert;
     ssl_certificate_key $key;
     root $dir/www;
@@ -44,6 +50,14 @@ http {
 	h.trials(
 		try{name: "http", port: "http", spec: page},
 		try{name: "https", port: "https", spec: secure},
+		try{name: "PROXY v1", port: "proxied", spec: with(secure, func(s *checker.Spec) { s.ProxyProtocol = "v1" })},
+		try{name: "PROXY v2", port: "proxied", spec: with(secure, func(s *checker.Spec) { s.ProxyProtocol = "v2" })},
+		try{name: "no PROXY", port: "proxied", spec: secure, bad: "TLS handshake"},
+		try{name: "h2c", port: "h2c", spec: with(page, http2)},
+		try{name: "h2", port: "h2", spec: with(secure, http2)},
+		try{name: "h2 busy", port: "h2", spec: with(secure, func(s *checker.Spec) { s.HTTP2, s.Request = true, "/busy" }), bad: "status 503"},
+		try{name: "no h2c", port: "http", spec: with(page, http2), bad: "the server uses HTTP/1.1"},
+		try{name: "no h2", port: "https", spec: with(secure, http2), bad: "no application protocol"},
 		try{name: "tls", port: "https", spec: checker.Spec{Type: checker.TLS, CAFile: h.ca}},
 		try{name: "other content", port: "http", spec: with(page, func(s *checker.Spec) { s.Receive = "Best Page" }), bad: "body lacks"},
 		try{name: "status", port: "http", spec: with(page, func(s *checker.Spec) { s.Request = "/busy" }), bad: "status 503"},
@@ -51,6 +65,39 @@ http {
 		try{name: "soon expired", port: "https", spec: checker.Spec{Type: checker.TLS, CAFile: h.ca, MinDays: 7}, bad: "certificate"},
 		try{name: "not gRPC", port: "http", spec: checker.Spec{Type: checker.GRPC}, bad: "the server uses HTTP/1.1"},
 	)
+}
+
+func http2(s *checker.Spec) { s.HTTP2 = true }
+
+func TestHAProxy(t *testing.T) {
+	h := newHost(t, "http", "h2c")
+	h.serve("haproxy", "-db", "-f", h.file("haproxy.cfg", `global
+  maxconn 50
+frontend web
+  mode http
+  timeout client 5s
+  bind 127.0.0.1:${http},[::1]:${http} accept-proxy
+  bind 127.0.0.1:${h2c},[::1]:${h2c} accept-proxy proto h2
+  http-request return status 200 content-type text/plain lf-string "from %[src] to %[dst_port]"
+`))
+	v1 := checker.Spec{Type: checker.HTTP, ProxyProtocol: "v1", Receive: h.fill(`^from (127\.0\.0\.1|::1) to (${http}|${h2c})`)}
+	v2 := with(v1, func(s *checker.Spec) { s.ProxyProtocol = "v2" })
+	h.trials(
+		try{name: "v1", port: "http", spec: v1},
+		try{name: "v2", port: "http", spec: v2},
+		try{name: "v2 and HTTP/2", port: "h2c", spec: with(v2, http2)},
+		try{name: "no header", port: "http", spec: checker.Spec{Type: checker.HTTP}, bad: "connection"},
+	)
+}
+
+// TestOldTLS has what Go refuses by default: the RSA key exchange and a negative serial number.
+func TestOldTLS(t *testing.T) {
+	h := newHost(t, "https")
+	h.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "$dir/old.key", "-out", "$dir/old.pem",
+		"-subj", "/CN=old", "-set_serial", "-5")
+	h.serve("openssl", "s_server", "-www", "-4", "-accept", "127.0.0.1:${https}", "-key", "$dir/old.key", "-cert", "$dir/old.pem",
+		"-tls1_2", "-cipher", "AES256-SHA")
+	h.trials(try{name: "page", port: "https", spec: checker.Spec{Type: checker.HTTPS, Insecure: true}, only: "4"})
 }
 
 func TestSquid(t *testing.T) {

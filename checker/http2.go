@@ -1,0 +1,77 @@
+package checker
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"math"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+)
+
+const (
+	errNoH2  = unexpectedReply("the server doesn't support HTTP/2 over TLS (it didn't select h2)")
+	errHTTP1 = unexpectedReply("the server uses HTTP/1.1, not HTTP/2")
+)
+
+// roundTrip sends one request by the HTTP/2 client of net/http. With TLS, the client needs the
+// TLS connection itself, on which the server has already selected HTTP/2.
+func (c *limitedConn) roundTrip(req *http.Request) (*http.Response, error) {
+	secure, usesTLS := c.Conn.(*tls.Conn)
+	if usesTLS && secure.ConnectionState().NegotiatedProtocol != "h2" {
+		return nil, errNoH2
+	}
+	t := &http.Transport{
+		DialContext:            c.dialOnce(),
+		DialTLSContext:         func(context.Context, string, string) (net.Conn, error) { return secure, nil },
+		DisableKeepAlives:      true,
+		DisableCompression:     true,
+		MaxResponseHeaderBytes: maxHead,
+		Protocols:              new(http.Protocols),
+	}
+	t.Protocols.SetHTTP2(usesTLS)
+	t.Protocols.SetUnencryptedHTTP2(!usesTLS)
+	resp, err := t.RoundTrip(req)
+	if err != nil && strings.HasPrefix(c.traffic().start, "HTTP/1") {
+		err = errHTTP1
+	}
+	return resp, err
+}
+
+// exchangeHTTP2 sends the request that requestBytes describes over HTTP/2. Its results are those of exchange.
+func (p *httpProbe) exchangeHTTP2(ctx context.Context, conn net.Conn, until time.Time, t *transcript) (Result, *Spec) {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	text := requestBytes(p.spec)
+	req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(text)))
+	if err != nil {
+		return void("request: " + printable(err.Error())), nil
+	}
+	req.RequestURI, req.URL.Scheme, req.URL.Host = "", string(p.spec.Type), req.Host
+	t.sent(strings.NewReplacer(" HTTP/1.1\r\n", " HTTP/2\r\n", "Connection: close\r\n", "").Replace(string(text)))
+	c := &limitedConn{Conn: conn, now: traffic{left: math.MaxInt}}
+	resp, err := c.roundTrip(req.WithContext(ctx))
+	switch {
+	case errors.As(err, new(unexpectedReply)):
+		return bad(err.Error()), nil
+	case err != nil && !time.Now().Before(until):
+		return failed(os.ErrDeadlineExceeded, waiting, p.spec.Timeout), nil
+	case err != nil:
+		return failed(cmp.Or(c.traffic().err, err), waiting, p.spec.Timeout), nil
+	}
+	defer resp.Body.Close()
+	t.done("head of the answer")
+	if t != nil {
+		t.received(headText(resp))
+	}
+	a := answers.Get().(*answer)
+	defer a.release()
+	a.from(http.NoBody) // only its buffer for the body is used
+	return p.judge(resp, a, t), p.spec.redirect(resp)
+}
