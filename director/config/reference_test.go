@@ -55,7 +55,7 @@ func TestReferenceClusterIsDefaults(t *testing.T) {
 
 var (
 	headerLine = regexp.MustCompile(`^\s*((?:# )*)\[\[?([a-z.]+)\]\]?$`)
-	keyLine    = regexp.MustCompile(`^\s*((?:# )*)([a-z_]+) = (.*)$`)
+	keyLine    = regexp.MustCompile(`^\s*((?:# )*)([a-z0-9_]+) = (.*)$`)
 	inlineKey  = regexp.MustCompile(`[{,] ([a-z_]+) =`)
 )
 

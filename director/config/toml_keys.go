@@ -57,8 +57,12 @@ type rawCheck struct {
 	VirtualHost     *string  `toml:"virtualhost"`
 	Headers         *headers `toml:"headers" type:"table of text"`
 	FollowRedirects *bool    `toml:"follow_redirects"`
+	Digest          *string  `toml:"digest"`
+	HTTP2           *bool    `toml:"http2"`
 	JSONField       *string  `toml:"json_field"`
 	JSONValue       *scalar  `toml:"json_value" type:"text, number or boolean"`
+
+	ProxyProtocol *string `toml:"proxy_protocol"`
 
 	TLS        *bool   `toml:"tls"`
 	StartTLS   *bool   `toml:"starttls"`
