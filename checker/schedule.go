@@ -21,11 +21,12 @@ type sharedCheck struct {
 	watches []*watch
 	last    Result // latest result that was not void
 
-	at        time.Duration // time of the next run, relative to schedule.begun
-	turn      entry         // entry in schedule.turns for the next run
-	phased    bool          // the random phase is set; this happens after the first run
-	running   bool          // also true while an external command waits for its turn
-	unwatched atomic.Bool   // no watch needs the check any more
+	at         time.Duration // time of the next run, relative to schedule.begun
+	turn       entry         // entry in schedule.turns for the next run
+	phased     bool          // the random phase is set; this happens after the first run
+	running    bool          // also true while an external command waits for its turn
+	rechecking bool          // a run of Recheck is in progress
+	unwatched  atomic.Bool   // no watch needs the check any more
 }
 
 // outcome is what a check goroutine sends to the Run goroutine.
@@ -247,6 +248,10 @@ func (s *schedule) enter(j *sharedCheck) { s.turns.add(&j.turn, int64((j.at+tick
 func (s *schedule) finish(o *outcome) {
 	j := o.job
 	j.running = false
+	if o.result.Start.Before(j.last.Start) { // Recheck has a newer result
+		s.drop(j)
+		return
+	}
 	if o.stack != nil && o.result.Reason != j.last.Reason { // log a repeated panic only once
 		s.opts.Log.Error("check panicked", "type", j.spec.Type, "target", j.target, "err", o.result.Reason, "stack", string(o.stack))
 	}

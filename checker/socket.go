@@ -111,6 +111,7 @@ type dialer struct {
 	vrf      string             // result of vrfs.of
 	from     netip.Addr         // source address; zero: the kernel chooses
 	bind     func(fd int) error // if not nil, it binds the socket to from
+	halfOpen bool               // TCP: don't complete the handshake
 }
 
 func (d *dialer) dial(ctx context.Context, target netip.AddrPort) (net.Conn, error) {
@@ -147,8 +148,11 @@ func (d *dialer) prepare(fd int, v6 bool) error {
 	// Close resets an SCTP connection, because a normal shutdown would wait for a dead peer,
 	// and a marked one, because IPVS then forgets which real server the local port belongs to
 	// (conn_reuse_mode). After a FIN, IPVS remembers it for two minutes.
-	if d.protocol == unix.IPPROTO_SCTP || d.mark != 0 {
+	if d.protocol == unix.IPPROTO_SCTP || d.mark != 0 || d.halfOpen {
 		linger(fd)
+	}
+	if d.halfOpen { // with this option, a client holds back the last ACK for 200 ms (tcp_rcv_synsent_state_process)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, 1)
 	}
 	if d.mark != 0 {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(d.mark)); err != nil {
