@@ -78,9 +78,14 @@ func Faults(cfg *config.Config, states map[checker.ID]checker.State, linkUp func
 
 // fileFault returns why a tracked file fails, or "", and the weight.
 func fileFault(t config.Track) (text string, weight int) {
-	const most = 20 // bytes that a number may have
+	const most = 256 // bytes, with a byte order mark and blank lines
 	f, err := host.ReadFile(t.File, host.ReadOptions{Limit: most, Head: true, NoLink: true})
-	number := strings.TrimSpace(string(f.Data))
+	if err == nil {
+		if f.Data, err = host.Text(f.Data); err != nil {
+			err = fmt.Errorf("%s: %w", t.File, err)
+		}
+	}
+	number := strings.Trim(strings.TrimSpace(string(f.Data)), `"“”`)
 	n, wrong := strconv.Atoi(number)
 	weight = t.Weight
 	switch {
@@ -90,14 +95,14 @@ func fileFault(t config.Track) (text string, weight int) {
 		return err.Error(), 1
 	case weight != config.NumberInFile:
 	case wrong != nil:
-		return fmt.Sprintf("%s has %q, which is not a number", t.File, number), 1
+		return fmt.Sprintf("%s has %q, which is not a number", t.File, number[:min(len(number), 20)]), 1
 	default:
 		weight = max(n, -n)
 		if weight >= ineligible {
 			weight = 0
 		}
 	}
-	return fmt.Sprintf("%s has %q", t.File, number), weight
+	return fmt.Sprintf("%s has %q", t.File, number[:min(len(number), 20)]), weight
 }
 
 // ineligible is the number in a tracked file from which the director can't be

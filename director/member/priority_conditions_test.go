@@ -24,6 +24,8 @@ func TestFileFault(t *testing.T) {
 		{"number", "30\n", config.NumberInFile, core.Fault{Text: `has "30"`, Weight: 30}},
 		{"as in keepalived", "-30", config.NumberInFile, core.Fault{Text: `has "-30"`, Weight: 30}},
 		{"ineligible", "-254", config.NumberInFile, core.Fault{Text: `has "-254"`, Weight: 0}},
+		{"from Windows", "\ufeff254\r\n\r\n", config.NumberInFile, core.Fault{Text: `has "254"`, Weight: 0}},
+		{"UTF-16", "\xff\xfe3\x000\x00\r\x00\n\x00", config.NumberInFile, core.Fault{Text: `has "30"`, Weight: 30}},
 		{"own weight", "1", 50, core.Fault{Text: `has "1"`, Weight: 50}},
 		{"own weight 0", "down", 0, core.Fault{Text: `has "down"`, Weight: 0}},
 		{"text", "down", config.NumberInFile, core.Fault{Text: "not a number", Weight: 1}},
