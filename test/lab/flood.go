@@ -2,6 +2,7 @@ package lab
 
 import (
 	"encoding/binary"
+	"errors"
 	"net"
 	"net/netip"
 	"time"
@@ -34,8 +35,12 @@ func (h *Host) Flood(f Flood) time.Duration {
 	if err != nil {
 		h.t.Fatalf("lab: %s: flood: %v", h.Name, err)
 	}
-	defer socket.Close()
-	fd := socket.Fd() // which makes it block
+	// A copy that blocks: Go's poller would wake a thread for each packet that has left.
+	fd, err := unix.FcntlInt(socket.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err := errors.Join(err, socket.Close(), unix.SetNonblock(fd, false)); err != nil {
+		h.t.Fatalf("lab: %s: flood: %v", h.Name, err)
+	}
+	defer unix.Close(fd)
 
 	// One system call for each packet would cost more than forwarding it.
 	const batch, size, stride = 100, 14 + 20 + 20, 15485863 // the stride is a prime, so each client has its turn
@@ -66,10 +71,10 @@ func (h *Host) Flood(f Flood) time.Duration {
 			n++
 		}
 		for rest := messages[:]; len(rest) > 0; {
-			sent, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), 0, 0, 0)
+			sent, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), 0, 0, 0)
 			if errno == 0 {
 				rest = rest[sent:]
-			} else if errno != unix.EINTR && errno != unix.EAGAIN {
+			} else if errno != unix.EINTR {
 				h.t.Fatalf("lab: %s: flood: %v", h.Name, errno)
 			}
 		}
