@@ -5,6 +5,8 @@
 //   - postinst: what an installation or upgrade does: user, failover, restart; prerm: what a removal stops and cleans
 //     up; postrm: what purge deletes
 //   - secure-directories: who owns which directory, also after an upgrade; before-start: the owner of the cluster key
+//   - one-director, ldirectord-after-ipvsd.conf: ipvsd.service and ldirectord.service never run together
+//   - ldirectord: the second package, ipvsd-ldirectord; its preinst says how it takes the place of Debian's
 //   - nfpm.yaml: which files the package has and which packages it needs; package: builds it, and writes its changelog,
 //     licenses and completion for shells; deps: installs what tests need
 package deploy

@@ -21,19 +21,21 @@ depends: [adduser, kmod, procps] # procps has /bin/kill for reloads, and sysctl
 suggests: [ipvsadm, curl, jq]
 contents:
   - { src: "${STAGE}/ipvsd", dst: /usr/bin/ipvsd, expand: true, file_info: { mode: 0755 } }
-  - { src: deploy/ipvsd.service, dst: /lib/systemd/system/ipvsd.service, file_info: { mode: 0644 } }
-  - { src: realserver/ipvsd-realserver.service, dst: /lib/systemd/system/ipvsd-realserver.service, file_info: { mode: 0644 } }
+  - { src: deploy/ipvsd.service, dst: /usr/lib/systemd/system/ipvsd.service, file_info: { mode: 0644 } }
+  - { src: realserver/ipvsd-realserver.service, dst: /usr/lib/systemd/system/ipvsd-realserver.service, file_info: { mode: 0644 } }
   - { src: deploy/modules.conf, dst: /usr/lib/modules-load.d/ipvsd.conf, file_info: { mode: 0644 } }
   - { src: deploy/modprobe.conf, dst: /usr/lib/modprobe.d/00-ipvsd.conf, file_info: { mode: 0644 } }
   - { dst: /etc/ipvsd, type: dir, file_info: { mode: 0755 } }
   - { dst: /etc/ipvsd/conf.d, type: dir, file_info: { mode: 0755 } }
   - { dst: /etc/ipvsd/discover, type: dir, file_info: { mode: 0755 } }
   - { src: deploy/before-start, dst: /usr/lib/ipvsd/before-start, file_info: { mode: 0755 } }
+  - { src: deploy/one-director, dst: /usr/lib/ipvsd/one-director, file_info: { mode: 0755 } }
+  - { src: deploy/ldirectord-after-ipvsd.conf, dst: /usr/lib/systemd/system/ldirectord.service.d/ipvsd.conf, file_info: { mode: 0644 } }
   - { src: deploy/secure-directories, dst: /usr/lib/ipvsd/secure-directories, file_info: { mode: 0755 } }
   - { src: deploy/cloud/move-elastic-ip, dst: /usr/lib/ipvsd/move-elastic-ip, file_info: { mode: 0755 } }
   - { src: deploy/cloud/move-reserved-ip, dst: /usr/lib/ipvsd/move-reserved-ip, file_info: { mode: 0755 } }
   - { src: deploy/discover/discover, dst: /usr/lib/ipvsd/discover, file_info: { mode: 0755 } }
-  - { src: deploy/discover/ipvsd-discover@.service, dst: /lib/systemd/system/ipvsd-discover@.service, file_info: { mode: 0644 } }
+  - { src: deploy/discover/ipvsd-discover@.service, dst: /usr/lib/systemd/system/ipvsd-discover@.service, file_info: { mode: 0644 } }
   - { src: deploy/prometheus/alerts.yml, dst: /usr/share/doc/ipvsd/examples/prometheus-alerts.yml, file_info: { mode: 0644 } }
   - { src: deploy/grafana/ipvsd.json, dst: /usr/share/doc/ipvsd/examples/grafana-dashboard.json, file_info: { mode: 0644 } }
   - { src: "${STAGE}/share", dst: /usr/share, type: tree, expand: true }

@@ -29,14 +29,18 @@ func build(t *testing.T, mask string, env []string, archs ...string) (folder str
 	if err != nil {
 		t.Fatalf("deploy/package: %v\n%s", err, out)
 	}
-	if said := strings.Count(string(out), "\n["); said+1 != 3+2*len(archs) {
-		t.Errorf("deploy/package doesn't tell its %d steps:\n%s", 3+2*len(archs), out)
+	if said := strings.Count(string(out), "\n["); said+1 != 4+2*len(archs) {
+		t.Errorf("deploy/package doesn't tell its %d steps:\n%s", 4+2*len(archs), out)
 	}
 	return folder
 }
 
 func deb(folder, arch string) string {
 	return filepath.Join(folder, "ipvsd_"+version+"-1_"+arch+".deb")
+}
+
+func dropIn(folder string) string {
+	return filepath.Join(folder, "ipvsd-ldirectord_"+version+"-1_all.deb")
 }
 
 func run(t *testing.T, argv ...string) string {
@@ -54,7 +58,7 @@ func TestPackages(t *testing.T) {
 	}
 	machines := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
 	folder := build(t, "022", nil, "amd64", "arm64")
-	run(t, "lintian", "--fail-on", "error,warning", deb(folder, "amd64"), deb(folder, "arm64"))
+	run(t, "lintian", "--fail-on", "error,warning", deb(folder, "amd64"), deb(folder, "arm64"), dropIn(folder))
 	for arch, want := range machines {
 		disk := t.TempDir()
 		run(t, "dpkg-deb", "-x", deb(folder, arch), disk)
@@ -72,18 +76,24 @@ func TestPackages(t *testing.T) {
 	}
 
 	again := build(t, "077", []string{"TZ=Asia/Kathmandu", "LC_ALL=C.UTF-8"}, "amd64")
-	one, err := os.ReadFile(deb(folder, "amd64"))
+	identical(t, deb(folder, "amd64"), deb(again, "amd64"))
+	identical(t, dropIn(folder), dropIn(again))
+}
+
+func identical(t *testing.T, first, second string) {
+	t.Helper()
+	one, err := os.ReadFile(first)
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := os.ReadFile(deb(again, "amd64"))
+	other, err := os.ReadFile(second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(one, other) {
 		a, b := t.TempDir(), t.TempDir()
-		run(t, "dpkg-deb", "-R", deb(folder, "amd64"), a)
-		run(t, "dpkg-deb", "-R", deb(again, "amd64"), b)
+		run(t, "dpkg-deb", "-R", first, a)
+		run(t, "dpkg-deb", "-R", second, b)
 		what, _ := exec.Command("diff", "-rq", a, b).CombinedOutput() // 1 where they differ
 		t.Errorf("the same commit gave two different packages:\n%s", what)
 	}
@@ -112,12 +122,12 @@ func contents(t *testing.T, disk string) {
 		}
 	}
 	for file, begin := range map[string]string{
-		"bash-completion/completions/ipvsd":      "# bash completion V2 for ipvsd",
-		"zsh/vendor-completions/_ipvsd":          "#compdef ipvsd",
-		"fish/vendor_completions.d/ipvsd.fish":   "# fish completion for ipvsd",
-		"doc/ipvsd/copyright":                    "Format: ",
-		"doc/ipvsd/docs/operations.md":           "# Operations",
-		"../../lib/systemd/system/ipvsd.service": "[Unit]",
+		"bash-completion/completions/ipvsd":    "# bash completion V2 for ipvsd",
+		"zsh/vendor-completions/_ipvsd":        "#compdef ipvsd",
+		"fish/vendor_completions.d/ipvsd.fish": "# fish completion for ipvsd",
+		"doc/ipvsd/copyright":                  "Format: ",
+		"doc/ipvsd/docs/operations.md":         "# Operations",
+		"../lib/systemd/system/ipvsd.service":  "[Unit]",
 	} {
 		text, err := os.ReadFile(filepath.Join(disk, "usr/share", file))
 		if err != nil || !strings.HasPrefix(string(text), begin) {
