@@ -1,0 +1,93 @@
+package scenario
+
+import (
+	"testing"
+	"time"
+)
+
+const heartbeatFile = `keepalive 1
+deadtime 10
+initdead 20
+ucast eth0 192.168.0.103
+ucast eth0 192.168.0.104
+auto_failback off
+realtime off
+use_logd no
+logfile /var/log/ha-log
+node lb1 lb2
+`
+
+// startHeartbeats starts Debian's heartbeat on both directors, and waits until the first one serves.
+func startHeartbeats(t *testing.T) *managedPair {
+	p := newManagedPair(t, vip4)
+	p.write("/etc/ha.d/ha.cf", heartbeatFile)
+	p.write("/etc/ha.d/authkeys", "auth 1\n1 sha1 lab\n")
+	p.write("/etc/ha.d/haresources", "lb1 ldirectord::ldirectord.cf IPaddr2::"+vip4+"/24/eth0\n")
+	p.write("/etc/ha.d/ldirectord.cf", ldirectordFile(vip4))
+	for _, n := range []*managedNode{p.one, p.two} {
+		// heartbeat closes every possible file descriptor before it runs a script.
+		n.sh("chmod 644 /etc/ha.d/ha.cf /etc/ha.d/haresources; ulimit -n 128; /usr/libexec/heartbeat/heartbeat >/dev/null 2>&1")
+	}
+	p.awaitActive(p.one, vip4)
+	time.Sleep(15 * time.Second) // heartbeat refuses a failover until it has settled
+	return p
+}
+
+// TestHeartbeat: Debian's heartbeat runs ipvsd as ldirectord::ldirectord.cf.
+func TestHeartbeat(t *testing.T) {
+	long(t)
+	const file = "ldirectord.cf"
+	p := startHeartbeats(t)
+	if !p.one.runsIPVSD(file) || p.two.runsIPVSD(file) || p.two.reals(vip4) > 0 {
+		t.Fatal("ipvsd must run on lb1, and only there")
+	}
+	p.underTraffic("the package is removed and installed", 0, func() { p.backAndForth(p.one, file) })
+
+	// heartbeat doesn't monitor its resources. This is what it runs to acquire them: status, then start.
+	p.underTraffic("restart after SIGKILL", 0, func() {
+		p.killDaemon(p.one, file)
+		p.one.Run("/usr/share/heartbeat/ResourceManager", "takegroup", "ldirectord::"+file)
+		if !p.one.runsIPVSD(file) {
+			t.Fatal("heartbeat took the killed daemon for a running one")
+		}
+	})
+
+	p.underTraffic("planned failover", managerOutage, func() {
+		p.one.Run("/usr/share/heartbeat/hb_standby")
+		p.awaitActive(p.two, vip4)
+	})
+	if p.one.runsIPVSD(file) || p.one.reals(vip4) > 0 || !p.two.runsIPVSD(file) {
+		t.Error("after the failover, ipvsd must run on lb2, and only there")
+	}
+
+	p.underTraffic("the active director loses power", managerOutage, func() {
+		p.two.powerOff()
+		p.awaitActive(p.one, vip4)
+	})
+	p.checksWork(p.one)
+}
+
+// TestFromHeartbeat replaces heartbeat and ldirectord by a cluster of ipvsd, in the steps of docs/migrating-from-heartbeat.md.
+func TestFromHeartbeat(t *testing.T) {
+	long(t)
+	p := startHeartbeats(t)
+	key := p.one.sh("ipvsd cluster keygen 2>/dev/null")
+	for _, n := range []*managedNode{p.one, p.two} {
+		n.sh(`mkdir -p /etc/ipvsd; cd /etc/ha.d
+			ipvsd config import ha.cf haresources authkeys ldirectord.cf >/etc/ipvsd/ipvsd.toml || test $? = 3`)
+	}
+	p.write("/etc/ipvsd/cluster.key", key)
+	replace := func(n *managedNode) {
+		n.Run("/usr/libexec/heartbeat/heartbeat", "-k")
+		n.Start("/usr/bin/ipvsd", "director")
+		p.await("ipvsd on "+n.Name+" has checked the real servers", func() bool { return n.reals(vip4) == 2 })
+	}
+	p.underTraffic("the standby switches", 0, func() {
+		replace(p.two)
+		time.Sleep(10 * time.Second)
+	})
+	p.underTraffic("the active director switches", managerOutage, func() {
+		replace(p.one)
+		p.awaitActive(p.two, vip4)
+	})
+}
