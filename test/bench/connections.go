@@ -17,6 +17,7 @@ import (
 func benchConnections(b *bench) {
 	const million = 1_000_000
 	d := b.segment(lab.New(b.stage), "large", 1).duo(kinds[0])
+	b.unloadIPVS(d.client) // ipvsd loads it with its own size
 	d.start()
 	d.settled()
 	none := d.moves()

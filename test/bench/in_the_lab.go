@@ -25,6 +25,10 @@ func outside(ctx context.Context, dir string, m measurement) error {
 		Argv: slices.Concat([]string{exe}, flags, []string{m.name}), Env: os.Environ(), Writable: []string{dir},
 		Stdout: os.Stdout, Stderr: os.Stderr, Limit: 3 * time.Hour, // the flags can make a measurement long
 	}
+	if m.name == "forwarding" { // it unloads ip_vs, so it must not run on this machine's kernel
+		_ = os.Setenv("IPVSD_LAB_WAY", "uml")
+		defer os.Unsetenv("IPVSD_LAB_WAY")
+	}
 	if m.clocked {
 		if job.Clock, err = lab.BuildClock(dir); err != nil {
 			return err

@@ -63,6 +63,8 @@ func measurements() []measurement {
 		{name: "idle", run: benchIdle, debian: true},
 		{name: "scale", run: benchScale, clocked: true},
 		{name: "connections", run: benchConnections, clocked: true},
+		{name: "forwarding", run: benchForwarding},
+		{name: "path", run: benchPacketPath, debian: true},
 		{name: "partition", run: benchPartition},
 	}
 	for _, f := range faults {
