@@ -41,6 +41,7 @@ lint: deps-lint
 	$(TOOL) staticcheck -tags servers ./test/servers
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
 	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests test/releases/exported-names
+	shellcheck deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
 	$(GO) mod tidy -diff
 
 # lint, the exported Go names beside those of the last release, and the quick part of make test that checks imports,
