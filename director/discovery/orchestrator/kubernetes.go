@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,6 +46,9 @@ func (o *Lister) kubernetes(ctx context.Context, l *list) error {
 	if !ok {
 		// Without a namespace, settings have always meant the one with the name of the service.
 		namespace, name = cmp.Or(o.namespace, o.service), o.service
+	}
+	if o.namespace != "" && o.namespace != namespace {
+		return errors.New("the settings service and namespace name different namespaces; remove one of the two")
 	}
 	var service kubeService
 	if err := o.get(ctx, "/api/v1/namespaces/"+namespace+"/services/"+name, "", &service); err != nil {

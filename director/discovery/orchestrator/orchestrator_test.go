@@ -148,6 +148,7 @@ func TestSources(t *testing.T) {
 		}, "9.0.0.2:80 ? | task t is skipped: it has no port"},
 		{"source=marathon label=a", []string{"/v2/apps", `{}`}, "error: the answer has no list of apps"},
 
+		{kube + " namespace=prod", nil, "error: the settings service and namespace name different"},
 		{kube, []string{service, `{"spec": {"ports": [{"port": 80}]}}`}, "error: the service default/web has no NodePort for port 80"},
 		{kube, []string{service, `{"spec": {"ports": [{"port": 80, "nodePort": 8}]}}`, "/api/v1/nodes", dualStack}, "10.0.0.1:8 [fd00::1]:8 ?"},
 		{
