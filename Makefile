@@ -23,7 +23,7 @@ DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build lint check docs test test-long test-race test-all test-stress test-servers test-nftables test-browser pictures soak soak-loss soak-election soak-detection demo bench package release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-race test-all test-stress test-servers test-nftables test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -35,6 +35,7 @@ lint: deps-lint
 	@unformatted="$$($(TOOL) gofumpt -l .)"; [ -z "$$unformatted" ] || { echo "not formatted by gofumpt: $$unformatted"; exit 1; }
 	$(GO) vet ./...
 	$(GO) vet -tags servers ./test/servers
+	$(GO) vet -tags hashicorp ./director/discovery
 	$(GO) vet -tags debiankernel ./test/scenario
 	$(GO) vet -tags oracle ./director/config/convert/ldirectord
 	$(TOOL) staticcheck ./...
@@ -95,6 +96,12 @@ test-servers: deps-servers
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
 test-nftables: deps-nftables
 	test/lab/debian-kernel 'TestSNAT|TestDebian.*'
+
+# Discovery with the real consul and nomad in PATH, in a network namespace that has only loopback. It needs root.
+# Debian has neither; conda-forge has both.
+test-hashicorp: need-go
+	$(GO) test -count=1 -tags hashicorp -run '^TestReal' ./director/discovery \
+		-exec "unshare --net sh -ec 'ip link set lo up; exec \"\$$@\"' sh"
 
 # The dashboard in Debian's chromium, driven by playwright-core. node and npm may
 # be others than Debian's.
