@@ -11,6 +11,13 @@ import (
 // about this director alone, so it changes no verdict, calls for no backup or fallback, and runs no hook.
 type adjustments map[table.ServiceKey]map[netip.AddrPort]string
 
+func (a adjustments) add(p table.Pair, why string) {
+	if a[p.Service] == nil {
+		a[p.Service] = map[netip.AddrPort]string{}
+	}
+	a[p.Service][p.Real] = why
+}
+
 // adjust changes the weights in want to those that the kernel of this director needs, and updates the reasons.
 func (rc *reconciler) adjust(t target, want table.State) {
 	rc.colocation.overrides = t.overrides
@@ -21,13 +28,13 @@ func (rc *reconciler) adjust(t target, want table.State) {
 		}
 		e, colocated := rc.colocation.adjust(v, e)
 		e, zeroed := keepManualZeros(e, t.zeros[key])
+		e, suspended := suspend(v, e, t.want.suspended[key])
 		want[key] = e
 		delete(rc.adjusted, key)
-		if len(colocated)+len(zeroed) > 0 {
-			why := map[netip.AddrPort]string{}
-			maps.Copy(why, colocated)
-			maps.Copy(why, zeroed)
-			rc.adjusted[key] = why
+		for _, reasons := range []map[netip.AddrPort]string{colocated, zeroed, suspended} {
+			for addr, why := range reasons {
+				rc.adjusted.add(table.Pair{Service: key, Real: addr}, why)
+			}
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/liveness"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/pool"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -27,6 +28,8 @@ type weightInputs struct {
 	memory    map[table.ServiceKey]pool.History
 	now       time.Time
 	downHere  map[table.Pair]downHere
+
+	unresponsive map[table.Pair]liveness.Failure
 }
 
 // servers returns the real servers of a virtual service as input for package
@@ -44,7 +47,9 @@ func (s weightInputs) servers(v config.Virtual, refuses func(table.Pair) bool) [
 		if d, ok := s.downHere[pair]; ok && !d.settled {
 			out[i].State = checker.Up
 		}
-		out[i].RefusesConnections = refuses != nil && out[i].State == checker.Down && refuses(pair)
+		failure, unresponsive := s.unresponsive[pair]
+		out[i].Unresponsive = unresponsive
+		out[i].RefusesConnections = failure.Refused || refuses != nil && out[i].State == checker.Down && refuses(pair)
 	}
 	return out
 }
@@ -61,6 +66,8 @@ type weights struct {
 	crowded  map[table.ServiceKey]bool         // virtual services with more real servers than buckets
 	want     DesiredState                      // the latest result
 
+	unresponsive map[table.Pair]liveness.Failure // real servers that accept no connections
+
 	downHere    map[table.Pair]downHere // real servers that only this director sees down
 	otherTables differing               // directors whose kernels have other hash tables
 	otherReals  differing               // directors that discovered other real servers
@@ -74,7 +81,7 @@ func newWeights(checks Checks) *weights {
 }
 
 func (w *weights) inputs(run running, overrides override.Effects) weightInputs {
-	return weightInputs{w.verdicts, w.adopted, overrides, run.watches, w.percents, w.memory, time.Now(), w.downHere}
+	return weightInputs{w.verdicts, w.adopted, overrides, run.watches, w.percents, w.memory, time.Now(), w.downHere, w.unresponsive}
 }
 
 // adopt remembers the weights that the kernel has for the real servers that are in run but not in before.
@@ -136,7 +143,7 @@ func (w *weights) decideAll(run running, overrides override.Effects) (DesiredSta
 // state of those that have changed.
 func (w *weights) decideServices(run running, overrides override.Effects, reals []table.Pair) (DesiredState, []event.Event) {
 	s := w.inputs(run, overrides)
-	changed := DesiredState{State: table.State{}, Waiting: w.want.Waiting, Removed: w.want.Removed}
+	changed := DesiredState{State: table.State{}, Waiting: w.want.Waiting, Removed: w.want.Removed, suspended: w.want.suspended}
 	var events []event.Event
 	seen := map[table.ServiceKey]bool{}
 	for _, pair := range reals {
@@ -145,11 +152,12 @@ func (w *weights) decideServices(run running, overrides override.Effects, reals 
 			continue
 		}
 		seen[key] = true
-		old, waited := w.want.State[key], w.want.Waiting[key]
+		old, waited, suspended := w.want.State[key], w.want.Waiting[key], w.want.suspended[key]
 		delete(w.want.Waiting, key)
 		events = append(events, w.updateHistory(run, run.virtuals[key], s)...)
 		w.want.add(run.virtuals[key], s)
-		if now := w.want.State[key]; !maps.Equal(old.Reals, now.Reals) || waited != w.want.Waiting[key] {
+		now := w.want.State[key]
+		if !maps.Equal(old.Reals, now.Reals) || waited != w.want.Waiting[key] || !maps.Equal(suspended, w.want.suspended[key]) {
 			changed.State[key] = now
 		}
 	}

@@ -35,7 +35,8 @@ type DesiredState struct {
 	// weight of a real server differs from what its verdict and the configuration say.
 	Decisions map[table.ServiceKey]pool.Decision
 
-	sameHashes bool // the hash tables must be those of the other directors
+	suspended  adjustments // the real servers that should get no new connections, see suspend
+	sameHashes bool        // the hash tables must be those of the other directors
 }
 
 func newWanted(virtuals int) DesiredState {
@@ -44,6 +45,7 @@ func newWanted(virtuals int) DesiredState {
 		Waiting:   map[table.ServiceKey]bool{},
 		Removed:   map[table.Pair]bool{},
 		Decisions: map[table.ServiceKey]pool.Decision{},
+		suspended: adjustments{},
 	}
 }
 
@@ -94,6 +96,7 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 	if d.Fallback || d.Notable() {
 		w.Decisions[v.Service.ServiceKey] = d
 	}
+	delete(w.suspended, v.Service.ServiceKey)
 	e := table.Entry{Service: v.Service, Reals: make(map[netip.AddrPort]table.Real, len(v.Reals)+1)}
 	serving, waiting := false, v.AwaitsDiscovery()
 	for i, r := range v.Reals {
@@ -116,6 +119,9 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 			if !v.Quiescent {
 				continue
 			}
+		}
+		if d.Assignments[i].Suspended {
+			w.suspended.add(pair, s.unresponsive[pair].Reason)
 		}
 		e.Reals[real.Addr] = real
 		serving = serving || real.Weight > 0

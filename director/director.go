@@ -15,6 +15,8 @@
 //   - desired_table.go: what becomes of real servers that are down or have no verdict yet after a start, and how long
 //     removed ones may finish their connections (removal_grace)
 //   - apply_pool_rules.go: calls package pool for the weights
+//   - adjusted_weights.go: weights that differ on this director alone; suspend.go: for real servers that die between
+//     two checks (package liveness finds them); manual_zeros.go: for those that were drained with ipvsadm
 //   - reconcile.go: changes the kernel's table, and the timeouts of connections; repairs what other programs changed
 //   - created_services.go: the record of the virtual services that ipvsd made, so that it never deletes others
 //   - record_events.go: log lines and journal entries about real servers, virtual services, reloads, the start and
@@ -52,6 +54,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/internal/liveness"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/notify"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -76,6 +79,12 @@ type Checks interface {
 	Status(checker.ID) (checker.Status, bool)
 	Changed() <-chan struct{}
 	Ping(context.Context) error
+}
+
+// Prober is the part of the checker that finds out between two checks whether a real server answers.
+type Prober interface {
+	Handshake(ctx context.Context, from netip.Addr, to netip.AddrPort, timeout time.Duration) checker.Result
+	Recheck(context.Context, checker.ID)
 }
 
 // Addresses keeps the VIPs on the network interfaces.
@@ -112,6 +121,7 @@ type Cluster interface {
 type Options struct {
 	Kernel     table.Kernel
 	Checks     Checks
+	Prober     Prober                                      // nil: only the health checks notice a dead real server
 	Addresses  Addresses                                   // nil: the director manages no addresses
 	Cluster    Cluster                                     // nil: a single director
 	Journal    *event.Journal                              // Director.Run runs it; nil: no journal
@@ -149,8 +159,9 @@ type Director struct {
 	overrides  *override.Manager    // operators' requests, which take precedence over the checks
 	replicator *override.Replicator // nil: a single director
 
-	hooks  *notify.Hooks
-	mailer *notify.Mailer
+	liveness *liveness.Watcher
+	hooks    *notify.Hooks
+	mailer   *notify.Mailer
 }
 
 // command has the functions that the loop runs before and after a full round. done is
@@ -181,6 +192,7 @@ func New(cfg *config.Config, opts Options) *Director {
 		commands:  make(chan command),
 		overrides: override.NewManager(cfg, opts.Log),
 		hooks:     notify.NewHooks(opts.Log),
+		liveness:  liveness.New(opts.Prober, opts.Checks, opts.Log),
 	}
 	d.mailer = notify.NewMailer(opts.Log, d.isResponsible)
 	if opts.Cluster != nil {
@@ -290,6 +302,9 @@ func (d *Director) Run(ctx context.Context) error {
 		beside.Go(func() { d.opts.Firewall.Watch(ctx) })
 	}
 	l := newLoop(d)
+	if d.opts.Prober != nil {
+		beside.Go(func() { d.liveness.Run(ctx) })
+	}
 	if err := l.start(ctx, d.started); err != nil {
 		return err
 	}
@@ -332,6 +347,8 @@ func (d *Director) Run(ctx context.Context) error {
 		case <-d.opts.Checks.Changed():
 			time.Sleep(time.Until(pause))
 			full = !time.Now().Before(next) // always for the first round
+		case <-d.liveness.Changed():
+			full = !time.Now().Before(next)
 		case <-timer.C:
 		case <-l.health.Compare.C:
 			l.health.CompareReals(l.run.cfg, d.opts.Checks.States())

@@ -72,6 +72,9 @@ func (rec *recorder) stepReason(f findings, a applied, s table.Step) string {
 	if s.Ordered && rec.run.watches[pair] != "" && (held || s.Op == table.DeleteReal) {
 		return "all directors need the same hash table"
 	}
+	if v, ok := rec.run.virtuals[pair.Service]; ok && s.Op == table.EditService && s.Service.Flags != v.Service.Flags {
+		return "the clients of a suspended real server need another one"
+	}
 	switch s.Op {
 	case table.AddService, table.EditService:
 		return "in the configuration"

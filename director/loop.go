@@ -16,6 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/internal/liveness"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/snat"
@@ -48,6 +49,7 @@ type loop struct {
 	sharing    *sharing
 	health     *member.Health
 	sysctls    *sysctl.Keeper
+	liveness   *liveness.Watcher
 }
 
 func newLoop(d *Director) *loop {
@@ -65,6 +67,7 @@ func newLoop(d *Director) *loop {
 		sharing:    &sharing{cluster: d.opts.Cluster},
 		health:     member.NewHealth(d.opts.Cluster),
 		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),
+		liveness:   d.liveness,
 	}
 	// Published maps are never modified, including those of the first snapshot.
 	l.configStatus.Reloads, l.kernelStatus.Drifts = maps.Clone(first.config.Reloads), maps.Clone(first.kernel.Drifts)
@@ -128,6 +131,7 @@ func (l *loop) start(ctx context.Context, started time.Time) error {
 // keeper and the other parts.
 func (l *loop) configureParts() {
 	l.opts.Checks.Set(l.run.allChecks()) // first, so that the next round already has verdicts
+	l.liveness.Set(liveness.Input{Config: l.run.cfg, IDs: l.run.watches, States: l.opts.Checks.States()})
 	l.keepSettings()
 	loadFTPModule(l.run.cfg, l.opts.Log)
 	if l.opts.Addresses != nil {
@@ -205,10 +209,16 @@ func (l *loop) round(ctx context.Context, full bool) (err error) {
 	differing, events := l.weights.compareDirectors(l.run, l.health.CompareDirectors(states), time.Now())
 	l.recorder.add(events...)
 
+	if len(before) > 0 {
+		l.liveness.Set(liveness.Input{Config: l.run.cfg, IDs: l.run.watches, States: states})
+	}
+	unresponsive, events := l.weights.updateUnresponsive(l.run, l.liveness.Failures())
+	l.recorder.add(events...)
+
 	if full {
 		err = l.programAll(ctx)
 	} else {
-		err = l.programServices(ctx, append(differing, news...))
+		err = l.programServices(ctx, slices.Concat(differing, unresponsive, news))
 	}
 	switch {
 	case ctx.Err() != nil:

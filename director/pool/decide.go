@@ -40,6 +40,7 @@ func Decide(r Rules, servers []Server, m History, now time.Time) Decision {
 		}
 	}
 	r.fit(d.Assignments, servers, scale)
+	r.suspend(d.Assignments, servers, m, now)
 	return d
 }
 

@@ -15,6 +15,8 @@
 //  7. Overrides: a server that an operator takes out has no weight, whatever the other rules
 //     say. It counts as absent from the first rule on, so that a backup replaces a drained server.
 //  8. Hash tables: for sh and mh, the weights are scaled if the kernel's table needs that (hash_buckets.go).
+//  9. Suspension: a server that accepts no connections is marked, unless fail-open protects it (suspend.go). The caller
+//     takes its weight away. No other rule counts that.
 package pool
 
 import (
@@ -80,6 +82,7 @@ type Server struct {
 	Percent            uint16 // of the weight, as its agent asks; 100 without an agent
 	Overridden         bool   // an operator's override or a maintenance file applies
 	RefusesConnections bool   // down for a reason that overload does not explain: nothing listens, or the host is unreachable
+	Unresponsive       bool   // it was found to accept no connections, whatever its verdict is
 }
 
 // good reports whether the server can serve, according to its health check.
@@ -104,13 +107,14 @@ type Decision struct {
 
 // Assignment is the result of the rules for one server.
 type Assignment struct {
-	Weight   uint32
-	Down     bool   // down by its health check, so it may be left out of the table
-	Why      string // why the weight differs from the configured one; "": it does not
-	Passing  bool   // the weight depends on the history or on an agent
-	Rising   bool   // in its slow start
-	Damped   bool
-	FailOpen bool // down, and in service only because of fail-open
+	Weight    uint32
+	Down      bool   // down by its health check, so it may be left out of the table
+	Why       string // why the weight differs from the configured one; "": it does not
+	Passing   bool   // the weight depends on the history or on an agent
+	Rising    bool   // in its slow start
+	Damped    bool
+	FailOpen  bool // down, and in service only because of fail-open
+	Suspended bool // it should get no new connections, if another server has weight
 
 	Serving uint32 // with the scheduler mh: the weight while it serves, also if it doesn't now
 

@@ -1,0 +1,63 @@
+package checker
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Handshake finds out whether a TCP port accepts connections. It answers the server's SYN with a reset, so the program
+// behind the port sees nothing. The result counts for no watch. from may be zero. Run must be running.
+func (c *Checker) Handshake(ctx context.Context, from netip.Addr, to netip.AddrPort, timeout time.Duration) Result {
+	envs := make(chan *env, 1)
+	if c.do(ctx, func(s *schedule) { envs <- s.env }) != nil {
+		return void("stopped")
+	}
+	return run(ctx, probeFunc(func(ctx context.Context) Result {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		vrf, err := (<-envs).vrfs.of(&Spec{}, to.Addr())
+		var conn net.Conn
+		if err == nil {
+			conn, err = (&dialer{protocol: unix.IPPROTO_TCP, vrf: vrf, from: from, halfOpen: true}).dial(ctx, to)
+		}
+		if err != nil {
+			return failed(err, connecting, timeout)
+		}
+		_ = conn.Close()
+		return connected
+	}), nil)
+}
+
+// Recheck runs the checks of a real server that is down at once, if their last result was bad. Only a good result counts, so
+// this can only bring the real server back sooner. It doesn't wait for a scheduled run, which may hang in a connect.
+func (c *Checker) Recheck(ctx context.Context, id ID) {
+	_ = c.do(ctx, func(s *schedule) {
+		for _, w := range s.all[id] {
+			if j := w.job.Load(); j != nil && !j.rechecking && w.health.State == Down && w.health.Streak < 0 {
+				s.recheck(j)
+			}
+		}
+	})
+}
+
+func (s *schedule) recheck(j *sharedCheck) {
+	if j.running && j.spec.Type == External { // a program may not expect a second instance
+		return
+	}
+	j.rechecking = true
+	p := s.compile(j)
+	s.running.Go(func() {
+		result, _ := recoverPanic(func() Result { return s.check(j, p) }) // the next scheduled run reports a panic
+		_ = s.do(s.ctx, func(s *schedule) {
+			j.rechecking = false
+			if running := j.running; result.OK && !j.last.OK && len(j.watches) > 0 {
+				s.finish(&outcome{job: j, result: result})
+				j.running = running
+			}
+		})
+	})
+}

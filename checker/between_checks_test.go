@@ -1,0 +1,88 @@
+package checker
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"testing"
+	"time"
+)
+
+func startChecker(t *testing.T, opts Options) *Checker {
+	c := New(opts)
+	var running sync.WaitGroup
+	running.Go(func() { _ = c.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	return c
+}
+
+func listenTCP(t *testing.T) (*net.TCPListener, netip.AddrPort) {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l, netip.MustParseAddrPort(l.Addr().String())
+}
+
+func TestHandshake(t *testing.T) {
+	c := startChecker(t, Options{})
+	l, addr := listenTCP(t)
+	seen := 0
+	const tries = 10 // after a pause of 200 ms, the kernel completes a handshake
+	for range tries {
+		if r := c.Handshake(t.Context(), netip.Addr{}, addr, time.Minute); !r.OK {
+			t.Fatalf("open port: %+v", r)
+		}
+		_ = l.SetDeadline(time.Now().Add(10 * time.Millisecond))
+		if _, err := l.Accept(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			seen++
+		}
+	}
+	if seen > tries/2 {
+		t.Errorf("the server saw %d of %d handshakes", seen, tries)
+	}
+	l.Close()
+	if r := c.Handshake(t.Context(), addr.Addr(), addr, time.Minute); !r.Refused || r.Reason != "connection refused" {
+		t.Errorf("closed port: %+v", r)
+	}
+}
+
+// TestRecheck has an additional run overtake a scheduled one, whose result then doesn't count.
+func TestRecheck(t *testing.T) {
+	c := startChecker(t, Options{})
+	l, addr := listenTCP(t)
+	accept := func() net.Conn {
+		t.Helper()
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = conn.Read(make([]byte, 4096))
+		return conn
+	}
+	answer := func(conn net.Conn, status string) {
+		_, _ = conn.Write([]byte("HTTP/1.0 " + status + "\r\nContent-Length: 0\r\n\r\n"))
+		conn.Close()
+	}
+	await := func(want State) {
+		for c.States()["a"] != want {
+			<-c.Changed()
+		}
+	}
+	c.Set([]Watch{{ID: "a", Spec: &Spec{Type: HTTP, Target: addr, Interval: 50 * time.Millisecond, Timeout: time.Minute}}})
+	answer(accept(), "503 Busy")
+	await(Down)
+	hanging := accept()
+	c.Recheck(t.Context(), "a")
+	answer(accept(), "200 OK")
+	await(Up)
+	answer(hanging, "503 Busy")
+	defer accept().Close() // the next scheduled run, so the last one is over
+	if s, _ := c.Status("a"); s.State != Up || s.Good != 1 || s.Bad != 1 {
+		t.Errorf("want one bad and one good result: %+v", s)
+	}
+}

@@ -1,0 +1,94 @@
+package liveness
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"iter"
+	"net/netip"
+)
+
+// counts are the numbers of a real server's connections. The kernel counts one as active from the client's SYN on, and as
+// inactive after its end. It forgets inactive ones later, many at a time.
+type counts struct{ active, inactive int }
+
+// load follows the counts of a server.
+type load struct {
+	counts
+	sum        counts // of the read in progress
+	settled    int    // so many active connections are known to be no reason for a suspicion
+	unanswered int    // new connections since the last sign of life
+}
+
+// update takes the next counts. It reports whether a connection has been open for two reads, while the server gave no sign
+// of life. Connections that end are such a sign, if they are at least half as many as the new ones.
+func (l *load) update(now counts) (suspicious bool) {
+	more, ended := now.active-l.active, now.inactive-l.inactive
+	alive := more < 0 || ended > 0 && ended >= more
+	suspicious = !alive && l.active > l.settled
+	l.counts, l.settled, l.unanswered = now, min(l.settled, now.active), l.unanswered+more
+	if alive {
+		l.unanswered = 0
+	}
+	return suspicious
+}
+
+// settle accepts the present connections.
+func (l *load) settle() { l.settled, l.unanswered = l.active, 0 }
+
+// parseCounts returns the real servers of the virtual services that can have TCP connections, from the text of /proc/net/ip_vs:
+//
+//	TCP  C0A80069:0050 rr
+//	  -> C0A80065:0050      Route   1      3          20
+//
+// Netlink has the same numbers, but among thirty others. A dump costs too much for ten reads a second.
+func parseCounts(text []byte) iter.Seq2[netip.AddrPort, counts] {
+	return func(yield func(netip.AddrPort, counts) bool) {
+		tcp := false
+		for line := range bytes.Lines(text) {
+			line, isReal := bytes.CutPrefix(line, []byte("  -> "))
+			if !isReal {
+				tcp = bytes.HasPrefix(line, []byte("TCP")) || bytes.HasPrefix(line, []byte("FWM"))
+			}
+			if !isReal || !tcp {
+				continue
+			}
+			endpoint, line, _ := bytes.Cut(line, []byte(" "))
+			var c counts
+			c.inactive, line = lastNumber(line)
+			c.active, _ = lastNumber(line)
+			if addr, ok := parseEndpoint(endpoint); ok && !yield(addr, c) {
+				return
+			}
+		}
+	}
+}
+
+// lastNumber returns the number at the end of a line, and what is before it.
+func lastNumber(line []byte) (n int, rest []byte) {
+	i := len(line)
+	for i > 0 && line[i-1] <= ' ' {
+		i--
+	}
+	for place := 1; i > 0 && '0' <= line[i-1] && line[i-1] <= '9'; i, place = i-1, place*10 {
+		n += int(line[i-1]-'0') * place
+	}
+	return n, line[:i]
+}
+
+// parseEndpoint parses C0A80065:0050 and [fd00:0000:…:0101]:0050.
+func parseEndpoint(text []byte) (_ netip.AddrPort, ok bool) {
+	var raw [18]byte
+	b := raw[:0]
+	for part := range bytes.SplitSeq(bytes.TrimPrefix(text, []byte("[")), []byte(":")) {
+		var err error
+		if b, err = hex.AppendDecode(b, bytes.TrimSuffix(part, []byte("]"))); err != nil {
+			return netip.AddrPort{}, false
+		}
+	}
+	addr, ok := netip.AddrFromSlice(b[:max(len(b)-2, 0)])
+	if !ok {
+		return netip.AddrPort{}, false
+	}
+	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(b[len(b)-2:])), true
+}

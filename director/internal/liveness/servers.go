@@ -1,0 +1,109 @@
+package liveness
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// target is where handshakes go.
+type target struct {
+	from netip.Addr // the source of the health check; zero: the kernel chooses
+	to   netip.AddrPort
+}
+
+// real is a real server of one virtual service.
+type real struct {
+	pair       table.Pair
+	id         checker.ID
+	repeatable bool // its checks may run twice a second: they start no program, and no failed login locks an account
+}
+
+// server is one TCP port, with the real servers of all virtual services that use it.
+type server struct {
+	target target
+	reals  []real
+	load   load
+
+	// With direct routing, a healthy server may listen only on the VIP. So a failed handshake means something only if
+	// the server has answered one, or if a health check connects to the same port.
+	trusted bool
+	nextTry time.Time // to get that first answer
+
+	suspected, looking bool
+	down               bool // by the verdict on one of its real servers
+	failure            *Failure
+
+	answered                  bool // the latest handshake
+	lastAnswer                time.Time
+	roundTrip                 time.Duration // the shortest one; 0: not known
+	nextFollowUp, nextRecheck time.Time
+}
+
+// servers are the servers of a configuration.
+type servers struct {
+	cfg              *config.Config
+	all              map[target]*server
+	byAddr           map[netip.AddrPort][]*server // by the address in the kernel's table, whose port may be 0
+	natIPv4, natIPv6 bool                         // answers of a server pass through the director
+}
+
+// newServers returns the servers of a configuration. Those in before keep their state.
+func newServers(in Input, before servers) servers {
+	out := servers{cfg: in.Config, all: map[target]*server{}, byAddr: map[netip.AddrPort][]*server{}}
+	if in.Config.Director.OnlyChecks {
+		return out
+	}
+	for _, v := range in.Config.Virtuals {
+		for _, r := range v.Reals {
+			t, checked, ok := targetOf(v.Service.Protocol, r)
+			if !ok {
+				continue
+			}
+			s := out.all[t]
+			if s == nil {
+				if s = before.all[t]; s == nil {
+					s = &server{target: t}
+				}
+				out.all[t], s.reals = s, nil
+			}
+			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
+			costly := r.AnyCheck(func(c checker.Spec) bool { return c.Type == checker.External || c.Login != "" || c.PasswordFile != "" })
+			s.reals = append(s.reals, real{pair, in.IDs[pair], !costly})
+			s.trusted = s.trusted || checked
+			if !slices.Contains(out.byAddr[r.Addr], s) {
+				out.byAddr[r.Addr] = append(out.byAddr[r.Addr], s)
+			}
+			if r.Forward == table.NAT {
+				out.natIPv4, out.natIPv6 = out.natIPv4 || t.to.Addr().Is4(), out.natIPv6 || t.to.Addr().Is6()
+			}
+		}
+	}
+	return out
+}
+
+// targetOf returns the TCP port of a real server, and whether a health check connects to it. A real server
+// for all ports has that of its first check that uses TCP.
+func targetOf(protocol table.Protocol, r config.Real) (t target, checked, ok bool) {
+	if protocol != table.TCP && protocol != 0 || !r.Check.Type.Checked() {
+		return t, false, false
+	}
+	t = target{r.Check.Source, r.Addr}
+	for _, c := range r.Checks() {
+		spec := c.Spec
+		if !spec.Connects() || spec.Datagrams() || spec.Protocol == "sctp" {
+			continue
+		}
+		if t.to.Port() == 0 {
+			t.to = netip.AddrPortFrom(r.Addr.Addr(), spec.Target.Port())
+		}
+		if spec.Mark == 0 && spec.Target == t.to {
+			return target{spec.Source, t.to}, true, true
+		}
+	}
+	return t, false, t.to.Port() != 0
+}
