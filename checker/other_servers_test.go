@@ -62,7 +62,9 @@ func TestRSAKeyExchange(t *testing.T) {
 		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}},
 		MaxVersion:   tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_256_CBC_SHA},
 	}
-	tryAll(t, Spec{Type: HTTPS, Insecure: true}, []trial{{name: "old", serve: within(config, says(page("x"))), ok: true, reason: "status 200"}})
+	tryAll(t, Spec{Type: HTTPS, Insecure: true}, []trial{
+		{name: "old", serve: within(config, says(page("x"))), ok: true, reason: "status 200"},
+	})
 }
 
 func TestLDAPUnbind(t *testing.T) {

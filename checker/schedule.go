@@ -57,6 +57,7 @@ type schedule struct {
 	t        *transcript    // nil, except in Once
 	commands chan struct{}  // has a value for each running external command
 	due      []*entry       // buffer reused by fire
+	texts    [64]string     // see share
 	running  sync.WaitGroup
 }
 
@@ -260,6 +261,8 @@ func (s *schedule) finish(o *outcome) {
 			r.Void, r.Refused, r.Reason = true, false, why+": "+r.Reason
 		}
 	}
+	s.share(&o.result.Reason)
+	s.share(&o.result.Sample)
 	if !o.result.Void {
 		j.last = o.result
 	}
@@ -274,6 +277,16 @@ func (s *schedule) finish(o *outcome) {
 		s.signalChange()
 	}
 	s.drop(j)
+}
+
+// share replaces a text by an equal one of an earlier result. Most real servers give the same
+// answers, and their histories then need no copies of them.
+func (s *schedule) share(text *string) {
+	kept := &s.texts[maphash.String(s.seed, *text)%uint64(len(s.texts))]
+	if *kept != *text {
+		*kept = *text
+	}
+	*text = *kept
 }
 
 // apply adds one result to the history of a watch. It reports whether the state or
