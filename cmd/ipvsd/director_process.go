@@ -106,8 +106,11 @@ func (p *directorProcess) createDirector() (err error) {
 	p.guard = &sysctl.MemoryGuard{Kernel: &p.kernel, Config: func() *config.Config { return p.director.Config() }, Changed: p.doctor.Wake, Log: p.log}
 	excuses := func(began time.Time) string { return cmp.Or(excuse(began), p.guard.Excuse(began)) }
 	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuses})
-	parts.Checks = p.checks
+	parts.Checks, parts.Prober = p.checks, p.checks
 	p.director = director.New(cfg, parts)
+	if p.cf != nil {
+		p.cf.reporter.Unresponsive = p.director.Unresponsive
+	}
 	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
 	limitMemory(reals)
 	return nil

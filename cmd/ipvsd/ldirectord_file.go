@@ -44,18 +44,29 @@ type cfDirector struct {
 	reload.Director
 	reporter *ldlog.Reporter
 	executed executed
-	listen   string // as last read without an error
+	beside   besideFile // as last read without an error
+}
+
+// besideFile has the settings in FILE.toml, for which ldirectord has no keys.
+type besideFile struct {
+	HTTP     struct{ Listen string }
+	Director struct {
+		Watch *bool `toml:"watch_between_checks"`
+	}
 }
 
 // load reads the configuration file, and the settings in the file beside it.
 func (cf *cfDirector) load(path string) (*config.Config, []config.Warning, error) {
-	listen, listenErr := readListen(path + ".toml")
-	if listenErr == nil {
-		cf.listen = listen
+	beside, besideErr := readBesideFile(path + ".toml")
+	if besideErr == nil {
+		cf.beside = beside
 	}
-	cfg, warnings, err := ldirectord.Loader{StateDir: cf.stateDir, Listen: cf.listen}.Load(path)
-	if listenErr != nil { // clients don't need metrics
-		warnings = append(warnings, config.Warning{File: path + ".toml", Text: "not used: " + listenErr.Error()})
+	cfg, warnings, err := ldirectord.Loader{StateDir: cf.stateDir, Listen: cf.beside.HTTP.Listen}.Load(path)
+	if besideErr != nil { // clients don't need metrics
+		warnings = append(warnings, config.Warning{File: path + ".toml", Text: "not used: " + besideErr.Error()})
+	}
+	if watch := cf.beside.Director.Watch; err == nil && watch != nil && !*watch {
+		cfg.Director.OnlyChecks = true
 	}
 	if err == nil && cf.needsFiles {
 		err = ldlog.CheckFiles(cfg)
@@ -63,31 +74,31 @@ func (cf *cfDirector) load(path string) (*config.Config, []config.Warning, error
 	return cfg, warnings, err
 }
 
-// readListen returns [http] listen of a file that has no other key, or "" if there is no such file.
-func readListen(path string) (string, error) {
+// readBesideFile reads a file that has no other keys. It may be missing.
+func readBesideFile(path string) (file besideFile, _ error) {
 	f, err := host.ReadFile(path, host.ReadOptions{Limit: 64 << 10})
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
+		return file, nil
 	} else if err != nil {
-		return "", err
+		return file, err
 	}
 	text, err := host.Text(f.Data)
 	if err != nil {
-		return "", err
+		return file, err
 	}
-	var file struct{ HTTP struct{ Listen string } }
 	keys, err := toml.Decode(string(text), &file)
 	if err != nil {
-		return "", err
+		return file, err
 	}
 	if unknown := keys.Undecoded(); len(unknown) > 0 {
-		return "", fmt.Errorf("%s: only listen in [http] can be set here", host.Excerpt(unknown[0].String()))
+		return file, fmt.Errorf("%s: only listen in [http] and watch_between_checks in [director] can be set here",
+			host.Excerpt(unknown[0].String()))
 	}
 	if file.HTTP.Listen == "" {
-		return "", nil
+		return file, nil
 	}
 	_, _, err = config.Parse(path, text)
-	return file.HTTP.Listen, err
+	return file, err
 }
 
 // begin logs the start and creates the reporter. It returns a context that also ends at SIGQUIT. end must be called

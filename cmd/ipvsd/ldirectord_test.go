@@ -34,8 +34,8 @@ func TestParseLdirectordArgs(t *testing.T) {
 
 func TestReadListen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ldirectord.cf.toml")
-	if got, err := readListen(path); got != "" || err != nil {
-		t.Errorf("without a file: %q, %v", got, err)
+	if got, err := readBesideFile(path); got != (besideFile{}) || err != nil {
+		t.Errorf("without a file: %v, %v", got, err)
 	}
 	for _, tt := range []struct{ text, want, err string }{
 		{text: "# nothing\n"},
@@ -47,9 +47,9 @@ func TestReadListen(t *testing.T) {
 		if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := readListen(path)
-		if tt.err == "" && (got != tt.want || err != nil) || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
-			t.Errorf("%q: %q, %v; want %q, %q", tt.text, got, err, tt.want, tt.err)
+		got, err := readBesideFile(path)
+		if tt.err == "" && (got.HTTP.Listen != tt.want || err != nil) || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
+			t.Errorf("%q: %q, %v; want %q, %q", tt.text, got.HTTP.Listen, err, tt.want, tt.err)
 		}
 	}
 }

@@ -24,6 +24,9 @@ type Reporter struct {
 	table.Kernel
 	Mailer *notify.Mailer // the caller runs it
 
+	// Unresponsive is Director.Unresponsive. Weight 0 for such a real server is reported only when its checks have failed, too.
+	Unresponsive func(table.Pair) bool
+
 	log     *Log
 	version string
 	settled chan struct{}
@@ -41,6 +44,9 @@ type realServer struct {
 	weight uint32 // in the configuration
 	isNew  bool   // it was not in the kernel's table, and has had no line yet
 	reason string // of its last check
+
+	fall, failures int  // checks in a row: until it is down, and so far
+	suspended      bool // it has weight 0 without a verdict, and no line says so
 }
 
 // NewReporter returns a Reporter for the changes that are made through it. Use must be called first.
@@ -73,6 +79,7 @@ func (r *Reporter) Use(ctx context.Context, cfg *config.Config, phase config.Pha
 				s = &realServer{Pair: pair, isNew: !present && real.Check.Type != checker.Off}
 			}
 			s.weight, r.reals[config.CheckID(pair)] = real.Weight, s
+			s.fall = real.Fall
 			if s.isNew {
 				r.awaited++
 			}
@@ -168,6 +175,10 @@ func (r *Reporter) realChanged(step table.Step) {
 	case real == nil: // it will be deleted next
 	case deleted:
 		r.outOfService(real, false)
+	case weight > 0 && real.suspended:
+		real.suspended = false
+	case weight == 0 && step.Op == table.EditReal && real.failures < real.fall && r.Unresponsive(pair):
+		real.suspended = true
 	case weight > 0 || real.weight == 0:
 		r.inService(real, step)
 	case step.Op == table.EditReal && r.virtuals[pair.Service].Quiescent:
@@ -184,6 +195,7 @@ func (r *Reporter) inService(real *realServer, step table.Step) {
 }
 
 func (r *Reporter) outOfService(real *realServer, quiescent bool) {
+	real.suspended = false
 	text := "Deleted real server: " + pairName(real.Pair)
 	if quiescent {
 		text = "Quiescent real server: " + pairName(real.Pair) + " (Weight set to 0)"
@@ -241,8 +253,12 @@ func (r *Reporter) Observe(id checker.ID, result checker.Result) {
 		return
 	}
 	real.reason = result.Reason
-	if real.isNew && !result.OK { // the table doesn't change, but monitoring must learn of it
-		r.outOfService(real, r.virtuals[real.Service].Quiescent)
+	if real.failures++; result.OK {
+		real.failures = 0
+	}
+	quiescent := r.virtuals[real.Service].Quiescent
+	if real.isNew && !result.OK || real.suspended && real.failures >= real.fall && quiescent {
+		r.outOfService(real, quiescent) // the table doesn't change, but monitoring must learn of it
 	}
 	m, ok := r.cfg.Ldirectord.Monitors[real.Pair]
 	if !ok {
