@@ -1,0 +1,408 @@
+package scenario
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+const (
+	// Within these times from its first client, a real server gets no new connections.
+	refusedLimit = 200 * time.Millisecond
+	silentLimit  = 800 * time.Millisecond
+
+	unresponsive = `msg="real server accepts no connections"` // in the log
+
+	// rarely is a check that doesn't come again during a test, after its second run.
+	rarely = "check = { type = \"connect\", interval = \"1000h\" }\n"
+)
+
+// pairFile is a virtual service with the first two web nodes.
+func pairFile(keys string, ipv6 bool) string {
+	address, reals := target(vip4, 80), `{ address = "192.168.0.101" }, { address = "192.168.0.102" }`
+	if ipv6 {
+		address, reals = target(vip6, 80), `{ address = "fd00::101" }, { address = "fd00::102" }`
+	}
+	if !strings.Contains(keys, "fwmark") {
+		keys += fmt.Sprintf("\naddress = %q", address)
+	}
+	return fmt.Sprintf("[[virtual]]\nname = \"web\"\n%s\nreal = [%s]\n", keys, reals)
+}
+
+// awaitServer waits until a server answers a request that begins from now on.
+func awaitServer(t *testing.T, load *lab.Load, server string, limit time.Duration) {
+	t.Helper()
+	since := time.Now()
+	lab.Eventually(t, limit, server+" answers", func() bool { return load.Since(since, server) > 0 })
+}
+
+// killAndCut lets a real server die twice under load: its process, and its machine.
+func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
+	t.Helper()
+	load := f.client.Load(url, lab.Deadline(4*time.Second))
+	time.Sleep(500 * time.Millisecond)
+	victim := 0
+	if load.Report().Servers["web1"].Count == 0 { // by a hash or persistence
+		victim = 1
+	}
+
+	began := time.Now()
+	webs[victim].Close()
+	time.Sleep(600 * time.Millisecond)
+	r := load.Between(began, time.Now())
+	t.Logf("killed: %v", r)
+	if n := len(r.Failed); n == 0 || r.Failed[n-1].Time.Sub(r.Failed[0].Time) > refusedLimit || r.OK == 0 {
+		t.Errorf("killed: want failures for at most %s: %v", refusedLimit, r)
+	}
+	if shared := load.Between(began.Add(-time.Second), began).Servers; len(shared) == 2 && len(r.Failed) > 5 {
+		t.Errorf("killed: want at most 5 failures: %v", r)
+	}
+	webs[victim].Reopen()
+	lab.Eventually(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
+
+	began = time.Now()
+	time.Sleep(300 * time.Millisecond)
+	if load.Since(began.Add(100*time.Millisecond), f.nodes[victim].Name) == 0 { // persistence has moved the client
+		victim = 1 - victim
+	}
+	began = time.Now()
+	f.nodes[victim].Cut()
+	lab.Eventually(t, silentLimit+40*time.Millisecond, "the server has weight 0", func() bool { return !allServe(f) }) // 40 ms until its first client
+	time.Sleep(1200 * time.Millisecond)
+	load.Stop() // waits for the requests on the way
+	r = load.Between(began, time.Now())
+	t.Logf("cut: %v", r)
+	if len(r.Failed) > 1 || r.Slowest > 1500*time.Millisecond {
+		t.Errorf("cut: want at most 1 failure, and no request slower than 1.5 s: %v", r)
+	}
+	f.nodes[victim].Heal()
+	lab.Eventually(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
+}
+
+// allServe reports whether the kernel has two real servers with weight.
+func allServe(f *farm) bool {
+	return strings.Count(readTable(f.t, f.director), " -w 1") == 2
+}
+
+// TestDeathBetweenChecks has the default settings.
+func TestDeathBetweenChecks(t *testing.T) {
+	f, webs := drFarm(t, 2)
+	f.start(pairFile(`scheduler = "rr"`+"\n"+rarely, false))
+	killAndCut(t, f, webs, "http://192.168.0.105/")
+
+	out, code := f.try("explain", "-c", f.file(), "--socket", f.socket(), "192.168.0.101")
+	told(t, "the story", out, code,
+		`192\.168\.0\.101:80 of web accepts no connections, noticed between two checks: no answer to 24 attempts.*weight 1 to 0`,
+		`192\.168\.0\.101:80 of web accepts connections again; weight 0 to 1`)
+	if log := f.proc.Output(); strings.Contains(log, "real server is down") || strings.Contains(log, "virtual service is") {
+		t.Errorf("a verdict without a check:\n%s", log)
+	}
+}
+
+func TestDeathWithEachScheduler(t *testing.T) {
+	long(t)
+	f, webs := drFarm(t, 2)
+	f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-j", "MARK", "--set-mark", "7")
+	f.director.AddAddr("eth0", vip4+"/32")
+	for i, keys := range []string{
+		`scheduler = "wlc"`,
+		"scheduler = \"sh\"\nscheduler_flags = [\"sh-fallback\"]",
+		"scheduler = \"sh\"\nquiescent = false",
+		"scheduler = \"mh\"\nscheduler_flags = [\"mh-port\"]\nquiescent = false",
+		"scheduler = \"rr\"\npersistence = \"5m\"",
+		"scheduler = \"rr\"\nfwmark = 7\nfamily = \"ipv4\"",
+	} {
+		t.Log(keys)
+		file := pairFile(keys+"\ncheck = { type = \"connect\", port = 80, interval = \"1000h\" }", false)
+		if i == 0 {
+			f.start(file)
+		} else {
+			f.reload(file)
+		}
+		lab.Eventually(t, 5*time.Second, "the reload is in the kernel", func() bool {
+			return strings.Contains(readTable(t, f.director), "-a -f 7") == strings.Contains(keys, "fwmark") && allServe(f)
+		})
+		killAndCut(t, f, webs, "http://192.168.0.105/")
+	}
+}
+
+func TestDeathWithEachMethod(t *testing.T) {
+	long(t)
+	for _, m := range []struct {
+		method, vip string
+	}{{"nat", vip4}, {"nat", vip6}, {"dr", vip6}, {"tun", vip4}} {
+		t.Run(m.method+" "+m.vip, func(t *testing.T) {
+			f := newFarm(t, 2)
+			webs := f.webs()
+			if m.method == "nat" {
+				f.behind()
+			} else {
+				f.setup(m.method, m.vip)
+			}
+			f.start(pairFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q\n%s", m.method, rarely), m.vip == vip6))
+			killAndCut(t, f, webs, "http://"+target(m.vip, 80)+"/")
+		})
+	}
+}
+
+// TestSuspensionIsSafe has a real server that drops only SYNs, like one whose queue is full.
+func TestSuspensionIsSafe(t *testing.T) {
+	long(t)
+	f, _ := drFarm(t, 2)
+	for _, h := range f.nodes {
+		h.Echo("tcp", ":7", h.Name)
+	}
+	file := func(keys string) string {
+		return strings.Replace(pairFile("scheduler = \"rr\"\nquiescent = false\npersistence = \"0s\"\n"+rarely+keys, false), ":80", ":7", 1)
+	}
+	syns := func(op string, nodes ...int) {
+		for _, i := range nodes {
+			f.nodes[i].Run("iptables", op, "INPUT", "-p", "tcp", "--syn", "-j", "DROP")
+		}
+	}
+	weights := func(what string, one, two uint32) {
+		t.Helper()
+		time.Sleep(1500 * time.Millisecond)
+		s := f.status()
+		a, b := real(s, "web", web1+":7"), real(s, "web", web2+":7")
+		if a.Weight != one || b.Weight != two || a.State != status.StateUp || !a.InKernel || s.Virtuals[0].Fallback {
+			t.Errorf("%s: want weights %d and %d, without a verdict or the fallback: %+v", what, one, two, s.Virtuals[0])
+		}
+		if got := strings.HasPrefix(a.WeightReason, "suspended, it accepts no connections"); got != (one == 0) {
+			t.Errorf("%s: the reason is %q", what, a.WeightReason)
+		}
+	}
+	f.start(file(sorryKey))
+	holds := []*lab.Hold{f.client.Hold("tcp", vip4+":7"), f.client.Hold("tcp", vip4+":7")}
+	f.client.Load("tcp://"+vip4+":7", lab.Every(50*time.Millisecond))
+
+	syns("-A", 0)
+	weights("one is silent", 0, 1)
+	syns("-A", 1)
+	weights("the last one is silent, too", 1, 1)
+	syns("-D", 0, 1)
+	weights("both answer", 1, 1)
+
+	f.must("drain", web2)
+	syns("-A", 0)
+	weights("the other one drains", 1, 0)
+	syns("-D", 0)
+	f.must("enable", web2)
+
+	f.directorKeys = "watch_between_checks = false"
+	f.reload(file(""))
+	syns("-A", 0)
+	weights("turned off", 1, 1)
+	for _, h := range holds {
+		if r := h.Stop(); r.Broken != nil || r.Silence > time.Second {
+			t.Errorf("an established connection: %v", r)
+		}
+	}
+}
+
+// TestHealthyServersAreLeftAlone counts what healthy real servers see of the director.
+func TestHealthyServersAreLeftAlone(t *testing.T) {
+	long(t)
+	f, _ := drFarm(t, 2)
+	var accepted atomic.Int32
+	for i, h := range f.nodes {
+		// The second one listens only on the VIP, so it refuses the director's own handshakes.
+		l, err := h.Listen("tcp", []string{":81", vip4 + ":81"}[i])
+		if err != nil {
+			t.Fatal(err)
+		}
+		open := make(chan net.Conn, 100)
+		t.Cleanup(func() { l.Close() })
+		go func() {
+			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				accepted.Add(1)
+				open <- c
+			}
+		}()
+	}
+	other := strings.NewReplacer(":80", ":81", `"web"`, `"other"`).Replace(pairFile("scheduler = \"rr\"\ncheck = { type = \"ping\" }", false))
+	f.start(pairFile("scheduler = \"rr\"\n"+rarely, false) + other)
+	time.Sleep(time.Second)
+
+	director := netip.MustParseAddr("192.168.0.103")
+	packets := f.nodes[0].Capture(func(b []byte) bool { // TCP over IPv4
+		return len(b) > 34 && b[12] == 8 && b[13] == 0 && b[23] == syscall.IPPROTO_TCP && netip.AddrFrom4([4]byte(b[26:])) == director
+	})
+	load := f.client.Load("http://192.168.0.105/")
+	time.Sleep(3 * time.Second)
+	noneFailed(t, load.Stop())
+	if n := len(packets.Stop()); n > 0 {
+		t.Errorf("short connections: the director sent %d packets of its own", n)
+	}
+
+	const idle = 10
+	for range idle {
+		c, err := f.client.Dial("tcp", vip4+":81", time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		time.Sleep(300 * time.Millisecond)
+	}
+	if n := accepted.Load(); n != idle {
+		t.Errorf("long connections: the servers accepted %d, want those of the %d clients", n, idle)
+	}
+
+	stop := sendSYNs(t, f.client, 1024, time.Millisecond, true)
+	time.Sleep(3 * time.Second)
+	stop()
+	if log := f.proc.Output(); strings.Contains(log, unresponsive) {
+		t.Errorf("a healthy server was suspended:\n%s", log)
+	}
+}
+
+// TestReturnBetweenChecks has real servers that their checks took out, with the default interval.
+func TestReturnBetweenChecks(t *testing.T) {
+	long(t)
+	f, webs := drFarm(t, 2)
+	file := func(rise int) string {
+		return pairFile(fmt.Sprintf("scheduler = \"rr\"\ncheck = { type = \"http\", request = %q, rise = %d }", testPage, rise), false)
+	}
+	f.start(file(1))
+	for _, c := range []struct {
+		name       string
+		fail, mend func()
+	}{
+		{"refused", webs[0].Close, webs[0].Reopen},
+		{"status 503", func() { bad(webs[0]) }, func() { good(webs[0]) }},
+		{"silent", func() { f.nodes[0].Run("iptables", "-A", "INPUT", "-j", "DROP") }, func() { f.nodes[0].Run("iptables", "-F") }},
+	} {
+		c.fail()
+		f.awaitState("web", web1+":80", status.StateDown, 20*time.Second)
+		time.Sleep(6500 * time.Millisecond) // a silent server's next check hangs now
+		c.mend()
+		lab.Eventually(t, time.Second, c.name+": the server has its weight again", func() bool { return allServe(f) })
+	}
+
+	f.reload(file(3))
+	webs[0].Close()
+	f.awaitState("web", web1+":80", status.StateDown, 20*time.Second)
+	webs[0].Reopen()
+	time.Sleep(10 * time.Second)
+	if r := real(f.status(), "web", web1+":80"); r.State != status.StateDown || r.Check.Streak != 2 {
+		t.Errorf("with rise = 3, want 2 good checks after one interval: %+v", r)
+	}
+}
+
+// TestDeathInACluster kills a real server behind an address that all directors have, and after a failover.
+func TestDeathInACluster(t *testing.T) {
+	long(t)
+	f, webs := drFarm(t, 2)
+	c := clusterOf(f, 2)
+	c.setup("dr", vip4, edgeVIP)
+	for i, l := range c.lbs {
+		head, _, _ := strings.Cut(c.file(i, witnessed), "[check]")
+		edge := pairFile("scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]\n"+rarely, false)
+		l.start(head + pairFile("scheduler = \"rr\"\n"+rarely, false) + strings.NewReplacer(vip4, edgeVIP, `"web"`, `"edge"`).Replace(edge) +
+			fmt.Sprintf("[[group]]\nname = \"edge\"\nvips = [%q]\nholders = \"all\"\n", edgeVIP))
+	}
+	lab.Eventually(t, 15*time.Second, "both are ready, and one is active", func() bool {
+		return c.lbs[0].status().Ready && c.lbs[1].status().Ready && (c.lbs[0].hasVIP() || c.lbs[1].hasVIP())
+	})
+	kill := func(what, vip string) {
+		t.Helper()
+		load := f.client.Load("http://" + vip + "/")
+		awaitServer(t, load, "web1", 5*time.Second)
+		began := time.Now()
+		webs[0].Close()
+		time.Sleep(time.Second)
+		r := load.Between(began, time.Now())
+		if n := len(r.Failed); n == 0 || r.Failed[n-1].Time.Sub(r.Failed[0].Time) > refusedLimit {
+			t.Errorf("%s: want failures for at most %s: %v", what, refusedLimit, r)
+		}
+		webs[0].Reopen()
+		awaitServer(t, load, "web1", time.Second)
+		load.Stop()
+	}
+	for _, l := range c.lbs {
+		c.routeEdge(l)
+		kill("holders = all, through "+l.name, edgeVIP)
+	}
+	active, standby := c.lbs[0], c.lbs[1]
+	if standby.hasVIP() {
+		active, standby = standby, active
+	}
+	active.host.Cut()
+	lab.Eventually(t, 5*time.Second, standby.name+" has the address", standby.hasVIP)
+	kill("after a failover", vip4)
+}
+
+// TestDeathWithLdirectordFile wants the lines of ldirectord's log, and so its mail, only after failurecount checks.
+func TestDeathWithLdirectordFile(t *testing.T) {
+	long(t)
+	f, webs := drFarm(t, 2)
+	f.director.Private("/var/lib/ipvsd")
+	f.director.AddAddr("eth0", vip4+"/32")
+	log := filepath.Join(f.dir, "log")
+	file := f.save("web.cf", fmt.Sprintf("quiescent=yes\ncheckinterval=2\nfailurecount=3\nlogfile=%q\n"+
+		"virtual=%s:80\n\tchecktype=connect\n\treal=%s gate\n\treal=%s gate\n", log, vip4, web1, web2))
+	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", f.socket())
+	lab.Eventually(t, 10*time.Second, "both serve", func() bool { return allServe(f) })
+	f.client.Load("http://"+vip4+"/", lab.Every(100*time.Millisecond))
+	outage := func(lasts time.Duration, suspended bool, lines int) {
+		t.Helper()
+		webs[0].Close()
+		time.Sleep(time.Second)
+		if allServe(f) == suspended {
+			t.Errorf("want suspended = %t:\n%s", suspended, f.table())
+		}
+		time.Sleep(lasts - time.Second)
+		webs[0].Reopen()
+		time.Sleep(3 * time.Second)
+		text, _ := os.ReadFile(log)
+		if strings.Count(string(text), "Quiescent real") != lines || strings.Count(string(text), "Restored real") != lines || !allServe(f) {
+			t.Errorf("after an outage of %s, want each line %d times:\n%s", lasts, lines, text)
+		}
+	}
+	outage(time.Second, true, 0)
+	outage(7*time.Second, true, 1)
+
+	f.save("web.cf.toml", "[director]\nwatch_between_checks = false\n")
+	f.director.Run("ipvsadm", "-e", "-t", vip4+":80", "-r", web2, "-g", "-w", "0")
+	time.Sleep(5 * time.Second)
+	f.awaitTable(time.Second, at(web2, 0))
+	f.proc.Signal(syscall.SIGHUP)
+	f.awaitTable(time.Second, at(web2, 1))
+	if err := os.Truncate(log, 0); err != nil {
+		t.Fatal(err)
+	}
+	outage(time.Second, false, 0)
+}
+
+// TestLossKeepsHealthyServers loses 20 % of the director's packets in each direction, and stops its process again and again,
+// while clients open connections that never end. `make soak-loss` runs it for an hour.
+func TestLossKeepsHealthyServers(t *testing.T) {
+	long(t)
+	f, _ := drFarm(t, 2)
+	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
+	f.director.LossIn(20)
+	f.director.LossOut(20)
+	defer sendSYNs(t, f.client, 1024, 50*time.Millisecond, true)()
+	for began := time.Now(); time.Since(began).Minutes() < *lossMinutes; {
+		time.Sleep(rand.N(2 * time.Second))
+		f.proc.Signal(syscall.SIGSTOP)
+		time.Sleep(rand.N(1500 * time.Millisecond))
+		f.proc.Signal(syscall.SIGCONT)
+	}
+	if log := f.proc.Output(); strings.Contains(log, unresponsive) || strings.Contains(log, "real server is down") {
+		t.Fatalf("a healthy server was taken out:\n%s", log)
+	}
+	f.nodes[0].Cut()
+	lab.Eventually(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
+}
