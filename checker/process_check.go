@@ -28,12 +28,27 @@ type processProbe struct {
 	proc string // /proc
 	name string
 	pid  string // of the process that was last found; "": none
+
+	found func(pid string) // is told each new pid; may be nil
 }
 
 func (p *processProbe) check(context.Context, *transcript) Result {
 	if p.pid != "" && p.runs(p.pid) {
 		return good("process " + p.pid)
 	}
+	lost := p.pid != ""
+	r := p.search()
+	if lost && !r.OK {
+		r = p.search() // a successor that forks to become a daemon can slip through one listing
+	}
+	if r.OK && p.found != nil {
+		p.found(p.pid)
+	}
+	return r
+}
+
+// search looks at all processes, and sets p.pid.
+func (p *processProbe) search() Result {
 	p.pid = ""
 	dir, err := os.Open(p.proc)
 	if err != nil {

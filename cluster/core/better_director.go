@@ -1,9 +1,12 @@
 package core
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // handOverToBetter hands the group over to a director that has been better for
-// some seconds.
+// some seconds, or at once for a fault that is sure.
 func (g *group) handOverToBetter() bool {
 	c := g.c
 	best := g.bestOther()
@@ -15,7 +18,10 @@ func (g *group) handOverToBetter() bool {
 		known, witnesses = g.pinnedOff, g.pinnedAt
 	}
 	degraded := best != nil && off > known && int(best.group(g.id).Priority) >= prio+hysteresis
-	if g.outranked.lasted(c, degraded, 5*time.Second) && g.up {
+	lasted := g.outranked.lasted(c, degraded, 5*time.Second)
+	sure := degraded && slices.ContainsFunc(c.faults, func(f Fault) bool { return f.Sure }) && c.dueOrWake(g.hurryAt)
+	if (lasted || sure) && g.up {
+		g.hurryAt = c.now + time.Second
 		return g.handOver(best.name, Reason{Code: Degraded, Node: best.name, Text: worst}, Standby)
 	}
 	fewer := best != nil && c.reachesFewer(best) && c.witnessReplies.best() < witnesses

@@ -56,7 +56,8 @@ type group struct {
 	lapsed         time.Duration // length of the stall during which the lifetime of the VIPs ended
 	rival          string        // another director that also holds the group and must drop it
 	rivalAt        time.Duration
-	outranked      condition // another director has been better: hand over
+	outranked      condition     // another director has been better: hand over
+	hurryAt        time.Duration // no handover for a sure fault before then, because the last one may have been refused
 	fewerWitnesses condition
 	isolation      condition        // no other director is heard
 	wanted         *handoverRequest // a requested handover

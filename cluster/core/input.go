@@ -61,6 +61,7 @@ type Fault struct {
 	Text   string // "eth0 has no carrier"
 	Weight int    // reduces the priority by that much; 0: a hard fault, the director cannot serve
 	Brief  bool   // a hard fault that no RecoverDelay follows
+	Sure   bool   // it is no passing failure of a test, so a better director gets the group without the usual wait
 }
 
 // LastResort is the weight of a fault that reduces the priority to 0. No other weight takes it below 1.

@@ -70,7 +70,8 @@ func Faults(cfg *config.Config, states map[checker.ID]checker.State, linkUp func
 			text, weight = fileFault(t)
 		}
 		if text != "" {
-			out = append(out, core.Fault{Name: string(t.Kind), Text: text, Weight: weight})
+			sure := t.Kind == config.TrackProcess && t.Fall <= 1
+			out = append(out, core.Fault{Name: string(t.Kind), Text: text, Weight: weight, Sure: sure})
 		}
 	}
 	return out
