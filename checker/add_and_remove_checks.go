@@ -151,6 +151,9 @@ func (s *schedule) compile(j *sharedCheck) probe {
 	if err != nil {
 		return probeFunc(func(context.Context) Result { return void(err.Error()) })
 	}
+	if process, ok := p.(*processProbe); ok {
+		process.found = func(pid string) { s.checkAtExit(j, pid) }
+	}
 	return p
 }
 

@@ -138,6 +138,8 @@ func (b *clusterReader) track(at *position, t *Track) bool {
 		t.Weight = 0
 	case t.Kind == TrackFile && !at.has("weight"):
 		t.Weight = NumberInFile
+	case t.Kind == TrackProcess && !at.has("fall"):
+		t.Fall = 1 // a process that has ended doesn't come back by chance
 	}
 	if text := SignalsProcess(t.Command, int64(t.Weight)); text != "" {
 		b.warnf(at.lineOf("command"), "command: %s", text)
