@@ -73,3 +73,38 @@ func TestFailingSNATIsReported(t *testing.T) {
 		t.Errorf("modprobe: %v\ndoctor:\n%s\ndirector:\n%s", noNAT, doctor, p.Output())
 	}
 }
+
+// TestListedOwnNode: the director's own machine is in the list, with a port that accepts nothing, as on a node
+// of a Swarm. Its share goes to the address in the label ipvsd_local, or to the others, and no request hangs.
+func TestListedOwnNode(t *testing.T) {
+	long(t)
+	f := newFarm(t, 1)
+	f.behind()
+	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+	f.webs()
+	reserved, err := f.director.Listen("tcp", ":80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reserved.Close()
+	f.director.Attach("gwbridge", "eth1", "172.18.0.1/16")
+	mesh := f.net.Bare("mesh").Attach("gwbridge", "eth0", "172.18.0.2/16")
+	mesh.Route("default", "172.18.0.1")
+	mesh.Web(":80", "mesh")
+	list := filepath.Join(f.dir, "list.json")
+	f.start(fmt.Sprintf("[[virtual]]\naddress = \"%s:80\"\nforward = \"nat\"\nscheduler = \"rr\"\ndiscover = { file = %q }\n", vip4, list))
+	for i, local := range []string{"none", "172.18.0.2:80"} {
+		text := fmt.Sprintf(`[{"targets": ["192.168.0.101:80", "192.168.0.103:80"], "labels": {"ipvsd_local": %q}}]`, local)
+		if err := os.WriteFile(list, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		load := f.client.Load("http://" + vip4 + "/")
+		time.Sleep(time.Second)
+		r := load.Stop()
+		noneFailed(t, r)
+		if out, _ := f.try("status", "--socket", f.socket()); len(r.Servers) != i+1 || !strings.Contains(out, "machine") {
+			t.Errorf("with %s: %v\n%s", local, r, out)
+		}
+	}
+}
