@@ -12,7 +12,7 @@ LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_TEST := $(DEPS_RUN) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
-	isc-dhcp-client dnsmasq-base vsftpd logrotate pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
+	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
 
 # Real servers for every check; test/servers starts them, and only on loopback.
 DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgresql redis-server memcached \

@@ -162,6 +162,7 @@ type Director struct {
 	liveness *liveness.Watcher
 	hooks    *notify.Hooks
 	mailer   *notify.Mailer
+	webhook  *notify.Webhook
 }
 
 // command has the functions that the loop runs before and after a full round. done is
@@ -195,6 +196,8 @@ func New(cfg *config.Config, opts Options) *Director {
 		liveness:  liveness.New(opts.Prober, opts.Checks, opts.Log),
 	}
 	d.mailer = notify.NewMailer(opts.Log, d.isResponsible)
+	d.webhook = notify.NewWebhook(opts.Log, d.isResponsible)
+	d.webhook.Set(cfg.Webhook, running{cfg: cfg}.directorName()) // the role may change before the loop runs
 	if opts.Cluster != nil {
 		d.replicator = override.NewReplicator(opts.Cluster, d.overrides, d.mergeOverrides, opts.Log)
 	}

@@ -63,7 +63,7 @@ func newLoop(d *Director) *loop {
 		zeros:      &manualZeros{enabled: d.opts.KeepZeroWeights, kept: map[table.ServiceKey]map[netip.AddrPort]bool{}},
 		reconciler: newReconciler(d.opts.Kernel, d.opts.SNAT, d.opts.SysctlRoot, d.opts.Log),
 		recorder:   newRecorder(d.opts.Log, d.opts.Journal),
-		notifier:   newNotifier(d.hooks, d.mailer, d.isResponsible, d.opts.Version),
+		notifier:   newNotifier(d.hooks, d.mailer, d.webhook, d.isResponsible, d.opts.Version),
 		sharing:    &sharing{cluster: d.opts.Cluster},
 		health:     member.NewHealth(d.opts.Cluster),
 		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/notify"
@@ -18,12 +19,13 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// notifier runs hooks and sends mail about changes of state, each change once.
+// notifier runs hooks, sends mail and calls the webhook about changes of state, each change once.
 // The state of a real server is its verdict; a virtual service is up while a
 // configured real server has weight.
 type notifier struct {
 	hooks         *notify.Hooks
 	mailer        *notify.Mailer
+	webhook       *notify.Webhook
 	isResponsible func(table.ServiceKey) bool
 	version       string
 	run           running
@@ -33,9 +35,11 @@ type notifier struct {
 	sentVirtuals map[table.ServiceKey]bool // whether it is up; without an entry, its state is not known yet
 }
 
-func newNotifier(hooks *notify.Hooks, mailer *notify.Mailer, isResponsible func(table.ServiceKey) bool, version string) *notifier {
+func newNotifier(
+	hooks *notify.Hooks, mailer *notify.Mailer, webhook *notify.Webhook, isResponsible func(table.ServiceKey) bool, version string,
+) *notifier {
 	return &notifier{
-		hooks: hooks, mailer: mailer, isResponsible: isResponsible, version: version,
+		hooks: hooks, mailer: mailer, webhook: webhook, isResponsible: isResponsible, version: version,
 		sentReals: map[checker.ID]checker.State{}, sentVirtuals: map[table.ServiceKey]bool{},
 	}
 }
@@ -65,6 +69,7 @@ func (d *Director) runNotifiers() (end func()) {
 	var all sync.WaitGroup
 	all.Go(func() { _ = d.hooks.Run(ctx) })
 	all.Go(func() { _ = d.mailer.Run(ctx) })
+	all.Go(func() { _ = d.webhook.Run(ctx) })
 	if d.opts.Journal != nil {
 		all.Go(func() { _ = d.opts.Journal.Run(ctx) })
 	}
@@ -98,7 +103,11 @@ func (nt *notifier) use(run running) {
 	}
 	password := func() (string, error) { return checker.ReadSecret(e.PasswordFile) }
 	nt.mailer.Set(notify.MailSettings{Email: e, Password: password, Director: nt.run.directorName(), Version: nt.version})
+	nt.webhook.Set(nt.run.cfg.Webhook, nt.run.directorName())
 	nt.mailer.SetRecipients(func(key table.ServiceKey, real netip.AddrPort) []string {
+		if key == (table.ServiceKey{}) {
+			return roleMailTo(e)
+		}
 		v, ok := nt.run.virtuals[key]
 		if !ok || real.IsValid() && nt.run.watches[table.Pair{Service: key, Real: real}] == "" {
 			return nil
@@ -112,6 +121,27 @@ func (nt *notifier) mailTo(v config.Virtual) []string {
 		return nil
 	}
 	return v.Email
+}
+
+func roleMailTo(e config.Email) []string {
+	if !e.RoleChanges || len(e.Only) == 0 {
+		return nil
+	}
+	return e.To
+}
+
+// NotifyRole queues mail and the webhook for a change of this director's role. Any goroutine may call it, and it doesn't block.
+func (d *Director) NotifyRole(e cluster.RoleChange) {
+	email, phase := d.Config().Email, config.Running
+	if e.From == cluster.Starting {
+		phase = config.Starting
+	}
+	c := notify.Change{
+		Role: notify.RoleChange{Group: e.Group, From: string(e.From), To: string(e.To), Holder: e.Holder},
+		To:   roleMailTo(email), Reason: e.Reason, Since: e.Time, Muted: !slices.Contains(email.Only, phase),
+	}
+	d.mailer.Enqueue(c)
+	d.webhook.Enqueue(c)
 }
 
 // notifyChanges sends new states to hooks and mail: those of the real servers
@@ -147,6 +177,7 @@ func (nt *notifier) notifyChanges(f findings, news []table.Pair, all bool) (even
 	}
 	if len(changes) > 0 {
 		nt.mailer.Enqueue(changes...)
+		nt.webhook.Enqueue(changes...)
 	}
 	return events
 }
@@ -326,6 +357,8 @@ func (nt *notifier) notifyCleanStop() {
 			continue
 		}
 		n := stateChange{virtual: v, phase: config.Stopping, reason: "ipvsd was stopped, and [director] clean_stop = true", since: time.Now()}
-		nt.mailer.Enqueue(nt.mail(n, notify.Removed, ""))
+		c := nt.mail(n, notify.Removed, "")
+		nt.mailer.Enqueue(c)
+		nt.webhook.Enqueue(c)
 	}
 }

@@ -111,6 +111,9 @@ func (p *directorProcess) createDirector() (err error) {
 	if p.cf != nil {
 		p.cf.reporter.Unresponsive = p.director.Unresponsive
 	}
+	if p.member != nil {
+		p.member.OnRoleChange = p.director.NotifyRole
+	}
 	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
 	limitMemory(reals)
 	return nil

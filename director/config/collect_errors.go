@@ -57,6 +57,7 @@ type diagnostics struct {
 	problems []Problem
 	unusable int // how many of problems are about files that no director needs to start; see Load
 	warnings []Warning
+	urls     []urlInFile // that no message may repeat
 
 	invalid  map[keyPlace]bool    // keys that have a problem; later checks ignore their values
 	prefixes map[*position]string // put before key names in messages, such as "fallback." for an inline table, where "address" alone would be ambiguous
@@ -135,6 +136,7 @@ func (r *diagnostics) allErrors() Errors {
 func (r *diagnostics) sorted(list []Problem) []Problem {
 	slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
 	for i := range list {
+		list[i].Text = withoutURLs(list[i], r.urls)
 		list[i].File, list[i].Line = r.place(list[i].Line)
 		list[i].Text = readable(list[i].Text)
 	}

@@ -10,7 +10,7 @@
 //     and at most how many servers it may find; snat.go
 //   - cluster.go: [cluster]: names, addresses and number of directors, key, quorum, witnesses; vip.go: [[vip]] and
 //     names of interfaces; vip_group.go: [[group]]; priority_condition.go: [[cluster.track]]
-//   - hooks_and_email.go: [hooks], [cluster.hooks] and [email]; load.go: [http], [director] and [ipvs]; ecmp_groups.go:
+//   - hooks_and_email.go: [hooks], [cluster.hooks] and [email]; webhook.go; load.go: [http], [director] and [ipvs]; ecmp_groups.go:
 //     holders = "all": which schedulers and methods work then
 //
 // The other files:
@@ -69,6 +69,7 @@ type Config struct {
 	IPVS     IPVS      `toml:"ipvs"`
 	Hooks    Hooks     `toml:"hooks"`
 	Email    Email     `toml:"email"`
+	Webhook  Webhook   `toml:"webhook"`
 	Cluster  *Cluster  `toml:"cluster"` // nil for a single director
 	Groups   []Group   `toml:"group"`   // only in a cluster: every VIP is in exactly one group
 	VIPs     []VIP     `toml:"vip"`

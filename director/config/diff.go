@@ -82,6 +82,8 @@ func valueWords(key string, v any) string {
 		}
 		program, arguments, _ := strings.Cut(v, "\x00")
 		return strconv.Quote(program) + "\x00" + arguments
+	case secretURL:
+		return "\x00" + string(v)
 	case uint32:
 		return fmt.Sprintf("%#x", v)
 	case checker.Spec: // it may contain secrets

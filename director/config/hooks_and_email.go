@@ -113,8 +113,9 @@ type Email struct {
 	StartTLS     StartTLS      `toml:"starttls"`
 	Login        string        `toml:"login"` // "": no login
 	PasswordFile string        `toml:"password_file"`
-	Only         Phases        `toml:"only"`   // empty: no mail is sent
-	Repeat       time.Duration `toml:"repeat"` // how often mail is repeated for what is still down; 0: never
+	Only         Phases        `toml:"only"`         // empty: no mail is sent
+	Repeat       time.Duration `toml:"repeat"`       // how often mail is repeated for what is still down; 0: never
+	RoleChanges  bool          `toml:"role_changes"` // To also gets mail when this director's role changes
 }
 
 // StartTLS selects whether mail is encrypted.

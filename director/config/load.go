@@ -183,6 +183,7 @@ func (r *diagnostics) parse(data []byte, before int) (map[string]any, *position)
 	if !ok {
 		return nil, nil
 	}
+	r.urls = append(r.urls, webhookURLs(text, before+1)...)
 	lines, tooDeep := indexFrom(text, before+1)
 	if tooDeep > 0 {
 		r.errorf(tooDeep, "nested more than %d levels deep; no key of this file needs that", maxDepth)
@@ -217,6 +218,7 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	checkKernelTimeout(r, raw.get("ipvs"), "udp_timeout", cfg.IPVS.UDPTimeout)
 	r.checkRetryPolicy(raw.get("hooks"), cfg.Hooks.RetryPolicy)
 	checkEmail(r, raw.get("email"), &cfg.Email)
+	checkWebhook(r, raw.get("webhook"), cfg.Webhook)
 	cfg.Virtuals = readVirtuals(r, raw, &cfg)
 	cfg.CheckServices = checkServices(&cfg)
 	checkVIPs(r, raw)

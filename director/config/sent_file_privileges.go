@@ -26,7 +26,7 @@ const (
 // useKinds has the keys that another director can't set freely, apart from those of the
 // type "program". TestEveryTextKeyIsJudged has the others.
 var useKinds = map[string]useKind{
-	"password_file": sendsSecret, "secret_file": sendsSecret, "client_key": sendsSecret,
+	"password_file": sendsSecret, "secret_file": sendsSecret, "client_key": sendsSecret, "url_file": sendsSecret,
 	"file": showsFile, "include": includes, "inherit_capabilities": passesCapabilities,
 }
 

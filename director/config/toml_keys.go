@@ -26,6 +26,7 @@ func (f *rawFile) begin(at *position) {
 		Sysctl:   Sysctl{Manage: true},
 		Hooks:    Hooks{RetryPolicy: defaultRetryPolicy},
 		Email:    Email{SMTP: "localhost:25", StartTLS: AutoTLS, Only: allPhases()},
+		Webhook:  Webhook{Timeout: 10 * time.Second},
 	}
 }
 

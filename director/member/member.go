@@ -55,6 +55,9 @@ type Member struct {
 	transfer *transfer.Keeper // of connections that are too new to be synchronized
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them
 
+	// OnRoleChange, if it is set before Run, is called by the election when the role has changed. It must not block.
+	OnRoleChange func(cluster.RoleChange)
+
 	configuring sync.Mutex // see configureSync
 
 	journal *event.Journal
@@ -87,6 +90,9 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 		m.Hooks.Enqueue(RoleHook(m.cfg.Load(), cfg.Cluster.Name, e))
 		if e.From != e.To {
 			m.journal.Record(roleEntry(cfg.Cluster.Name, e))
+			if m.OnRoleChange != nil {
+				m.OnRoleChange(e)
+			}
 		}
 	}
 	o.OnTransition = m.onTransition

@@ -36,11 +36,15 @@ type message struct {
 	data    []byte
 }
 
-func (l digest) message(now time.Time) message {
+func (l digest) sort() {
 	slices.SortFunc(l.changes, func(a, b queuedChange) int { // the virtual service comes before its real servers
-		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Service.Compare(b.Service), cmp.Compare(b.what(), a.what()),
-			cmp.Compare(a.State, b.State), a.Real.Compare(b.Real))
+		return cmp.Or(cmp.Compare(a.Role.Group, b.Role.Group), cmp.Compare(a.Name, b.Name), a.Service.Compare(b.Service),
+			cmp.Compare(b.what(), a.what()), cmp.Compare(a.State, b.State), a.Real.Compare(b.Real))
 	})
+}
+
+func (l digest) message(now time.Time) message {
+	l.sort()
 	host := hostname()
 	from, err := mail.ParseAddress(l.settings.From)
 	if err != nil {
@@ -96,6 +100,12 @@ func hostname() string {
 func (l digest) subject() string {
 	first := l.changes[0]
 	switch {
+	case first.isRole():
+		var roles []string
+		for _, w := range l.changes {
+			roles = append(roles, w.state()+" for "+w.what())
+		}
+		return shorten("now " + strings.Join(roles, ", "))
 	case len(l.changes) == 1 && first.Real.IsValid():
 		return shorten(fmt.Sprintf("%s: real server %s is %s", first.Name, first.Real, first.state()))
 	case len(l.changes) == 1:
@@ -144,6 +154,9 @@ func (s State) String() string {
 }
 
 func (w queuedChange) what() string {
+	if w.isRole() {
+		return "group " + w.Role.Group
+	}
 	if w.Real.IsValid() {
 		return "real server"
 	}
@@ -151,6 +164,9 @@ func (w queuedChange) what() string {
 }
 
 func (w queuedChange) state() string {
+	if w.isRole() {
+		return w.Role.To
+	}
 	if w.again {
 		return "still " + w.State.String()
 	}
@@ -163,7 +179,9 @@ func (l digest) text(now time.Time) string {
 	var b strings.Builder
 	listed := min(len(l.changes), maxListed)
 	for i, w := range l.changes[:listed] {
-		if i == 0 || l.changes[i-1].Service != w.Service {
+		if i == 0 && w.isRole() {
+			b.WriteString("The role of the director " + l.settings.Director + " has changed.\n\n")
+		} else if i == 0 || l.changes[i-1].Service != w.Service {
 			if i > 0 {
 				b.WriteString("\n")
 			}
@@ -216,5 +234,8 @@ func (w queuedChange) line(b *strings.Builder) {
 	b.WriteString("\n")
 	if w.Reason != "" {
 		fmt.Fprintf(b, "    why: %s\n", w.Reason)
+	}
+	if w.isRole() {
+		fmt.Fprintf(b, "    before: %s\n    holder at that time: %s\n", w.Role.From, cmp.Or(w.Role.Holder, "none"))
 	}
 }

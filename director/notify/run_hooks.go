@@ -1,8 +1,9 @@
-// Package notify runs hook programs and sends mail when a real server, a virtual service or the director's role
-// changes. Package director decides which changes count.
+// Package notify runs hook programs, sends mail and calls a webhook when a real server, a virtual service or the
+// director's role changes. Package director decides which changes count.
 //   - run_hooks.go: the queue of programs, which runs it leaves out, their retries, what a stop does to them, and how
 //     much of their output is logged (package director: what they are told)
-//   - mail_queue.go: how long changes are collected for one mail, and when it is sent, retried, repeated and given up
+//   - outbox.go: how changes are collected for one message, and when it is sent, retried, repeated and given up;
+//     mailer.go and webhook.go have their times; webhook_json.go: the JSON, and its text for chats
 //   - mail_text.go: subject and text, and how many changes it lists (package director: which servers serve now)
 //   - smtp.go: talks to the mail server: login, encryption and its certificate, and which errors are final
 package notify

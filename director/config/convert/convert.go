@@ -117,7 +117,7 @@ const (
 	// TooManyGroups is about addresses that have another priority than the others.
 	TooManyGroups = "there are too many priorities; these addresses have the one of [cluster]"
 	// NoRoleMail is about mail after a change of role.
-	NoRoleMail = "ipvsd sends mail about virtual services and real servers only; for a change of role use the Prometheus alert IpvsdFailover"
+	NoRoleMail = "for mail about a change of role, write the address to the key to, and role_changes = true, in [email]"
 )
 
 // maxLines is how many lines, or ranges of lines, a note lists.

@@ -17,7 +17,7 @@ func Harmless(cfg *config.Config) (*config.Config, error) {
 		return nil, errors.New(`checks with path = "vip" need entries in the kernel's table; for --shadow, write path = "direct"`)
 	}
 	c := *cfg
-	c.Hooks, c.Email.To, c.Sysctl.Manage = config.Hooks{}, nil, false
+	c.Hooks, c.Email.To, c.Webhook, c.Sysctl.Manage = config.Hooks{}, nil, config.Webhook{}, false
 	c.Cluster, c.Groups, c.VIPs = nil, nil, nil
 	c.Director.StateDir, c.Director.CleanStop = "", false
 	c.Virtuals = slices.Clone(c.Virtuals)

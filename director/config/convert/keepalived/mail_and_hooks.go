@@ -65,6 +65,26 @@ func (im *importer) mail(globals []*node) {
 	}
 }
 
+// roleMail writes role_changes if keepalived sends mail about an instance or a sync group.
+func (c *cluster) roleMail() {
+	var def, on *node
+	for _, key := range []string{"smtp_alert", "smtp_alert_vrrp"} { // the second one takes precedence
+		for _, g := range c.global {
+			def = cmp.Or(g.last(key), def)
+		}
+	}
+	for _, block := range slices.Concat(c.instances, c.syncs) {
+		if n := cmp.Or(block.last("smtp_alert"), def); enabled(n) && c.notes.mail {
+			on = cmp.Or(on, n)
+		} else if n != nil && n != def && !c.notes.mail {
+			c.unneeded(n, n.key())
+		}
+	}
+	if on != nil {
+		set(c.doc.Table("email"), on, "role_changes", true)
+	}
+}
+
 // smtpServer writes smtp. The server may be a host name.
 func (im *importer) smtpServer(n *node) {
 	host, port := n.arg(0), int64(smtpPort)

@@ -58,7 +58,7 @@ func TestMail(t *testing.T) {
 		{"smtp_alert off\n" + to, reals(""), keyword{name: "off for all", want: `email = "off"`}},
 		{"smtp_alert off\nsmtp_alert_checker on\n" + to, reals(""), keyword{name: "but for checkers", not: "email"}},
 		{"smtp_alert off\n" + to, reals("smtp_alert true", ""), keyword{name: "on for one", not: "email", lost: []string{"sends no mail"}}},
-		{"smtp_alert_vrrp\nno_checker_emails\n" + to, "", keyword{name: "of roles", lost: []string{"smtp_alert_vrrp: "}, told: "no_checker_emails"}},
+		{"smtp_alert_vrrp\nno_checker_emails\n" + to, "", keyword{name: "of roles", not: "role_changes", told: "no_checker_emails"}},
 		{"", "smtp_alert\n" + reals(""), keyword{name: "nobody", not: "email", told: "not needed in ipvsd: smtp_alert"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

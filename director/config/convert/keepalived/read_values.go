@@ -43,7 +43,7 @@ func (ns *notes) drop(n *node, list []unsupported) {
 				continue
 			}
 			switch difference, onlyNote := strings.CutPrefix(u.text, differs); {
-			case u.text == "", u.text == convert.NoRoleMail && !ns.mail, u.text == fixedARP && n.arg(0) == "0":
+			case u.text == "", u.text == fixedARP && n.arg(0) == "0":
 				ns.unneeded(n, n.key())
 			case onlyNote:
 				ns.note(n, "%s", difference)

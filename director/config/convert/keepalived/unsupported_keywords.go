@@ -1,7 +1,5 @@
 package keepalived
 
-import "github.com/ipvsd/ipvsd/director/config/convert"
-
 // unsupported are keywords that are not converted. A word that ends in * matches
 // all keywords with this prefix.
 type unsupported struct {
@@ -32,11 +30,11 @@ const (
 // Keywords of each block that are converted; see
 // docs/migrating-from-keepalived.md.
 const (
-	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker"
+	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker smtp_alert_vrrp"
 	instanceKept = "interface priority advert_int nopreempt preempt preempt_delay unicast_src_ip mcast_src_ip unicast_peer virtual_ipaddress " +
 		"virtual_ipaddress_excluded track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop " +
-		"authentication lvs_sync_daemon_interface virtual_routes virtual_rules"
-	syncKept    = "group track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop"
+		"authentication lvs_sync_daemon_interface virtual_routes virtual_rules smtp_alert"
+	syncKept    = "group track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop smtp_alert"
 	scriptKept  = "script interval timeout weight rise fall user"
 	processKept = "process weight full_command"
 	virtualKept = "quorum hysteresis lvs_sched lb_algo lvs_method lb_kind protocol persistence_timeout persistence_granularity persistence_engine ops " +
@@ -63,7 +61,6 @@ var topWords = []unsupported{
 }
 
 var globalWords = []unsupported{
-	{"smtp_alert_vrrp", convert.NoRoleMail},
 	{"snmp_* enable_snmp_* enable_traps", "ipvsd has no SNMP; its metrics are at /metrics"},
 	{"enable_dbus dbus_*", "ipvsd has no D-Bus; use \"ipvsd status --json\" or its metrics"},
 	{"*notify_fifo* notify_fifo* vrrp_notify_fifo* lvs_notify_fifo* fifo_*", "ipvsd has no notify FIFO; write programs to [hooks] for changes of real servers and virtual services, and to [cluster.hooks] for changes of the director's role"},
@@ -104,7 +101,6 @@ var instanceWords = []unsupported{
 	{"notify_deleted", "ipvsd runs no hook when a reload removes addresses, except for reload in [hooks]"},
 	{"notify_master_rx_lower_pri", "[cluster.hooks] has active, standby, fault and stop only"},
 	{"notify_priority_changes", "ipvsd has no notify FIFO"},
-	{"smtp_alert", convert.NoRoleMail},
 	{"state virtual_router_id version strict_mode native_ipv6 accept mcast_dst_ip unicast_ttl check_unicast_src unicast_fault_no_peer " +
 		"old_unicast_checksum skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size debug " +
 		"track_src_ip promote_secondaries global_tracking sync_group_tracking_weight", ""},

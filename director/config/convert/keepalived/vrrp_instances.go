@@ -78,6 +78,7 @@ func (c *cluster) write() {
 	set(c.t, first.last("interface"), "interface", c.iface)
 	c.sync()
 	c.hooks()
+	c.roleMail()
 	c.writeTracks(tracks)
 	c.noteUnusedVRRP()
 	for _, n := range slices.Concat(c.instances, c.syncs, c.scripts, c.processes) {

@@ -13,28 +13,15 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 const (
-	batchDelay       = 5 * time.Second // collects related changes in one message
-	sendTimeout      = 30 * time.Second
-	pauseMin         = 10 * time.Second // after a failed try; doubles each time up to pauseMax
-	pauseMax         = 10 * time.Minute
 	maxAge           = 24 * time.Hour // older changes are given up after a failed try
 	maxQueuedChanges = 2000           // one for each real server or virtual service
 )
 
-// MailSettings are the mail server, the sender and the sending options.
-type MailSettings struct {
-	config.Email
-	Password func() (string, error) // reads PasswordFile; called for each message
-	Director string                 // name of this director
-	Version  string
-}
-
-// Change is a state change of a real server or a virtual service.
+// Change is a state change of a real server or a virtual service, or a change of role.
 type Change struct {
 	To      []string
 	Service table.ServiceKey
@@ -49,6 +36,15 @@ type Change struct {
 
 	// A change with a Subject gets a message of its own. Reminder is the subject of its reminders.
 	Subject, Reminder string
+
+	Role RoleChange // if it is set, only To, Reason, Since and Muted have a meaning
+}
+
+// RoleChange says that this director has another role for a group of addresses.
+type RoleChange struct {
+	Group    string
+	From, To string
+	Holder   string // the director that holds the group; "": none is known
 }
 
 // State is the new state.
@@ -61,8 +57,17 @@ const (
 	Up
 )
 
-// id identifies the object of a change.
-func (c Change) id() table.Pair { return table.Pair{Service: c.Service, Real: c.Real} }
+// object is a real server, a virtual service or a group.
+type object struct {
+	table.Pair
+	group string
+}
+
+func (c Change) id() object {
+	return object{table.Pair{Service: c.Service, Real: c.Real}, c.Role.Group}
+}
+
+func (c Change) isRole() bool { return c.Role.Group != "" }
 
 type queuedChange struct {
 	Change
@@ -78,49 +83,52 @@ type outage struct {
 	next time.Time
 }
 
-// Mailer sends mail when real servers and virtual services go down or come back.
-// Callers add changes and never block. Changes within a few seconds are sent in
-// one message. While the mail server is unavailable, newer states replace older
-// ones. Messages follow RFC 5322, 2047 and 3834; delivery follows RFC 5321 with
-// 3207 and 4954.
-type Mailer struct {
+// A transport is a way to tell people about changes.
+type transport struct {
+	name               string        // for the log
+	batchDelay         time.Duration // collects related changes in one message
+	pauseMin, pauseMax time.Duration // after a failed try; the pause doubles each time
+
+	// transmit sends one message within a time limit. It returns attributes for the log.
+	transmit func(context.Context, digest) (attrs []any, err error)
+}
+
+// outbox is the queue of a transport. Callers add changes and never block. Changes
+// that follow each other closely are sent in one message. While the receiver is
+// unavailable, newer states replace older ones.
+type outbox struct {
+	transport
 	log           *slog.Logger
 	isResponsible func(table.ServiceKey) bool
 	wake          worker.Signal
 
 	mu       sync.Mutex
-	settings MailSettings
-	queue    map[table.Pair]*queuedChange
+	interval time.Duration // of reminders; 0: none
+	queue    map[object]*queuedChange
 	ready    time.Time // time of the next delivery
 	pause    time.Duration
 	dropped  int
 	number   uint64
-	outages  map[table.Pair]*outage
-
-	deliver func(context.Context, MailSettings, message) error // replaced in tests
+	outages  map[object]*outage
 }
 
-// NewMailer returns a Mailer with an empty queue. Before each delivery, decide
-// reports whether this director is responsible for a virtual service; it must not call
-// the Mailer. Changes of other services are discarded, because another director reports
-// them.
-func NewMailer(log *slog.Logger, decide func(table.ServiceKey) bool) *Mailer {
-	return &Mailer{
-		log: log, isResponsible: decide, wake: worker.NewSignal(),
-		queue: map[table.Pair]*queuedChange{}, outages: map[table.Pair]*outage{}, deliver: deliver,
+func newOutbox(t transport, log *slog.Logger, isResponsible func(table.ServiceKey) bool) *outbox {
+	return &outbox{
+		transport: t, log: log, isResponsible: isResponsible, wake: worker.NewSignal(),
+		queue: map[object]*queuedChange{}, outages: map[object]*outage{},
 	}
 }
 
-// Set replaces the settings. They also apply to queued changes.
-func (p *Mailer) Set(s MailSettings) {
+// reconfigure is called after the transport got new settings. It sets the interval of reminders.
+func (p *outbox) reconfigure(interval time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.settings.Repeat != s.Repeat {
+	if p.interval != interval {
 		for _, d := range p.outages {
-			d.next = time.Now().Add(s.Repeat)
+			d.next = time.Now().Add(interval)
 		}
 	}
-	p.settings = s
+	p.interval = interval
 	if p.pause > 0 { // the new settings may fix the error: retry now
 		p.pause, p.ready = 0, time.Now()
 	}
@@ -128,14 +136,14 @@ func (p *Mailer) Set(s MailSettings) {
 }
 
 // Enqueue adds changes to the queue.
-func (p *Mailer) Enqueue(changes ...Change) {
+func (p *outbox) Enqueue(changes ...Change) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
 	for _, c := range changes {
 		delete(p.outages, c.id())
 		if c.State == Down && len(c.To) > 0 {
-			p.outages[c.id()] = &outage{c, now.Add(p.settings.Repeat)}
+			p.outages[c.id()] = &outage{c, now.Add(p.interval)}
 		}
 		if !c.Muted && len(c.To) > 0 {
 			p.add(queuedChange{Change: c, count: 1, since: now})
@@ -145,18 +153,18 @@ func (p *Mailer) Enqueue(changes ...Change) {
 }
 
 // add queues a change. It replaces a queued change of the same object.
-func (p *Mailer) add(w queuedChange) {
+func (p *outbox) add(w queuedChange) {
 	old, was := p.queue[w.id()]
 	switch {
 	case was:
 		if w.since = old.since; !old.again { // a reminder doesn't count as a change
 			w.count += old.count
 		}
-	case len(p.queue) >= maxQueuedChanges:
+	case len(p.queue) >= maxQueuedChanges && !w.isRole():
 		p.dropped++
 		return
 	case len(p.queue) == 0:
-		if soon := time.Now().Add(batchDelay); p.ready.Before(soon) {
+		if soon := time.Now().Add(p.batchDelay); p.ready.Before(soon) {
 			p.ready = soon
 		}
 	}
@@ -166,8 +174,8 @@ func (p *Mailer) add(w queuedChange) {
 }
 
 // SetRecipients updates the recipients of all queued changes and outages.
-// Entries without a recipient are deleted.
-func (p *Mailer) SetRecipients(to func(table.ServiceKey, netip.AddrPort) []string) {
+// Entries without a recipient are deleted. A change of role has the zero key.
+func (p *outbox) SetRecipients(to func(table.ServiceKey, netip.AddrPort) []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, w := range p.queue {
@@ -183,7 +191,7 @@ func (p *Mailer) SetRecipients(to func(table.ServiceKey, netip.AddrPort) []strin
 }
 
 // Run sends queued changes until ctx ends, then tries once more.
-func (p *Mailer) Run(ctx context.Context) error {
+func (p *outbox) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -206,10 +214,10 @@ func (p *Mailer) Run(ctx context.Context) error {
 }
 
 // repeat queues reminders for outages that are due.
-func (p *Mailer) repeat(now time.Time) {
+func (p *outbox) repeat(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.settings.Repeat == 0 {
+	if p.interval == 0 {
 		return
 	}
 	due := false
@@ -217,10 +225,10 @@ func (p *Mailer) repeat(now time.Time) {
 		due = due || !d.next.After(now)
 	}
 	for id, d := range p.outages {
-		if !due || d.next.After(now.Add(batchDelay)) {
+		if !due || d.next.After(now.Add(p.batchDelay)) {
 			continue // reminders that are due soon are sent now, too
 		}
-		d.next = now.Add(p.settings.Repeat)
+		d.next = now.Add(p.interval)
 		if p.queue[id] == nil {
 			p.add(queuedChange{Change: d.Change, again: true, since: now})
 		}
@@ -229,14 +237,14 @@ func (p *Mailer) repeat(now time.Time) {
 
 // next returns the time of the next delivery or reminder, or the zero time if
 // there is none.
-func (p *Mailer) next() time.Time {
+func (p *outbox) next() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var next time.Time
 	if len(p.queue) > 0 {
 		next = p.ready
 	}
-	if p.settings.Repeat > 0 {
+	if p.interval > 0 {
 		for _, d := range p.outages {
 			if next.IsZero() || d.next.Before(next) {
 				next = d.next
@@ -248,43 +256,40 @@ func (p *Mailer) next() time.Time {
 
 // send delivers the queued changes if they are due, in one message per list of
 // recipients. If a delivery fails temporarily, its changes stay in the queue.
-func (p *Mailer) send(ctx context.Context, now time.Time) {
+func (p *outbox) send(ctx context.Context, now time.Time) {
 	failed := false
 	for _, l := range p.due(now) {
 		if l.dropped > 0 {
-			p.log.Error("changes dropped from mail, too many are queued", "changes", l.dropped)
+			p.log.Error("changes dropped from "+p.name+", too many are queued", "changes", l.dropped)
 		}
-		try, cancel := context.WithTimeout(ctx, sendTimeout)
-		m := l.message(time.Now())
-		err := p.deliver(try, l.settings, m)
-		cancel()
-		attrs := []any{"to", strings.Join(m.to, ", "), "subject", m.subject, "changes", len(l.changes)}
+		attrs, err := p.transmit(ctx, l)
+		attrs = append(attrs, "changes", len(l.changes))
 		var no permanentError
 		switch old := now.Sub(l.since) > maxAge; {
 		case err == nil:
 			p.done(l, nil)
-			p.log.Info("mail sent", attrs...)
+			p.log.Info(p.name+" sent", attrs...)
 		case errors.As(err, &no) || old:
 			p.done(l, nil)
-			p.log.Error("mail not sent, no more retries", append(attrs, "err", err)...)
+			p.log.Error(p.name+" not sent, no more retries", append(attrs, "err", err)...)
 		default:
 			if some, ok := errors.AsType[refusedForNow](err); ok {
 				p.done(l, some.to)
 			}
-			p.log.Warn("mail not sent, retrying", append(attrs, "err", err)...)
+			p.log.Warn(p.name+" not sent, retrying", append(attrs, "err", err)...)
 			failed = true
 		}
 	}
 	if failed { // after the last message, because done resets the delay
-		p.log.Info("mail will be retried", "next", p.retryDelay())
+		p.log.Info(p.name+" will be retried", "next", p.retryDelay())
 	}
 }
 
 // retryDelay postpones all deliveries after a failure and returns the delay.
-func (p *Mailer) retryDelay() time.Duration {
+func (p *outbox) retryDelay() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pause = min(max(2*p.pause, pauseMin), pauseMax)
+	p.pause = min(max(2*p.pause, p.pauseMin), p.pauseMax)
 	p.ready = time.Now().Add(p.pause)
 	return p.pause
 }
@@ -292,7 +297,7 @@ func (p *Mailer) retryDelay() time.Duration {
 // due groups the queued changes by recipients, if a delivery is due. It discards those
 // for which this director is not responsible. The other changes stay in the queue until
 // done is called.
-func (p *Mailer) due(now time.Time) []digest {
+func (p *outbox) due(now time.Time) []digest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if now.Before(p.ready) {
@@ -300,20 +305,25 @@ func (p *Mailer) due(now time.Time) []digest {
 	}
 	lists := map[string]digest{}
 	for id, w := range p.queue {
-		if !p.isResponsible(id.Service) {
-			p.log.Debug("mail is sent by the active director", "service", id.Service.String())
+		if !w.isRole() && !p.isResponsible(id.Service) {
+			p.log.Debug(p.name+" is sent by the active director", "service", id.Service.String())
 			delete(p.queue, id)
 			continue
 		}
 		list := strings.Join(w.To, "\n")
 		if w.Subject != "" {
 			list = fmt.Sprintf("%020d", w.number)
+		} else if w.isRole() {
+			list = "\n" + list // a message of their own, and the first
 		}
 		l, ok := lists[list]
 		if !ok || w.since.Before(l.since) {
 			l.since = w.since
 		}
-		l.settings, l.to, l.dropped, l.changes = p.settings, w.To, p.dropped, append(l.changes, *w)
+		l.to, l.changes = w.To, append(l.changes, *w)
+		if !w.isRole() {
+			l.dropped = p.dropped
+		}
 		lists[list] = l
 	}
 	var out []digest
@@ -325,7 +335,7 @@ func (p *Mailer) due(now time.Time) []digest {
 
 // done removes the delivered changes from the queue, except those that have
 // changed since. If later isn't empty, these recipients still have to get them.
-func (p *Mailer) done(l digest, later []string) {
+func (p *outbox) done(l digest, later []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, w := range l.changes {
@@ -345,6 +355,6 @@ func (p *Mailer) done(l digest, later []string) {
 		return
 	}
 	if p.pause = 0; len(p.queue) > 0 {
-		p.ready = time.Now().Add(batchDelay)
+		p.ready = time.Now().Add(p.batchDelay)
 	}
 }

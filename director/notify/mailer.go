@@ -1,0 +1,61 @@
+package notify
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const (
+	batchDelay  = 5 * time.Second
+	sendTimeout = 30 * time.Second
+	pauseMin    = 10 * time.Second
+	pauseMax    = 10 * time.Minute
+)
+
+// MailSettings are the mail server, the sender and the sending options.
+type MailSettings struct {
+	config.Email
+	Password func() (string, error) // reads PasswordFile; called for each message
+	Director string                 // name of this director
+	Version  string
+}
+
+// Mailer sends mail when real servers and virtual services go down or come back, and
+// when the director's role changes. Callers add changes and never block. Messages follow
+// RFC 5322, 2047 and 3834; delivery follows RFC 5321 with 3207 and 4954.
+type Mailer struct {
+	*outbox
+	settings atomic.Pointer[MailSettings]
+	deliver  func(context.Context, MailSettings, message) error // replaced in tests
+}
+
+// NewMailer returns a Mailer with an empty queue. Before each delivery, decide
+// reports whether this director is responsible for a virtual service; it must not call
+// the Mailer. Changes of other services are discarded, because another director reports
+// them.
+func NewMailer(log *slog.Logger, decide func(table.ServiceKey) bool) *Mailer {
+	p := &Mailer{deliver: deliver}
+	p.outbox = newOutbox(transport{"mail", batchDelay, pauseMin, pauseMax, p.sendMail}, log, decide)
+	p.settings.Store(new(MailSettings))
+	return p
+}
+
+// Set replaces the settings. They also apply to queued changes.
+func (p *Mailer) Set(s MailSettings) {
+	p.settings.Store(&s)
+	p.reconfigure(s.Repeat)
+}
+
+func (p *Mailer) sendMail(ctx context.Context, l digest) ([]any, error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	l.settings = *p.settings.Load()
+	m := l.message(time.Now())
+	return []any{"to", strings.Join(m.to, ", "), "subject", m.subject}, p.deliver(ctx, l.settings, m)
+}
