@@ -31,7 +31,7 @@ type settings struct {
 	source                         string // "": the kernel chooses
 	port                           uint16 // 0: the port of the real server
 	request, receive, send, expect string
-	status, host                   string
+	status, host, digest           string
 	record                         string
 	command                        string // words joined by NUL
 }
@@ -269,6 +269,7 @@ func (p probe) keys(other settings, port uint16) (list emit.Inline) {
 		{"receive", p.receive, other.receive},
 		{"send", p.send, other.send},
 		{"expect", p.expect, other.expect},
+		{"digest", p.digest, other.digest},
 		{"status", p.status, other.status},
 		{"virtualhost", p.host, other.host},
 		{"record", p.record, other.record},

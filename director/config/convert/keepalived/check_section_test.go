@@ -1,6 +1,9 @@
 package keepalived
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestCheck has a real server with the checker of each case.
 func TestCheck(t *testing.T) {
@@ -31,8 +34,8 @@ func TestCheck(t *testing.T) {
 		{name: "whole URL", conf: "HTTP_GET {\nurl {\npath http://www.example.org/a\n}\n}", want: `request = "/a"`, lost: []string{"not a whole URL"}},
 		{name: "relative path", conf: "HTTP_GET {\nurl {\npath \"a b\"\n}\n}", want: `request = "/a%20b"`},
 		{name: "two urls", conf: "HTTP_GET {\nurl {\npath /a\n}\nurl {\npath /b\n}\n}", want: "[[virtual.check]]\ntype = \"http\"\nrequest = \"/a\"\nrequest = \"/b\"", not: "[virtual.check]"},
-		{name: "digests", conf: "HTTP_GET {\nurl {\npath /a\ndigest 64\n}\nurl {\npath /b\ndigest 65\n}\n}", want: "request = \"/a\"\nrequest = \"/b\"", lost: []string{"compares no digest; write receive in [virtual.check], a regular expression for the page (also line "}},
-		{name: "digest", conf: "HTTP_GET {\nurl {\npath /a\ndigest 640205b7b0fc66c1ea91c463fac6334d\n}\n}", lost: []string{"compares no digest"}},
+		{name: "digests", conf: "HTTP_GET {\nurl {\npath /a\ndigest 64\n}\nurl {\npath /b\ndigest 65\n}\n}", want: "request = \"/a\"\nrequest = \"/b\"", lost: []string{"is not 32 hexadecimal digits"}},
+		{name: "digest", conf: "HTTP_GET {\nurl {\npath /a\ndigest 640205b7b0fc66c1ea91c463fac6334d\n}\n}", want: `digest = "640205b7b0fc66c1ea91c463fac6334d"`},
 		{name: "virtualhost", conf: "virtualhost outer\nHTTP_GET {\nurl {\npath /a\nvirtualhost www.example.org:80\n}\n}", want: `virtualhost = "www.example.org:80"`},
 		{name: "of the real server", conf: "virtualhost outer\nHTTP_GET {\nurl {\npath /a\n}\n}", want: `virtualhost = "outer"`},
 		{name: "broadcast address", conf: "virtualhost a/b\nHTTP_GET {\nurl {\npath /a\n}\n}", not: "virtualhost", lost: []string{"can't be the name of a host"}},
@@ -89,6 +92,7 @@ func TestChecks(t *testing.T) {
 			name: "several of one", conf: real("1", "TCP_CHECK { }") + real("2", "TCP_CHECK { }\nTCP_CHECK {\nconnect_port 443\n}"),
 			want: "[virtual.check]\ncheck = [{ type = \"connect\" }, { type = \"connect\", port = 443 }]",
 		},
+		{name: "digest of one", conf: real("1", http("/\ndigest "+strings.Repeat("A", 32))) + real("2", http("/")), want: `check = { digest = "" }`},
 		{name: "source of one", conf: real("1", "TCP_CHECK {\nbindto 10.0.0.9\n}") + real("2", "TCP_CHECK { }"), want: `check = { source = "10.0.0.9" }`, not: "source"},
 		{name: "quiescent", conf: real("1", "inhibit_on_failure\n"+http("/")) + real("2", http("/")) + real("3", http("/")), want: "quiescent = false", lost: []string{"inhibit_on_failure: ipvsd has one quiescent"}},
 		{name: "outer times", conf: "delay_loop 7\nretry 2\n" + real("1", "connect_timeout 2\n"+http("/")), want: "interval = \"7s\"\ntimeout = \"2s\"\nfall = 2"},

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,7 +28,7 @@ func (p probe) pages(in []*node) (list []probe) {
 		p.request = p.requestPath(path)
 		p.host = p.virtualhost(inner(append([]*node{u}, in...), "virtualhost"))
 		p.status = p.statusCodes(u.last("status_code"))
-		p.receive = ""
+		p.receive, p.digest = "", p.md5(u.last("digest"))
 		if n := u.last("regex"); n != nil && u.last("regex_no_match") == nil {
 			p.receive = p.pattern(n, u.last("regex_options"))
 		}
@@ -37,6 +38,15 @@ func (p probe) pages(in []*node) (list []probe) {
 		p.noteDropped(p.n, "no url has a path, so this check never fails")
 	}
 	return list
+}
+
+// md5 reads the digest of a page. n may be nil.
+func (ns *notes) md5(n *node) string {
+	if sum, err := hex.DecodeString(n.arg(0)); n != nil && (err != nil || len(sum) != 16) {
+		ns.noteDropped(n, "%q is not 32 hexadecimal digits, so keepalived ignores it; so does the output", n.arg(0))
+		return ""
+	}
+	return strings.ToLower(n.arg(0))
 }
 
 // requestPath reads the path of a request. keepalived sends it unchanged.

@@ -41,7 +41,7 @@ const (
 		"flag-1 flag-2 flag-3 sh-port sh-fallback mh-port mh-fallback snmp_name virtualhost delay_loop connect_timeout retry delay_before_retry weight " +
 		"inhibit_on_failure ip_family sorry_server sorry_server_lvs_method quorum_up quorum_down smtp_alert real_server"
 	realKept  = "weight lvs_method lb_kind uthreshold lthreshold inhibit_on_failure virtualhost delay_loop connect_timeout retry delay_before_retry notify_up notify_down smtp_alert "
-	urlKept   = "path status_code virtualhost regex regex_options"
+	urlKept   = "path digest status_code virtualhost regex regex_options"
 	checkKept = "bindto connect_ip connect_port connect_timeout retry nb_get_retry delay_before_retry delay_loop url virtualhost helo_name host type name " +
 		"payload require_reply min_reply_length max_reply_length misc_path misc_timeout"
 )
@@ -136,7 +136,6 @@ var checkWords = []unsupported{
 }
 
 var urlWords = []unsupported{
-	{"digest", "ipvsd compares no digest; write receive in [virtual.check], a regular expression for the page"},
 	{"regex_no_match", "ipvsd can't check that a pattern is missing in the answer; the pattern isn't imported"},
 	{"regex_min_offset regex_max_offset", "ipvsd compares the whole answer"},
 	{"regex_stack tls_compliant", ""},
