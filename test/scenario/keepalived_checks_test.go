@@ -49,7 +49,6 @@ type verdicts struct {
 // keepalivedDiffers are all the real servers that only one of the two has up,
 // by how they answer, and why that is right.
 var keepalivedDiffers = []verdicts{
-	{checkDigest, wrong, false, "ipvsd compares no digest, and the importer has a note that says so"},
 	{checkDNS, odd, true, "NOERROR without a record is an answer to keepalived; ipvsd wants the record"},
 	{checkUDP, odd, true, "keepalived compares as many bytes as came; ipvsd wants all that expect has"},
 }
@@ -177,7 +176,7 @@ func (k *checked) keepalived(file string) {
 func (k *checked) ipvsd(file string) {
 	k.t.Helper()
 	out, err := k.ours.Command(context.Background(), os.Getenv(binaryVar), "config", "import", "--from", "keepalived", file).Output()
-	if code := exitStatus(k.t, err); code != 3 { // the digest
+	if code := exitStatus(k.t, err); code != 3 { // the programs don't run as root
 		k.t.Fatalf("import: exit %d, and 3 was to come", code)
 	}
 	toml, socket := filepath.Join(k.dir, "ipvsd.toml"), filepath.Join(k.dir, "ipvsd.sock")
