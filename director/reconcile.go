@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/locate"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -24,13 +25,14 @@ type reconciler struct {
 	sysctlRoot string
 	log        *slog.Logger
 
-	owned      *createdServices
-	programmed table.State              // as last programmed, without the services in which a step failed
-	hashed     table.State              // see table.RecordWeights
-	leaving    map[table.Pair]time.Time // deadlines of the real servers that left the configuration
-	retained   int                      // number of real servers that the last round kept although the configuration lacks them
-	foreign    int                      // number of virtual services of other programs, as of the last full round
-	hashTables uint64                   // as of the last full round; see table.SumHashed
+	owned       *createdServices
+	programmed  table.State              // as last programmed, without the services in which a step failed
+	hashed      table.State              // see table.RecordWeights
+	lastWeights locate.LastWeights       // of all services with mh, for FindClient
+	leaving     map[table.Pair]time.Time // deadlines of the real servers that left the configuration
+	retained    int                      // number of real servers that the last round kept although the configuration lacks them
+	foreign     int                      // number of virtual services of other programs, as of the last full round
+	hashTables  uint64                   // as of the last full round; see table.SumHashed
 
 	colocation colocation // as of the last full round; a change of the groups causes one
 	adjusted   adjustments
@@ -42,7 +44,7 @@ type reconciler struct {
 func newReconciler(kernel table.Kernel, setSNAT func([]snat.Rule) (bool, error), sysctlRoot string, log *slog.Logger) *reconciler {
 	return &reconciler{
 		kernel: kernel, setSNAT: setSNAT, sysctlRoot: sysctlRoot, log: log, hasSNAT: snat.MayExist(sysctlRoot),
-		programmed: table.State{}, hashed: table.State{}, leaving: map[table.Pair]time.Time{},
+		programmed: table.State{}, hashed: table.State{}, lastWeights: locate.LastWeights{}, leaving: map[table.Pair]time.Time{},
 		adjusted: adjustments{},
 	}
 }
@@ -118,6 +120,7 @@ func (rc *reconciler) apply(ctx context.Context, cfg *config.Config, before, hav
 	restore()
 	a.steps, a.ended = done, time.Now()
 	table.RecordWeights(rc.hashed, recalled, want, done)
+	rc.lastWeights.Record(have, want, done)
 	maps.Copy(rc.programmed, want)
 	for _, f := range failed {
 		delete(rc.programmed, f.Step.Service.ServiceKey)

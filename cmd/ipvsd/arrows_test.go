@@ -28,7 +28,7 @@ var arrows = map[string][]string{
 	"cmd/ipvsd/internal/shadow":   {"cluster/worker", "director", "director/config", "director/status", "director/table"},
 	"director": {
 		"checker", "cluster", "cluster/core", "cluster/worker", "director/config", "director/discovery", "director/event", "director/firewall", "director/member",
-		"director/internal/liveness", "director/internal/served",
+		"director/internal/conns", "director/internal/liveness", "director/internal/locate", "director/internal/served",
 		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/api":                       {"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout", "director/status", "realserver/host"},
@@ -51,6 +51,7 @@ var arrows = map[string][]string{
 	"director/event":                {"cluster/worker", "director/table", "realserver/host"},
 	"director/internal/conns":       {"director/table", "realserver/host"},
 	"director/internal/liveness":    {"checker", "cluster/worker", "director/config", "director/internal/served", "director/table"},
+	"director/internal/locate":      {"director/internal/conns", "director/status", "director/table"},
 	"director/internal/served":      {"cluster/vip", "cluster/worker", "director/internal/conns", "director/table", "realserver/host"},
 	"director/firewall":             {"cluster/worker", "director/config", "director/internal/nft", "director/table", "realserver/host"},
 	"director/internal/nft":         {"director/table", "realserver/host"},

@@ -143,6 +143,7 @@ func (p *directorProcess) listen() (err error) {
 	p.reloader = reload.New(reloads)
 	commands := api.Commands{
 		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
+		FindClient: d.FindClient,
 		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
 			return probe(ctx, d.Config(), &p.kernel, request, w)
 		},

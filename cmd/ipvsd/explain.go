@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -21,10 +22,10 @@ import (
 
 func newExplainCommand(e *env) *cobra.Command {
 	var file, socket string
-	var since time.Duration
-	var asJSON bool
+	var since, timeout time.Duration
+	var asJSON, asClient bool
 	c := &cobra.Command{
-		Use:   "explain [REAL | VIRTUAL | failover | reload]",
+		Use:   "explain [REAL | VIRTUAL | CLIENT | failover | reload]",
 		Short: "Explain what happened last, why, and what happens next",
 		Long: `Explains the last changes from the director's journal: first the cause, then what
 changed in the kernel and how soon, the current state, and what will happen next.
@@ -33,6 +34,8 @@ changed in the kernel and how soon, the current state, and what will happen next
   ipvsd explain 192.168.0.101    a real server, in all its virtual services;
                                  address, address:port or host name
   ipvsd explain web              a virtual service: its name, address or mark
+  ipvsd explain 203.0.113.7      a client, by any other address or address:port: its
+                                 real server, why, for how long, its connections
   ipvsd explain failover         which director took over the addresses, and each
                                  phase of the failover
   ipvsd explain reload           what the last reload changed, or why it was refused
@@ -40,19 +43,25 @@ changed in the kernel and how soon, the current state, and what will happen next
 If no director is running, the command reads the journal on disk, in the file's
 state_dir. Of several instances of "ipvsd ldirectord", each that has an answer gives it.
 
-Exit status: 0 explained, 1 the journal has nothing about it.`,
+Exit status: 0 explained, 1 nothing is known about it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("since") && since <= 0 {
 				return fmt.Errorf("explain: --since %v: write a duration, such as 1h", since)
 			}
+			if timeout <= 0 || timeout > api.MaxSearch {
+				return fmt.Errorf("explain: --timeout %v: write a duration of at most %v", timeout, api.MaxSearch)
+			}
+			if _, ok := parseClient(strings.Join(args, "")); asClient && !ok {
+				return errors.New("explain: --client needs an address, such as 203.0.113.7")
+			}
 			list := findDirectors(cmd, socket)
 			if asJSON {
 				list = list.forJSON()
 			}
-			journals, err := loadJournals(cmd.Context(), list, file)
+			journals, err := loadJournals(cmd.Context(), list, file, timeout)
 			for _, s := range journals {
-				s.since, s.about = since, strings.Join(args, "")
+				s.since, s.about, s.asClient = since, strings.Join(args, ""), asClient
 				s.lookup = func(host string) []string { return lookupHost(cmd.Context(), host) }
 			}
 			return errors.Join(err, e.explain(journals, asJSON))
@@ -64,6 +73,8 @@ Exit status: 0 explained, 1 the journal has nothing about it.`,
 	fileFlag(c, &file)
 	c.Flags().DurationVar(&since, "since", 0, "everything that happened within this time (default: the last change)")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON: the sentences and the journal entries that they are based on")
+	c.Flags().BoolVar(&asClient, "client", false, "explain the address as a client, although it is that of a server")
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to search the kernel's connections for a client")
 	socketFlag(c, &socket)
 	return c
 }
@@ -102,7 +113,7 @@ func lookupHost(ctx context.Context, host string) []string {
 }
 
 // loadJournals gets the journals from the running directors, or from disk if none runs.
-func loadJournals(ctx context.Context, list directors, file string) (journals []*explainer, err error) {
+func loadJournals(ctx context.Context, list directors, file string, search time.Duration) (journals []*explainer, err error) {
 	err = list.each(func(socket string) error {
 		client := api.NewClient(socket)
 		entries, err := client.Journal(ctx)
@@ -111,7 +122,8 @@ func loadJournals(ctx context.Context, list directors, file string) (journals []
 		}
 		st, err := client.Status(ctx)
 		if err == nil {
-			journals = append(journals, &explainer{now: time.Now(), entries: entries, status: &st})
+			find := func(a netip.AddrPort) (status.Client, error) { return client.FindClient(ctx, a, search) }
+			journals = append(journals, &explainer{now: time.Now(), entries: entries, status: &st, findClient: find})
 		}
 		return err
 	})
@@ -145,5 +157,9 @@ func (s *explainer) source() string {
 
 func (s *explainer) writeJSON(w io.Writer) error {
 	entries := append([]event.Event{}, s.shown...) // [] instead of null
-	return printJSON(w, map[string]any{"about": s.about, "running": s.status != nil, "sentences": s.out, "entries": entries})
+	out := map[string]any{"about": s.about, "running": s.status != nil, "sentences": s.out, "entries": entries}
+	if s.client != nil {
+		out["client"] = s.client
+	}
+	return printJSON(w, out)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// explainer describes the journal and the current state in sentences. Only lookup does I/O.
+// explainer describes the journal and the current state in sentences. Only lookup and findClient do I/O.
 type explainer struct {
 	now     time.Time                  // when the question was asked; ages refer to it
 	about   string                     // the question; "": everything
@@ -25,8 +25,12 @@ type explainer struct {
 	skipped int                        // without a director: number of unreadable lines
 	lookup  func(host string) []string // returns the addresses of a host name
 
-	out   []sentence
-	shown []event.Event // the events that the sentences describe
+	findClient func(netip.AddrPort) (status.Client, error) // nil: no director is running
+	asClient   bool                                        // about is a client, even if it is a server, too
+
+	client *status.Client // what the sentences about a client describe
+	out    []sentence
+	shown  []event.Event // the events that the sentences describe
 }
 
 // The number of changes to show without --since.
@@ -42,6 +46,9 @@ func (s *explainer) explain() error {
 		if s.skipped > 0 {
 			s.say("Journal lines that can't be read at %s and are left out: %d.", s.clock(s.now), s.skipped)
 		}
+	}
+	if client, ok := parseClient(s.about); ok && s.asClient {
+		return s.explainClient(client, "")
 	}
 	switch s.about {
 	case "":
@@ -150,6 +157,9 @@ func (s *explainer) explainObject() error {
 	hint := "there are " + strings.Join(known[:min(len(known), 12)], ", ")
 	if near := config.Nearest(s.about, known); near != "" {
 		hint = fmt.Sprintf("did you mean %q? Otherwise %s", near, hint)
+	}
+	if client, ok := parseClient(s.about); ok {
+		return s.explainClient(client, "; "+hint)
 	}
 	return fmt.Errorf("explain: nothing is known of %q; %s", s.about, hint)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,9 @@ type Commands struct {
 	// Probe runs health checks, writes what was sent and received, and returns the
 	// number of real servers that are not healthy.
 	Probe func(context.Context, ProbeRequest, io.Writer) (unhealthy int, err error)
+
+	// FindClient searches the kernel's connections for a client, for at most the given time.
+	FindClient func(context.Context, netip.AddrPort, time.Duration) (status.Client, error)
 
 	// Without a cluster, these are nil.
 	ApplyAll func(context.Context, rollout.Request) (reload.Result, error)
@@ -61,6 +65,9 @@ func (c Commands) Register(mux *http.ServeMux) {
 	mux.Handle("POST /v1/confirm", handleReload(c.Confirm))
 	mux.Handle("POST /v1/rollback", handleReload(c.Rollback))
 	mux.HandleFunc("POST /v1/probe", c.serveProbe)
+	if c.FindClient != nil {
+		mux.HandleFunc("POST /v1/client", c.serveFindClient)
+	}
 	for _, action := range []override.Action{override.Drain, override.Disable, override.Enable} {
 		mux.Handle("POST /v1/"+string(action), handleJSON(func(ctx context.Context, q override.Request) (override.Response, error) {
 			if q.Deadline < 0 || q.Deadline > 0 && action != override.Drain {

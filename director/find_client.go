@@ -1,0 +1,37 @@
+package director
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
+	"github.com/ipvsd/ipvsd/director/internal/locate"
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// FindClient searches the kernel's connections for a client, for at most the given time. The loop doesn't wait for the search.
+func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit time.Duration) (status.Client, error) {
+	s := locate.Search{Client: client, Names: map[table.ServiceKey]string{}}
+	for _, v := range d.Config().Virtuals {
+		s.Names[v.Service.ServiceKey] = v.Name
+	}
+	if len(s.Names) == 0 { // the module ip_vs may not be loaded
+		return status.Client{}, nil
+	}
+	err := d.do(ctx, func(l *loop) { s.LastWeights = maps.Clone(l.reconciler.lastWeights) }, nil)
+	if err != nil {
+		return status.Client{}, err
+	}
+	if s.Table, err = d.opts.Kernel.ReadState(ctx); err != nil {
+		return status.Client{}, err
+	}
+	expire, _ := host.Sysctl("net/ipv4/vs/expire_quiescent_template").Get(d.opts.SysctlRoot) // its default is 0
+	s.ExpireQuiesced = expire == "1"
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return s.Run(conns.List(ctx)), nil
+}
