@@ -13,9 +13,10 @@
 //     the list of problems with which it exits with 2; how times are shortened
 //   - status_table.go: the columns for real servers, the colors, and how soon a certificate's end is a warning
 //   - status_cluster.go: the directors and the last failover; status_sort_filter.go: --sort and --filter;
-//     status_watch.go: the live view and its keys
+//     status_watch.go: the live view and its keys; nagios.go: status --nagios
 //   - explain_events.go: what happened to a server, and how many events are shown; explain_failover.go: why addresses
-//     moved; explain_current_state.go: what is now and what comes next; explain_sentences.go: times and sentences
+//     moved; explain_current_state.go: what is now and what comes next; explain_sentences.go: times and sentences;
+//     explain_client.go: which real server has a client
 //   - clean.go: removes what a stopped director left in the kernel
 //   - config_check_rights.go: `ipvsd config check` reads files with the rights that systemd gives the director
 //   - author.go: whose rights root takes for a file that another user can change, and how it gives up its own
@@ -35,6 +36,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -87,6 +89,8 @@ func run(e *env, args []string) int {
 	code := 1
 	if exit, ok := errors.AsType[*exitError](err); ok {
 		code = exit.code
+	} else if slices.ContainsFunc(args, isPluginFlag) {
+		return pluginFailure(e.stdout, err)
 	}
 	if msg := err.Error(); msg != "" {
 		fmt.Fprintf(e.stderr, "ipvsd: %s\n", msg)
@@ -195,8 +199,22 @@ func setUsageErrors(c *cobra.Command) {
 	}
 }
 
-// version is set by the linker.
+// version is set by the linker, or else by init.
 var version = "dev"
+
+func init() {
+	if info, ok := debug.ReadBuildInfo(); ok && version == "dev" {
+		version = moduleVersion(info)
+	}
+}
+
+// moduleVersion returns the version that the go command recorded, as "go install" does, in the form of the packages.
+func moduleVersion(info *debug.BuildInfo) string {
+	if v, ok := strings.CutPrefix(info.Main.Version, "v"); ok {
+		return v
+	}
+	return "dev"
+}
 
 func newVersionCommand(e *env) *cobra.Command {
 	return &cobra.Command{

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"runtime/debug"
 	"testing"
 )
 
@@ -31,6 +32,14 @@ func TestUsage(t *testing.T) {
 		var out, stderr bytes.Buffer
 		if code := run(&env{stdout: &out, stderr: &stderr}, args); code != 0 || out.Len() == 0 || stderr.Len() != 0 {
 			t.Errorf("%q: exit %d, %s", args, code, &stderr)
+		}
+	}
+}
+
+func TestModuleVersion(t *testing.T) {
+	for recorded, want := range map[string]string{"v0.3.0": "0.3.0", "(devel)": "dev", "": "dev"} {
+		if got := moduleVersion(&debug.BuildInfo{Main: debug.Module{Version: recorded}}); got != want {
+			t.Errorf("%q: got %q, want %q", recorded, got, want)
 		}
 	}
 }

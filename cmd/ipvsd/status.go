@@ -18,7 +18,7 @@ import (
 
 func newStatusCommand(e *env) *cobra.Command {
 	var socket string
-	var asJSON, watch bool
+	var asJSON, watch, nagios bool
 	arranged := viewOptions{order: byFile}
 	c := &cobra.Command{
 		Use:   "status",
@@ -44,15 +44,25 @@ elsewhere is on another director, as expected.
 Exit status: 0 all is up, 1 no director is running, 2 something is down: a virtual
 service, a real server, an address, another director, the connection
 synchronization; or clients fail, no director holds a group, or the kernel's table
-is not as wanted.`,
+is not as wanted.
+
+--nagios prints one line with performance data for Nagios, Icinga and Checkmk, and
+has their exit statuses: 0 OK, 1 WARNING (redundancy is gone), 2 CRITICAL (clients
+are affected, or no director is running), 3 UNKNOWN.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if nagios && (asJSON || watch || arranged != viewOptions{order: byFile}) {
+				return errors.New("status: --nagios can't be used with --json, --watch, --sort or --filter")
+			}
 			if asJSON && (arranged != viewOptions{order: byFile}) {
 				return errors.New("status: --sort and --filter can't be used with --json, which has everything in the file's order")
 			}
 			list := findDirectors(cmd, socket)
 			if !cmd.Flags().Changed("socket") && list[0] != api.DefaultSocket && hasOwnFile() {
 				list = append(directors{api.DefaultSocket}, list...) // an instance must not hide that it is stopped
+			}
+			if nagios {
+				return e.checkAsPlugin(cmd.Context(), list)
 			}
 			if watch {
 				socket, err := list.one()
@@ -73,6 +83,7 @@ is not as wanted.`,
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print the JSON of /api/v1/status")
+	c.Flags().BoolVar(&nagios, "nagios", false, "act as a plug-in for Nagios, Icinga and Checkmk")
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every second; s sorts, / filters, arrows scroll, q quits")
 	c.Flags().Var(&arranged.order, "sort", "file, trouble, load or name: what is at the top")
 	c.Flags().StringVar(&arranged.filter, "filter", "", "only the virtual services and real servers with this text: a name, an address, a state, a reason")

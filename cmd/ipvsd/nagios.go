@@ -1,0 +1,217 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
+	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// pluginState is the result of a monitoring plug-in, and its exit status.
+type pluginState int
+
+const (
+	pluginOK pluginState = iota
+	pluginWarning
+	pluginCritical
+	pluginUnknown
+)
+
+const (
+	pluginTimeout = 8 * time.Second // check_nrpe waits for 10 s
+	pluginWidth   = 500             // of the text; NRPE version 2 transmits 1024 bytes
+)
+
+// pluginReport is the output of `ipvsd status --nagios`, for one or more directors.
+type pluginReport struct {
+	texts    [pluginUnknown + 1][]string // by state
+	statuses []status.Status
+}
+
+// checkAsPlugin asks the directors and prints one line about all of them.
+func (e *env) checkAsPlugin(ctx context.Context, list directors) error {
+	ctx, cancel := context.WithTimeout(ctx, pluginTimeout)
+	defer cancel()
+	var r pluginReport
+	for _, socket := range list {
+		r.add(api.NewClient(socket).Status(ctx))
+	}
+	if state := r.write(e.stdout); state != pluginOK {
+		return &exitError{code: int(state)}
+	}
+	return nil
+}
+
+// pluginFailure reports a wrong command line, and returns the exit status.
+func pluginFailure(w io.Writer, err error) int {
+	var r pluginReport
+	r.add(status.Status{}, err)
+	return int(r.write(w))
+}
+
+func isPluginFlag(arg string) bool { return arg == "--nagios" || arg == "--nagios=true" }
+
+func (r *pluginReport) add(st status.Status, err error) {
+	note := func(state pluginState, texts ...string) { r.texts[state] = append(r.texts[state], texts...) }
+	switch {
+	case errors.Is(err, api.ErrNoDaemon):
+		note(pluginCritical, api.ErrNoDaemon.Error())
+	case errors.Is(err, context.DeadlineExceeded):
+		note(pluginCritical, fmt.Sprintf("the director doesn't answer within %v", pluginTimeout))
+	case err != nil:
+		note(pluginUnknown, err.Error())
+	default:
+		r.statuses = append(r.statuses, st)
+		note(pluginCritical, clientsAffected(&st)...)
+		note(pluginWarning, slices.Concat(problems(&st), lostRedundancy(&st))...)
+		summary := role(&st)
+		if !onlyAddresses(&st) {
+			services, servers := tally(&st)
+			summary += ", " + services + ", " + servers
+		}
+		note(pluginOK, summary)
+	}
+}
+
+// write prints the texts of the worst state, and returns that state.
+func (r *pluginReport) write(w io.Writer) pluginState {
+	state := pluginOK
+	for _, s := range []pluginState{pluginWarning, pluginUnknown, pluginCritical} {
+		if len(r.texts[s]) > 0 {
+			state = s
+		}
+	}
+	const most = 3
+	var parts []string
+	for _, text := range r.texts[state][:min(most, len(r.texts[state]))] {
+		text, _, _ = strings.Cut(text, cureMark)
+		parts = append(parts, terminal.Clean(text))
+	}
+	line := terminal.Cut(strings.ReplaceAll(strings.Join(parts, "; "), "|", "/"), pluginWidth) // | begins the performance data
+	if more := len(r.texts[state]) - most; more > 0 {
+		line += fmt.Sprintf(" (and %d more)", more)
+	}
+	if len(r.statuses) > 0 {
+		line += " | " + performanceData(r.statuses)
+	}
+	fmt.Fprintf(w, "IPVSD %s - %s\n", [...]string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}[state], line)
+	return state
+}
+
+// clientsAffected returns the problems that clients notice. What is wrong only on a standby is none of them.
+func clientsAffected(st *status.Status) (list []string) {
+	if st.Cluster != nil {
+		for _, g := range st.Cluster.Groups {
+			if g.Holder == "" {
+				list = append(list, "no director holds the group "+g.Name)
+			}
+		}
+	}
+	for _, a := range st.Addresses {
+		if a.State == status.AddressMissing {
+			list = append(list, strings.TrimSuffix(fmt.Sprintf("address %s is missing: %s", a.Address, a.Error), ": "))
+		} else if a.Conflict != "" {
+			list = append(list, fmt.Sprintf("another machine answers for %s: %s", a.Address, a.Conflict))
+		}
+	}
+	if !st.Active && holderSeesMore(st.Cluster) {
+		return list
+	}
+	for i := range st.Virtuals {
+		switch v := &st.Virtuals[i]; {
+		case serviceState(v) == status.StateDown:
+			list = append(list, v.Name+": no real server is up")
+		case serviceState(v) == status.StateFallback:
+			list = append(list, v.Name+": the fallback has the traffic")
+		case v.ClientsFail != nil:
+			list = append(list, v.Name+": clients fail: "+v.ClientsFail.Reason)
+		}
+	}
+	if st.Active && st.Kernel.Error != "" {
+		list = append(list, "kernel: "+st.Kernel.Error)
+	}
+	if st.Active && st.Doctor != nil && st.Doctor.Error != "" {
+		list = append(list, "doctor: "+st.Doctor.Error)
+	}
+	return list
+}
+
+// holderSeesMore reports whether more real servers pass their checks on an active director than on this one.
+func holderSeesMore(c *cluster.Status) bool {
+	if c == nil {
+		return false
+	}
+	self := slices.IndexFunc(c.Members, func(m cluster.Member) bool { return m.Self && m.Reals != nil })
+	return self >= 0 && slices.ContainsFunc(c.Members, func(m cluster.Member) bool {
+		return len(m.Active) > 0 && m.Reals != nil && m.Reals.Up > c.Members[self].Reals.Up
+	})
+}
+
+// lostRedundancy returns what would spoil a failover or a restart, and is not among the problems of `ipvsd status`.
+func lostRedundancy(st *status.Status) (list []string) {
+	if c := st.Cluster; c != nil {
+		for _, m := range c.Members {
+			if m.State == "left" {
+				list = append(list, "director "+m.Name+" is stopped")
+			} else if why := cmp.Or(m.Faults, strings.Join(differences(&m), ", ")); why != "" {
+				list = append(list, "director "+m.Name+": "+why)
+			}
+		}
+		for _, g := range c.Groups {
+			if g.State == "fault" {
+				list = append(list, fmt.Sprintf("this director can't take over the group %s: %s", g.Name, g.Reason))
+			}
+		}
+	}
+	if st.Config.Error != "" {
+		list = append(list, st.Config.File+" has errors")
+	}
+	return list
+}
+
+// performanceData returns the sums of all directors. The labels don't depend on the file, because some graphing
+// add-ons store the values by position.
+func performanceData(statuses []status.Status) string {
+	var virtuals, serving, reals, up, down, members, alive, holding int
+	var active, inactive, total uint64
+	counted := true
+	count := func(n *int, condition bool) {
+		if condition {
+			*n++
+		}
+	}
+	for _, st := range statuses {
+		counted = counted && st.Kernel.ReadError == ""
+		count(&holding, st.Active)
+		for _, v := range st.Virtuals {
+			virtuals++
+			count(&serving, serviceState(&v) == status.StateUp || serviceState(&v) == status.StateUnchecked)
+			total += v.Counters.Connections
+			for _, r := range v.Reals {
+				count(&reals, r.State != status.StateFallback)
+				count(&up, r.State == status.StateUp)
+				count(&down, r.State == status.StateDown)
+				active, inactive = active+uint64(r.Active), inactive+uint64(r.Inactive)
+			}
+		}
+		for _, m := range cmp.Or(st.Cluster, &cluster.Status{Members: []cluster.Member{{State: "alive"}}}).Members {
+			members++
+			count(&alive, m.State == "alive")
+		}
+	}
+	data := fmt.Sprintf("virtuals_up=%d;;;0;%d reals_up=%d;;;0;%d reals_down=%d;;;0;%d directors_alive=%d;;;0;%d active=%d;;;0;1",
+		serving, virtuals, up, reals, down, reals, alive, members, min(holding, 1))
+	if counted { // zeros would look like a drop in traffic
+		data += fmt.Sprintf(" active_connections=%d;;;0 inactive_connections=%d;;;0 connections=%dc", active, inactive, total)
+	}
+	return data
+}
