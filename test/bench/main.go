@@ -56,6 +56,8 @@ func measurements() []measurement {
 		{name: "start", run: benchStart},
 		{name: "ldirectord", run: benchLdirectordCommand, debian: true, needs: "ldirectord perl"},
 		{name: "death", run: benchDeath},
+		{name: "dying", run: benchDyingServer},
+		{name: "watching", run: benchWatching, debian: true},
 		{name: "cpu", run: benchCPU, debian: true},
 		{name: "mixed", run: benchMixed},
 		{name: "memory", run: benchMemory, debian: true},
