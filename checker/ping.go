@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/internal/icmp"
+	"github.com/ipvsd/ipvsd/cluster/icmp"
 )
 
 var pingKind = kind{

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/internal/icmp"
+	"github.com/ipvsd/ipvsd/cluster/icmp"
 )
 
 // mayPing skips where neither kind of ICMP socket is permitted.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/icmp"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/internal/icmp"
 )
 
 // witness is a machine whose answer shows that this director is not the one

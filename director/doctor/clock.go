@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ipvsd/ipvsd/internal/icmp"
+	"github.com/ipvsd/ipvsd/cluster/icmp"
 )
 
 // ClockOffset is how far another machine's clock is ahead of the local clock. The
