@@ -11,8 +11,8 @@ const module = "github.com/ipvsd/ipvsd/"
 // arrows says which packages of ours each package may import. A package that
 // isn't named may import none.
 var arrows = map[string][]string{
-	"checker":        {"checker/command", "cluster/worker", "internal/icmp", "realserver/host"},
-	"cluster":        {"cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "internal/icmp", "realserver/host"},
+	"checker":        {"checker/command", "cluster/worker", "cluster/icmp", "realserver/host"},
+	"cluster":        {"cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "cluster/icmp", "realserver/host"},
 	"cluster/gossip": {"cluster/worker", "realserver/host"},
 	"cluster/vip":    {"cluster/worker", "realserver/host"},
 	"cmd/ipvsd": {
@@ -40,10 +40,10 @@ var arrows = map[string][]string{
 	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/ldirectord": {"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table", "realserver/host"},
 	"director/discovery":                 {"cluster/worker", "director/config", "director/table", "realserver/host"},
-	"internal/icmp":                      {"realserver/host"},
+	"cluster/icmp":                       {"realserver/host"},
 	"director/discovery/orchestrator":    {"realserver/host"},
 	"director/doctor": {
-		"internal/icmp",
+		"cluster/icmp",
 		"cluster/worker", "director/internal/conns", "director/ipvs",
 		"checker", "cluster/gossip", "cluster/vip", "director/config", "director/discovery", "director/firewall", "director/member", "director/status", "director/sysctl",
 		"director/table", "realserver", "realserver/host",
