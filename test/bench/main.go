@@ -68,6 +68,7 @@ func measurements() []measurement {
 		{name: "forwarding", run: benchForwarding},
 		{name: "path", run: benchPacketPath, debian: true},
 		{name: "partition", run: benchPartition},
+		{name: "haproxy", run: benchHAProxy},
 	}
 	for _, f := range faults {
 		all = append(all, measurement{name: "failover/" + strings.ReplaceAll(f.name, " ", "-"), run: f.bench})
