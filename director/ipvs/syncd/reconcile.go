@@ -71,7 +71,7 @@ func (k *Keeper) reconcile() ([]Running, []string, error) {
 		return nil, nil, err
 	}
 	if have.pressure != conns.Normal {
-		l.by(l.looked.Add(backoffMin)) // it may be full soon
+		l.by(l.looked.Add(eventDelay)) // it may be full soon
 	}
 	if steps := Plan(have, l.want); len(steps) > 0 {
 		if err = k.apply(steps); err == nil {
