@@ -1,0 +1,40 @@
+//go:build debiankernel
+
+package scenario
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestDebianHashTableSize changes the size as docs/connections.md says, with and without the package's file.
+func TestDebianHashTableSize(t *testing.T) {
+	const packaged, own = "/usr/lib/modprobe.d/00-ipvsd.conf", "/etc/modprobe.d/ip_vs.conf"
+	f := newFarm(t, 0)
+	f.write(onBothNodes("web", `address = "192.168.0.105:80"`))
+	for _, tt := range []struct {
+		name, change string
+		bits         int
+	}{
+		{"the operator's file beside the package's", "echo options ip_vs conn_tab_bits=16 >" + own, 16},
+		{"the operator's file alone", "rm " + packaged + "; echo options ip_vs conn-tab-bits=12 >" + own, 12},
+		{"no file", "rm " + own, 20},
+	} {
+		f.director.Run("sh", "-ec", "mkdir -p /etc/modprobe.d; "+tt.change+"; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
+		proc := f.restart()
+		if head := f.director.Run("head", "-n1", "/proc/net/ip_vs"); !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.bits)) {
+			t.Errorf("%s: %s, want 2^%d", tt.name, head, tt.bits)
+		}
+		if small := examine(t, f.director, "-c", f.file(), "--socket", f.socket()).reports("hash-size"); small != (tt.bits == 12) {
+			t.Errorf("%s: the doctor reports a small table: %t", tt.name, small)
+		}
+		proc.Signal(os.Interrupt)
+		if err := proc.Wait(10 * time.Second); err != nil {
+			t.Fatal(err)
+		}
+		f.director.Run(os.Getenv(binaryVar), "clean", "--state-dir", f.dir+"/state", "--socket", f.socket())
+	}
+}
