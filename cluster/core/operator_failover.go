@@ -71,7 +71,7 @@ func (g *group) beginOperation() {
 // nobodyElse returns why no other director can take the group.
 func (g *group) nobodyElse() string {
 	if len(g.c.peers) == 0 {
-		return "no adverts received from another director"
+		return "there is no other director to take over: none is running, or its messages don't arrive here"
 	}
 	var why []string
 	for _, p := range g.c.peers {

@@ -110,6 +110,14 @@ func (g *Gossip) nextSync() time.Time {
 	return time.Now().Add(jitter(syncEvery))
 }
 
+// dialCause removes Go's description of the attempt from an error such as "dial tcp A->B: connect: no route to host".
+func dialCause(text string) string {
+	if !strings.HasPrefix(text, "dial tcp") {
+		return text
+	}
+	return "can't connect:" + text[strings.LastIndex(text, ": ")+1:]
+}
+
 // dial exchanges states with a peer and reports whether that succeeded.
 func (g *Gossip) dial(p *peer) bool {
 	_, err := g.list.Load().Join([]string{p.text})
@@ -120,7 +128,7 @@ func (g *Gossip) dial(p *peer) bool {
 			text = inner
 		}
 		noRoute = g.reportNoRoute(p.addr)
-		text = cmp.Or(noRoute, strings.TrimSpace(text))
+		text = cmp.Or(noRoute, dialCause(strings.TrimSpace(text)))
 	}
 	p.mu.Lock()
 	changed := p.err != text

@@ -43,7 +43,7 @@ func TestAbsent(t *testing.T) {
 		if len(m) != 2 || m[0].Name != "" || m[0].State != Absent || m[0].Addr != addrOf(1) || !m[0].Configured {
 			t.Fatalf("members: %+v", m)
 		}
-		contains(t, m[0].Err, "connection refused")
+		contains(t, m[0].Err, "can't connect: connection refused")
 		b := r.start(1, nil)
 		r.within(1500*time.Millisecond, "joined", func() bool { return complete(a, b) })
 	})

@@ -45,14 +45,18 @@ func (s *explainer) failover() error {
 		}
 		return s.since > 0 || e.Time.After(begin) && e.Time.Before(end)
 	})
-	slices.SortStableFunc(list, func(a, b event.Event) int { return began(a).Compare(began(b)) })
+	var moments []moment
 	for _, e := range list {
 		switch {
 		case e.Phases != nil:
-			s.phases(e)
+			moments = append(moments, s.phases(e)...)
 		case !slices.ContainsFunc(list, func(f event.Event) bool { return f.Phases != nil && decides(e, f) }):
-			s.entry(e)
+			moments = append(moments, moment{e.Time, func() { s.entry(e) }})
 		}
+	}
+	slices.SortStableFunc(moments, func(a, b moment) int { return a.at.Compare(b.at) })
+	for _, m := range moments {
+		m.explain()
 	}
 	s.clusterNow()
 	return nil
@@ -73,21 +77,33 @@ func decides(e, failover event.Event) bool {
 	return e.Kind == event.Role && e.Group == failover.Group && e.Cause == failover.Cause && e.After == "active"
 }
 
-func (s *explainer) phases(e event.Event) {
+// moment is an event or a phase of a failover.
+type moment struct {
+	at      time.Time
+	explain func()
+}
+
+func (s *explainer) phases(e event.Event) (list []moment) {
 	p, zero, since := e.Phases, began(e), "the decision"
-	after := func(seconds float64) string {
-		return fmt.Sprintf("%.0f ms after %s, at %s", 1000*seconds, since, s.exact(zero.Add(time.Duration(seconds*float64(time.Second)))))
+	add := func(seconds float64, what, why string) {
+		at := zero.Add(time.Duration(seconds * float64(time.Second)))
+		text := fmt.Sprintf("%s %.0f ms after %s, at %s%s", what, 1000*seconds, since, s.exact(at), why)
+		list = append(list, moment{at, func() { s.say("%s.", text) }})
 	}
 	if p.LastHeard.IsZero() {
-		s.say("At %s this director took group %s: %s.", s.when(e.Time), e.Group, open(e.Cause))
+		list = []moment{{zero, func() { s.say("At %s this director took group %s: %s.", s.when(e.Time), e.Group, open(e.Cause)) }}}
 	} else {
-		since = "that"
-		s.say("%s, which held group %s, was last heard at %s, %s.", cmp.Or(p.From, "The former holder"), e.Group, s.exact(zero), s.relative(zero))
+		holder := cmp.Or(p.From, "The former holder")
+		list = []moment{{zero, func() {
+			s.say("%s, which held group %s, was last heard at %s, %s.", holder, e.Group, s.exact(zero), s.relative(zero))
+		}}}
+		since = "the last advert"
 		if p.Suspected > 0 {
-			s.say("It was suspected %s.", after(p.Suspected))
+			add(p.Suspected, holder+" was suspected", "")
 		}
-		s.say("This director decided to take over %s: %s.", after(p.Decided), open(e.Cause))
+		add(p.Decided, "This director decided to take over", ": "+open(e.Cause))
 	}
-	s.say("The addresses were up %s.", after(p.AddressUp))
-	s.say("The first announcement to the neighbors went out %s.", after(p.Announced))
+	add(p.AddressUp, "The addresses were up", "")
+	add(p.Announced, "The first announcement to the neighbors went out", "")
+	return list
 }

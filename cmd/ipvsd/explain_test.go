@@ -268,3 +268,15 @@ func FuzzExplain(f *testing.F) {
 		}
 	})
 }
+
+func TestExplainFailoverInOrderOfTime(t *testing.T) {
+	heard := ago(time.Minute)
+	phases := &event.Phases{From: "lb1", LastHeard: heard, Suspected: 1.5, Decided: 3, AddressUp: 3.1, Announced: 3.2}
+	s := &explainer{now: statusNow, entries: []event.Event{
+		{Kind: event.Member, Time: heard.Add(2 * time.Second), Text: "director lb1 is silent."},
+		{Kind: event.Failover, Time: heard.Add(3 * time.Second), Phases: phases},
+	}}
+	if err := s.failover(); err != nil || len(s.out) != 6 || !strings.Contains(s.out[2].Text, "is silent") {
+		t.Errorf("%v: %q", err, s.out)
+	}
+}

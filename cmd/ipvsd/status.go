@@ -64,6 +64,11 @@ are affected, or no director is running), 3 UNKNOWN.`,
 			if nagios {
 				return e.checkAsPlugin(cmd.Context(), list)
 			}
+			if !cmd.Flags().Changed("socket") && list[0] == api.DefaultSocket && isClosed(list[0]) {
+				if err := withoutFile("/"); err != nil {
+					return err
+				}
+			}
 			if watch {
 				socket, err := list.one()
 				if err != nil {

@@ -41,11 +41,7 @@ func (r *renderer) cluster(st *status.Status) {
 	}
 	for i := range c.Groups {
 		if g := &c.Groups[i]; g.Last != nil {
-			moved := g.Name
-			if g.Last.From != "" {
-				moved += " from " + g.Last.From
-			}
-			r.labelled("failover", terminal.Plain, fmt.Sprintf("of %s to this director %s ago, %s: %s", moved, r.age(g.Last.At), g.Last.Reason, phases(g.Last)))
+			r.lastFailover(g.Name, g.Last)
 		}
 	}
 	moves := func(g cluster.GroupStatus) bool { return !g.Shared() }
@@ -58,6 +54,16 @@ func (r *renderer) cluster(st *status.Status) {
 	for _, n := range c.Notes {
 		r.labelled("note", terminal.Yellow, n)
 	}
+}
+
+func (r *renderer) lastFailover(group string, f *cluster.Failover) {
+	label, what := "failover", "of "+group+" to this director"
+	if f.From != "" {
+		what = "of " + group + " from " + f.From + " to this director"
+	} else if f.Suspected == 0 { // as at the first start: no director has failed
+		label, what = "became", "active for "+group
+	}
+	r.labelled(label, terminal.Plain, fmt.Sprintf("%s %s ago, %s: %s", what, r.age(f.At), f.Reason, phases(f)))
 }
 
 // differences returns how another director differs from this one.
@@ -140,13 +146,13 @@ func (r *renderer) short(name string) string {
 func phases(f *cluster.Failover) string {
 	text := "decided 0 ms"
 	if f.Suspected > 0 {
-		text = fmt.Sprintf("last heard 0 ms, suspected %.0f, decided %.0f", 1000*f.Suspected, 1000*f.Decided)
+		text = fmt.Sprintf("last heard 0 ms, suspected %.0f ms, decided %.0f ms", 1000*f.Suspected, 1000*f.Decided)
 	}
 	if f.AddressUp > 0 {
-		text += fmt.Sprintf(", address up %.0f", 1000*f.AddressUp)
+		text += fmt.Sprintf(", address up %.0f ms", 1000*f.AddressUp)
 	}
 	if f.Announced > 0 {
-		text += fmt.Sprintf(", announced %.0f", 1000*f.Announced)
+		text += fmt.Sprintf(", announced %.0f ms", 1000*f.Announced)
 	}
 	return text
 }

@@ -70,6 +70,9 @@ func (r *renderer) virtualRow(v *status.Virtual) []cell {
 		state.text += fmt.Sprintf(", %d of %d", up, all)
 	}
 	row := []cell{{text: v.Name, style: terminal.Bold}, {text: v.Service}, {text: v.Scheduler}, state}
+	if strings.HasPrefix(v.Service, v.Name+"/") || v.Name == v.Service { // the file gives it no name
+		row[0], row[1].style = cell{text: "-"}, terminal.Bold
+	}
 	if v.SNAT != "" {
 		source := strings.Replace(v.SNAT, "true", "the director's address", 1)
 		row = append(row, cell{text: "real servers see " + source, style: terminal.Dim})

@@ -250,12 +250,11 @@ const conflictCure = "clients may bypass this director; if that is a real server
 func (r *renderer) problems(st *status.Status) {
 	var list []cell
 	for _, p := range problems(st) {
-		text := terminal.Cut(terminal.Clean(p), r.opts.width-2)
-		if what, cure, ok := strings.Cut(p, cureMark); ok { // the table has neither, so they are not cut
-			lines := slices.Concat(terminal.Wrap(terminal.Clean(what), r.opts.width-4), terminal.Wrap(terminal.Clean(cure), r.opts.width-4))
-			text = strings.Join(lines, "\n    ")
+		var lines []string
+		for _, part := range strings.SplitN(p, cureMark, 2) {
+			lines = append(lines, terminal.Wrap(terminal.Clean(part), r.opts.width-4)...)
 		}
-		list = append(list, cell{text: text, style: terminal.Red})
+		list = append(list, cell{text: strings.Join(lines, "\n    "), style: terminal.Red})
 	}
 	r.list("Problems:", list)
 }

@@ -119,7 +119,8 @@ func Unreadable(path string, err error) Errors {
 	text := reason(err).Error()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		text = "no such file; write it (\"ipvsd config reference\" prints a commented one), or name another with -c"
+		text = "no such file; write it, starting from /usr/share/doc/ipvsd/examples/two-web-servers.toml " +
+			"(\"ipvsd config reference\" prints all keys), or name another with -c"
 	case errors.Is(err, fs.ErrPermission):
 		text = "no permission to read it; run as root, or give this user read permission"
 	case errors.Is(err, host.ErrTooLarge):

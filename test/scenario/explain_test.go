@@ -126,9 +126,9 @@ func TestExplainFailover(t *testing.T) {
 	})
 	told(t, "a failover", out, code,
 		`loadb1, which held group default, was last heard at \d\d:\d\d:\d\d\.\d{3}`,
-		`This director decided to take over \d+ ms after that, at \d\d:\d\d:\d\d\.\d{3}: no advert from loadb1`,
-		`The addresses were up \d+ ms after that`,
-		`The first announcement to the neighbors went out \d+ ms after that, at`,
+		`This director decided to take over \d+ ms after the last advert, at \d\d:\d\d:\d\d\.\d{3}: no advert from loadb1`,
+		`The addresses were up \d+ ms after the last advert`,
+		`The first announcement to the neighbors went out \d+ ms after the last advert, at`,
 		`Now, at .*, loadb2 holds group default`)
 }
 
