@@ -71,7 +71,8 @@ func (s *explainer) clientConnections(v status.ClientService) {
 		if c.Count > len(c.Ports) {
 			ports += " …"
 		}
-		line := fmt.Sprintf("%d %s on %s, from port %s, kept for %v more without packets", c.Count, c.State, c.Real, ports, inSeconds(c.Seconds))
+		line := fmt.Sprintf("%d %s on %s, from port %s, kept for %v more without packets",
+			c.Count, c.State, c.Real, ports, inSeconds(c.Seconds))
 		if hint := stateHints[c.State]; hint != "" {
 			line += " (" + hint + ")"
 		}
@@ -97,7 +98,8 @@ func (s *explainer) nextConnection(v status.ClientService) {
 		if network, _ := netip.ParsePrefix(p.Network); !network.IsSingleIP() {
 			who = "all clients of " + p.Network
 		}
-		s.say("Persistence keeps %s on %s for %v more, until %s. Each new connection renews that for %v, and it doesn't end while there is one.",
+		s.say("Persistence keeps %s on %s for %v more, until %s. "+
+			"Each new connection renews that for %v, and it doesn't end while there is one.",
 			who, p.Real, inSeconds(p.Seconds), s.clock(s.now.Add(inSeconds(p.Seconds))), inSeconds(v.Timeout))
 		return
 	case v.Why == status.ByHash && v.Next == "" && v.Skipped == "":

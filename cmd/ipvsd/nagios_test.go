@@ -59,8 +59,10 @@ func TestNagios(t *testing.T) {
 		"WARNING - kernel: no memory |":                      {standby, kernel},
 		"WARNING - web: no real server is up;":               {standby, down1, down2},
 
-		"CRITICAL - web: no real server is up |":        {down1, down2},
-		"CRITICAL - web: no real server is up | virt":   {standby, down1, down2, func(st *status.Status) { st.Cluster.Members[1].Reals.Up = 0 }},
+		"CRITICAL - web: no real server is up |": {down1, down2},
+		"CRITICAL - web: no real server is up | virt": {standby, down1, down2, func(st *status.Status) {
+			st.Cluster.Members[1].Reals.Up = 0
+		}},
 		"CRITICAL - web: the fallback has the traffic":  {down1, server(1, status.StateFallback, "")},
 		"CRITICAL - kernel: no memory |":                {down1, kernel},
 		"CRITICAL - no director holds the group":        {standby, func(st *status.Status) { st.Cluster.Groups[0].Holder = "" }},
@@ -112,8 +114,10 @@ func TestNagiosWithoutStatus(t *testing.T) {
 
 // TestNagiosPerformanceData uses the parser of the Monitoring Plugins project, from libmonitoring-plugin-perl.
 func TestNagiosPerformanceData(t *testing.T) {
-	const script = `printf "%s %s%s %s, ", $_->label, $_->value, $_->uom, $_->max for Monitoring::Plugin::Performance->parse_perfstring(shift)`
-	out, err := exec.Command("perl", "-MMonitoring::Plugin::Performance", "-e", script, performanceData([]status.Status{pairStatus()})).CombinedOutput()
+	const script = `printf "%s %s%s %s, ", $_->label, $_->value, $_->uom, $_->max
+		for Monitoring::Plugin::Performance->parse_perfstring(shift)`
+	data := performanceData([]status.Status{pairStatus()})
+	out, err := exec.Command("perl", "-MMonitoring::Plugin::Performance", "-e", script, data).CombinedOutput()
 	want := "virtuals_up 1 1, reals_up 2 2, reals_down 0 2, directors_alive 2 2, active 1 1, " +
 		"active_connections 23 , inactive_connections 78 , connections 5000c , "
 	if err != nil || string(out) != want {

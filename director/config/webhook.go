@@ -101,7 +101,8 @@ func webhookURLs(text string, first int) (list []urlInFile) {
 			header = line
 		}
 		before, rest, ok := strings.Cut(line, "://")
-		if ok && (strings.Contains(strings.ToLower(header+before), "webhook") || strings.EqualFold(strings.Trim(before, ` ="'hpst`), "url")) {
+		if ok && (strings.Contains(strings.ToLower(header+before), "webhook") ||
+			strings.EqualFold(strings.Trim(before, ` ="'hpst`), "url")) {
 			list = append(list, urlInFile{first, trim(uncomment(rest))})
 		}
 		first++

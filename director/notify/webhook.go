@@ -38,7 +38,8 @@ func NewWebhook(log *slog.Logger, decide func(table.ServiceKey) bool) *Webhook {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	// Slack accepts one message a second.
-	w.box = newOutbox(transport{name: "webhook", batchDelay: time.Second, pauseMin: 2 * time.Second, pauseMax: time.Minute, transmit: w.post}, log, decide)
+	t := transport{name: "webhook", batchDelay: time.Second, pauseMin: 2 * time.Second, pauseMax: time.Minute, transmit: w.post}
+	w.box = newOutbox(t, log, decide)
 	w.box.ready = time.Now().Add(batchDelay) // until the first election has ended, no director is responsible
 	w.settings.Store(new(webhookSettings))
 	return w

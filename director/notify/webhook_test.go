@@ -111,7 +111,10 @@ func TestWebhookQueueIsBounded(t *testing.T) {
 }
 
 func FuzzChatText(f *testing.F) {
-	for _, s := range []string{"<!channel> <@U1> @all", "` [a](https://example.org) `", "<https://example.org|a>", "a\n# b\u202e", "", ":\x00//"} {
+	for _, s := range []string{
+		"<!channel> <@U1> @all", "` [a](https://example.org) `", "<https://example.org|a>",
+		"a\n# b\u202e", "", ":\x00//",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -124,7 +127,8 @@ func FuzzChatText(f *testing.F) {
 			}
 		}
 		mentions := strings.Count(line, "@") - strings.Count(line, "@\u200b")
-		if outside != "ipvsd on : real server  of  is down: " || strings.ContainsAny(line, "<>\n\u202e") || strings.Contains(line, "://") || mentions > 0 {
+		if outside != "ipvsd on : real server  of  is down: " || strings.ContainsAny(line, "<>\n\u202e") ||
+			strings.Contains(line, "://") || mentions > 0 {
 			t.Errorf("%q becomes %q", s, line)
 		}
 	})

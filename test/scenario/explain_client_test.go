@@ -41,8 +41,12 @@ func newClientFarm(t *testing.T, addresses int) *clientFarm {
 
 // services returns a virtual service on a port for each family. Their names are like 1-ipv4.
 func (f *clientFarm) services(port int, keys4, keys6 string) (text string) {
-	for _, v := range []struct{ family, vip, real, keys string }{{"ipv4", vip4, "192.168.0.", keys4}, {"ipv6", "[fd00::105]", "fd00::", keys6}} {
-		text += fmt.Sprintf("[[virtual]]\nname = \"%d-%s\"\naddress = \"%s:%d\"\n%s\ncheck = { type = \"connect\", interval = \"1s\", timeout = \"1s\" }\n",
+	for _, v := range []struct{ family, vip, real, keys string }{
+		{"ipv4", vip4, "192.168.0.", keys4},
+		{"ipv6", "[fd00::105]", "fd00::", keys6},
+	} {
+		text += fmt.Sprintf("[[virtual]]\nname = \"%d-%s\"\naddress = \"%s:%d\"\n%s\n"+
+			"check = { type = \"connect\", interval = \"1s\", timeout = \"1s\" }\n",
 			port, v.family, v.vip, port, v.keys)
 		for i, weight := range []int{30, 7, 5, 100} { // the third is the director, and never up
 			text += fmt.Sprintf("[[virtual.real]]\naddress = \"%s%d\"\nweight = %d\n", v.real, 101+i, weight)
@@ -87,7 +91,8 @@ func TestExplainClient(t *testing.T) {
 	const keys = "scheduler = \"rr\"\npersistence = \"5m\"\n"
 	f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-p", "tcp", "--dport", "3", "-j", "MARK", "--set-mark", "7")
 	f.start(f.services(1, keys+"persistence_netmask = 28", keys+"persistence_netmask = 64") + f.services(2, `scheduler = "wlc"`, "") +
-		"[[virtual]]\nname = \"marked\"\nfwmark = 7\nfamily = \"ipv4\"\n" + keys + "check = { type = \"connect\", port = 3 }\n[[virtual.real]]\n" + rs1 + "\n")
+		"[[virtual]]\nname = \"marked\"\nfwmark = 7\nfamily = \"ipv4\"\n" + keys +
+		"check = { type = \"connect\", port = 3 }\n[[virtual.real]]\n" + rs1 + "\n")
 	v4, v6 := netip.AddrPortFrom(f.clients[0], 0), netip.AddrPortFrom(f.clients[1], 0)
 	f.explain("192.168.0.17", 1, "no connection and no persistence")
 
@@ -95,8 +100,10 @@ func TestExplainClient(t *testing.T) {
 	f.connect(v4, 1)
 	f.connect(v4, 3)
 	time.Sleep(10 * time.Second)
-	f.explain("192.168.0.17", 0, "2 connections to 1-ipv4.\n +2 ESTABLISHED on "+real4, "all clients of 192.168.0.16/28 on "+real4+` for 4m(49|50)s more`,
-		"1 connection to 2-ipv4.\n +1 ESTABLISHED on "+other+".*\n.*the scheduler wlc", "1 connection to marked", "Persistence keeps it on 192.168.0.101:0")
+	f.explain("192.168.0.17", 0, "2 connections to 1-ipv4.\n +2 ESTABLISHED on "+real4,
+		"all clients of 192.168.0.16/28 on "+real4+` for 4m(49|50)s more`,
+		"1 connection to 2-ipv4.\n +1 ESTABLISHED on "+other+".*\n.*the scheduler wlc",
+		"1 connection to marked", "Persistence keeps it on 192.168.0.101:0")
 	f.explain("::ffff:192.168.0.30", 0, "no connection to 1-ipv4.\nPersistence keeps all clients of 192.168.0.16/28 on "+real4)
 	f.explain("192.168.0.32", 1, "no connection and no persistence")
 	f.explain("[FD00::17]", 0, "1 ESTABLISHED on "+regexp.QuoteMeta(real6), "all clients of fd00::/64 on "+regexp.QuoteMeta(real6))
@@ -135,7 +142,8 @@ func TestExplainHashedClient(t *testing.T) {
 					t.Fatalf("%s: %+v, %v", from, found, err)
 				}
 				v := found.Services[port-1]
-				if got := f.connect(from, port); got != v.Next || v.Why != status.ByHash || !strings.HasPrefix(v.Virtual, strconv.Itoa(int(port))) {
+				if got := f.connect(from, port); got != v.Next || v.Why != status.ByHash ||
+					!strings.HasPrefix(v.Virtual, strconv.Itoa(int(port))) {
 					t.Errorf("%s went to %q, not as in %+v", from, got, v)
 				}
 				if v.Next == "" {
@@ -148,7 +156,8 @@ func TestExplainHashedClient(t *testing.T) {
 		return moved, refused
 	}
 	compare(2000)
-	f.explain("203.0.113.7", 0, `no connection to 1-ipv4.\nIts next connection goes to 192.168.0.10.:1 by the hash of its address \(sh\)`, "ADDRESS:PORT")
+	f.explain("203.0.113.7", 0,
+		`no connection to 1-ipv4.\nIts next connection goes to 192.168.0.10.:1 by the hash of its address \(sh\)`, "ADDRESS:PORT")
 
 	f.nodes[0].Cut()
 	f.eventually(10*time.Second, "web1 is down", func(s status.Status) bool {

@@ -48,7 +48,8 @@ func TestOperatorIsTold(t *testing.T) {
 	}
 	plugin := func(l *lb, code int, want string) {
 		t.Helper()
-		if out, got := tryOn(t, l.host, "status", "--nagios", "--socket", l.socket()); got != code || !strings.HasPrefix(out, "IPVSD "+want) {
+		out, got := tryOn(t, l.host, "status", "--nagios", "--socket", l.socket())
+		if got != code || !strings.HasPrefix(out, "IPVSD "+want) {
 			t.Errorf("%s: exit %d, %swant %d, %s", l.name, got, out, code, want)
 		}
 	}
@@ -61,7 +62,9 @@ role_changes = true
 url = "http://192.168.0.1:8065/hooks/SECRET"
 timeout = "3s"`)
 	one, two := c.lbs[0], c.lbs[1]
-	lab.Eventually(t, 15*time.Second, "both roles are posted", func() bool { return posted("`loadb1` is now active")*posted("`loadb2` is now") > 0 })
+	lab.Eventually(t, 15*time.Second, "both roles are posted", func() bool {
+		return posted("`loadb1` is now active") > 0 && posted("`loadb2` is now") > 0
+	})
 	plugin(one, 0, "OK - active")
 	plugin(two, 0, "OK - standby")
 
@@ -99,7 +102,8 @@ timeout = "3s"`)
 	plugin(two, 2, "CRITICAL - web: no real server is up")
 
 	st, _ := tryOn(t, two.host, "status", "--json", "--socket", two.socket())
-	if log := two.proc.Output(); !strings.Contains(log, "no answer within 3s") || strings.Contains(log+st, "SECRET") || strings.Contains(log+st, ":8065") {
+	if log := two.proc.Output(); !strings.Contains(log, "no answer within 3s") ||
+		strings.Contains(log+st, "SECRET") || strings.Contains(log+st, ":8065") {
 		t.Errorf("the log lacks the timeout, or has the URL; status:\n%s", st)
 	}
 }

@@ -22,10 +22,12 @@ var real = netip.MustParseAddrPort("10.0.0.2:21")
 func search(s table.Service, weight uint32) Search {
 	s.ServiceKey = table.ByAddr(table.TCP, netip.MustParseAddrPort("10.0.0.1:21"))
 	e := table.Entry{
-		Service: s, Reals: map[netip.AddrPort]table.Real{real: {Addr: real, Weight: weight}}, Hashed: []table.Hashed{{Addr: real, Weight: weight}},
+		Service: s, Reals: map[netip.AddrPort]table.Real{real: {Addr: real, Weight: weight}},
+		Hashed: []table.Hashed{{Addr: real, Weight: weight}},
 	}
 	return Search{
-		Client: netip.MustParseAddrPort("10.0.0.9:0"), Names: map[table.ServiceKey]string{s.ServiceKey: "ftp"}, Table: table.State{s.ServiceKey: e},
+		Client: netip.MustParseAddrPort("10.0.0.9:0"), Names: map[table.ServiceKey]string{s.ServiceKey: "ftp"},
+		Table: table.State{s.ServiceKey: e},
 	}
 }
 
