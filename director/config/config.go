@@ -23,8 +23,9 @@
 //   - load.go: a file that is missing, too large or not UTF-8; whether the cluster key and maintenance_dir exist;
 //     include.go: which files are included; config.go: the file's usual path
 //   - converted.go: an ldirectord.cf as the file
-//   - diff.go: what a reload changes, in words, without secrets; unchanged_virtuals.go: what it doesn't read again;
+//   - diff.go: what a reload changes, in words, without secrets;
 //     find_by_name.go: how a command may name a server
+//   - typed_text.go, spelling.go: what a person may type or save instead of the clean file
 //   - reals_changed_at_runtime.go: which settings real servers from `ipvsd real` and from discovery get
 //   - settings_of_one_director.go: what stays different on each director after `ipvsd apply --all`;
 //     sent_file_privileges.go: which programs and files the sent configuration may use

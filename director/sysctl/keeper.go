@@ -62,8 +62,9 @@ func (k *Keeper) Keep(cfg *config.Config, firewall bool) {
 		if was, ok := before[s.Key]; ok && o.text == textSet && s.Accepts(was) {
 			o.text = textRestored
 		}
+		// ldirectord sets no sysctls, and its log must not warn about them.
 		last, repeated := k.logged[o]
-		if o.text != "" && (!repeated || o.text == textSet || o.text == textRestored && now.Sub(last) >= quietInterval) {
+		if o.text != "" && cfg.Ldirectord == nil && (!repeated || o.text == textSet || o.text == textRestored && now.Sub(last) >= quietInterval) {
 			k.logged[o] = now
 			o.log(k.log, err)
 		}
