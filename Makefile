@@ -134,7 +134,7 @@ soak-election: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestSchedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
 
 # How often addresses move without a fault, by the time after which a silent director
-# counts as dead: the table in docs/cluster.md. SAMPLES: simulated hours for each row.
+# counts as dead (docs/cluster.md). SAMPLES: simulated hours for each row.
 SAMPLES ?= 20
 soak-detection: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestFalseTakeovers$$' ./cluster/core -sim.rates=$(SAMPLES)

@@ -18,7 +18,7 @@ description: |
   Also prepares real servers for direct routing and tunnels.
 license: Apache-2.0
 depends: [adduser, kmod, procps] # procps has /bin/kill for reloads, and sysctl
-suggests: [ipvsadm, curl, jq]
+suggests: [ipvsadm, curl]
 contents:
   - { src: "${STAGE}/ipvsd", dst: /usr/bin/ipvsd, expand: true, file_info: { mode: 0755 } }
   - { src: deploy/ipvsd.service, dst: /usr/lib/systemd/system/ipvsd.service, file_info: { mode: 0644 } }

@@ -68,8 +68,10 @@ func limitMemory(reals int) {
 	case os.Getenv("GOGC") != "" || reals <= 150: // with few real servers, the first collection comes after the start
 	case reals <= 1500:
 		debug.SetGCPercent(50)
-	default:
+	case reals <= 5000:
 		debug.SetGCPercent(25)
+	default:
+		debug.SetGCPercent(12)
 	}
 	if limit := cgroupMemory("/"); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit / 4 * 3) // external checks and hooks need memory, too

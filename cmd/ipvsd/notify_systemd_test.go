@@ -11,7 +11,7 @@ func TestLimitMemory(t *testing.T) {
 	t.Setenv("GOGC", "")
 	t.Setenv("GOMEMLIMIT", "off") // the test keeps its own limit
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	for _, c := range []struct{ reals, want int }{{150, 100}, {151, 50}, {1500, 50}, {1501, 25}} {
+	for _, c := range []struct{ reals, want int }{{150, 100}, {151, 50}, {1500, 50}, {1501, 25}, {10_000, 12}} {
 		debug.SetGCPercent(100)
 		limitMemory(c.reals)
 		if got := debug.SetGCPercent(100); got != c.want {

@@ -57,7 +57,7 @@ func TestPages(t *testing.T) {
 		{"status.md", "fields", func() (string, error) {
 			return gen.Objects(reflect.TypeFor[status.Status](), "../..", strings.TrimSuffix(module, "/"))
 		}},
-		{"explain.md", "fields", func() (string, error) {
+		{"api.md", "fields", func() (string, error) {
 			return gen.Objects(reflect.TypeFor[api.JournalPage](), "../..", strings.TrimSuffix(module, "/"))
 		}},
 	} {

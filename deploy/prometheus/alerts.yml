@@ -64,7 +64,7 @@ groups:
         annotations:
           summary: '{{ $labels.virtual }} gets {{ $value | humanize }} new connections a second on {{ $labels.instance }}, most with one packet'
           description: 'This looks like a flood of SYNs or ACKs. Each such packet takes memory in the connection table for minutes.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconnectionflood
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdconnectionflood
 
       - alert: IpvsdConnectionTableCrowded
         expr: 'ipvsd_connection_table_memory_ratio >= 0.25'
@@ -73,7 +73,7 @@ groups:
         annotations:
           summary: 'the connection table of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of the available memory'
           description: 'Only a SYN makes a connection now. From 75 % on, new connections are refused.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconnectiontablecrowded
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdconnectiontablecrowded
 
       - alert: IpvsdConnectionTableFull
         expr: 'max_over_time(ipvsd_connection_table_memory_ratio[2m]) >= 0.7'
@@ -82,7 +82,7 @@ groups:
         annotations:
           summary: 'the connection table of {{ $labels.instance }} is full or nearly full'
           description: 'From 75 % of the available memory on, the director refuses new connections. Established ones continue.'
-          runbook_url: file:///usr/share/doc/ipvsd/docs/operations.md#ipvsdconnectiontablefull
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdconnectiontablefull
 
       - alert: IpvsdKernelNotAsWanted
         expr: '(time() - ipvsd_kernel_synced_timestamp_seconds > 60) or (ipvsd_kernel_programmed == 0)'

@@ -80,7 +80,7 @@ func (s *samples) sample(at time.Time, ask func() status.ConnectionCounts) {
 	}
 }
 
-// historyPage is the response of /api/v1/history; docs/dashboard.md describes it.
+// historyPage is the response of /api/v1/history; docs/api.md describes it.
 type historyPage struct {
 	Interval float64          `json:"interval_seconds"`
 	Times    []time.Time      `json:"times"`

@@ -272,7 +272,7 @@ func (r *statusReader) read(ctx context.Context, mine *read) {
 	mine.status = snapshot(context.WithoutCancel(ctx), r.source)
 }
 
-// JournalPage is the response of /api/v1/journal. docs/explain.md has its
+// JournalPage is the response of /api/v1/journal. docs/api.md has its
 // schema.
 type JournalPage struct {
 	Entries []event.Event `json:"entries"` // the events that match the query, oldest first

@@ -19,6 +19,7 @@ func TestSentFileIsRefused(t *testing.T) {
 		one := net.nodes["lb1"]
 		head, _, _ := strings.Cut(one.text(""), "[director]")
 		head += "[[vip]]\naddress = \"192.0.2.10/32\"\ninterface = \"lo\"\n"
+		long := strings.Repeat("x", 1<<20)
 		for _, tt := range []struct{ text, want string }{
 			{
 				head + "[director]\nstate_dir = '''\ninherit_capabilities = true\n[hooks]\nreload = ['/bin/true']\n# '''\n",
@@ -27,7 +28,7 @@ func TestSentFileIsRefused(t *testing.T) {
 			{"include = ['" + secret + "']\n" + head, "sent.toml:1: include: another director can't introduce"},
 			{head + "[director]\n[hooks]\nreload = '/bin/true'\n", "sent.toml:10: reload: another director can't introduce"},
 			{"\ufeff\ufeff" + head + "[hooks]\nreload = '/bin/true'\n", "sent.toml"},
-			{head + "[ipvs]\ntcp_timeout = '" + strings.Repeat("x", 1<<20) + "'\n", "the log of this director has the whole text"},
+			{head + "[ipvs]\ntcp_timeout = '" + long + "'\nudp_timeout = '" + long + "'\n", "the log of this director has the whole text"},
 		} {
 			step := reload.Step{Do: reload.Check, Change: "c", Name: "sent.toml", Text: []byte(tt.text)}
 			err := one.files.request(net.t.Context(), "lb2", step)

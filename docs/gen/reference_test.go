@@ -31,6 +31,7 @@ func TestDefaults(t *testing.T) {
 		"virtual.check.status":           check(`type = "http"`),
 		"virtual.check.method":           check(`type = "http"`),
 		"virtual.check.follow_redirects": check(`type = "http"`),
+		"virtual.check.http2":            check(`type = "http"`),
 		"virtual.check.tls":              check("type = \"agent\"\nport = 9707"),
 		"virtual.check.starttls":         check(`type = "smtp"`),
 		"virtual.check.verify":           check(`type = "https"`),

@@ -256,7 +256,7 @@ func (w *Watcher) apply(ctx context.Context, a answer, now time.Time) {
 	s := a.server
 	s.looking = s.looking && !a.look
 	switch {
-	case a.Void || w.all[s.target] != s:
+	case a.Void || s.reals == nil:
 	case a.OK:
 		if s.roundTrip == 0 || a.Duration < s.roundTrip {
 			s.roundTrip = a.Duration
@@ -310,7 +310,7 @@ func (w *Watcher) publish() {
 	for _, s := range w.following {
 		for _, r := range s.reals {
 			if s.failure != nil {
-				failures[r.pair] = *s.failure
+				failures[r.pair()] = *s.failure
 			}
 		}
 	}

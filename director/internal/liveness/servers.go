@@ -18,15 +18,18 @@ type target struct {
 
 // real is a real server of one virtual service.
 type real struct {
-	pair       table.Pair
+	service    *table.ServiceKey // in the configuration, as is addr: there may be 100,000
+	addr       *netip.AddrPort
 	id         checker.ID
 	repeatable bool // its checks may run twice a second: they start no program, and no failed login locks an account
 }
 
+func (r real) pair() table.Pair { return table.Pair{Service: *r.service, Real: *r.addr} }
+
 // server is one TCP port, with the real servers of all virtual services that use it.
 type server struct {
 	target target
-	reals  []real
+	reals  []real // none if it has left the configuration
 	load   load
 
 	// With direct routing, a healthy server may listen only on the VIP. So a failed handshake means something only if
@@ -47,33 +50,39 @@ type server struct {
 // servers are the servers of a configuration.
 type servers struct {
 	cfg              *config.Config
-	all              map[target]*server
+	all              []*server
 	byAddr           map[netip.AddrPort][]*server // by the address in the kernel's table, whose port may be 0
 	natIPv4, natIPv6 bool                         // answers of a server pass through the director
 }
 
 // newServers returns the servers of a configuration. Those in before keep their state.
 func newServers(in Input, before servers) servers {
-	out := servers{cfg: in.Config, all: map[target]*server{}, byAddr: map[netip.AddrPort][]*server{}}
+	out := servers{cfg: in.Config, byAddr: map[netip.AddrPort][]*server{}}
+	known := make(map[target]*server, len(before.all))
+	for _, s := range before.all {
+		known[s.target], s.reals = s, nil
+	}
 	if in.Config.Director.OnlyChecks {
 		return out
 	}
-	for _, v := range in.Config.Virtuals {
-		for _, r := range v.Reals {
+	for i := range in.Config.Virtuals {
+		v := &in.Config.Virtuals[i]
+		for j, r := range v.Reals {
 			t, checked, ok := targetOf(v.Service.Protocol, r)
 			if !ok {
 				continue
 			}
-			s := out.all[t]
+			s := known[t]
 			if s == nil {
-				if s = before.all[t]; s == nil {
-					s = &server{target: t}
-				}
-				out.all[t], s.reals = s, nil
+				s = &server{target: t}
+				known[t] = s
+			}
+			if s.reals == nil {
+				out.all = append(out.all, s)
 			}
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
 			costly := r.AnyCheck(func(c checker.Spec) bool { return c.Type == checker.External || c.Login != "" || c.PasswordFile != "" })
-			s.reals = append(s.reals, real{pair, in.IDs[pair], !costly})
+			s.reals = append(s.reals, real{&v.Service.ServiceKey, &v.Reals[j].Addr, in.IDs[pair], !costly})
 			s.trusted = s.trusted || checked
 			if !slices.Contains(out.byAddr[r.Addr], s) {
 				out.byAddr[r.Addr] = append(out.byAddr[r.Addr], s)

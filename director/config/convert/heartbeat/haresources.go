@@ -61,7 +61,7 @@ func (im *importer) resource(m *resourceGroup, word string) bool {
 	case "LVSSyncDaemonSwap":
 		m.sync = true
 	case "MailTo":
-		im.Dropped(m.l.Position, "MailTo: %s", convert.NoRoleMail)
+		im.Dropped(m.l.Position, "MailTo: for mail about a change of role, write the address to the key to, and role_changes = true, in [email]")
 	case "SendArp":
 		if host, _, _ := strings.Cut(arg, "/"); !slices.ContainsFunc(m.vips, func(a address) bool { return a.ip.Addr().String() == host }) {
 			im.Dropped(m.l.Position, "%s: ipvsd announces only the addresses that it moves; write a [[vip]] for this one", word)

@@ -17,7 +17,7 @@ const (
 		"(dev, firewall rules, sysctls, scripts)"
 	fixedARP = differs + "ipvsd announces an address several times in the first 4 s and then every 60 s; " +
 		"try a failover if a switch or router needs it later, more often or more slowly"
-	silentLonger = "ipvsd replaces a silent director after 0.28 s; if machines or network pause for longer, " +
+	silentLonger = "ipvsd replaces a silent director sooner; if machines or network pause for longer, " +
 		"write profile = \"relaxed\" in [cluster]"
 	noPolling = "ipvsd relies on the kernel's carrier; if the driver reports none, write a [[cluster.track]] with gateway"
 )
@@ -50,7 +50,7 @@ var topWords = []unsupported{
 	{"static_ipaddress static_routes static_rules track_group", "keepalived removes these when it stops, and ipvsd doesn't add them; " +
 		"move them to the machine's network configuration first"},
 	{"track_file vrrp_track_file", "write a [[cluster.track]] with file"},
-	{"bfd_instance", "ipvsd has no BFD; it detects a failed director within 0.28 s by its own messages; for a gateway write a [[cluster.track]]"},
+	{"bfd_instance", "ipvsd has no BFD; it detects a failed director by its own messages; for a gateway write a [[cluster.track]]"},
 	{"SSL", "keepalived verifies no certificate with it; to verify them write ca_file and verify in [virtual.check]"},
 	{"net_namespace net_namespace_ipvs namespace_with_ipsets", "start ipvsd in the network namespace: NetworkNamespacePath= in its systemd unit"},
 	{"garp_group", fixedARP},
