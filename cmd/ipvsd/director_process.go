@@ -103,7 +103,7 @@ func (p *directorProcess) createDirector() (err error) {
 		p.log.Warn("filters of an earlier standby may be left", "err", err)
 	}
 	p.metrics.Registerer().MustRegister(doctor.TableMetrics(&p.kernel))
-	p.guard = &sysctl.MemoryGuard{Kernel: &p.kernel, Config: func() *config.Config { return p.director.Config() }, Changed: p.doctor.Wake, Log: p.log}
+	p.guard = &sysctl.MemoryGuard{Kernel: &p.kernel, Config: func() *config.Config { return p.director.Config() }, Changed: p.onPressure, Log: p.log}
 	excuses := func(began time.Time) string { return cmp.Or(excuse(began), p.guard.Excuse(began)) }
 	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuses})
 	parts.Checks, parts.Prober = p.checks, p.checks
@@ -117,6 +117,14 @@ func (p *directorProcess) createDirector() (err error) {
 	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
 	limitMemory(reals)
 	return nil
+}
+
+// onPressure tells the other parts that the connection table has become crowded, or no longer is.
+func (p *directorProcess) onPressure() {
+	p.doctor.Wake()
+	if p.member != nil {
+		p.member.WakeSync()
+	}
 }
 
 func (p *directorProcess) observe(id checker.ID, r checker.Result) {

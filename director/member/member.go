@@ -109,6 +109,9 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 	return m, nil
 }
 
+// WakeSync makes the synchronization look at the kernel soon, because the connection table is filling.
+func (m *Member) WakeSync() { m.sync.Wake() }
+
 func (m *Member) warn(keyFile []string) {
 	for _, w := range keyFile {
 		m.log.Warn("cluster key", "warning", w)

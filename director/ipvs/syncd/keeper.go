@@ -84,6 +84,9 @@ func (k *Keeper) Set(w Want) {
 	k.wake.Set()
 }
 
+// Wake makes the Keeper read the kernel soon. It never blocks.
+func (k *Keeper) Wake() { k.event.Set() }
+
 // Snapshot returns the status at the last check.
 func (k *Keeper) Snapshot() Status {
 	k.mu.Lock()
