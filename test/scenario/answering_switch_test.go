@@ -71,8 +71,11 @@ func (r *rack) answerFor(vip string, mac net.HardwareAddr) {
 	r.t.Helper()
 	addr := netip.MustParseAddr(vip)
 	if addr.Is4() && slices.Equal(mac, r.lbs[0].host.MAC()) {
+		// The cable to the director is a bridge, too. An answer to the director's own probe would teach it a wrong port.
 		r.sw.Run("sh", "-ec", fmt.Sprintf(`ip link set dev eth1 type bridge_slave proxy_arp_wifi on
-			ip neigh replace %s lladdr %s dev br0 nud noarp`, vip, mac))
+			ip neigh replace %s lladdr %s dev br0 nud noarp
+			tc qdisc add dev eth1 clsact
+			tc filter add dev eth1 egress protocol arp u32 match ether src %[2]s action drop`, vip, mac))
 		return
 	}
 	var fd int

@@ -85,7 +85,7 @@ func (l *lb) gauge(name string) float64 {
 // Under ACKs, new clients are served, too.
 func TestFlood(t *testing.T) {
 	long(t)
-	const room, packets, portion = 64 * megabyte, 120_000, 5000
+	const room, packets, portion = 128 * megabyte, 240_000, 5000
 	c := newCluster(t, 2)
 	file := func(i int) string {
 		return c.head(i) + "[http]\nlisten = \"127.0.0.1:9117\"\n" + onBothNodes("echo", echoService) +
