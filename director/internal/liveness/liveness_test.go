@@ -51,9 +51,7 @@ func (f *farm) Status(checker.ID) (s checker.Status, ok bool) {
 }
 
 func (f *farm) suspects(all *servers, _ time.Time) (list []*server, _ time.Duration) {
-	for _, s := range all.all {
-		list = append(list, s)
-	}
+	list = append(list, all.all...)
 	return list, shortPause
 }
 
