@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// claims tell the addresses of this director from those of other directors on the same machine, which have the same Mark.
+// claims record which addresses belong to this director. Other directors on the same machine use the same Mark.
 //
 // A running director holds a socket that is named after each of its addresses. Such abstract names belong to the network
 // namespace, like addresses, and end with the process. Any user can take a name, so the lack of one never keeps a director

@@ -24,7 +24,7 @@ func (c *Client) FindClient(ctx context.Context, client netip.AddrPort, limit ti
 	return found, err
 }
 
-// serveFindClient is not on the HTTP port: a search can keep a processor busy, and it tells who the clients are.
+// serveFindClient is not on the HTTP port: a search can keep a processor busy, and it shows clients' addresses.
 func (c Commands) serveFindClient(w http.ResponseWriter, r *http.Request) {
 	handleJSON(func(ctx context.Context, q clientRequest) (status.Client, error) {
 		if !q.Client.IsValid() || q.Limit <= 0 || q.Limit > MaxSearch {

@@ -143,15 +143,10 @@ func (r *diagnostics) sorted(list []Problem) []Problem {
 	return unique(list)
 }
 
-// readable escapes the control characters of a message. If the message repeats a huge value, it leaves out the middle,
-// so that the key at its start and the cure at its end remain.
+// readable escapes the control characters of a message, and shortens one that repeats a huge value.
 func readable(text string) string {
-	const most, kept = 1000, 300 // bytes
-	if len(text) > most {
-		text = strings.ToValidUTF8(text[:kept], "") + " … " + strings.ToValidUTF8(text[len(text)-kept:], "")
-	}
 	var b strings.Builder
-	for _, c := range text {
+	for _, c := range host.WithoutMiddle(text, 1000, 300, 300) {
 		if host.IsControl(c) {
 			b.WriteString(host.Excerpt(string(c)))
 		} else {

@@ -56,9 +56,5 @@ func short(text string) string {
 		}
 		return c
 	}, text)
-	const head, tail, gap = 200, 150, " … "
-	if len(text) <= head+len(gap)+tail {
-		return text
-	}
-	return strings.ToValidUTF8(text[:head], "") + gap + strings.ToValidUTF8(text[len(text)-tail:], "")
+	return host.WithoutMiddle(text, 355, 200, 150)
 }

@@ -76,6 +76,15 @@ func Excerpt(text string) string {
 	return b.String()
 }
 
+// WithoutMiddle returns a message of more than most bytes with only its first head and its last tail bytes. Its
+// start names the subject, and its end often has the cure.
+func WithoutMiddle(text string, most, head, tail int) string {
+	if len(text) <= most {
+		return text
+	}
+	return strings.ToValidUTF8(text[:head], "") + " … " + strings.ToValidUTF8(text[len(text)-tail:], "")
+}
+
 // IsControl reports whether a character controls a terminal, ends a line or overrides the direction of writing.
 // The spaces, joiners and direction marks that languages and emoji need do not.
 func IsControl(c rune) bool {

@@ -258,7 +258,7 @@ func (r *Reporter) Observe(id checker.ID, result checker.Result) {
 	}
 	quiescent := r.virtuals[real.Service].Quiescent
 	if real.isNew && !result.OK || real.suspended && real.failures >= real.fall && quiescent {
-		r.outOfService(real, quiescent) // the table doesn't change, but monitoring must learn of it
+		r.outOfService(real, quiescent) // the table doesn't change, but monitoring needs the log line
 	}
 	m, ok := r.cfg.Ldirectord.Monitors[real.Pair]
 	if !ok {
