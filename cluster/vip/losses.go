@@ -143,7 +143,7 @@ func (l *Losses) Stays(f KernelState, vip netip.Addr, last string) bool {
 	m, had := l.had[possession{last, vip.Is6(), ownAddress}]
 	_, exists := f.Link(last)
 	return had && exists && (m.lost.IsZero() || time.Since(m.lost) < maxStay) && len(ownAddresses(f.Held, last, vip.Is6())) == 0 &&
-		!slices.ContainsFunc(f.Held, func(h Held) bool { return !h.Managed && !h.Loopback && h.Addr.Contains(vip) })
+		len(f.Subnets(vip)) == 0
 }
 
 func (f KernelState) possessions(vips map[netip.Addr]bool) map[possession]netip.Addr {

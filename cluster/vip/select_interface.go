@@ -22,15 +22,21 @@ import (
 //
 // All this happens within one VRF: in f.Home, unless only another VRF has a
 // subnet with addr.
-func (f KernelState) InterfaceFor(addr netip.Addr) (string, error) { return f.interfaceFor(addr, "") }
+func (f KernelState) InterfaceFor(addr netip.Addr) (string, error) {
+	return f.InterfaceForPrefix(netip.PrefixFrom(addr, addr.BitLen()))
+}
 
-// interfaceFor is InterfaceFor for an address that ipvsd already has on the
+// InterfaceForPrefix is InterfaceFor for an address that may have a prefix. Such an address never follows the default
+// route: it would take the route to its subnet to an interface that is only a guess.
+func (f KernelState) InterfaceForPrefix(p netip.Prefix) (string, error) { return f.interfaceFor(p, "") }
+
+// interfaceFor is InterfaceForPrefix for an address that ipvsd already has on the
 // interface current, or on none if current is "". If several interfaces are
 // equally good, the address stays on current. It also stays there if the host
 // gets the same address on its loopback interface, where neighbors can't reach
 // it.
-func (f KernelState) interfaceFor(addr netip.Addr, current string) (string, error) {
-	addr = addr.Unmap()
+func (f KernelState) interfaceFor(p netip.Prefix, current string) (string, error) {
+	addr := p.Addr().Unmap()
 	if addr.IsLoopback() || addr.IsUnspecified() || addr.IsMulticast() {
 		return "", nil
 	}
@@ -61,10 +67,18 @@ func (f KernelState) interfaceFor(addr netip.Addr, current string) (string, erro
 	if onLoopback {
 		return "", nil
 	}
+	if !p.IsSingleIP() {
+		return "", fmt.Errorf("no interface has a subnet with %s: set its interface in [[vip]]", addr)
+	}
 	if name, ok := f.defaultRoute(addr.Is6(), vrf, current); ok {
 		return name, nil
 	}
 	return "", fmt.Errorf("no interface has a subnet with %s, and there is no default route: set its interface in [[vip]]", addr)
+}
+
+// Subnets returns the host's own addresses whose subnet contains addr, without those of the loopback interface.
+func (f KernelState) Subnets(addr netip.Addr) []Held {
+	return slices.DeleteFunc(slices.Clone(f.Held), func(h Held) bool { return h.Managed || h.Loopback || !h.Addr.Contains(addr) })
 }
 
 // vrfFor returns the name of the VRF for an address. An address never moves to another VRF.
@@ -73,8 +87,8 @@ func (f KernelState) vrfFor(addr netip.Addr, current string) (string, error) {
 		return f.vrfOf(current), nil
 	}
 	var found []string
-	for _, h := range f.Held {
-		if !h.Managed && !h.Loopback && h.Addr.Contains(addr) && !addr.IsLinkLocalUnicast() {
+	for _, h := range f.Subnets(addr) {
+		if !addr.IsLinkLocalUnicast() {
 			found = append(found, f.vrfOf(h.Interface))
 		}
 	}
@@ -236,7 +250,7 @@ func (f KernelState) find(w Want, last int) placement {
 	if i := slices.IndexFunc(f.Links, func(l Link) bool { return l.Index == last }); current == "" && i >= 0 {
 		current = f.Links[i].Name
 	}
-	name, err := f.interfaceFor(a, current)
+	name, err := f.interfaceFor(w.Addr, current)
 	switch {
 	case err != nil && current == "":
 		return placement{w, Failed, err}

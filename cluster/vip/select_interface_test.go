@@ -96,7 +96,7 @@ func TestCurrentStays(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := KernelState{Links: links, Held: tc.held, Defaults: tc.defaults}
-			got, err := f.interfaceFor(netip.MustParseAddr("192.0.2.100"), tc.current)
+			got, err := f.interfaceFor(netip.MustParsePrefix("192.0.2.100/32"), tc.current)
 			if err != nil || got != tc.want {
 				t.Errorf("%q, %v; want %q", got, err, tc.want)
 			}

@@ -34,7 +34,8 @@ func TestInterfaceForInVRFs(t *testing.T) {
 		{"the default route of the default VRF", "", "192.0.2.9", "", "mgmt"},
 	} {
 		f.Home = tt.home
-		got, err := f.interfaceFor(netip.MustParseAddr(tt.addr), tt.current)
+		addr := netip.MustParseAddr(tt.addr)
+		got, err := f.interfaceFor(netip.PrefixFrom(addr, addr.BitLen()), tt.current)
 		if err == nil && got != tt.want || err != nil && !strings.HasPrefix(err.Error(), tt.want) {
 			t.Errorf("%s: %q, %v; want %q", tt.name, got, err, tt.want)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -46,8 +47,10 @@ func Reload(path string, before *Config) (*Config, []Warning, error) {
 }
 
 // LoadText is like Reload, for a text that is not yet in the file.
-func LoadText(path string, text []byte, _ *Config) (*Config, []Warning, error) {
-	return newDiagnostics(path, thisMachine()).read(text, true)
+func LoadText(path string, text []byte, before *Config) (*Config, []Warning, error) {
+	here := thisMachine()
+	here.starting = before == nil
+	return newDiagnostics(path, here).read(text, true)
 }
 
 // ParseFile reads and validates a file for another machine, with the files that it
@@ -229,6 +232,7 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	cfg.Cluster = readCluster(r, raw, vips)
 	cfg.Groups = readGroups(r, raw, cfg.Cluster, vips)
 	checkSharedGroups(r, raw, &cfg)
+	checkVIPInterfaces(r, raw, &cfg)
 	checkRealsInCluster(r, &cfg)
 	warnUnservable(r, &cfg)
 	cfg.Note = recommendHashing(r, &cfg)
@@ -252,8 +256,10 @@ func checkKernelTimeout(r *diagnostics, t *position, key string, d time.Duration
 type hostInfo struct {
 	hostname  func() (string, error)
 	addresses func() (map[netip.Addr]bool, error)
-	subnets   func() []netip.Prefix // nil: not known
-	hidden    []string              // directories that the director doesn't see
+	subnets   func() []netip.Prefix           // nil: not known
+	network   func() (vip.KernelState, error) // nil: not known
+	hidden    []string                        // directories that the director doesn't see
+	starting  bool                            // a director starts, maybe before the interfaces have their addresses
 
 	wasRoot     bool
 	fewerRights bool     // than the director
@@ -261,7 +267,7 @@ type hostInfo struct {
 }
 
 func thisMachine() *hostInfo {
-	return &hostInfo{hostname: os.Hostname, addresses: host.Addresses, subnets: machineSubnets}
+	return &hostInfo{hostname: os.Hostname, addresses: host.Addresses, subnets: machineSubnets, network: vip.Read}
 }
 
 // filesOf checks the files and the program of a check.

@@ -29,8 +29,6 @@ func checkVIPs(r *diagnostics, raw *rawFile) {
 		switch {
 		case t.has("interface"):
 			r.checkInterface(t, vip.Interface)
-		case !raw.get("cluster").has("interface"):
-			r.keyErrorf(t, "interface", "missing; write the interface that carries the address, such as interface = \"eth0\"")
 		case raw.Cluster != nil:
 			vip.Interface = raw.Cluster.Interface
 		}
