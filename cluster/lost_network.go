@@ -125,7 +125,7 @@ func (l *loop) keepInterfaces() Options {
 			if _, exists := f.Link(last[a]); w.Interface != "" || !exists {
 				continue
 			}
-			if _, err := f.InterfaceFor(a); err != nil || l.lost.Stays(f, a, last[a]) {
+			if _, err := f.InterfaceForPrefix(w.Addr); err != nil || l.lost.Stays(f, a, last[a]) {
 				o.Groups[i].Addresses[j].Interface = last[a]
 			}
 		}

@@ -125,7 +125,7 @@ func linkFor(f vip.KernelState, w vip.Want) (vip.Link, error) {
 		seen := f
 		seen.Held = slices.DeleteFunc(slices.Clone(f.Held), func(h vip.Held) bool { return h.Loopback })
 		var err error
-		if name, err = seen.InterfaceFor(w.Addr.Addr()); err != nil {
+		if name, err = seen.InterfaceForPrefix(w.Addr); err != nil {
 			return vip.Link{}, err
 		}
 		if name == "" {

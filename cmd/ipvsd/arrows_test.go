@@ -32,7 +32,7 @@ var arrows = map[string][]string{
 		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/api":                       {"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout", "director/status", "realserver/host"},
-	"director/config":                    {"checker", "cluster/gossip", "director/pool", "director/table", "realserver/host"},
+	"director/config":                    {"checker", "cluster/gossip", "cluster/vip", "director/pool", "director/table", "realserver/host"},
 	"director/config/convert":            {"cluster/core", "director/config", "director/config/convert/emit", "realserver/host"},
 	"director/config/convert/emit":       {"realserver/host"},
 	"director/config/convert/ipvsadm":    {"director/config/convert", "director/config/convert/emit"},

@@ -26,7 +26,7 @@ type Cluster struct {
 	Preempt      bool          `toml:"preempt"`
 	PreemptDelay time.Duration `toml:"preempt_delay"`
 
-	Interface string       `toml:"interface"` // default for VIPs; "": each [[vip]] must name its own, and other VIPs get theirs by subnet and route
+	Interface string       `toml:"interface"` // default for VIPs; "": by subnet and route
 	Quorum    Quorum       `toml:"quorum"`
 	Isolated  Isolated     `toml:"isolated"`
 	Witnesses []netip.Addr `toml:"witnesses"` // for WitnessQuorum; if empty, the gateway of the VIP's interface

@@ -173,7 +173,7 @@ func diffVIPs(before, after []VIP) []string {
 	settings := func(v VIP) []setting {
 		return []setting{
 			{"prefix length", fmt.Sprint(v.Address.Bits())},
-			{"interface", v.Interface},
+			{"interface", cmp.Or(v.Interface, "by subnet")},
 			{"label", strconv.Quote(v.Label)},
 			{"routes", v.Routes.String()},
 			{"rules", v.Rules.String()},
@@ -181,7 +181,9 @@ func diffVIPs(before, after []VIP) []string {
 	}
 	return diffKeyed(before, after, byAddr,
 		func(v VIP) string { return fmt.Sprintf("vip %s removed", v.Address) },
-		func(v VIP) string { return fmt.Sprintf("vip %s added on %s", v.Address, v.Interface) },
+		func(v VIP) string {
+			return fmt.Sprintf("vip %s added on %s", v.Address, cmp.Or(v.Interface, "the interface of its subnet"))
+		},
 		func(b, a VIP) []string {
 			return changes(fmt.Sprintf("vip %s: ", a.Address.Addr()), settings(b), settings(a))
 		})
