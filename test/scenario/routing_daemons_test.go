@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,12 +85,18 @@ func (r *routed) bird(h *lab.Host, role, protocol string) {
 	r.logOnFailure(h, []*lab.Proc{p}, "birdc", "show protocols all", "show route all")
 }
 
+// vtyshProgress matches the lines that FRR 10 prints for a file without errors.
+var vtyshProgress = regexp.MustCompile(`^(\[\d+\|\w+\] (sending configuration|done)|Waiting for children [a-z .]+)?\n$`)
+
 // frr starts FRR with frr-ROLE.conf.
 func (r *routed) frr(h *lab.Host, role, protocol string) {
 	r.t.Helper()
 	h.Private("/run/frr")
 	h.Run("chown", "frr:frr", "/run/frr")
 	daemons := map[string][]string{"BGP": {"zebra", "bfdd", "bgpd"}, "OSPF": {"zebra", "bfdd", "ospfd", "ospf6d"}}[protocol]
+	if _, err := exec.LookPath("/usr/lib/frr/mgmtd"); err == nil { // since FRR 9, it passes zebra's settings on
+		daemons = slices.Insert(daemons, 0, "mgmtd")
+	}
 	var procs []*lab.Proc
 	for _, d := range daemons {
 		procs = append(procs, h.Start("/usr/lib/frr/"+d))
@@ -97,8 +105,11 @@ func (r *routed) frr(h *lab.Host, role, protocol string) {
 		})
 	}
 	r.logOnFailure(h, procs, "vtysh", "show running-config", "show ip route", "show bfd peers", "show bgp summary", "show ip ospf neighbor")
-	if out := h.Run("vtysh", "-f", r.example(h, "frr-"+role+".conf", protocol)); out != "" {
-		r.t.Errorf("%s: frr-%s.conf: %s", h.Name, role, out)
+	out := h.Run("vtysh", "-f", r.example(h, "frr-"+role+".conf", protocol))
+	for line := range strings.Lines(out) {
+		if !vtyshProgress.MatchString(line) {
+			r.t.Fatalf("%s: frr-%s.conf: %s", h.Name, role, out)
+		}
 	}
 }
 
@@ -182,6 +193,7 @@ func TestRoutingDaemons(t *testing.T) {
 	}{
 		{"BGP, BIRD to FRR", (*routed).frr, (*routed).bird, "BGP"},
 		{"BGP, FRR to BIRD", (*routed).bird, (*routed).frr, "BGP"},
+		{"BGP, FRR to FRR", (*routed).frr, (*routed).frr, "BGP"},
 		{"OSPF, BIRD to FRR", (*routed).frr, (*routed).bird, "OSPF"},
 		{"OSPF, FRR to BIRD", (*routed).bird, (*routed).frr, "OSPF"},
 	} {
