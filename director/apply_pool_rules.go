@@ -20,7 +20,7 @@ import (
 
 // weightInputs has all that decides about the weights at one moment.
 type weightInputs struct {
-	verdicts  Verdicts
+	verdict   func(table.Pair) checker.State
 	adopted   map[table.Pair]table.Real
 	overrides override.Effects
 	watches   map[table.Pair]checker.ID
@@ -30,6 +30,7 @@ type weightInputs struct {
 	downHere  map[table.Pair]downHere
 
 	unresponsive map[table.Pair]liveness.Failure
+	before       table.State // the previous result, which shares with the next one what is equal
 }
 
 // servers returns the real servers of a virtual service as input for package
@@ -41,7 +42,7 @@ func (s weightInputs) servers(v config.Virtual, refuses func(table.Pair) bool) [
 		held, adopted := s.adopted[pair]
 		out[i] = pool.Server{
 			Addr: r.Addr, Weight: r.Weight, Tier: r.Tier,
-			State: s.verdicts[pair], Adopted: adopted, KernelWeight: held.Weight,
+			State: s.verdict(pair), Adopted: adopted, KernelWeight: held.Weight,
 			Percent: s.percents.of(s.watches[pair]), Overridden: s.overrides[pair] != 0,
 		}
 		if d, ok := s.downHere[pair]; ok && !d.settled {
@@ -58,7 +59,7 @@ func (s weightInputs) servers(v config.Virtual, refuses func(table.Pair) bool) [
 type weights struct {
 	checks Checks // only read
 
-	verdicts Verdicts
+	verdicts map[checker.ID]checker.State
 	percents percents
 	adopted  map[table.Pair]table.Real         // what the kernel had when this process first saw it
 	memory   map[table.ServiceKey]pool.History // only of virtual services whose rules need a history
@@ -75,13 +76,20 @@ type weights struct {
 
 func newWeights(checks Checks) *weights {
 	return &weights{
-		checks: checks, verdicts: Verdicts{}, adopted: map[table.Pair]table.Real{}, memory: map[table.ServiceKey]pool.History{},
-		want: newWanted(0), downHere: map[table.Pair]downHere{},
+		checks: checks, verdicts: map[checker.ID]checker.State{}, adopted: map[table.Pair]table.Real{},
+		memory: map[table.ServiceKey]pool.History{}, want: newWanted(0), downHere: map[table.Pair]downHere{},
 	}
 }
 
 func (w *weights) inputs(run running, overrides override.Effects) weightInputs {
-	return weightInputs{w.verdicts, w.adopted, overrides, run.watches, w.percents, w.memory, time.Now(), w.downHere, w.unresponsive}
+	return weightInputs{
+		verdict: w.verdictIn(run), adopted: w.adopted, overrides: overrides, watches: run.watches, percents: w.percents,
+		memory: w.memory, now: time.Now(), downHere: w.downHere, unresponsive: w.unresponsive, before: w.want.State,
+	}
+}
+
+func (w *weights) verdictIn(run running) func(table.Pair) checker.State {
+	return func(p table.Pair) checker.State { return w.verdicts[run.watches[p]] }
 }
 
 // adopt remembers the weights that the kernel has for the real servers that are in run but not in before.
@@ -97,8 +105,8 @@ func (w *weights) adopt(have table.State, before, run running) (n int) {
 }
 
 // forget drops what is known about a real server that left the configuration.
-func (w *weights) forget(pair table.Pair) {
-	delete(w.verdicts, pair)
+func (w *weights) forget(pair table.Pair, id checker.ID) {
+	delete(w.verdicts, id)
 	delete(w.adopted, pair)
 }
 
@@ -107,7 +115,7 @@ func (w *weights) forget(pair table.Pair) {
 func (w *weights) updateVerdicts(run running, states map[checker.ID]checker.State) (before Verdicts) {
 	before = Verdicts{}
 	for pair, id := range run.watches {
-		s, was := states[id], w.verdicts[pair]
+		s, was := states[id], w.verdicts[id]
 		if s == checker.Unknown && w.want.Waiting[pair.Service] {
 			// After a reboot, a file that all checks need can be missing. Better serve unchecked than not at all.
 			if status, _ := w.checks.Status(id); status.Void > 1 {
@@ -116,7 +124,7 @@ func (w *weights) updateVerdicts(run running, states map[checker.ID]checker.Stat
 		}
 		turnedOff := s == checker.Unknown && was == checker.Up // its check; the real server stays in service
 		if s != was && !turnedOff {
-			before[pair], w.verdicts[pair] = was, s
+			before[pair], w.verdicts[id] = was, s
 			delete(w.adopted, pair)
 		}
 	}

@@ -66,6 +66,9 @@ func (v *view) isReady(checks Checks) bool {
 	return true
 }
 
+// KernelError returns why the kernel's table is not as wanted, or "".
+func (d *Director) KernelError() string { return d.snapshot.Load().kernel.Error }
+
 // Status combines the loop's latest snapshot with the current state of the
 // health checks and one read of the kernel. If the kernel can't be read,
 // Kernel.ReadError has the reason.

@@ -72,7 +72,8 @@ func (w DesiredState) serves(v config.Virtual) bool {
 // tiers, min_up, fail-open and overrides apply. Desired has no history, so it
 // applies no slow start, damping or fail-open; the running director does.
 func Desired(cfg *config.Config, verdicts Verdicts, adopted map[table.Pair]table.Real, overrides override.Effects) DesiredState {
-	return weightInputs{verdicts: verdicts, adopted: adopted, overrides: overrides}.desired(cfg)
+	verdict := func(p table.Pair) checker.State { return verdicts[p] }
+	return weightInputs{verdict: verdict, adopted: adopted, overrides: overrides}.desired(cfg)
 }
 
 func (s weightInputs) desired(cfg *config.Config) DesiredState {
@@ -104,7 +105,7 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 		real := r.Real
 		real.Weight = d.Assignments[i].Weight
 		effect := s.overrides[pair]
-		if effect == override.Quiesce && !v.Quiescent && s.verdicts[pair] == checker.Down {
+		if effect == override.Quiesce && !v.Quiescent && s.verdict(pair) == checker.Down {
 			effect = override.Remove // it is down and can't finish its connections
 		}
 		delete(w.Removed, pair)
@@ -115,7 +116,7 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 		case effect == override.Quiesce:
 			real.Weight = 0
 		case d.Assignments[i].Down:
-			waiting = waiting || (s.verdicts[pair] == checker.Unknown && r.Check.Type != checker.Off)
+			waiting = waiting || (s.verdict(pair) == checker.Unknown && r.Check.Type != checker.Off)
 			if !v.Quiescent {
 				continue
 			}
@@ -128,6 +129,9 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 	}
 	if d.Fallback {
 		e.Reals[v.Fallback.Addr] = *v.Fallback
+	}
+	if old := s.before[v.Service.ServiceKey].Reals; old != nil && maps.Equal(old, e.Reals) {
+		e.Reals = old
 	}
 	if v.HeldByAll || w.sameHashes && v.Service.Hashes() {
 		e.Hashed = hashed(v, e, d)

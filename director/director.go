@@ -357,7 +357,6 @@ func (d *Director) Run(ctx context.Context) error {
 			l.health.CompareReals(l.run.cfg, d.opts.Checks.States())
 			continue
 		}
-		l.done = nil
 		began := time.Now()
 		err := l.round(ctx, full)
 		l.flushEvents()
@@ -373,6 +372,7 @@ func (d *Director) Run(ctx context.Context) error {
 			c.after(l)
 			close(c.done)
 		}
+		l.done = nil
 		// New verdicts, however many, never delay the next full round.
 		if due := time.Now().Add(l.nextDelay()); full || due.Before(next) {
 			next = due

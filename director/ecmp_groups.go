@@ -34,7 +34,7 @@ func (s *sharing) publish(run running, f findings, drained []table.Pair) {
 	if s.cluster == nil || len(s.groups) == 0 {
 		return
 	}
-	now := cluster.Serving{Problems: servingProblems(run.cfg, s.groups, f.verdicts), Isolated: isolated(run, f)}
+	now := cluster.Serving{Problems: servingProblems(run.cfg, s.groups, f.verdict), Isolated: isolated(run, f)}
 	if o := s.directors[run.directorName()]; o.Wish == override.Withdraw {
 		now.Withdrawn = withdrawalText(o)
 	}
@@ -52,14 +52,9 @@ func (s *sharing) publish(run running, f findings, drained []table.Pair) {
 // answers in any way. Then the network of this director is at fault rather than the
 // real servers.
 func isolated(run running, f findings) bool {
-	for _, state := range f.verdicts {
-		if state != checker.Down {
-			return false
-		}
-	}
-	for _, id := range run.watches {
+	for pair, id := range run.watches {
 		status, _ := f.check(id)
-		if !status.Last.NoAnswer && time.Since(status.Since) < settleTime {
+		if f.verdict(pair) == checker.Up || !status.Last.NoAnswer && time.Since(status.Since) < settleTime {
 			return false
 		}
 	}
@@ -71,12 +66,12 @@ func isolated(run running, f findings) bool {
 //
 // A virtual service with a firewall mark has no address, so it counts for every
 // group.
-func servingProblems(cfg *config.Config, groups []config.Group, verdicts Verdicts) map[string]string {
+func servingProblems(cfg *config.Config, groups []config.Group, verdictOf func(table.Pair) checker.State) map[string]string {
 	down := map[table.ServiceKey]bool{}
 	for _, v := range cfg.Virtuals {
 		healthy := len(v.Reals) == 0
 		for _, r := range v.Reals {
-			verdict := verdicts[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
+			verdict := verdictOf(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr})
 			if verdict == checker.Unknown && r.Check.Type != checker.Off {
 				return nil
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -33,6 +34,7 @@ func (rec *recorder) recordApplied(f findings, a applied) {
 	if many {
 		rec.log.Info("kernel steps", "count", len(a.steps), "first", a.steps[0].String())
 	}
+	rec.steps = slices.Grow(rec.steps, len(a.steps))
 	for _, s := range a.steps {
 		level, reason := slog.LevelInfo, ""
 		if many || rec.isMinor(f, a, s) {

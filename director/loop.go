@@ -37,8 +37,8 @@ type loop struct {
 	refused      []config.Refusal // the discovered real servers that can't be used
 	configStatus status.Config
 	kernelStatus status.Kernel
-	drained      []table.Pair // see override.Manager.CheckDrains
-	done         []table.Step // carried out since the loop last woke
+	drained      []table.Pair   // see override.Manager.CheckDrains
+	done         [][]table.Step // carried out since the loop last woke
 
 	overrides  *override.Manager
 	weights    *weights
@@ -87,7 +87,7 @@ func (l *loop) use(run running) {
 // findings are what the loop has found out and decided so far. They are the input of the parts that
 // report, which only read them.
 type findings struct {
-	verdicts Verdicts
+	verdict  func(table.Pair) checker.State
 	percents percents
 	want     DesiredState
 	effects  override.Effects
@@ -98,7 +98,7 @@ type findings struct {
 
 func (l *loop) findings() findings {
 	return findings{
-		verdicts: l.weights.verdicts, percents: l.weights.percents, want: l.weights.want,
+		verdict: l.weights.verdictIn(l.run), percents: l.weights.percents, want: l.weights.want,
 		effects: l.overrides.Effects(), causes: l.overrides.Causes(), adjusted: l.reconciler.adjusted, check: l.opts.Checks.Status,
 	}
 }
@@ -178,7 +178,7 @@ func (l *loop) replaceConfig(cfg *config.Config) {
 	if !sameReals(before.cfg, l.run.cfg) {
 		for pair, id := range before.watches {
 			if l.run.watches[pair] == "" {
-				l.weights.forget(pair)
+				l.weights.forget(pair, id)
 				l.notifier.forget(id)
 				l.recorder.add(l.zeros.end(before, "it left the configuration", pair)...)
 			}
@@ -215,7 +215,8 @@ func (l *loop) round(ctx context.Context, full bool) (err error) {
 	unresponsive, events := l.weights.updateUnresponsive(l.run, l.liveness.Failures())
 	l.recorder.add(events...)
 
-	if full {
+	// Reading a virtual service alone costs twice as much as reading it with all others.
+	if full = full || len(news) > max(maxLoggedSteps, len(l.run.cfg.Virtuals)/2); full {
 		err = l.programAll(ctx)
 	} else {
 		err = l.programServices(ctx, slices.Concat(differing, unresponsive, news))
@@ -312,7 +313,7 @@ func (l *loop) recordApplied(a applied, have table.Have) {
 	for _, d := range a.drift {
 		l.kernelStatus.Drifts[string(d.Kind)]++
 	}
-	l.done = append(l.done, a.steps...)
+	l.done = append(l.done, a.steps)
 	l.recorder.recordApplied(l.findings(), a)
 	l.recorder.add(l.overrides.Expired(a.steps, have, l.opts.Cluster, time.Now())...)
 }
@@ -394,7 +395,7 @@ func (l *loop) stop(ctx context.Context) (err error) {
 }
 
 func (l *loop) updateOverrides() {
-	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.weights.verdicts[p].String() })...)
+	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.weights.verdictIn(l.run)(p).String() })...)
 	l.kernelStatus.Draining = l.overrides.Draining()
 	l.recorder.add(l.sharing.updateDirectors(l.overrides.Directors())...)
 }

@@ -70,7 +70,7 @@ func (d *Director) carryOut(ctx context.Context, wish override.Action, add func(
 // fillResponse adds the steps of the round after a request to the response,
 // with warnings and notes for the operator.
 func (l *loop) fillResponse(a *override.Response, wish override.Action, served []table.ServiceKey) {
-	for _, s := range l.done {
+	for _, s := range slices.Concat(l.done...) {
 		a.Steps = append(a.Steps, s.String())
 	}
 	if l.kernelStatus.Error != "" {

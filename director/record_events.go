@@ -316,7 +316,7 @@ func (rec *recorder) recordVerdicts(f findings, news []table.Pair, before Verdic
 	if len(news) > maxLoggedSteps {
 		var sum [checker.Down + 1]int
 		for _, pair := range news {
-			sum[f.verdicts[pair]]++
+			sum[f.verdict(pair)]++
 		}
 		rec.add(event.Event{
 			Level: slog.LevelInfo, Message: "real servers have new verdicts", Attrs: []any{"count", len(news)},
@@ -327,7 +327,7 @@ func (rec *recorder) recordVerdicts(f findings, news []table.Pair, before Verdic
 		return
 	}
 	for _, pair := range news {
-		state := f.verdicts[pair]
+		state := f.verdict(pair)
 		if state == checker.Up && rec.startsMany() {
 			continue
 		}

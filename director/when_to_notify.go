@@ -215,7 +215,7 @@ func (nt *notifier) phase(known bool) config.Phase {
 // notification, if there is one. A first verdict is reported only if it is
 // down.
 func (nt *notifier) realNotice(f findings, pair table.Pair) (stateChange, bool) {
-	now, id := f.verdicts[pair], nt.run.watches[pair]
+	now, id := f.verdict(pair), nt.run.watches[pair]
 	before, known := nt.sentReals[id]
 	if now == checker.Unknown || now == before {
 		return stateChange{}, false
@@ -252,7 +252,7 @@ func outageReason(f findings, v config.Virtual) string {
 	held := 0
 	for _, r := range v.Reals {
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-		if f.verdicts[pair] == checker.Up && f.effects[pair] != 0 {
+		if f.verdict(pair) == checker.Up && f.effects[pair] != 0 {
 			held++
 		}
 	}
@@ -279,7 +279,7 @@ func summary(f findings, v config.Virtual) serviceSummary {
 	entry := f.want.State[v.Service.ServiceKey]
 	var names []string
 	for _, r := range v.Reals {
-		if f.verdicts[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}] == checker.Up {
+		if f.verdict(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}) == checker.Up {
 			s.up++
 		}
 		if entry.Reals[r.Addr].Weight > 0 {

@@ -52,6 +52,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	if err != nil {
 		return err
 	}
+	withoutHugePages()
 	repaired, err := host.FinishRewrites()
 	if len(repaired) > 0 {
 		log.Warn("completed files whose writing was interrupted", "files", repaired)

@@ -153,6 +153,7 @@ func (c *ldirectordCall) runDaemon(ctx context.Context, s *starter) int {
 	if c.debug {
 		own = log.Logger(slog.LevelInfo)
 	}
+	withoutHugePages()
 	cf := &cfDirector{file: c.Abs, stateDir: c.StateDir(), log: log, own: own, needsFiles: !c.debug, greeting: greeting, action: c.action}
 	cfg, warnings, err := cf.load(c.Abs)
 	if err != nil {

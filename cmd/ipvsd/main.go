@@ -24,7 +24,7 @@
 //   - ldirectord.go: the actions of that command; ldirectord_daemon.go: how its daemon detaches; ldirectord_file.go:
 //     what a director does besides for an ldirectord.cf; ldirectord_execute.go: execute=
 //   - find_directors.go: which director a command means if instances of ldirectord run; no_director.go: advice if none does
-//   - notify_systemd.go: what systemd shows about the daemon; its watchdog and memory limit
+//   - notify_systemd.go: what systemd shows about the daemon, and its watchdog; limit_memory.go: how much memory it takes
 package main
 
 import (

@@ -70,7 +70,7 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 		}
 		snat = snat || v.SNAT.Enabled
 		persistent = persistent || v.Service.Timeout > 0
-		reals := slices.Clone(v.Reals)
+		reals := slices.Clip(v.Reals) // append must not write into the configuration
 		if v.Fallback != nil && !v.Fallback.Addr.Addr().IsLoopback() {
 			reals = append(reals, config.Real{Real: *v.Fallback})
 		}

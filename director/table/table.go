@@ -318,7 +318,9 @@ func (s State) Keys() []ServiceKey {
 
 // Addrs returns the addresses of the entry's real servers in order.
 func (e Entry) Addrs() []netip.AddrPort {
-	return slices.SortedFunc(maps.Keys(e.Reals), netip.AddrPort.Compare)
+	addrs := slices.AppendSeq(slices.Grow([]netip.AddrPort(nil), len(e.Reals)), maps.Keys(e.Reals))
+	slices.SortFunc(addrs, netip.AddrPort.Compare)
+	return addrs
 }
 
 // Reals returns the number of real servers of all services.

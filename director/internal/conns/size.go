@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,15 +32,40 @@ func ReadSize(ctx context.Context, kernel table.Kernel) (s Size, err error) {
 		return Size{}, err
 	}
 	defer f.Close()
+	text := bufio.NewReader(f)
 	var version string
-	if _, err := fmt.Fscanf(bufio.NewReader(f), "IP Virtual Server version %s (size=%d)", &version, &s.Buckets); err != nil {
+	if _, err := fmt.Fscanf(text, "IP Virtual Server version %s (size=%d)", &version, &s.Buckets); err != nil {
 		return Size{}, fmt.Errorf("read the size of the connection table from %s: %v", f.Name(), err)
 	}
-	have, err := kernel.Read(ctx)
+	persistent := false
+	if s.Entries, persistent, err = sumConnections(text); err != nil || !persistent {
+		return s, err
+	}
+	have, err := kernel.Read(ctx) // only netlink has the templates; it needs 600 bytes for each real server
 	for _, c := range have.Reals {
-		s.Entries += uint64(c.Active) + uint64(c.Inactive) + uint64(c.Persistent)
+		s.Entries += uint64(c.Persistent)
 	}
 	return s, err
+}
+
+// sumConnections adds the last two columns of /proc/net/ip_vs, and reports whether a virtual service is persistent:
+//
+//	TCP  C0A80069:0050 rr persistent 90000 FFFFFFFF
+//	  -> C0A80065:0050      Route   1      3          20
+func sumConnections(text io.Reader) (sum uint64, persistent bool, err error) {
+	lines := bufio.NewScanner(text)
+	for lines.Scan() {
+		words := strings.Fields(lines.Text())
+		if len(words) < 3 || words[0] != "->" {
+			persistent = persistent || slices.Contains(words, "persistent")
+			continue
+		}
+		for _, word := range words[len(words)-2:] {
+			n, _ := strconv.ParseUint(word, 10, 32) // the heading gives 0
+			sum += n
+		}
+	}
+	return sum, persistent, lines.Err()
 }
 
 // EntryBytes is the memory of one entry on a 64-bit machine.

@@ -10,14 +10,14 @@ import (
 
 // counts are the numbers of a real server's connections. The kernel counts one as active from the client's SYN on, and as
 // inactive after its end. It forgets inactive ones later, many at a time.
-type counts struct{ active, inactive int }
+type counts struct{ active, inactive int32 }
 
 // load follows the counts of a server.
 type load struct {
 	counts
 	sum        counts // of the read in progress
-	settled    int    // so many active connections are known to be no reason for a suspicion
-	unanswered int    // new connections since the last sign of life
+	settled    int32  // so many active connections are known to be no reason for a suspicion
+	unanswered int32  // new connections since the last sign of life
 }
 
 // update takes the next counts. It reports whether a connection has been open for two reads, while the server gave no sign
@@ -65,13 +65,13 @@ func parseCounts(text []byte) iter.Seq2[netip.AddrPort, counts] {
 }
 
 // lastNumber returns the number at the end of a line, and what is before it.
-func lastNumber(line []byte) (n int, rest []byte) {
+func lastNumber(line []byte) (n int32, rest []byte) {
 	i := len(line)
 	for i > 0 && line[i-1] <= ' ' {
 		i--
 	}
-	for place := 1; i > 0 && '0' <= line[i-1] && line[i-1] <= '9'; i, place = i-1, place*10 {
-		n += int(line[i-1]-'0') * place
+	for place := int32(1); i > 0 && '0' <= line[i-1] && line[i-1] <= '9'; i, place = i-1, place*10 {
+		n += int32(line[i-1]-'0') * place
 	}
 	return n, line[:i]
 }

@@ -68,6 +68,7 @@ type Watcher struct {
 	prober  Prober
 	checks  Checks
 	traffic traffic
+	began   time.Time
 
 	input    atomic.Pointer[Input]
 	newInput worker.Signal
@@ -94,7 +95,7 @@ type answer struct {
 // New returns a Watcher without real servers.
 func New(prober Prober, checks Checks, log *slog.Logger) *Watcher {
 	return &Watcher{
-		prober: prober, checks: checks, traffic: &kernelTraffic{log: log},
+		prober: prober, checks: checks, traffic: &kernelTraffic{log: log}, began: time.Now(),
 		newInput: worker.NewSignal(), changed: worker.NewSignal(), answers: make(chan answer),
 		looks: allowance{perSecond: looksPerSecond}, followUps: allowance{perSecond: followUpsPerSecond},
 	}
@@ -184,11 +185,11 @@ func (w *Watcher) lookAtSuspects(ctx context.Context, now time.Time) {
 	for len(w.suspects) > 0 && w.looks.left(now) {
 		s := slices.MaxFunc(w.suspects, func(a, b *server) int { return cmp.Compare(a.load.unanswered, b.load.unanswered) })
 		w.suspects = slices.DeleteFunc(w.suspects, func(other *server) bool { return other == s })
-		if s.suspected = false; s.looking || s.failure != nil || !s.trusted && now.Before(s.nextTry) {
+		if s.suspected = false; s.looking || s.failure != nil || !s.trusted && now.Sub(w.began) < s.nextTry {
 			continue
 		}
 		w.looks.use()
-		s.looking, s.nextTry = true, now.Add(trustPause)
+		s.looking, s.nextTry = true, now.Sub(w.began)+trustPause
 		s.load.settle()
 		handshake, trusted, roundTrip := w.handshake(s.target), s.trusted, s.roundTrip
 		w.start(ctx, func() answer {
@@ -202,11 +203,12 @@ func (w *Watcher) lookAtSuspects(ctx context.Context, now time.Time) {
 
 // followUp looks whether the servers that have failed answer again. Those without a verdict against them come first.
 func (w *Watcher) followUp(ctx context.Context, now time.Time) {
+	age := now.Sub(w.began)
 	for w.followUps.left(now) {
 		var s *server
 		for _, other := range w.following {
-			if !now.Before(other.nextFollowUp) &&
-				(s == nil || s.down && !other.down || s.down == other.down && other.nextFollowUp.Before(s.nextFollowUp)) {
+			if other.nextFollowUp <= age &&
+				(s == nil || s.down && !other.down || s.down == other.down && other.nextFollowUp < s.nextFollowUp) {
 				s = other
 			}
 		}
@@ -214,13 +216,13 @@ func (w *Watcher) followUp(ctx context.Context, now time.Time) {
 			return
 		}
 		w.followUps.use()
-		s.nextFollowUp = now.Add(followUpPause)
+		s.nextFollowUp = age + followUpPause
 		if s.failure != nil && w.passedChecks(s) { // the checks decide, and these handshakes may say nothing about the server
-			s.trusted, s.nextTry = false, now
+			s.trusted, s.nextTry = false, age
 			w.setFailure(s, nil)
 		}
 		if !s.trusted {
-			w.recheck(ctx, s, false, now)
+			w.recheck(ctx, s, false, age)
 		}
 		handshake := w.handshake(s.target)
 		w.start(ctx, func() answer { return answer{handshake(ctx), s, false} })
@@ -253,7 +255,7 @@ func (w *Watcher) start(ctx context.Context, f func() answer) {
 }
 
 func (w *Watcher) apply(ctx context.Context, a answer, now time.Time) {
-	s := a.server
+	s, age := a.server, now.Sub(w.began)
 	s.looking = s.looking && !a.look
 	switch {
 	case a.Void || s.reals == nil:
@@ -262,14 +264,14 @@ func (w *Watcher) apply(ctx context.Context, a answer, now time.Time) {
 			s.roundTrip = a.Duration
 		}
 		returned := !s.answered
-		s.trusted, s.answered, s.lastAnswer = true, true, now
+		s.trusted, s.answered, s.lastAnswer = true, true, age
 		w.setFailure(s, nil)
-		w.recheck(ctx, s, returned, now)
-	case a.Start.Before(s.lastAnswer): // a later handshake has succeeded
+		w.recheck(ctx, s, returned, age)
+	case a.Start.Sub(w.began) < s.lastAnswer: // a later handshake has succeeded
 	default:
 		s.answered = false
 		if a.Refused && a.Duration > followUpPause { // the kernel has given up ARP, and only a new packet starts it again
-			s.nextFollowUp = now
+			s.nextFollowUp = age
 		}
 		if s.failure == nil && a.look && s.trusted {
 			w.setFailure(s, &Failure{Refused: a.Refused, Reason: a.Reason, Since: now})
@@ -280,11 +282,11 @@ func (w *Watcher) apply(ctx context.Context, a answer, now time.Time) {
 }
 
 // recheck runs the health checks that have failed. returned says that the server has just begun to accept connections again.
-func (w *Watcher) recheck(ctx context.Context, s *server, returned bool, now time.Time) {
-	if !s.down || !returned && now.Before(s.nextRecheck) {
+func (w *Watcher) recheck(ctx context.Context, s *server, returned bool, age time.Duration) {
+	if !s.down || !returned && age < s.nextRecheck {
 		return
 	}
-	s.nextRecheck = now.Add(recheckPause)
+	s.nextRecheck = age + recheckPause
 	for _, r := range s.reals {
 		if returned || r.repeatable {
 			w.prober.Recheck(ctx, r.id)

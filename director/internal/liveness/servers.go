@@ -35,16 +35,17 @@ type server struct {
 	// With direct routing, a healthy server may listen only on the VIP. So a failed handshake means something only if
 	// the server has answered one, or if a health check connects to the same port.
 	trusted bool
-	nextTry time.Time // to get that first answer
 
 	suspected, looking bool
 	down               bool // by the verdict on one of its real servers
+	answered           bool // the latest handshake
 	failure            *Failure
+	roundTrip          time.Duration // the shortest one; 0: not known
 
-	answered                  bool // the latest handshake
-	lastAnswer                time.Time
-	roundTrip                 time.Duration // the shortest one; 0: not known
-	nextFollowUp, nextRecheck time.Time
+	// These count from Watcher.began, which needs a third of the memory of a time.Time.
+	nextTry                   time.Duration // to get the first answer
+	lastAnswer                time.Duration
+	nextFollowUp, nextRecheck time.Duration
 }
 
 // servers are the servers of a configuration.
