@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	flagFIN = 0x01
 	flagSYN = 0x02
 	flagRST = 0x04
 	flagACK = 0x10
@@ -146,7 +147,11 @@ func filter(protocol uint16) []unix.SockFilter {
 // Listen opens a packet socket on all interfaces. It gets packets before the firewall does. It has a protocol, so the
 // kernel does not copy outgoing packets for it.
 func Listen(protocol uint16, program []unix.SockFilter, buffer int) (int, error) {
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	return listen(unix.SOCK_DGRAM, protocol, program, buffer)
+}
+
+func listen(kind int, protocol uint16, program []unix.SockFilter, buffer int) (int, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, kind|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, err
 	}

@@ -34,13 +34,15 @@ type sender struct {
 // job says which connections are to be sent.
 type job struct {
 	groups []string
-	synced bool // also those from other directors; see Filter.ownOnly
+	synced bool     // also those from other directors; see Filter.ownOnly
+	ready  []func() // are called when the connections have been sent once, or can't be
 }
 
 // send starts to send the connections of a group. If the list is still being read, it starts again for all
 // these groups: the part that was read lacks the latest connections.
-func (s *sender) send(settings Settings, group string, synced bool) {
+func (s *sender) send(settings Settings, group string, synced bool, ready func()) {
 	if settings.Sync == (syncd.Want{}) {
+		ready()
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), searchTime) // stop ends it
@@ -58,7 +60,7 @@ func (s *sender) send(settings Settings, group string, synced bool) {
 		if !slices.Contains(j.groups, group) {
 			j.groups = append(j.groups, group)
 		}
-		j.synced = j.synced || synced
+		j.synced, j.ready = j.synced || synced, append(j.ready, ready)
 		done <- s.run(ctx, settings, j)
 	}()
 }
@@ -92,10 +94,13 @@ func (s *sender) run(ctx context.Context, settings Settings, j job) job {
 		default:
 			log.Info("recent connections sent to the next director", "connections", n, "took", time.Since(began).Round(time.Microsecond))
 		}
+		for _, ready := range j.ready {
+			ready()
+		}
 		if !first || time.Now().After(pick.halfOpenFrom) {
 			return job{}
 		}
-		j.synced = false
+		j.synced, j.ready = false, nil
 		worker.Sleep(ctx, repeatInterval)
 	}
 	return j

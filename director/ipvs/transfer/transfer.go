@@ -2,20 +2,22 @@
 // daemons take 2 to 3 s to send a new connection. Without this package, the new director would not know such a
 // connection and would reset it.
 //
-// The old director reads its connections when it offers a group, and again after it has removed the addresses. It
-// sends them in the message format of the sync daemons, so the backup daemon of the new director accepts them.
+// The old director reads its connections before and when it offers a group, and again after it has removed the
+// addresses. Meanwhile it watches the SYNs that it forwards, because a large table can't be read in time. It sends
+// both in the message format of the sync daemons, so the backup daemon of the new director accepts them.
 // Packets may arrive at the new director before the connections do, and the kernel would answer them with a reset. A
 // director therefore blocks resets from addresses that it doesn't hold, and for a moment longer; the client
 // retransmits. Meanwhile sloppy_tcp is off, or the kernel would pass such a packet to any real server, whose reset no
 // filter here can block.
 //
-// The goroutine of Keeper.Run owns the filters, and another one sends the connections. Neither delays a move;
-// established connections that come too late are sent by the sync daemon.
+// The goroutine of Keeper.Run owns the filters, and two others send the connections. Only Prepare delays a
+// move; established connections that come too late are sent by the sync daemon.
 //   - transfer.go: at which moments of a move connections are sent, how long resets stay blocked, and when sloppy_tcp
 //     is off; sender.go: that all are sent twice, and the time limits for it
 //   - filter.go: to which addresses and services connections belong
 //   - send_connections.go: how many packets at once and the pause between them, and which idle or closed ones are left
 //     out; connection_format.go: encodes them
+//   - send_handshakes.go: with which real server, state and timeout a watched connection is sent
 //   - block_resets.go: the filters (tc), and on which interfaces
 //
 // Sources: net/netfilter/ipvs/ip_vs_sync.c (version 1 of the messages), ip_vs_conn.c and ip_vs_proto_tcp.c of the
@@ -54,6 +56,10 @@ const (
 	repairInterval = 2 * time.Second // between comparisons of the filters and sloppy_tcp with the kernel
 )
 
+// PrepareTime is how long a move should wait for Prepare at most. By then the handshakes from before it are over, and
+// the kernel sends these connections itself.
+const PrepareTime = 500 * time.Millisecond
+
 // Settings are the values from the configuration. The zero value disables the
 // package.
 type Settings struct {
@@ -91,7 +97,8 @@ type Keeper struct {
 	sys  System
 	wake worker.Signal
 
-	sloppyTCP func(on bool) (changed bool, err error)
+	sloppyTCP       func(on bool) (changed bool, err error)
+	watchHandshakes func(Settings) (stop func() (int, error), err error) // nil: sys can't
 
 	mu       sync.Mutex
 	settings Settings
@@ -106,11 +113,13 @@ type Keeper struct {
 	clean        bool      // the kernel is known to have no filters of ours
 	sloppyFailed bool
 	sender       sender
+	stopWatch    func() // nil: no move is under way
 }
 
 type phaseChange struct {
 	group string
 	phase Phase
+	ready func() // instead of a phase: see Prepare
 }
 
 type group struct {
@@ -118,13 +127,19 @@ type group struct {
 	silent []netip.Addr // addresses whose resets are blocked: in phase Standby, and for resetHoldTime in phase TakenOver
 	until  time.Time    // in phase TakenOver: end of the blocking
 	left   time.Time    // when the group was last offered to another director
+
+	prepared time.Time // until when an offer is expected
 }
 
 // New returns a Keeper. It does nothing until Run is called.
 func New(log *slog.Logger, sys System) *Keeper {
-	return &Keeper{
+	k := &Keeper{
 		log: log, sys: sys, sloppyTCP: setSloppyTCP, wake: worker.NewSignal(), groups: make(map[string]*group), sender: sender{log: log, sys: sys},
 	}
+	if l, ok := sys.(*Linux); ok {
+		k.watchHandshakes = l.watchHandshakes
+	}
+	return k
 }
 
 // Set replaces the settings.
@@ -136,9 +151,15 @@ func (k *Keeper) Set(s Settings) {
 }
 
 // SetPhase reports the current phase of a group. It never blocks.
-func (k *Keeper) SetPhase(name string, p Phase) {
+func (k *Keeper) SetPhase(name string, p Phase) { k.post(phaseChange{group: name, phase: p}) }
+
+// Prepare reports that a group is about to be offered, and calls ready when its present connections have been sent.
+// With a large table that takes longer than PrepareTime, or never happens. Prepare never blocks.
+func (k *Keeper) Prepare(name string, ready func()) { k.post(phaseChange{group: name, ready: ready}) }
+
+func (k *Keeper) post(c phaseChange) {
 	k.mu.Lock()
-	k.mail = append(k.mail, phaseChange{name, p})
+	k.mail = append(k.mail, c)
 	k.mu.Unlock()
 	k.wake.Set()
 }
@@ -158,6 +179,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			k.turn()
+			k.endWatch()
 			k.sender.stop()
 			k.mu.Lock()
 			s := k.settings
@@ -188,13 +210,17 @@ func (k *Keeper) turn() time.Duration {
 	}
 	next := k.repairAt.Sub(now)
 	var silent []netip.Addr
-	serves, awaitsConnections := false, false
+	serves, awaitsConnections, moving := false, false, false
 	for name, g := range k.groups {
 		if g.phase == TakenOver && !now.Before(g.until) {
 			g.silent = nil
 		} else if g.phase == TakenOver {
 			next = min(next, g.until.Sub(now))
 		}
+		if now.Before(g.prepared) {
+			next = min(next, g.prepared.Sub(now))
+		}
+		moving = moving || g.phase == Releasing || now.Before(g.prepared)
 		silent = append(silent, g.silent...)
 		serves = serves || g.phase != Standby && len(s.Groups[name]) > 0
 		awaitsConnections = awaitsConnections || g.phase == TakenOver && len(g.silent) > 0
@@ -211,7 +237,38 @@ func (k *Keeper) turn() time.Duration {
 	if strict {
 		k.setSloppy(s, k.Problem() != "")
 	}
+	if !moving {
+		k.endWatch()
+	}
 	return next
+}
+
+// beginWatch begins to send the connections that are opened from now on.
+func (k *Keeper) beginWatch(s Settings) {
+	if k.stopWatch != nil || k.watchHandshakes == nil || s.Sync == (syncd.Want{}) {
+		return
+	}
+	const failed = "connections that begin during the failover may not be sent to the next director"
+	stop, err := k.watchHandshakes(s)
+	if err != nil {
+		k.log.Warn(failed, "err", err)
+		k.stopWatch = func() {}
+		return
+	}
+	k.stopWatch = func() {
+		if n, err := stop(); err != nil {
+			k.log.Warn(failed, "sent", n, "err", err)
+		} else if n > 0 {
+			k.log.Info("connections that began during the failover sent to the next director", "connections", n)
+		}
+	}
+}
+
+func (k *Keeper) endWatch() {
+	if k.stopWatch != nil {
+		k.stopWatch()
+		k.stopWatch = nil
+	}
 }
 
 // updateStandbys follows changes of the groups' addresses and of this machine's own. An
@@ -271,9 +328,15 @@ func (k *Keeper) applyPhase(s Settings, w phaseChange) {
 		g = &group{}
 		k.groups[w.group] = g
 	}
+	now := time.Now()
+	if w.ready != nil {
+		g.prepared = now.Add(2 * PrepareTime)
+		k.beginWatch(s) // before the list is read, so that each connection is in one of them
+		k.sender.send(s, w.group, true, w.ready)
+		return
+	}
 	was := *g
 	*g = group{phase: w.phase, left: was.left}
-	now := time.Now()
 	switch w.phase {
 	case Standby:
 		g.silent = k.resettable(s.Groups[w.group])
@@ -281,11 +344,12 @@ func (k *Keeper) applyPhase(s Settings, w phaseChange) {
 		g.silent, g.until = was.silent, now.Add(resetHoldTime)
 	case Releasing:
 		g.left = now
+		k.beginWatch(s)
 	}
 	// Releasing may already be over when this director learns that a slow successor
 	// has taken the addresses. Send the connections in that case, too.
 	if w.phase == Releasing || w.phase == Standby && was.phase != Standby && now.Before(was.left.Add(resetHoldTime)) {
-		k.sender.send(s, w.group, w.phase == Releasing)
+		k.sender.send(s, w.group, w.phase == Releasing, func() {})
 	}
 }
 

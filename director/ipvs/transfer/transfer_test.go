@@ -282,3 +282,34 @@ func TestSloppyByRole(t *testing.T) {
 		}
 	})
 }
+
+// The watch lasts from before the list is read until the addresses are gone, or until no offer is expected anymore.
+func TestPrepare(t *testing.T) {
+	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
+		k.watchHandshakes = func(Settings) (func() (int, error), error) {
+			return func() (int, error) { return 0, sys.note("end") }, sys.note("watch")
+		}
+		ready := func() { _ = sys.note("carry is done") }
+		k.SetPhase("a", Active)
+		k.Prepare("a", ready)
+		did("watch", "carry 1 by eth0", "carry is done")
+		time.Sleep(2 * PrepareTime)
+		did("carry 1 by eth0", "end")
+
+		sys.slow = true
+		k.Prepare("a", ready)
+		time.Sleep(PrepareTime)
+		did("watch")
+		k.SetPhase("a", Releasing)
+		time.Sleep(2 * PrepareTime)
+		did("carry 1 by eth0")
+		k.SetPhase("a", Standby)
+		did("carry 1 by eth0", "silence [192.0.2.100]", "end")
+		time.Sleep(time.Minute)
+		did("carry 1 by eth0", "carry is done")
+
+		k.Set(Settings{})
+		k.Prepare("b", ready)
+		did("carry is done", "silence []")
+	})
+}

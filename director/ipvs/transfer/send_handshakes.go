@@ -1,0 +1,162 @@
+package transfer
+
+import (
+	"context"
+	"io"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
+	"github.com/ipvsd/ipvsd/director/internal/served"
+	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const (
+	handshakePause = 5 * time.Millisecond   // between two reads of the packets
+	neighborsPause = 100 * time.Millisecond // at least, between two reads of the neighbor table
+)
+
+// watchHandshakes sends each TCP connection that begins from now on, until stop is called. The kernel never sends one in
+// the middle of its handshake, and a large table can't be searched for them in time. stop returns their number.
+func (l *Linux) watchHandshakes(s Settings) (stop func() (int, error), err error) {
+	var vips []netip.Addr
+	for _, addrs := range s.Groups {
+		vips = append(vips, addrs...)
+	}
+	tunnels := slices.ContainsFunc(s.Services, func(s Service) bool {
+		return slices.ContainsFunc(s.Reals, func(r table.Real) bool { return r.Forward == table.Tun })
+	})
+	daemon := s.Sync.Daemon(syncd.Master)
+	out, err := dial(context.Background(), daemon)
+	if err != nil {
+		return nil, err
+	}
+	watch, err := served.WatchHandshakes(tunnels)
+	if err != nil {
+		out.Close()
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	h := handshakeSender{out: out, syncID: daemon.SyncID}
+	done := make(chan error)
+	go func() {
+		defer out.Close()
+		defer watch.Close()
+		h.pick = NewFilter(s.Services, vips)
+		h.timeouts, _ = l.Kernel.Timeouts(context.Background()) // on an error they are 0, and the receiver uses its own
+		done <- h.run(ctx, watch)
+	}()
+	return func() (int, error) {
+		cancel()
+		err := <-done
+		return h.begun, err
+	}, nil
+}
+
+type handshakeSender struct {
+	out      io.Writer
+	syncID   uint8
+	pick     *Filter
+	timeouts table.Timeouts
+	begun    int
+
+	neighbors     map[[6]byte][]netip.Addr
+	neighborsRead time.Time
+}
+
+// run sends each change in two rounds, because a datagram may be lost. When ctx ends, it sends what has happened until then.
+func (h *handshakeSender) run(ctx context.Context, watch *served.Handshakes) error {
+	var again []*served.Handshake
+	var stopped time.Time
+	for {
+		if stopped.IsZero() && ctx.Err() != nil {
+			stopped = time.Now()
+		}
+		fresh, more := watch.Receive()
+		if _, err := h.send(again); err != nil {
+			return err
+		}
+		n, err := h.send(fresh)
+		h.begun, again = h.begun+n, fresh
+		if err != nil {
+			return err
+		}
+		if !more {
+			time.Sleep(handshakePause)
+		}
+		if !stopped.IsZero() && (!more || time.Since(stopped) > repeatInterval) {
+			_, err := h.send(again)
+			return err
+		}
+	}
+}
+
+// send returns how many open connections it has sent.
+func (h *handshakeSender) send(list []*served.Handshake) (open int, err error) {
+	_, err = sendSelected(func(yield func(conns.Entry, error) bool) {
+		for _, c := range list {
+			e, ok := h.entry(c)
+			if ok && !c.Ended {
+				open++
+			}
+			if ok && !yield(e, nil) {
+				return
+			}
+		}
+	}, h.out, h.syncID, h.pick, table.Timeouts{})
+	return open, err
+}
+
+// entry returns a connection as the kernel would list it. An open one gets the time of an established one, which it may be
+// by now: this message can overtake the kernel's.
+func (h *handshakeSender) entry(c *served.Handshake) (conns.Entry, bool) {
+	e := conns.Entry{Protocol: table.TCP, Client: c.Client, Virtual: c.Virtual, State: "SYN_RECV", Left: int(h.timeouts.TCP)}
+	if c.Ended {
+		e.State, e.Left = "FIN_WAIT", int(h.timeouts.TCPFin)
+	}
+	for _, e.Real = range h.candidates(c) {
+		if c, ok := connOf(e); ok && e.Real != e.Virtual { // otherwise this machine has only routed it
+			if _, ok := h.pick.wants(c); ok {
+				return e, true
+			}
+		}
+	}
+	return e, false
+}
+
+// candidates returns the addresses that the real server of a connection may have in the table, the most likely first.
+func (h *handshakeSender) candidates(c *served.Handshake) (list []netip.AddrPort) {
+	addrs := []netip.Addr{c.To.Addr()}
+	if c.To == c.Virtual {
+		addrs = h.addressesOf(c.MAC) // any of them leads to the same machine
+	}
+	for _, a := range addrs {
+		list = append(list, netip.AddrPortFrom(a, c.To.Port()))
+	}
+	for _, a := range addrs {
+		for _, t := range h.pick.targets[a] {
+			if t.mark != 0 && t.real.Forward != table.NAT { // the packet doesn't show the port of such a real server
+				list = append(list, t.real.Addr)
+			}
+		}
+	}
+	return list
+}
+
+// addressesOf returns the real servers that have a MAC address.
+func (h *handshakeSender) addressesOf(mac [6]byte) []netip.Addr {
+	if h.neighbors[mac] == nil && time.Since(h.neighborsRead) > neighborsPause {
+		h.neighbors, h.neighborsRead = map[[6]byte][]netip.Addr{}, time.Now()
+		list, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // a part of it helps, too
+		for _, n := range list {
+			if a, _ := netip.AddrFromSlice(n.IP); len(n.HardwareAddr) == len(mac) && h.pick.targets[a.Unmap()] != nil {
+				h.neighbors[[6]byte(n.HardwareAddr)] = append(h.neighbors[[6]byte(n.HardwareAddr)], a.Unmap())
+			}
+		}
+	}
+	return h.neighbors[mac]
+}
