@@ -201,6 +201,10 @@ func (l *loop) carryOut(actions []core.Action) {
 			l.note(a)
 		case core.ConflictOver:
 			l.conflictOver(a)
+		case core.Prepare:
+			if l.opts.OnPrepare != nil {
+				l.opts.OnPrepare(a.Group, func() { l.post(func(l *loop) { l.push(core.Prepared(a)); l.flush() }) })
+			}
 		case core.Answer:
 			l.answer(a)
 		case core.Stopped:

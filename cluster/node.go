@@ -318,7 +318,7 @@ func (n *Node) Reload(o Options) error {
 	}
 	n.gossip.SetJoin(o.Gossip.Join)
 	o.Gossip, o.OnRoleChange, o.OnTransition, o.OnChange = old.Gossip, old.OnRoleChange, old.OnTransition, old.OnChange
-	o.Log, o.host = old.Log, old.host
+	o.Log, o.OnPrepare, o.host = old.Log, old.OnPrepare, old.host
 	n.mu.Lock()
 	n.opts, n.problems = o, problems
 	n.mu.Unlock()

@@ -31,6 +31,9 @@ type Options struct {
 	// OnTransition is called on each change of a group's state, during the
 	// failover itself. It must not block.
 	OnTransition func(core.Transition)
+	// OnPrepare is called before a planned handover if Core.PrepareTimeout is set. The
+	// handover waits for ready, which any goroutine may call. It must not block.
+	OnPrepare func(group string, ready func())
 	// OnChange is called when the result of Snapshot or Addresses may have changed.
 	// It must not block.
 	OnChange func()

@@ -144,5 +144,6 @@ func (Transition) urgency() int   { return 3 }
 func (Decision) urgency() int     { return 3 }
 func (Note) urgency() int         { return 3 }
 func (ConflictOver) urgency() int { return 3 }
+func (Prepare) urgency() int      { return 3 }
 func (Answer) urgency() int       { return 3 }
 func (Stopped) urgency() int      { return 3 }

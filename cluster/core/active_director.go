@@ -17,10 +17,11 @@ func (g *group) serve() bool {
 	if r, bad := g.hardFault(); bad {
 		return g.handOver("", r, Faulty)
 	}
-	if c.stopping && !c.inDoubt() {
+	waits := g.awaitsPreparation()
+	if c.stopping && !c.inDoubt() && !waits {
 		return g.handOver("", Reason{Code: Stopping}, Standby)
 	}
-	if w := g.wanted; w != nil {
+	if w := g.wanted; w != nil && !waits {
 		g.wanted = nil
 		if g.handOver(w.to, w.why, Standby) {
 			return true

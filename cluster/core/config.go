@@ -95,6 +95,8 @@ type Config struct {
 	Fingerprint  uint64        // of the settings that must be the same on all directors
 	MACs         []MAC         // of the interfaces with VIPs
 	Addresses    int           // number of VIPs in all groups
+
+	PrepareTimeout time.Duration // how long a handover waits for Prepared; default: there is no Prepare
 }
 
 // AddressTime is how much longer each limit for adding or removing VIPs is for each VIP. It is

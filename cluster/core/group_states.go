@@ -61,6 +61,8 @@ type group struct {
 	fewerWitnesses condition
 	isolation      condition        // no other director is heard
 	wanted         *handoverRequest // a requested handover
+	preparing      condition        // see Prepare
+	prepared       bool
 	handover       *handoverState
 	operation      *operation
 
@@ -254,7 +256,7 @@ func (g *group) to(s State, r Reason) bool {
 	if s != Releasing {
 		g.handover = nil
 	}
-	g.state, g.since, g.reason = s, c.now, r
+	g.state, g.since, g.reason, g.preparing = s, c.now, r, condition{}
 	switch s {
 	case Suspect:
 		if !g.probe.on {

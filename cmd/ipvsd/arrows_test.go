@@ -59,7 +59,9 @@ var arrows = map[string][]string{
 	"director/ipvs/ipvstest":        {"director/table"},
 	"director/ipvs/syncd":           {"cluster/worker", "director/internal/conns", "director/table", "realserver/host"},
 	"director/ipvs/syncd/syncdtest": {"director/ipvs/syncd"},
-	"director/ipvs/transfer":        {"cluster/worker", "director/internal/conns", "director/ipvs/syncd", "director/table", "realserver/host"},
+	"director/ipvs/transfer": {
+		"cluster/worker", "director/internal/conns", "director/internal/served", "director/ipvs/syncd", "director/table", "realserver/host",
+	},
 	"director/member": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
 		"director/internal/conns", "director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",

@@ -95,7 +95,7 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 			}
 		}
 	}
-	o.OnTransition = m.onTransition
+	o.OnTransition, o.OnPrepare = m.onTransition, m.transfer.Prepare
 	o.OnChange = func() {
 		m.updated.Set()
 		m.syncProgress.wake.Set()
@@ -135,6 +135,8 @@ func ClusterOptions(cfg *config.Config) cluster.Options {
 			PreemptDelay: c.PreemptDelay,
 			SyncTimeout:  preemptTimeout,
 			Fingerprint:  fingerprint(cfg),
+
+			PrepareTimeout: transfer.PrepareTime,
 		},
 		Groups:    clusterGroups(cfg),
 		Shared:    sharedGroups(cfg),
