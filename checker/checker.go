@@ -242,7 +242,5 @@ func (r Result) withSample(answer string) Result {
 
 // sample returns the first bytes of an answer as one printable line.
 func sample(b []byte) string {
-	return strings.Join(strings.Fields(printable(lineEnds.Replace(string(b[:min(len(b), maxSample)])))), " ")
+	return strings.Join(strings.Fields(printable(string(b[:min(len(b), maxSample)]))), " ")
 }
-
-var lineEnds = strings.NewReplacer("\r", " ", "\n", " ")

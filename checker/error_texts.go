@@ -12,9 +12,10 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unicode"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // localError is an error of the director itself, such as a missing file or a socket that the
@@ -139,12 +140,5 @@ func versionIn(text string) string {
 // doubled.
 func quote(s string) string { return `"` + s + `"` }
 
-// printable replaces characters that are unsafe in a terminal or a log line.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r == unicode.ReplacementChar || !unicode.IsPrint(r) && r != '\t' {
-			return '.'
-		}
-		return r
-	}, s)
-}
+// printable returns a server's text for one line of a terminal or a log, with a dot for each byte of binary data.
+func printable(s string) string { return strings.ReplaceAll(host.Printable(s, '.'), "\uFFFD", ".") }

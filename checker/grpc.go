@@ -79,7 +79,7 @@ func (s *session) failGRPC(err error) Result {
 	switch {
 	case errors.As(err, new(unexpectedReply)):
 		return bad(err.Error())
-	case !time.Now().Before(s.until), isTimeout(err):
+	case !time.Now().Before(s.until), os.IsTimeout(err):
 		r := failed(os.ErrDeadlineExceeded, waiting, s.spec.Timeout) // the server may have sent frames, but no answer
 		r.Reason = s.step(r.Reason)
 		return r

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -60,7 +61,7 @@ func TestStopDuringDialogue(t *testing.T) {
 	c := New(Options{Observe: func(_ ID, r Result) { t.Errorf("result: %+v", r) }})
 	c.Set([]Watch{{ID: "mail", Spec: &Spec{Type: SMTP, Target: target, Interval: time.Hour, Timeout: time.Minute}}})
 	_ = c.Run(ctx)
-	if err := <-closed; isTimeout(err) {
+	if err := <-closed; os.IsTimeout(err) {
 		t.Error("the connection stayed open")
 	}
 }

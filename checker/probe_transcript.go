@@ -54,7 +54,11 @@ func (t *transcript) lines(mark, text string) {
 	}
 	text = strings.TrimRight(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for line := range strings.SplitSeq(text, "\n") {
-		fmt.Fprintln(t.w, strings.TrimRight(mark+printable(line), " "))
+		columns := strings.Split(line, "\t") // a pattern has to match the tabs
+		for i := range columns {
+			columns[i] = printable(columns[i])
+		}
+		fmt.Fprintln(t.w, strings.TrimRight(mark+strings.Join(columns, "\t"), " "))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"time"
 )
@@ -102,7 +103,7 @@ func (s *session) exchange(ctx context.Context, expect func([]byte) bool) Result
 		switch {
 		case err == nil:
 			worthwhile = len(got) + max(0, len(got)-maxLine)/4 // do not search a long answer again after each small piece
-		case isTimeout(err) && !halved && ctx.Err() == nil:
+		case os.IsTimeout(err) && !halved && ctx.Err() == nil:
 			halved = true
 			_ = s.conn.SetReadDeadline(time.Time{})
 			s.halfClose()
@@ -119,7 +120,7 @@ func (s *session) exchange(ctx context.Context, expect func([]byte) bool) Result
 func (s *session) lacks(got []byte, err error) Result {
 	reason := "the answer lacks " + quote(s.spec.Expect)
 	switch {
-	case isTimeout(err):
+	case os.IsTimeout(err):
 		reason = "timeout after " + s.spec.Timeout.String() + ": " + reason
 	case errors.Is(err, errLongDialog):
 		reason = "first 256 KiB of " + reason

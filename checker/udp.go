@@ -3,7 +3,7 @@ package checker
 import (
 	"context"
 	"errors"
-	"net"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -110,7 +110,7 @@ func (d *datagrams) ask(question []byte, judge datagramFunc) Result {
 		switch {
 		case err == nil:
 			return r
-		case try == maxAttempts, !isTimeout(err):
+		case try == maxAttempts, !os.IsTimeout(err):
 			return d.failed(err)
 		}
 	}
@@ -144,13 +144,8 @@ func (d *datagrams) failed(err error) Result {
 		return bad("port unreachable: nothing listens on UDP port " + strconv.Itoa(int(d.spec.Target.Port())))
 	}
 	r := failed(err, waiting, d.spec.Timeout)
-	if d.stray != nil && isTimeout(err) {
+	if d.stray != nil && os.IsTimeout(err) {
 		r.Reason += "; received " + d.stray.Error()
 	}
 	return r
-}
-
-func isTimeout(err error) bool {
-	var e net.Error
-	return errors.As(err, &e) && e.Timeout()
 }

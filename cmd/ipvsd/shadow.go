@@ -183,7 +183,7 @@ func loadKeepalived(ctx context.Context, file convert.File) (*config.Config, []c
 	var warnings []config.Warning
 	for _, n := range result.Notes {
 		if n.Dropped {
-			warnings = append(warnings, config.Warning{File: n.File, Line: n.Line, Text: convert.Printable(n.Text)})
+			warnings = append(warnings, config.Warning{File: n.File, Line: n.Line, Text: host.Message(n.Text)})
 		}
 	}
 	cfg, _, err := config.Parse(file.Name, result.TOML())

@@ -138,22 +138,9 @@ func (r *diagnostics) sorted(list []Problem) []Problem {
 	for i := range list {
 		list[i].Text = withoutURLs(list[i], r.urls)
 		list[i].File, list[i].Line = r.place(list[i].Line)
-		list[i].Text = readable(list[i].Text)
+		list[i].Text = host.Message(list[i].Text)
 	}
 	return unique(list)
-}
-
-// readable escapes the control characters of a message, and shortens one that repeats a huge value.
-func readable(text string) string {
-	var b strings.Builder
-	for _, c := range host.WithoutMiddle(text, 1000, 300, 300) {
-		if host.IsControl(c) {
-			b.WriteString(host.Excerpt(string(c)))
-		} else {
-			b.WriteRune(c)
-		}
-	}
-	return b.String()
 }
 
 // unique removes duplicates.

@@ -14,12 +14,12 @@ package discovery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
 	"net/url"
+	"os"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -57,15 +57,10 @@ func newSource(d config.Discover, known []Found) source {
 	return &httpSource{url: d.HTTP, most: d.Max, client: newHTTPClient()}
 }
 
-func isTimeout(err error) bool {
-	e, ok := errors.AsType[net.Error](err)
-	return ok && e.Timeout()
-}
-
 // plain returns an error without the path, URL or address that it is about: the name of
 // the source has it, and a URL may have a secret.
 func plain(err error) error {
-	if isTimeout(err) {
+	if os.IsTimeout(err) {
 		return fmt.Errorf("no answer within %s", findTimeout)
 	}
 	switch e := err.(type) {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -284,11 +285,11 @@ func (q *query) exchange(ctx context.Context, name string, record uint16, timeou
 	defer cancel()
 	question, reused := new(dns.Msg).SetQuestion(dns.Fqdn(name), record), q.conn != nil
 	m, err := q.send(ctx, question)
-	if err != nil && reused && !isTimeout(err) { // dnsmasq closes a connection after 100 questions, others after one
+	if err != nil && reused && !os.IsTimeout(err) { // dnsmasq closes a connection after 100 questions, others after one
 		m, err = q.send(ctx, question)
 	}
 	switch {
-	case isTimeout(err):
+	case os.IsTimeout(err):
 		return nil, fmt.Errorf("no answer within %s", timeout)
 	case err != nil:
 		return nil, plain(err)

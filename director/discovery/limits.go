@@ -1,11 +1,6 @@
 package discovery
 
-import (
-	"fmt"
-	"strings"
-
-	"github.com/ipvsd/ipvsd/realserver/host"
-)
+import "fmt"
 
 // Whoever writes a list is not trusted with the director's memory, so what a list may
 // cost follows from max. docs/discovery.md has the same numbers.
@@ -45,16 +40,4 @@ func tooLarge(limit, most int) error {
 
 func tooMany(n int) error {
 	return fmt.Errorf("the list has %d real servers; if that is right, write max = %d or more", n, n)
-}
-
-// short cuts the middle out of a long error, which may quote the source, and removes control
-// characters. The end of an error often has the cure.
-func short(text string) string {
-	text = strings.Map(func(c rune) rune {
-		if host.IsControl(c) {
-			return ' '
-		}
-		return c
-	}, text)
-	return host.WithoutMiddle(text, 355, 200, 150)
 }

@@ -35,7 +35,7 @@ func Stored(dir string) (Lists, error) {
 		return lists, fmt.Errorf("read %s: %v", f.Name(), err)
 	}
 	for _, s := range stored {
-		s.Error = short(s.Error) // earlier releases stored it whole
+		s.Error = host.Excerpt(s.Error) // earlier releases stored it whole
 		lists[s.Source] = s.List
 	}
 	return lists, nil

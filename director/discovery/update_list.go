@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // holdTime is how long real servers stay after more than half of a list has
@@ -77,7 +79,7 @@ func (l List) update(found []Server, d details, err error, now time.Time) List {
 		err = errEmpty
 	}
 	if err != nil {
-		l.Error = short(err.Error())
+		l.Error = host.Excerpt(err.Error())
 		if l.Failed.IsZero() {
 			l.Failed = now
 		}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -51,38 +51,42 @@ func utf16Order(data []byte) binary.ByteOrder {
 	return nil
 }
 
-// maxExcerpt is the number of characters after which Excerpt cuts a text.
-const maxExcerpt = 200
+// Excerpt returns a user's text, or an error that quotes it, for a message. It escapes what is not UTF-8 and what
+// [IsControl] finds, and cuts the middle out of a long text: its start names the subject, and its end often has the cure.
+func Excerpt(text string) string { return escaped(text, 350) }
 
-// Excerpt returns a user's text for a message. It cuts a long text, and escapes what is not UTF-8 and
-// what would control a terminal or change the direction of writing.
-func Excerpt(text string) string {
+// Message is like Excerpt for a whole message about a file, which may be longer.
+func Message(text string) string { return escaped(text, 2000) }
+
+func escaped(text string, most int) string {
 	var b strings.Builder
-	for n := 0; text != ""; n++ {
-		if n == maxExcerpt {
-			return b.String() + "…"
-		}
+	for text != "" {
 		c, size := utf8.DecodeRuneInString(text)
-		switch {
-		case c == utf8.RuneError && size == 1:
-			fmt.Fprintf(&b, `\x%02x`, text[0])
-		case IsControl(c):
-			b.WriteString(strings.Trim(fmt.Sprintf("%+q", c), "'"))
-		default:
+		if IsControl(c) || c == utf8.RuneError && size == 1 {
+			b.WriteString(strings.Trim(strconv.QuoteToASCII(text[:size]), `"`))
+		} else {
 			b.WriteRune(c)
 		}
 		text = text[size:]
 	}
-	return b.String()
-}
-
-// WithoutMiddle returns a message of more than most bytes with only its first head and its last tail bytes. Its
-// start names the subject, and its end often has the cure.
-func WithoutMiddle(text string, most, head, tail int) string {
-	if len(text) <= most {
+	if text = b.String(); len(text) <= most {
 		return text
 	}
-	return strings.ToValidUTF8(text[:head], "") + " … " + strings.ToValidUTF8(text[len(text)-tail:], "")
+	part := most/2 - len(" … ")
+	return strings.ToValidUTF8(text[:part]+" … "+text[len(text)-part:], "")
+}
+
+// Printable returns a text as one line of the same width. Tabs and line ends become spaces, and other control characters mark.
+func Printable(text string, mark rune) string {
+	return strings.Map(func(c rune) rune {
+		switch {
+		case !IsControl(c):
+			return c
+		case unicode.IsSpace(c):
+			return ' '
+		}
+		return mark
+	}, text)
 }
 
 // IsControl reports whether a character controls a terminal, ends a line or overrides the direction of writing.

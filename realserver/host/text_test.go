@@ -34,11 +34,17 @@ func TestExcerpt(t *testing.T) {
 		"日本\u3000語 می\u200cخواهم": "日本\u3000語 می\u200cخواهم",
 		"\x1b[2J\u009b\u202e\n":   `\x1b[2J\u009b\u202e\n`,
 		"Gr\xfc":                  `Gr\xfc`,
-		strings.Repeat("語", 201):  strings.Repeat("語", 200) + "…",
+		strings.Repeat("語", 201):  strings.Repeat("語", 56) + " … " + strings.Repeat("語", 56),
 	} {
 		if got := Excerpt(in); got != want {
 			t.Errorf("%q: got %q, want %q", in, got, want)
 		}
+	}
+}
+
+func TestPrintable(t *testing.T) {
+	if got, want := Printable("a\tb\r\n\x1b\u202e👩\u200d💻\u3000\xfc", '?'), "a b  ??👩\u200d💻\u3000\ufffd"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

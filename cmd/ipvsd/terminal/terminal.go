@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Style is the parameter of an ANSI escape sequence (ECMA-48 SGR).
@@ -72,17 +73,7 @@ func Wrap(text string, width int) []string {
 
 // Clean removes control characters that a terminal would interpret. Reasons can quote responses
 // of real servers.
-func Clean(text string) string {
-	return strings.TrimSpace(strings.Map(func(c rune) rune {
-		switch {
-		case unicode.IsSpace(c):
-			return ' '
-		case !unicode.IsPrint(c):
-			return '?'
-		}
-		return c
-	}, text))
-}
+func Clean(text string) string { return strings.TrimSpace(host.Printable(text, '?')) }
 
 // Cut shortens text to width columns, but not below 12. A negative width means no limit.
 func Cut(text string, width int) string {

@@ -31,6 +31,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // File is one file to import.
@@ -55,7 +56,7 @@ type Note struct {
 // String returns the note as the operator sees it: "FILE:LINE: TEXT", with
 // "note: " before the text if nothing is missing in the output.
 func (n Note) String() string {
-	text := Printable(n.Text)
+	text := host.Message(n.Text)
 	if !n.Dropped {
 		text = "note: " + text
 	}

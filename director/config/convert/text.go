@@ -42,18 +42,3 @@ func PlainSpaces(text string) string {
 		return r
 	}, text)
 }
-
-// maxWords is the length at which a message is cut. Only one that quotes a long line of a file reaches it.
-const maxWords = 150
-
-// Printable returns a message that has no control characters and no long quotation.
-func Printable(text string) string {
-	words := strings.SplitN(text, " ", maxWords+1)
-	if len(words) > maxWords {
-		words[maxWords] = "…"
-	}
-	for i, w := range words {
-		words[i] = host.Excerpt(w)
-	}
-	return strings.Join(words, " ")
-}

@@ -177,14 +177,7 @@ func (l *Log) Printf(format string, args ...any) {
 	l.add(to, text)
 }
 
-func oneLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if host.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, strings.TrimSuffix(s, "\n"))
-}
+func oneLine(s string) string { return host.Printable(strings.TrimSuffix(s, "\n"), ' ') }
 
 func (l *Log) add(to destination, line string) {
 	l.mu.Lock()

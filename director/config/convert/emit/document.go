@@ -341,13 +341,7 @@ func (w *writer) comment(indent, text string) {
 
 // clean removes characters that TOML does not allow in comments, or that would control a terminal.
 func clean(s string) string {
-	s = strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\t", "    ")
-	return strings.TrimRight(strings.Map(func(r rune) rune {
-		if host.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, s), " ")
+	return strings.TrimRight(host.Printable(strings.ReplaceAll(s, "\t", "    "), ' '), " ")
 }
 
 func text(value any) string {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // The format of a note has up to three parts, "FACT|IMPORT|LOAD". An import prints the fact and the second part, which
@@ -39,7 +40,7 @@ func (p *parsed) note(line int, fatal bool, format string, args []any) string {
 	const divider = "\xff" // no text of a file has this byte
 	fact, rest, _ := strings.Cut(fmt.Sprintf(strings.ReplaceAll(format, "|", divider), args...), divider)
 	imported, loaded, _ := strings.Cut(rest, divider)
-	switch problem := (config.Problem{File: p.name, Line: line, Text: convert.Printable(fact + loaded)}); {
+	switch problem := (config.Problem{File: p.name, Line: line, Text: host.Message(fact + loaded)}); {
 	case strings.Contains(format, "ldirectord rejects"):
 		p.rejected = append(p.rejected, problem)
 	case fatal:
