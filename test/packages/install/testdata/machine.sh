@@ -20,7 +20,8 @@ mount -t tmpfs tmpfs lib/systemd/system-generators
 # Of the packages, only those that ipvsd depends on or shares folders with: dpkg
 # reads the lists of all of them each time, and runs their triggers.
 mkdir run/dpkg run/dpkg/info run/dpkg/updates run/dpkg/triggers
-awk 'BEGIN { RS = ""; ORS = "\n\n" } /^Package: (adduser|kmod|procps|systemd)\n/' var/lib/dpkg/status >run/dpkg/status
+awk 'BEGIN { RS = ""; ORS = "\n\n" } /^Package: (adduser|kmod|procps|systemd)\n/' var/lib/dpkg/status |
+  grep -vE '^(Pre-)?Depends:' >run/dpkg/status # apt would miss them
 for package in adduser kmod procps systemd; do cp var/lib/dpkg/info/$package.list run/dpkg/info/; done
 mount --bind run/dpkg var/lib/dpkg
 cat >run/machine.target <<'END'
@@ -31,6 +32,7 @@ Wants=systemd-journald.service
 END
 mkdir -p run/systemd/system
 mv run/machine.target run/systemd/system/
+ln -s /dev/null run/systemd/system/tmp.mount # since Debian 13, it would hide the packages in /tmp
 # What is written shows there; the lab's own disk goes out of sight.
 mount --bind ../upper mnt
 rm -f usr/sbin/policy-rc.d # of a container, it would forbid to start and stop
