@@ -2,6 +2,7 @@
 //   - scenario.go, scale.go: the steps of `ipvsd demo` and `ipvsd demo --scale`; player.go: runs them; output.go:
 //     prints
 //   - network.go, director.go: the hosts and their settings; expectations.go: what must be true after each step
+//   - packages.go: what must be installed
 package demo
 
 import (
@@ -9,8 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
@@ -48,10 +47,7 @@ func Run(ctx context.Context, o Options) (status int, err error) {
 	if lab.Inside() {
 		return play(ctx, o), nil
 	}
-	if _, err := programPath("nginx", "nginx-light"); err != nil {
-		return 1, err
-	}
-	if _, err := programPath("bird", "bird2"); err != nil && o.Scale {
+	if err := checkPackages(o.Scale, isInstalled); err != nil {
 		return 1, err
 	}
 	exe, err := os.Executable()
@@ -79,20 +75,6 @@ func Run(ctx context.Context, o Options) (status int, err error) {
 		return 1, fmt.Errorf("demo: lab: %v", err)
 	}
 	return min(status, 1), nil
-}
-
-// programPath finds a program, also in directories that are not in the PATH of an ordinary user.
-func programPath(name, debianPackage string) (string, error) {
-	if path, err := exec.LookPath(name); err == nil {
-		return path, nil
-	}
-	for _, dir := range []string{"/usr/sbin", "/usr/local/sbin", "/sbin"} {
-		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
-			return path, nil
-		}
-	}
-	return "", fmt.Errorf("demo: %s is not installed; on Debian and Ubuntu: sudo apt-get install %s\n"+
-		"       (make demo installs it, without starting it on this machine)", name, debianPackage)
 }
 
 // play builds the cluster, runs the demo, inside the lab, and returns its exit status.

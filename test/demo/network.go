@@ -180,7 +180,7 @@ func (w *webServer) write(file, text string) {
 func (w *webServer) page(text string) { w.write("htdocs/ldirector.html", text) }
 
 func (w *webServer) start() {
-	nginx, err := programPath("nginx", "nginx-light")
+	nginx, err := programPath("nginx")
 	w.net.must(err)
 	w.nginx = w.host.Start(nginx, "-p", w.dir, "-c", filepath.Join(w.dir, "nginx.conf"), "-e", filepath.Join(w.dir, "error.log"))
 }

@@ -116,8 +116,8 @@ func (p *player) scaleSteps(one, two, three, four *director) []step {
 			title: "Planned work: a director is withdrawn",
 			row:   "ipvsd withdraw",
 			play: func(ctx context.Context, res *stepResult) bool {
-				printed, err := four.host.Try(p.net.exe, "withdraw", "--reason", "new kernel")
 				p.out.event(terminal.Plain, "on "+four.name+`: ipvsd withdraw --reason "new kernel"`)
+				printed, err := four.host.Try(p.net.exe, "withdraw", "--reason", "new kernel")
 				p.out.block(printed)
 				if err != nil {
 					p.problem("ipvsd withdraw: %v", err)
@@ -131,8 +131,8 @@ func (p *player) scaleSteps(one, two, three, four *director) []step {
 			note:  "The kernel forwards without it. After 10 s, the kernel removes the address, because no process renews it.",
 			row:   three.name + ": ipvsd killed",
 			play: func(ctx context.Context, res *stepResult) bool {
-				three.proc().Kill()
 				p.out.event(terminal.Plain, "on "+three.name+": kill -9 for ipvsd")
+				three.proc().Kill()
 				return p.awaitServing(ctx, res, one, two)
 			},
 		},
@@ -141,8 +141,8 @@ func (p *player) scaleSteps(one, two, three, four *director) []step {
 			note:  "It can't announce that. The router notices it by BFD, and a client repeats a lost packet after a second.",
 			row:   two.name + ": machine dead",
 			play: func(ctx context.Context, res *stepResult) bool {
-				two.crash()
 				p.out.event(terminal.Plain, "on "+two.name+": the cable is cut, and kill -9 for ipvsd")
+				two.crash()
 				return p.awaitServing(ctx, res, one)
 			},
 		},
@@ -204,7 +204,7 @@ func (f *network) bird(h *lab.Host, example string) {
 	file := filepath.Join(f.dir, h.Name+"-bird.conf")
 	f.must(os.WriteFile(file, []byte(text), 0o644))
 	h.Private("/run/bird")
-	bird, err := programPath("bird", "bird2")
+	bird, err := programPath("bird")
 	f.must(err)
 	h.Start(bird, "-f", "-c", file)
 }

@@ -181,8 +181,8 @@ func (p *player) plannedFailover(ctx context.Context, res *stepResult, from, to 
 // lab stalls. Nothing is moved in this case, so failover tries again.
 func (p *player) failover(ctx context.Context, from, to *director) bool {
 	for try := 1; ; try++ {
-		printed, err := from.host.Try(p.net.exe, "failover", "--to", to.name)
 		p.out.event(terminal.Plain, "on "+from.name+": ipvsd failover --to "+to.name)
+		printed, err := from.host.Try(p.net.exe, "failover", "--to", to.name)
 		p.out.block(printed)
 		if err == nil {
 			return true
@@ -207,9 +207,9 @@ func (p *player) directorFails(ctx context.Context, res *stepResult, heir, dead 
 	for range newConnections {
 		held = append(held, p.net.client.Hold("tcp", p.net.chatAddress()))
 	}
+	p.out.event(terminal.Plain, "on "+dead.name+": the cable is cut, and kill -9 for ipvsd")
 	died := time.Now()
 	dead.crash()
-	p.out.event(terminal.Plain, "on "+dead.name+": the cable is cut, and kill -9 for ipvsd")
 	v, ok := p.await(ctx, takeoverWithin, heir, heir.name+" is active", view.holds)
 	if !ok {
 		return false

@@ -60,6 +60,22 @@ func chooseWay(job Job) (way, error) {
 	return uml, nil
 }
 
+// umlBinary returns the path of the lab kernel, or "" if it is not installed.
+func umlBinary() string {
+	for _, b := range umlBinaries {
+		if fileExists(b) && fileExists(umlModules) {
+			return b
+		}
+	}
+	return ""
+}
+
+// HasKernel reports whether a job in real time finds a kernel: this machine's, or that of the package user-mode-linux.
+func HasKernel() bool {
+	way, _ := chooseWay(Job{}) // Exec reports the error
+	return way != uml || umlBinary() != ""
+}
+
 // prepare fills the folder of the lab.
 func prepare(dir string, way way, job *Job) error {
 	o := order{Way: way, Argv: job.Argv, Dir: job.Dir, Mem: job.Mem, Writable: job.Writable, Clock: job.Clock}
@@ -76,13 +92,7 @@ func prepare(dir string, way way, job *Job) error {
 			"the 39 bits of an address there; run these tests without -race")
 	}
 	if way == uml {
-		for _, b := range umlBinaries {
-			if fileExists(b) {
-				o.UML = b
-				break
-			}
-		}
-		if o.UML == "" || !fileExists(umlModules) {
+		if o.UML = umlBinary(); o.UML == "" {
 			return fmt.Errorf("this kernel has no usable ip_vs and the lab kernel is not installed (no %s): "+
 				"apt-get install %s", umlBinaries[0], umlPackage)
 		}
