@@ -11,7 +11,8 @@ TOOL := $(GO) tool -modfile=test/tools/go.mod
 LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/... ./test/releases
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
-DEPS_TEST := $(DEPS_RUN) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
+DEPS_REPOSITORY := apt-utils gpg gpg-agent
+DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
 	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
 
 # Real servers for every check; test/servers starts them, and only on loopback.
@@ -23,7 +24,7 @@ DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build lint check docs test test-long test-race test-all test-stress test-servers test-nftables test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-debian13 test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -42,7 +43,7 @@ lint: deps-lint
 	$(TOOL) staticcheck -tags servers ./test/servers
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
 	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests test/releases/exported-names
-	shellcheck deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
+	shellcheck deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
 	$(GO) mod tidy -diff
 
 # lint, the exported Go names beside those of the last release, and the quick part of make test that checks imports,
@@ -68,6 +69,10 @@ test-long: deps-test
 	long="$$(test/scenario/long-tests)"; \
 	$(GO) test -count=1 -timeout 60m -run "^($$long)$$" ./test/scenario
 	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/... ./test/releases
+
+# The part of test-long with lintian, dpkg, apt and systemd.
+test-packages: deps-test
+	$(GO) test -count=1 -timeout 60m ./test/packages/...
 
 # The tests outside of the lab with the race detector, and with more simulated elections.
 test-race: deps-test
@@ -96,6 +101,11 @@ test-servers: deps-servers
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
 test-nftables: deps-nftables
 	test/lab/debian-kernel 'TestSNAT|TestDebian.*'
+
+# The demo and the package tests in a Debian 13 root, or other TARGETS. It needs root. For any command: deploy/in-debian13.
+TARGETS ?= demo test-packages
+test-debian13: need-go
+	GO='$(GO)' deploy/in-debian13 make GO=go $(TARGETS)
 
 # Discovery with the real consul and nomad in PATH, in a network namespace that has only loopback. It needs root.
 # Debian has neither; conda-forge has both.
@@ -152,13 +162,19 @@ PACKAGE_ARCHS ?= amd64 arm64
 package: need-go
 	GO='$(GO)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' deploy/package dist $(PACKAGE_ARCHS)
 
+# Adds the packages to a signed apt repository, with the gpg key SIGNING_KEY; see docs/install.md.
+REPOSITORY ?= dist/repository
+repository: package
+	@deploy/deps $(DEPS_REPOSITORY)
+	deploy/repository '$(REPOSITORY)' dist/*_$(VERSION)-1_*.deb
+
 # The packages and checksums of a release, from a commit with a tag such as v0.1.0.
 release: need-go
 	@tag="$$(git tag --points-at HEAD --sort=v:refname | grep -xE 'v[0-9]+\.[0-9]+\.[0-9]+' | tail -n 1)" || \
 		{ echo 'ipvsd: HEAD has no release tag; set one: git tag -a v$(RELEASE) -m "ipvsd $(RELEASE)"'; exit 1; }; \
 	changes="$$(git status --porcelain)"; \
 	[ -z "$$changes" ] || { echo 'ipvsd: a release has only what is committed; commit or remove:'; echo "$$changes"; exit 1; }; \
-	rm -rf dist; \
+	rm -f dist/*.deb; \
 	$(MAKE) --no-print-directory package VERSION="$${tag#v}"; \
 	cd dist; sha256sum *.deb | tee SHA256SUMS
 
