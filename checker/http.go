@@ -264,7 +264,7 @@ func (p *httpProbe) judge(resp *http.Response, a *answer, t *transcript) Result 
 		return p.sampled(failed(err, reading, p.spec.Timeout), a, t)
 	case sum != nil && !strings.EqualFold(hex.EncodeToString(sum.Sum(nil)), p.spec.Digest):
 		return p.sampled(bad(fmt.Sprintf("the body's digest is %x, not %s", sum.Sum(nil), p.spec.Digest)), a, t)
-	case p.receive != nil && !p.receive.Match(a.body):
+	case p.receive != nil && !matches(p.receive, a.body):
 		reason := "body lacks "
 		if cut {
 			reason = "first 1 MiB of the body lacks "

@@ -50,7 +50,7 @@ func expectation(text string, with buildContext) (func(answer []byte) bool, erro
 	}
 	pattern, err := with.pattern("(?m)" + text)
 	return func(b []byte) bool {
-		return pattern.Match(bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")))
+		return matches(pattern, bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")))
 	}, err
 }
 

@@ -129,7 +129,7 @@ func (p *sipProbe) verdict(a sipAnswer) Result {
 	switch {
 	case !p.status.has(a.code):
 		r = bad(a.status())
-	case p.receive != nil && !p.receive.MatchString(a.head):
+	case p.receive != nil && !matches(p.receive, []byte(a.head)):
 		r = bad(a.status() + ", but it lacks " + quote(p.spec.Receive))
 	}
 	return r.withSample(a.head)

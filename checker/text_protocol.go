@@ -338,7 +338,7 @@ func (s *session) matched(text []byte, what, success string) Result {
 	switch {
 	case s.receive == nil:
 		return good(success)
-	case s.receive.Match(text):
+	case matches(s.receive, text):
 		return good(success + ", has " + quote(s.spec.Receive))
 	}
 	return bad(what + " lacks " + quote(s.spec.Receive))

@@ -87,6 +87,10 @@ func quotedLength(text string) int {
 // hasNoWidth reports whether a character is one of those that come along unseen with text from a web page or an editor.
 func hasNoWidth(c rune) bool { return c >= utf8.RuneSelf && unicode.Is(unicode.Cf, c) }
 
+// IsUnprintable reports whether a name can't have a character, because nobody would see it. Persian, Indic scripts and
+// emoji need the joiners.
+func IsUnprintable(c rune) bool { return !unicode.In(c, unicode.Join_Control) && !unicode.IsGraphic(c) }
+
 // trim removes all that can't be seen around a word, a number or an address.
 func trim(text string) string {
 	return strings.TrimFunc(text, func(c rune) bool { return unicode.IsSpace(c) || hasNoWidth(c) })

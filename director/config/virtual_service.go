@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -202,13 +201,13 @@ func (b *virtualReader) family() table.Family {
 // protocols needs no explicit names.
 func (b *virtualReader) name() string {
 	if b.raw.Name != nil {
-		name := *b.raw.Name
+		name := strings.ReplaceAll(*b.raw.Name, "\u00a0", " ")
 		switch {
 		case strings.TrimSpace(name) == "":
 			b.fail("name", "empty; write a name or leave it out")
 		case strings.TrimSpace(name) != name:
 			b.fail("name", "%q begins or ends with a space; remove it", name)
-		case strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }):
+		case strings.ContainsFunc(name, IsUnprintable):
 			b.fail("name", "%q has unprintable characters; remove them", name)
 		}
 		return name

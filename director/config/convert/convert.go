@@ -27,7 +27,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode"
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
@@ -293,7 +292,7 @@ func safeName(s string) string {
 // NewName reports whether a virtual service can have a name, and adds it to those
 // that are in use.
 func NewName(names map[string]bool, name string) bool {
-	if name == "" || names[name] || strings.ContainsAny(name, ":/") || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	if name == "" || names[name] || strings.ContainsAny(name, ":/") || strings.ContainsFunc(name, config.IsUnprintable) {
 		return false
 	}
 	names[name] = true

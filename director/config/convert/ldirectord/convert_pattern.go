@@ -2,7 +2,6 @@ package ldirectord
 
 import (
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
@@ -17,16 +16,27 @@ var (
 // escape matches what begins with a backslash; its group has the digits of a byte that isn't ASCII.
 var escape = convert.Pattern(`(?s)\\(?:x([89a-fA-F][0-9a-fA-F])|.)`)
 
-// asUTF8 converts a pattern of bytes, which ldirectord compares, to one of characters. exact is false if
-// some bytes are no UTF-8. For RE2 these are all the same character, in the answer, too.
-func asUTF8(bytes string) (text string, exact bool) {
+// asUTF8 converts a pattern of bytes, which ldirectord compares, to one of characters. Bytes that are no UTF-8
+// count as Latin-1, as they do for the checker in an answer.
+func asUTF8(bytes string) string {
 	bytes = escape().ReplaceAllStringFunc(bytes, func(part string) string {
 		if n, err := strconv.ParseUint(escape().FindStringSubmatch(part)[1], 16, 8); err == nil {
 			return string([]byte{byte(n)})
 		}
 		return part
 	})
-	return strings.ReplaceAll(string([]rune(bytes)), "\uFFFD", `\x{FFFD}`), utf8.ValidString(bytes)
+	if utf8.ValidString(bytes) {
+		return bytes
+	}
+	return fromLatin1(bytes)
+}
+
+func fromLatin1(bytes string) string {
+	runes := make([]rune, len(bytes))
+	for i := range len(bytes) {
+		runes[i] = rune(bytes[i])
+	}
+	return string(runes)
 }
 
 // pattern converts a Perl regular expression to RE2. text says that the answer

@@ -52,8 +52,6 @@ func TestLoadRefuses(t *testing.T) {
 		"\treal=10.0.0.2:80 nat\n":                           "Did you mean 10.0.0.2:80 masq 1?",
 		"\treceive=\"(?!error)\"\n":                          "x.cf:4: receive: ipvsd's regular expressions (RE2) don't support it",
 		"\treal=10.0.0.2 gate \"a\",\"(a)\\1\"\n":            "x.cf:4: receive: ipvsd's regular expressions",
-		"\treceive=\"Gr\xfc\xdfe\"\n":                        "x.cf:4: receive: ldirectord compares bytes",
-		"\treceive=\"Gr\\xfc\"\n":                            "x.cf:4: receive: ldirectord compares bytes",
 		"\thttpmethod=HEAD\n\treceive=\"a\"\n":               "x.cf:4: httpmethod: the answer to HEAD has no body",
 		"\tservice=dns\n":                                    "x.cf:2: ldirectord's check of dns can't succeed without request",
 		"\tservice=http_proxy\n":                             "x.cf:2: the check of http_proxy needs a whole URL",
@@ -89,6 +87,9 @@ func TestLoadChecks(t *testing.T) {
 		}},
 		{"service=ldaps", func(s checker.Spec) bool { return s.Insecure }},
 		{`receive="\xc3\xbc \\xfc"`, func(s checker.Spec) bool { return s.Receive == `ü \\xfc` }},
+		{"receive=\"Gr\xfc\\xdfe\"", func(s checker.Spec) bool { return s.Receive == "Grüße" }},
+		{"receive=\"\xd5\xfd\xb3\xa3\"", func(s checker.Spec) bool { return s.Receive == "Õý³£" }},                     // GBK
+		{"receive=\"\x90\xb3\x8f\xed\xa0\"", func(s checker.Spec) bool { return s.Receive == "\u0090³\u008fí\u00a0" }}, // Shift JIS
 		{"request=\"/\xfc\"", func(s checker.Spec) bool { return s.Request == "/%FC" }},
 		{"service=pop\n\tlogin=\"a\"\n\tpasswd=\"\xfc\u00a0\"", func(s checker.Spec) bool { return s.Password == "\xfc\u00a0" }},
 		{"checktype=external\n\tcheckport=9\n\treal=web01:81 gate", func(s checker.Spec) bool { return s.RPort == 81 && s.VPort == 80 }},
@@ -202,5 +203,14 @@ func TestLoadGenerated(t *testing.T) {
 	}
 	if started < 50 {
 		t.Errorf("only %d files start", started)
+	}
+}
+
+func TestCommentsAndNamesInEveryLanguage(t *testing.T) {
+	const name = "می\u200cخواهم"
+	comment := "本番\u3000" + strings.Repeat("語", 200)
+	v := loaded(t, web+"\tcomment=\""+comment+"\"\n\tservicename="+name+"\n").Virtuals[0]
+	if v.Comment != comment || v.Name != name {
+		t.Errorf("name %q, comment %q", v.Name, v.Comment)
 	}
 }

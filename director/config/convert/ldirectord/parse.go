@@ -56,11 +56,7 @@ func (r *reader) decode(data []byte) string {
 	lines := strings.Split(string(data), "\n")
 	for i, l := range lines {
 		if !utf8.ValidString(l) {
-			runes := make([]rune, len(l))
-			for j := range len(l) {
-				runes[j] = rune(l[j])
-			}
-			lines[i], r.latin[i+1] = string(runes), true
+			lines[i], r.latin[i+1] = fromLatin1(l), true
 			r.remark(i+1, "|this line isn't UTF-8; its characters were read as Latin-1 (ISO 8859-1)")
 		}
 	}

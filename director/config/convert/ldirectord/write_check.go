@@ -188,12 +188,7 @@ func (w *virtualWriter) receive(t *emit.Table, i *item, perl string) {
 	if w.kind == checker.SimpleTCP || w.kind == checker.UDP {
 		key = "expect"
 	}
-	text, exact := asUTF8(i.bytes(perl))
-	if !exact {
-		w.cannotRun(i.line, "receive: ldirectord compares bytes that are not UTF-8, and ipvsd's patterns can't tell those apart"+
-			"|; in the output \\x{FFFD} matches any such byte. Better write a part of the page that is ASCII"+
-			"|; write a part of the page that is ASCII")
-	}
+	text := asUTF8(i.bytes(perl))
 	re2, problem := pattern(text, slices.Contains([]checker.Type{checker.HTTP, checker.HTTPS, checker.HTTPProxy, checker.FTP}, w.kind))
 	if problem != "" {
 		w.cannotRun(i.line, "receive: %s|; the output accepts any answer until you write another pattern|; write another pattern", problem)

@@ -7,11 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
+	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // virtualWriter writes one virtual service and the tables below it.
@@ -170,7 +171,7 @@ func (w *virtualWriter) fallback(reals []real) {
 
 // comment writes the comment directive of the virtual service.
 func (w *virtualWriter) comment() {
-	const most = 300 // bytes, the limit of director/config
+	const most = 300 // characters, the limit of director/config
 	i := w.v.own("comment")
 	if i == nil {
 		return
@@ -178,7 +179,7 @@ func (w *virtualWriter) comment() {
 	text := strings.TrimSpace(unquote(i.text))
 	switch {
 	case text == "":
-	case len(text) > most || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }):
+	case utf8.RuneCountInString(text) > most || strings.ContainsFunc(text, host.IsControl):
 		w.noteDropped(i.line, "comment: it is too long, or has unprintable characters|; it was left out")
 	default:
 		put(w.t, "comment", text, i)
