@@ -24,19 +24,16 @@ func (c *Config) Included() []string {
 	files, _, _, _ := includedFiles(c.File, c.Include)
 	trusted := host.WritersOf(c.File)
 	return slices.DeleteFunc(files, func(file string) bool {
-		f, err := host.ReadFile(file, host.ReadOptions{Head: true, Trusted: &trusted})
-		return whyLeftOut(f, err, trusted) != ""
+		f, _ := host.ReadFile(file, host.ReadOptions{Head: true, Trusted: &trusted})
+		return whyLeftOut(f, trusted) != ""
 	})
 }
 
 // whyLeftOut says why an included file doesn't count, or returns "". It counts only if all who can
 // change it are trusted: they can change the main file, too. An error would let them prevent the start.
-func whyLeftOut(f host.File, err error, trusted host.Writers) string {
+func whyLeftOut(f host.File, trusted host.Writers) string {
 	if others := f.Writers.Except(trusted); len(others) > 0 {
 		return fmt.Sprintf("%s, unlike the main file; if its content is right: %s", others[0], others[0].Cure())
-	}
-	if errors.Is(err, host.ErrNotRegular) && !f.Info.IsDir() { // a trusted directory is a mistake in the pattern
-		return "it is not a regular file"
 	}
 	return ""
 }
@@ -113,7 +110,14 @@ func includeFiles(r *diagnostics, table map[string]any, lines *position, sum io.
 	trusted, size := host.WritersOf(r.file), 0
 	for _, file := range files {
 		f, err := host.ReadFile(file, host.ReadOptions{Limit: MaxFile, Trusted: &trusted})
-		if why := whyLeftOut(f, err, trusted); why != "" {
+		why := whyLeftOut(f, trusted)
+		if why == "" && errors.Is(err, host.ErrNotRegular) && !f.Info.IsDir() { // a directory is a mistake in the pattern
+			if why = "it is not a regular file"; r.here == nil || !r.here.starting { // a reload would remove what the file had
+				r.errorf(lines.get("include").line, "include: %s is not a regular file; remove it", file)
+				continue
+			}
+		}
+		if why != "" {
 			r.warnf(lines.get("include").line, "include: %s is left out: %s", file, why)
 			continue
 		}

@@ -1,11 +1,13 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -131,7 +133,7 @@ func TestIncludeLeavesOutFilesOfOthers(t *testing.T) {
 		{"chmod 666 conf.d/a.toml", "other users can write"},
 		{"mv conf.d/a.toml .; ln -s ../a.toml conf.d; chown -h 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
 		{"ln -sf missing conf.d/a.toml; chown -h 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
-		{"rm conf.d/a.toml; mkfifo conf.d/a.toml", "not a regular file"},
+		{"rm conf.d/a.toml; mkfifo conf.d/a.toml; chown 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
 		{"rm conf.d/a.toml; mkdir conf.d/a.toml; chown 4001 conf.d/a.toml", "a.toml belongs to the user 4001"},
 		{"rm conf.d/a.toml; chown 4001 conf.d; sed -i 's/[*]/a/' ipvsd.toml", "other users can create it"},
 	} {
@@ -156,5 +158,20 @@ mkdir conf.d; printf '[director]\ninherit_capabilities = true\n' >conf.d/a.toml;
 				}
 			}
 		})
+	}
+}
+
+// TestIncludeOfPipe: a director starts without it, and keeps its virtual services at a reload.
+func TestIncludeOfPipe(t *testing.T) {
+	main := filepath.Join(t.TempDir(), "ipvsd.toml")
+	if err := errors.Join(os.WriteFile(main, []byte(`include = "*.d"`), 0o600), syscall.Mkfifo(main+".d", 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	cfg, warnings, err := Load(main)
+	if err != nil || !strings.Contains(fmt.Sprint(warnings), "is left out: it is not a regular file") {
+		t.Fatalf("start: %v, %v", warnings, err)
+	}
+	if _, _, err := Reload(main, cfg); err == nil || !strings.Contains(err.Error(), ".d is not a regular file; remove it") {
+		t.Errorf("reload: %v", err)
 	}
 }
