@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -13,30 +14,40 @@ import (
 // moment, so checkSharedGroups reports settings with which that one would choose another
 // real server.
 func checkSharedGroups(r *diagnostics, raw *rawFile, cfg *Config) {
+	shared := sharedGroups(cfg.Groups)
+	if len(shared) == 0 {
+		return
+	}
+	tables := make(map[int]*rawVirtual)
+	for i := range slices.Backward(raw.Virtuals) {
+		tables[raw.Virtuals[i].line] = &raw.Virtuals[i]
+	}
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
-		if g := groupOf(cfg.Groups, v.Service.ServiceKey); g.Holders == AllHolders {
+		if group, ok := shared[v.Service.Addr.Addr()]; ok {
 			v.HeldByAll = true
-			i := slices.IndexFunc(raw.Virtuals, func(t rawVirtual) bool { return t.line == v.Line })
-			s := sharedService{r, &raw.Virtuals[i], *v, fmt.Sprintf("all directors have this address (group %q)", g.Name)}
+			s := sharedService{r, tables[v.Line], *v, fmt.Sprintf("all directors have this address (group %q)", group)}
 			s.checkHashing()
 			s.checkForwarding(cfg.Cluster)
 		}
 	}
 }
 
-// groupOf returns the group with the address of a virtual service. A firewall mark
-// has no address; it belongs to the first group if all groups have the same holders.
-func groupOf(groups []Group, key table.ServiceKey) Group {
+// sharedGroups returns the name of the group for each address that all directors have. A firewall mark has the
+// zero address; it belongs to the first group if all groups have the same holders.
+func sharedGroups(groups []Group) map[netip.Addr]string {
+	names := make(map[netip.Addr]string)
 	for _, g := range groups {
-		if slices.Contains(g.VIPs, key.Addr.Addr()) {
-			return g
+		for _, a := range g.VIPs {
+			if g.Holders == AllHolders {
+				names[a] = g.Name
+			}
 		}
 	}
-	if key.Protocol != 0 || len(groups) == 0 || slices.ContainsFunc(groups, func(g Group) bool { return g.Holders != groups[0].Holders }) {
-		return Group{}
+	if len(groups) > 0 && !slices.ContainsFunc(groups, func(g Group) bool { return g.Holders != AllHolders }) {
+		names[netip.Addr{}] = groups[0].Name
 	}
-	return groups[0]
+	return names
 }
 
 // sharedService is a virtual service whose address all directors have.

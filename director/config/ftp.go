@@ -1,7 +1,9 @@
 package config
 
 import (
+	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -26,8 +28,9 @@ func (s FTPService) Persistent() bool {
 
 // FTPServices returns the FTP services of the configuration.
 func (c *Config) FTPServices() (list []FTPService) {
+	hasData := c.dataServices()
 	for _, v := range c.Virtuals {
-		if !v.isFTP() || slices.ContainsFunc(c.Virtuals, v.mayLeaveDataTo) {
+		if !v.isFTP() || hasData(v) {
 			continue
 		}
 		list = append(list, FTPService{v, v.forwardsBy(table.NAT), v.forwardsBy(table.DR) || v.forwardsBy(table.Tun)})
@@ -39,16 +42,32 @@ func (c *Config) FTPServices() (list []FTPService) {
 // works without ip_vs_ftp, if the servers announce the VIP in their answer to PASV. Loading the
 // module would break that: it sends the data connection to the announced address.
 func (c *Config) FTPWithoutModule() (list []Virtual) {
+	hasData := c.dataServices()
 	for _, v := range c.Virtuals {
 		port := v.Service.Addr.Port() // 0 also for a firewall mark
 		if v.Service.Family != table.IPv4 || !v.forwardsBy(table.NAT) || v.Service.Protocol != table.TCP && v.Service.Protocol != 0 {
 			continue
 		}
-		if port == 0 || port == FTPPort && (v.Service.Timeout > 0 || slices.ContainsFunc(c.Virtuals, v.mayLeaveDataTo)) {
+		if port == 0 || port == FTPPort && (v.Service.Timeout > 0 || hasData(v)) {
 			list = append(list, v)
 		}
 	}
 	return list
+}
+
+// dataServices returns a function that reports whether another virtual service may carry the data connections of one.
+func (c *Config) dataServices() func(Virtual) bool {
+	byAddr := sync.OnceValue(func() map[netip.Addr][]*Virtual { // firewall marks have the zero address
+		all := make(map[netip.Addr][]*Virtual)
+		for i, v := range c.Virtuals {
+			all[v.Service.Addr.Addr()] = append(all[v.Service.Addr.Addr()], &c.Virtuals[i])
+		}
+		return all
+	})
+	return func(v Virtual) bool {
+		carries := func(other *Virtual) bool { return v.mayLeaveDataTo(*other) }
+		return slices.ContainsFunc(byAddr()[v.Service.Addr.Addr()], carries) || slices.ContainsFunc(byAddr()[netip.Addr{}], carries)
+	}
 }
 
 // forwardsBy reports whether a real server uses the method, or one that is discovered will.

@@ -50,11 +50,15 @@ const MaxGroups = 64
 func readGroups(r *diagnostics, raw *rawFile, cluster *Cluster, vips []netip.Addr) []Group {
 	names := make(map[string]int)       // line of each name
 	grouped := make(map[netip.Addr]int) // line of the list that has the address
+	isVIP := make(map[netip.Addr]bool, len(vips))
+	for _, a := range vips {
+		isVIP[a] = true
+	}
 	list := raw.Groups
 	for i := range list {
 		g, t := &list[i], raw.get("group").item(i)
 		checkGroupName(r, t, g.Name, names)
-		g.VIPs = readGroupVIPs(r, t, g.VIPs, vips, grouped)
+		g.VIPs = readGroupVIPs(r, t, g.VIPs, isVIP, grouped)
 		if t.has("priority") {
 			r.limit(t, "priority", g.Priority, 1, 255)
 		} else if cluster != nil {
@@ -95,17 +99,17 @@ func checkGroupName(r *diagnostics, t *position, name string, names map[string]i
 }
 
 // readGroupVIPs returns the valid VIPs of one group.
-func readGroupVIPs(r *diagnostics, t *position, all, vips []netip.Addr, grouped map[netip.Addr]int) []netip.Addr {
+func readGroupVIPs(r *diagnostics, t *position, all []netip.Addr, isVIP map[netip.Addr]bool, grouped map[netip.Addr]int) []netip.Addr {
 	var list []netip.Addr
 	for _, a := range all {
 		switch {
 		case a.Zone() != "":
 			r.keyErrorf(t, "vips", "%q %s", a, InvalidHost(a))
-		case slices.Contains(list, a):
+		case grouped[a] != 0 && slices.Contains(list, a):
 			r.keyErrorf(t, "vips", "%s is in the list twice; remove one of the two", a)
 		case grouped[a] != 0:
 			r.keyErrorf(t, "vips", "%s is already in the group in %s; remove it from one of the two", a, r.at(grouped[a]))
-		case !slices.Contains(vips, a):
+		case !isVIP[a]:
 			r.keyErrorf(t, "vips", "no [[virtual]] and no [[vip]] has the address %s; write an address that one of them has", a)
 		default:
 			list = append(list, a)
