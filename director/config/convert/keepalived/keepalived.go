@@ -33,6 +33,7 @@ type importer struct {
 
 	groups   map[string]*node     // virtual_server_groups by name
 	keys     map[string]*node     // virtual servers that are already written
+	members  int                  // how many of them come from groups
 	names    map[string]bool      // their names
 	virtuals map[netip.Addr]*node // virtual servers, or entries of their groups, by address
 	leftover []string             // comments that belong to no table of the output

@@ -48,7 +48,7 @@ func (im *importer) targets(n *node) []target {
 		}
 		var list []target
 		for _, e := range g.body {
-			list = append(list, im.entry(e, maxVirtuals-len(im.keys)-len(list))...)
+			list = append(list, im.entry(e, maxVirtuals-im.members-len(list))...)
 		}
 		if len(list) == 0 {
 			im.noteDropped(n, "its group %q has no address; not imported", n.arg(1))

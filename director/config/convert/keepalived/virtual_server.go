@@ -125,9 +125,12 @@ func (v *virtual) identify() {
 	case before != nil:
 		v.disable("the same as in line " + strconv.Itoa(before.Line))
 		return
-	case len(v.keys) >= maxVirtuals && v.to.n != v.n: // only groups multiply
+	case v.to.n == v.n: // only groups multiply
+	case v.members >= maxVirtuals:
 		v.disable("more than " + strconv.Itoa(maxVirtuals) + " virtual services")
 		return
+	default:
+		v.members++
 	}
 	v.keys[key] = v.to.n
 	if v.to.mark == 0 {

@@ -139,6 +139,12 @@ func TestTargets(t *testing.T) {
 		},
 		{name: "range upside down", conf: "virtual_server_group G {\n192.0.2.9-1 80\n}\nvirtual_server group G" + v4, want: "# [[virtual]]", lost: []string{"not the address"}},
 		{name: "huge range", conf: "virtual_server_group G {\n10.0.0.0/8 80\n}\nvirtual_server group G" + v4, lost: []string{"more than 4096"}},
+		{
+			name: "group after many others", want: `address = "192.0.2.2:80"`,
+			conf: "~SEQ(p,1,4096) virtual_server 192.0.2.9 ${p} { }\n" +
+				"virtual_server_group G {\n192.0.2.1-2 80\n}\nvirtual_server group G" + v4,
+			lost: []string{"no protocol"},
+		},
 		{name: "no group", conf: "virtual_server group G" + v4, lost: []string{`no virtual_server_group "G"`}},
 		{name: "group twice", conf: "virtual_server_group G {\n192.0.2.1 80\n}\nvirtual_server_group G {\n}\nvirtual_server group G" + v4, lost: []string{"in line 1 already"}},
 		{name: "no protocol", conf: "virtual_server 192.0.2.10 53 {\nreal_server 10.0.0.1 53 {\nDNS_CHECK {\n}\n}\n}", want: `protocol = "udp"`, lost: []string{"no protocol"}},
