@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"regexp"
+	"unicode/utf8"
 )
 
 // marathonApp is an element of GET /v2/apps?embed=apps.tasks.
@@ -11,7 +12,8 @@ type marathonApp struct {
 	ID        string
 	Labels    map[string]string
 	Container struct {
-		PortMappings []struct{ ContainerPort int }
+		PortMappings []marathonPort
+		Docker       struct{ PortMappings []marathonPort } // before Marathon 1.5
 	}
 	Tasks []struct {
 		ID, Host, State string
@@ -20,14 +22,25 @@ type marathonApp struct {
 	}
 }
 
-// singleEquals finds the = of NAME=VALUE, which Marathon's selectors write as ==.
-var singleEquals = regexp.MustCompile(`([^=!\\])=([^=])`)
+type marathonPort struct{ ContainerPort int }
+
+// marathonSelector writes NAME=VALUE as NAME==VALUE, and escapes the characters that a selector can't have, such as / and :.
+func marathonSelector(label string) string {
+	return regexp.MustCompile(`\\.|[=!]=|[^-\w.,() ]`).ReplaceAllStringFunc(label, func(part string) string {
+		switch {
+		case part == "=":
+			return "=="
+		case utf8.RuneCountInString(part) == 1:
+			return `\` + part
+		}
+		return part
+	})
+}
 
 // marathon lists the first port of the running tasks of the apps with the label.
 func (o *Lister) marathon(ctx context.Context, l *list) error {
 	var answer struct{ Apps entries[marathonApp] }
-	selector := singleEquals.ReplaceAllString(o.label, "$1==$2")
-	if err := o.get(ctx, "/v2/apps", "label="+url.QueryEscape(selector)+"&embed=apps.tasks", &answer); err != nil {
+	if err := o.get(ctx, "/v2/apps", "label="+url.QueryEscape(marathonSelector(o.label))+"&embed=apps.tasks", &answer); err != nil {
 		return err
 	}
 	apps, err := answer.Apps.decode(l, "app")
@@ -39,15 +52,19 @@ func (o *Lister) marathon(ctx context.Context, l *list) error {
 		if !ok {
 			continue
 		}
+		mappings := append(app.Container.PortMappings, app.Container.Docker.PortMappings...)
 		for _, t := range app.Tasks {
 			switch name, s := "task "+t.ID, (server{weight: weight}); {
-			case t.State == "TASK_UNREACHABLE": // for Mesos, and perhaps not for clients
+			case t.State == "":
+				l.skip(name, "it has no state")
+				l.doubtful = true
+			case t.State == "TASK_UNREACHABLE" || t.State == "TASK_LOST": // for Mesos, and perhaps not for clients
 				l.doubtful = true
 			case t.State != "TASK_RUNNING":
 			case len(t.Ports) > 0:
 				l.addHost(ctx, name, t.Host, t.Ports[0], s)
-			case len(t.IPAddresses) > 0 && len(app.Container.PortMappings) > 0:
-				l.add(name, t.IPAddresses[0].IPAddress, app.Container.PortMappings[0].ContainerPort, s)
+			case len(t.IPAddresses) > 0 && len(mappings) > 0:
+				l.add(name, t.IPAddresses[0].IPAddress, mappings[0].ContainerPort, s)
 			default:
 				l.skip(name, "it has no port")
 			}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -146,6 +147,13 @@ func TestSources(t *testing.T) {
 			{"container": {"portMappings": [{"containerPort": 80}]}, "tasks": [{"state": "TASK_RUNNING", "ipAddresses": [{"ipAddress": "9.0.0.2"}]}]},
 			{"tasks": [{"id": "t", "state": "TASK_RUNNING", "host": "10.0.0.1"}, {"state": "TASK_UNREACHABLE", "host": "10.0.0.2", "ports": [1]}]}]}`,
 		}, "9.0.0.2:80 ? | task t is skipped: it has no port"},
+		{`source=marathon label=example.org/path=/a\=b`, []string{
+			"/v2/apps?label=" + url.QueryEscape(`example.org\/path==\/a\=b`) + "&embed=apps.tasks", `{"apps": [
+			{"container": {"docker": {"portMappings": [{"containerPort": 80}]}}, "tasks": [
+				{"state": "TASK_RUNNING", "ports": [], "ipAddresses": [{"ipAddress": "9.0.0.2", "protocol": "IPv4"}]},
+				{"state": "TASK_KILLING", "host": "10.0.0.1", "ports": [1]}, {"state": "TASK_STAGING", "host": "10.0.0.2", "ports": [1]}]},
+			{"container": null, "tasks": [{"id": "t", "host": "10.0.0.3", "ports": [1]}]}]}`,
+		}, "9.0.0.2:80 ? | task t is skipped: it has no state"},
 		{"source=marathon label=a", []string{"/v2/apps", `{}`}, "error: the answer has no list of apps"},
 
 		{kube + " namespace=prod", nil, "error: the settings service and namespace name different"},
