@@ -159,7 +159,7 @@ func parseStatus(text string) (statusSet, error) {
 		case err != nil || err2 != nil:
 			return nil, cmp.Or(err, err2)
 		case from > to:
-			return nil, fmt.Errorf("status range %q is reversed; write %d-%d", part, to, from)
+			return nil, fmt.Errorf("status range %q is reversed; write \"%d-%d\"", part, to, from)
 		}
 		out = append(out, [2]int{from, to})
 	}
@@ -169,7 +169,7 @@ func parseStatus(text string) (statusSet, error) {
 func statusCode(text string) (int, error) {
 	text = strings.TrimSpace(text)
 	if lower := strings.ToLower(text); len(text) == 3 && strings.HasSuffix(lower, "xx") && text[0] >= '1' && text[0] <= '5' {
-		return 0, fmt.Errorf("%q is no status code; write %c00-%c99", text, text[0], text[0])
+		return 0, fmt.Errorf("%q is no status code; write \"%c00-%c99\"", text, text[0], text[0])
 	}
 	code, err := strconv.Atoi(text)
 	if err != nil || code < 100 || code > 599 || len(text) != 3 {

@@ -69,7 +69,7 @@ func addressProblem(s, host string) string {
 	case strings.Contains(s, "/"):
 		return fmt.Sprintf("%q has more than an address; write the address only, without the /", s)
 	case strings.Trim(s, "0123456789") == "":
-		return fmt.Sprintf("%q is a number, not an address; for a firewall mark write fwmark = %s and family = \"ipv4\" or \"ipv6\"", s, host)
+		return fmt.Sprintf("%q is a number, not an address; for a firewall mark write fwmark = %s and family = \"ipv4\" or \"ipv6\" instead", s, host)
 	case strings.Contains(host, ":"):
 		return fmt.Sprintf("%q is not an IPv6 address; with a port it is written in brackets: \"[2001:db8::10]:80\"", s)
 	case strings.Trim(host, "0123456789.") == "":
@@ -77,7 +77,8 @@ func addressProblem(s, host string) string {
 	case strings.ContainsFunc(host, func(c rune) bool { return !unicode.IsLetter(c) && !strings.ContainsRune("0123456789.-_", c) }):
 		return fmt.Sprintf("%+q is not an address; write it like \"192.0.2.10\"", s)
 	}
-	return fmt.Sprintf("%q is a name, and names are not resolved; write the address, such as \"192.0.2.10\"", s)
+	return fmt.Sprintf("%q is a name, and names are not resolved; write the address, such as %q",
+		s, "192.0.2.10"+strings.TrimPrefix(s, host))
 }
 
 // plainAddressOf returns the address that s stands for if s has a space before the port, unseen or full-width characters,
@@ -87,13 +88,10 @@ func plainAddressOf(s string) string {
 		s = strings.TrimSuffix(rest, "/")
 	}
 	fields := strings.Fields(strings.Map(func(c rune) rune {
-		switch {
-		case hasNoWidth(c):
+		if hasNoWidth(c) {
 			return -1
-		case c >= '！' && c <= '～':
-			return c - '！' + '!'
 		}
-		return c
+		return narrow(c)
 	}, s))
 	joined := strings.Join(fields, "")
 	if len(fields) == 2 && !strings.HasSuffix(fields[0], ":") && !strings.HasPrefix(fields[1], ":") {

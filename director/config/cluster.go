@@ -263,7 +263,7 @@ func endpoint(s string) (netip.AddrPort, string) {
 	case problem != "":
 		return netip.AddrPort{}, problem
 	case port == 0:
-		return netip.AddrPort{}, fmt.Sprintf("%q: port 0 can't be reached; write %d or leave the port out", s, DefaultPort)
+		return netip.AddrPort{}, fmt.Sprintf("%q: port 0 can't be reached; write %q or leave the port out", s, netip.AddrPortFrom(addr, DefaultPort))
 	case port == noPort:
 		port = DefaultPort
 	}

@@ -167,7 +167,11 @@ func wantTable(path string, v any) string {
 		return fmt.Sprintf("this table can occur only once, so its header has single brackets: write [%s]", path)
 	}
 	if s, ok := v.(string); ok && path == "virtual.fallback" {
-		return fmt.Sprintf("%q is not a table; write %s = { address = %q }", s, key, s)
+		address, method, _ := strings.Cut(s, " ") // as ldirectord writes it
+		if method, _ = plainSpelling("forward", method); method != "" {
+			return fmt.Sprintf("%q is not a table; write %s = { address = %q, forward = %q }", s, key, address, method)
+		}
+		return fmt.Sprintf("%q is not a table; write %s = { address = %q }", s, key, address)
 	}
 	if strings.Contains(path, ".") && !strings.HasSuffix(path, ".check") && top(path) != "cluster" {
 		return fmt.Sprintf("%s is not a table; write %s = { … }", show(v), key)

@@ -87,7 +87,7 @@ func readDiscover(r *diagnostics, raw *rawDiscover, reals *realReader) *Discover
 	case first == "dns" && !validName(d.DNS):
 		r.keyErrorf(raw, "dns", "%.200q is not a name in DNS; write it like \"_web._tcp.service.consul\" or \"web.example.org\"", d.DNS)
 	case first == "http" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https"):
-		r.keyErrorf(raw, "http", "%.200q is not a URL; write it like \"http://127.0.0.1:8080/targets\"", d.HTTP)
+		r.keyErrorf(raw, "http", "not a URL; write it like \"http://127.0.0.1:8080/targets\"") // it may have a password
 	}
 	if raw.Resolver != nil {
 		addr, port, problem := parseAddress(*raw.Resolver)

@@ -203,7 +203,7 @@ func (b *checkReader) fields(c *check) {
 		case "verify":
 			c.spec.Insecure = !*c.raw.Verify
 		case "min_tls":
-			version := slices.Index([]string{"1.0", "1.1", "1.2", "1.3"}, *c.raw.MinTLS)
+			version := slices.Index([]string{"1.0", "1.1", "1.2", "1.3"}, strings.TrimLeft(*c.raw.MinTLS, "tlsv "))
 			if c.spec.MinTLS = tls.VersionTLS10 + uint16(max(version, 0)); version < 0 {
 				b.keyErrorf(c.raw, "min_tls", "%q is not a TLS version; write \"1.0\", \"1.1\", \"1.2\" or \"1.3\"", *c.raw.MinTLS)
 			}
@@ -261,6 +261,11 @@ func (b *checkReader) warn(c check) {
 	}
 	if raw.has("timeout") && !b.isInvalid(raw, "timeout") && !b.isInvalid(raw, "interval") && c.spec.Timeout > c.spec.Interval {
 		b.warnf(raw.lineOf("timeout"), "timeout: %s is longer than the interval %s; a check that takes so long delays the next one", c.spec.Timeout, c.spec.Interval)
+	}
+	for key, pattern := range map[string]string{"receive": c.spec.Receive, "expect": c.spec.Expect} {
+		if inner := strings.Trim(pattern, "“”„"); strings.HasSuffix(pattern, inner+"”") && !strings.HasPrefix(pattern, inner) {
+			b.warnf(raw.lineOf(key), "%s: the answer must have the typographic quotes, too; if it hasn't, write %[1]s = %q", key, inner)
+		}
 	}
 	b.warnOfSpace(raw, "password_file", c.spec.PasswordFile)
 	b.warnOfSpace(raw, "secret_file", c.spec.SecretFile)

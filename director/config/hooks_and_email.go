@@ -128,6 +128,10 @@ const (
 )
 
 func (s *StartTLS) read(key string, v any) string {
+	if on, ok := truth(v); ok { // as starttls of a check
+		word := map[bool]StartTLS{true: AlwaysTLS, false: NeverTLS}[on]
+		return fmt.Sprintf("%s is ambiguous; write starttls = %q, or \"auto\" to use it if the server offers it", show(v), word)
+	}
 	return readWord(s, key, v, AutoTLS, AlwaysTLS, NeverTLS)
 }
 
@@ -238,6 +242,9 @@ func completeSMTP(r *diagnostics, t *position, text string) string {
 	switch {
 	case host == "" || strings.ContainsFunc(host, notHost) || notIP != nil && strings.Contains(host, ":"):
 		r.keyErrorf(t, "smtp", "%q is not a mail server; %s", text, smtpCure)
+	case text == host && strings.Trim(host, "0123456789") == "":
+		r.keyErrorf(t, "smtp", "%s is only a port; write smtp = \"localhost:%[1]s\"", text)
+		r.unusable++
 	case err != nil || n == 0:
 		r.keyErrorf(t, "smtp", "%q: %q is not a port; %s", text, port, smtpCure)
 	}

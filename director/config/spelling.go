@@ -20,16 +20,20 @@ var wordKeys = map[string]map[string]string{
 	},
 	"type": {
 		"tcp": "connect", "icmp": "ping", "imap4": "imap", "pop3": "pop", "pop3s": "pops",
-		"postgresql": "pgsql", "postgres": "pgsql", "memcache": "memcached",
+		"postgresql": "pgsql", "postgres": "pgsql", "memcache": "memcached", "mariadb": "mysql",
+		"tcp_check": "connect", "http_get": "http", "ssl_get": "https",
 	},
 	"family":   {"inet": "ipv4", "4": "ipv4", "inet6": "ipv6", "6": "ipv6"},
-	"min_tls":  {"1": "1.0", "tlsv1": "1.0", "tlsv1.0": "1.0", "tlsv1.1": "1.1", "tlsv1.2": "1.2", "tlsv1.3": "1.3"},
+	"min_tls":  {"1": "1.0", "tlsv1": "1.0"},
 	"protocol": nil, "scheduler": nil, "scheduler_flags": nil, "persistence_engine": nil, "checksum": nil, "path": nil,
 	"proxy_protocol": {"1": "v1", "2": "v2"},
 }
 
 // trimmedKeys are the keys in whose text a space at either end can mean nothing.
-var trimmedKeys = []string{"address", "source", "listen", "resolver", "smtp", "from", "to", "email", "interface", "digest"}
+var trimmedKeys = []string{
+	"address", "source", "listen", "resolver", "smtp", "from", "to", "email", "interface", "digest",
+	"method", "record", "virtualhost", "dns", "http",
+}
 
 // commaKeys are the lists whose elements have neither commas nor spaces, so one text can stand for several.
 var commaKeys = []string{"scheduler_flags", "join", "witnesses", "vips", "only", "to", "email"}
@@ -55,7 +59,7 @@ func plainSpelling(key string, v any) (text string, ok bool) {
 		text = trim(text)
 	}
 	if isWord {
-		text = strings.ToLower(text)
+		text = plainWord(text)
 		if own, ok := synonyms[text]; ok {
 			text = own
 		}
@@ -63,12 +67,23 @@ func plainSpelling(key string, v any) (text string, ok bool) {
 	return strings.Clone(text), true // so that the configuration doesn't keep the whole file in memory
 }
 
+// plainWord returns a word in small ASCII letters, if it has others that look like them.
+func plainWord(text string) string { return strings.ToLower(strings.Map(narrow, trim(text))) }
+
+// narrow returns the ASCII character for a full-width one, which keyboards for Chinese and Japanese type.
+func narrow(c rune) rune {
+	if c >= '！' && c <= '～' {
+		return c - '！' + '!'
+	}
+	return c
+}
+
 // elementsOf returns the elements of a list that is written as one text.
 func elementsOf(key, text string) (list []any) {
 	if !slices.Contains(commaKeys, key) || strings.Contains(text, "<") { // as in "Ops <ops@example.org>"
 		return []any{text}
 	}
-	for element := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
+	for element := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || c == ';' || unicode.IsSpace(c) }) {
 		list = append(list, element)
 	}
 	return list
@@ -82,8 +97,8 @@ func wholeNumber(v any) (int64, bool) {
 	case float64:
 		return int64(v), v == math.Trunc(v) && math.Abs(v) < 1<<53
 	case string:
-		digits, base := trim(v), 10
-		if hex, ok := strings.CutPrefix(strings.ToLower(digits), "0x"); ok {
+		digits, base := plainWord(v), 10
+		if hex, ok := strings.CutPrefix(digits, "0x"); ok {
 			digits, base = hex, 16
 		}
 		n, err := strconv.ParseInt(digits, base, 64)
@@ -112,7 +127,7 @@ var units = map[string]time.Duration{
 
 // parseDuration reads Go's "1m30s", and what people write: "5 min", "2 Seconds", "1h 30m", "7d".
 func parseDuration(text string) (sum time.Duration, ok bool) {
-	text = strings.ToLower(trim(text))
+	text = plainWord(text)
 	if d, err := time.ParseDuration(text); err == nil || text == "" {
 		return d, err == nil
 	}

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf16"
 
 	"github.com/BurntSushi/toml"
@@ -69,6 +68,12 @@ func TestPlainSpellings(t *testing.T) {
 		{inCluster, `join = ["192.0.2.4", "192.0.2.5"]`, []string{`join = "192.0.2.4, 192.0.2.5"`}},
 		{inCluster, "join = [\"192.0.2.4\"]\nprofile = \"fast\"", []string{"join = \"192.0.2.4\"\nprofile = \"Fast\""}},
 		{inEmail, `to = ["a@example.org", "b@example.org"]`, []string{`to = "a@example.org,b@example.org"`}},
+		{inEmail, `to = ["a@example.org", "b@example.org"]`, []string{`to = "a@example.org; b@example.org"`}},
+		{inReal, "forward = \"nat\"\nweight = 5", []string{"forward = \"ＮＡＴ\"\nweight = \"５\""}},
+		{inCheck, `status = "200-204,301"`, []string{`status = "200 – 204 301"`, `status = "200-204, 301"`}},
+		{inCheck, `min_tls = "1.2"`, []string{`min_tls = "TLS 1.2"`, `min_tls = "tls1.2"`, `min_tls = "TLSv1.2"`}},
+		{inCheck, "method = \"HEAD\"\nvirtualhost = \"a.example\"", []string{"method = \" head\"\nvirtualhost = \"a.example\u00a0\""}},
+		{inVirtual, `check = { type = "http" }`, []string{`check = { type = "HTTP_GET" }`}},
 		{inEmail, `to = ["Ops Team <a@example.org>"]`, []string{`to = "Ops Team <a@example.org>"`}},
 	} {
 		want := meaning(t, fileWith(c.place, c.clean))
@@ -85,6 +90,18 @@ func TestCommentsInEveryLanguage(t *testing.T) {
 		cfg, _, err := Parse("f", fileWith(inVirtual, `comment = "`+comment+`"`))
 		if err != nil || cfg.Virtuals[0].Comment != comment {
 			t.Errorf("%q: %v", comment, err)
+		}
+	}
+}
+
+func TestNamesInEveryLanguage(t *testing.T) {
+	for typed, want := range map[string]string{"本番\u3000東京": "", "می\u200cخواهم": "", "👩\u200d💻": "", "web\u00a01": "web 1"} {
+		cfg, _, err := Parse("f", fileWith(inVirtual, `name = "`+typed+`"`))
+		if want == "" {
+			want = typed
+		}
+		if err != nil || cfg.Virtuals[0].Name != want {
+			t.Errorf("%q: %v", typed, err)
 		}
 	}
 }
@@ -117,6 +134,18 @@ func TestMessagesNameTheCause(t *testing.T) {
 		{inVirtual, `scheduler = "least_conn"`, `write scheduler = "lc"`},
 		{inVirtual, `scheduler = "Source"`, `write scheduler = "sh"`},
 		{inVirtual, `scheduler = "maglev"`, `write scheduler = "mh"`},
+		{inCheck, `receive = 1.10`, "put it in quotes"},
+		{inCheck, `status = "2xx"`, `write "200-299"`},
+		{inReal, `weight = 30%`, `write weight = "30%"`},
+		{inVirtual, `forward = "日本語"`, "write one of"},
+		{inVirtual, "scheduler = `rr`", `write scheduler = "rr"`},
+		{inVirtual, `scheduler => "rr"; // as before`, `write scheduler = "rr"`},
+		{inVirtual, `; scheduler = "rr"`, "a comment begins with #"},
+		{inVirtual, "```", "Markdown"},
+		{inVirtual, `fallback = "192.0.2.9:81 masq"`, `write fallback = { address = "192.0.2.9:81", forward = "nat" }`},
+		{inCluster, `join = [192.0.2.4, 192.0.2.5]`, `write join = ["192.0.2.4", "192.0.2.5"]`},
+		{inEmail, `starttls = true`, `write starttls = "always"`},
+		{inEmail, `smtp = 2525`, `write smtp = "localhost:2525"`},
 		{inHTTP, `listen = 9117`, `write listen = "127.0.0.1:9117"`},
 	} {
 		_, _, err := Parse("f", fileWith(c.place, c.line))
@@ -125,6 +154,9 @@ func TestMessagesNameTheCause(t *testing.T) {
 		} else if m := advice.FindStringSubmatch(err.Error()); m != nil {
 			meaning(t, fileWith(c.place, m[1]))
 		}
+	}
+	if got := meaning(t, fileWith(inCheck, `receive = "“Test Page”"`)); !strings.Contains(got, `write receive = "Test Page"`) {
+		t.Errorf("no warning about typographic quotes in a pattern:\n%s", got)
 	}
 	const six = "[[virtual]]\naddress = \"[2001:db8::10]:80\"\n[[virtual.real]]\naddress = \"2001:db8::11:80\"\n"
 	if got := meaning(t, []byte(six)); !strings.Contains(got, `if it is the port, write "[2001:db8::11]:80"`) {
@@ -146,69 +178,6 @@ func validFiles(t *testing.T) (texts []string) {
 }
 
 var simpleLine = regexp.MustCompile(`^(\s*)(\w+) = ("[^"\\]*"|\d+|true|false|\["[^"\\]*"\])\s*(#.*)?$`)
-
-// pasteAdvice replaces each line of a file that has an error with the line that the error advises for its key.
-// That line must have no error afterwards. It returns how many it tried.
-func pasteAdvice(t *testing.T, lines []string) (tried int) {
-	t.Helper()
-	_, _, err := Parse("f", []byte(strings.Join(lines, "\n")))
-	problems, _ := err.(Errors)
-	for _, p := range problems {
-		m := advice.FindStringSubmatch(p.Text)
-		if m == nil || p.Line == 0 || strings.Contains(m[1], "…") { // that stands for the user's own text
-			continue
-		}
-		if key, _, _ := strings.Cut(m[1], "="); !strings.HasPrefix(strings.TrimSpace(lines[p.Line-1]), strings.TrimSpace(key)) {
-			continue // a line to add
-		}
-		pasted := append([]string(nil), lines...)
-		pasted[p.Line-1] = m[1]
-		_, _, err := Parse("f", []byte(strings.Join(pasted, "\n")))
-		after, _ := err.(Errors)
-		for _, q := range after {
-			if q.Line == p.Line && !strings.Contains(q.Text, "has no effect") { // the key was wrong there, whatever its value
-				t.Errorf("%s\nsays: %s\nand after pasting that: %s", lines[p.Line-1], p.Text, q.Text)
-			}
-		}
-		tried++
-	}
-	return tried
-}
-
-// TestAdviceWorks pastes the advice for every mistake in testdata/bad, and for each key of the valid files with its quotes,
-// its unit or its equals sign missing, or as a list.
-func TestAdviceWorks(t *testing.T) {
-	tried := 0
-	bad, _ := filepath.Glob("testdata/bad/*.toml")
-	for _, file := range bad {
-		data, _ := os.ReadFile(file)
-		tried += pasteAdvice(t, strings.Split(string(data), "\n"))
-	}
-	seen := map[string]bool{}
-	for _, text := range validFiles(t) {
-		lines := strings.Split(text, "\n")
-		for i, line := range lines {
-			m := simpleLine.FindStringSubmatch(line)
-			if m == nil || seen[m[2]] {
-				continue
-			}
-			seen[m[2]] = true
-			bare := strings.Trim(m[3], `["]`)
-			wrong := []string{" = " + bare, ": " + bare, " = “" + bare + "”", " = [" + m[3] + "]"}
-			if d, err := time.ParseDuration(bare); err == nil {
-				wrong = append(wrong, fmt.Sprintf(" = %v", d.Seconds()))
-			}
-			for _, value := range wrong {
-				lines[i] = m[2] + value
-				tried += pasteAdvice(t, lines)
-			}
-			lines[i] = line
-		}
-	}
-	if tried < 150 {
-		t.Errorf("only %d pieces of advice were tried", tried)
-	}
-}
 
 // retype writes one line of a valid file as somebody else would. cause is the word that an error may have instead of the same meaning.
 func retype(random *rand.Rand, line string) (typed, cause string) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/checker"
 )
@@ -190,7 +191,7 @@ func Nearest(word string, known []string) string {
 		return ""
 	}
 	word = normalizeWord(word)
-	best, least := "", max(1, len(word)/3)+1
+	best, least := "", max(1, utf8.RuneCountInString(word)/3)+1
 	for _, k := range known {
 		if d := distance(word, k); d < least {
 			best, least = k, d

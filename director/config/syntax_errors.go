@@ -53,6 +53,10 @@ const (
 	keyValue   = `^\s*([A-Za-z0-9_-]+)\s*=\s*(.*?)\s*$`
 	keyNoEqual = `^\s*([A-Za-z][A-Za-z0-9_-]*)(?:\s*:\s*|\s+)([^=\s].*?)\s*$`
 	defined    = `^Key '(.*)' (?:has already been defined|was already created)`
+
+	otherComment = `^\s*(//|;|!)`
+	// otherSyntax has a key and its value, without what other languages write around them.
+	otherSyntax = `^\s*([A-Za-z0-9_-]+)\s*(?:==|=>|:=|＝|=)\s*(".*"|'.*'|` + "`.*`" + `|\[.*\]|\d+|true|false)\s*[;,]?\s*(?:(?://|#).*)?$`
 )
 
 func submatches(re, text string) []string { return regexp.MustCompile(re).FindStringSubmatch(text) }
@@ -82,6 +86,17 @@ func diagnose(text string, lines []string, line int, pe toml.ParseError) (proble
 		}
 		return fmt.Sprintf(`%s; in double quotes write every \ twice, or put the text in single quotes`, pe.Message), requote(bad)
 	}
+	if m := submatches(otherComment, bad); m != nil && valid(strings.Join(lines[:line-1], "\n")) {
+		return fmt.Sprintf("a comment begins with #, not with %s", m[1]), new(string)
+	}
+	if strings.HasPrefix(strings.TrimSpace(bad), "```") {
+		return "this line is from a Markdown page; remove it", new(string)
+	}
+	if m := submatches(otherSyntax, bad); m != nil && !valid(bad) && valid(strings.Join(lines[:line-1], "\n")) {
+		if c := m[1] + " = " + tomlOf(m[1], m[2]); valid(c) {
+			return fmt.Sprintf("%s: this is the syntax of another language; write %s", m[1], example(m[1], c)), &c
+		}
+	}
 	if m := submatches(keyValue, bad); m != nil && !valid(bad) {
 		key, rest := m[1], uncomment(m[2])
 		if c := fmt.Sprintf("%s = %s", key, literal(key, rest)); rest != "" && !strings.ContainsAny(rest, "\"'[]{}") && valid(c) {
@@ -109,6 +124,18 @@ func diagnose(text string, lines []string, line int, pe toml.ParseError) (proble
 	return "this isn't TOML: " + pe.Message, nil
 }
 
+// tomlOf adds the quotes that a text in backticks or the elements of a list lack.
+func tomlOf(key, value string) string {
+	inner := value[min(1, len(value)-1) : len(value)-1]
+	switch {
+	case value[0] == '`':
+		return strconv.Quote(inner)
+	case value[0] == '[' && strings.HasPrefix(typeOf(key), "list") && !strings.ContainsAny(inner, `"'[{`):
+		return `["` + strings.Join(strings.Fields(strings.ReplaceAll(inner, ",", " ")), `", "`) + `"]`
+	}
+	return value
+}
+
 // unquoted says how a value without quotes must be written.
 func unquoted(key, rest, cured string) string {
 	switch typeOf(key) {
@@ -118,16 +145,18 @@ func unquoted(key, rest, cured string) string {
 		if n, err := strconv.ParseInt(rest, 10, 64); err == nil {
 			return fmt.Sprintf("%s is not how TOML writes a number; write %s = %d", rest, key, n)
 		}
-		return fmt.Sprintf("%s is not a whole number; write one with digits only", rest)
+		if key != "weight" || !strings.HasSuffix(rest, "%") {
+			return fmt.Sprintf("%s is not a whole number; write one with digits only", rest)
+		}
 	}
 	return "text must be in quotes; write " + example(key, cured)
 }
 
 // example returns a corrected line for a message. It omits values that may be
 // secrets: those of unknown keys, such as password, the arguments of programs,
-// and what a check sends. Errors of a reload are written to the log.
+// what a check sends, and URLs. Errors of a reload are written to the log.
 func example(key, cured string) string {
-	if slices.Contains([]string{"", "program"}, typeOf(key)) || key == "request" || key == "send" {
+	if slices.Contains([]string{"", "program"}, typeOf(key)) || slices.Contains([]string{"request", "send", "http", "url"}, key) {
 		return key + ` = "…"`
 	}
 	return cured

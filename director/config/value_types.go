@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"net/netip"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,8 +31,10 @@ func readString(into *string, key string, v any) string {
 
 func wantText(key string, v any) string {
 	switch v := v.(type) {
-	case int64, float64:
+	case int64:
 		return fmt.Sprintf("%s must be text; write %s = \"%v\", in quotes", show(v), key, v)
+	case float64: // 1.10 is 1.1 by now
+		return fmt.Sprintf("a number must be text here; put it in quotes: %s = \"…\"", key)
 	case []any:
 		if len(v) == 1 && reflect.TypeOf(v[0]).Kind() == reflect.String {
 			return fmt.Sprintf("a list must be one text here; write %s", example(key, fmt.Sprintf("%s = %q", key, v[0])))
@@ -75,7 +78,7 @@ func readDuration(into *time.Duration, key string, v any) string {
 	if d, ok := parseDuration(text + "s"); ok && d >= 0 && strings.Trim(trim(text), "0123456789.") == "" {
 		return fmt.Sprintf("a duration needs a unit: write %s = \"%ss\"", key, trim(text))
 	}
-	return fmt.Sprintf("%s is not a duration; write it like \"500ms\", \"1.5s\" or \"1m30s\"", show(v))
+	return fmt.Sprintf("%s is not a duration; write it like \"30s\", \"1.5s\" or \"1m30s\"", show(v))
 }
 
 // weight is a number, or a percentage of the connections such as "30%".
@@ -146,7 +149,7 @@ func readTexts[T any](into *[]T, key string, v any, parse func(string) (T, strin
 }
 
 func readWord[T ~string](into *T, key string, v any, known ...T) string {
-	word := strings.ToLower(trim(fmt.Sprint(v)))
+	word := plainWord(fmt.Sprint(v))
 	var all []string
 	for _, k := range known {
 		if word == string(k) {
@@ -173,7 +176,8 @@ func (s *status) read(key string, v any) string {
 		case int64:
 			parts = append(parts, strconv.FormatInt(e, 10))
 		case string:
-			parts = append(parts, strings.Join(strings.Fields(e), ""))
+			ranges := regexp.MustCompile(`\s*[-–]\s*`).ReplaceAllString(e, "-")
+			parts = append(parts, strings.Fields(strings.ReplaceAll(ranges, ",", " "))...)
 		default:
 			return fmt.Sprintf("%s is not a status code; write %s = 200, \"200-299,304\" or [200, 304]", show(e), key)
 		}
