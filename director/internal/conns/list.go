@@ -9,7 +9,10 @@ package conns
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"encoding/binary"
+	"encoding/hex"
 	"io"
 	"iter"
 	"net/netip"
@@ -115,7 +118,8 @@ func Parse(line string) (e Entry, ok bool) {
 	if e.Protocol, ok = protocols[f[0]]; !ok {
 		return Entry{}, false
 	}
-	e.Client, e.Virtual, e.Real = parseEndpoint(f[1], f[2]), parseEndpoint(f[3], f[4]), parseEndpoint(f[5], f[6])
+	endpoint := func(i int) netip.AddrPort { return ParseEndpoint([]byte(f[i] + ":" + f[i+1])) }
+	e.Client, e.Virtual, e.Real = endpoint(1), endpoint(3), endpoint(5)
 	e.State, f = f[7], f[8:]
 	if len(f) > 1 && (f[0] == "LOCAL" || f[0] == "SYNC") {
 		e.Synced, f = f[0] == "SYNC", f[1:]
@@ -128,22 +132,24 @@ func Parse(line string) (e Entry, ok bool) {
 	return e, err == nil && e.Client.IsValid() && e.Virtual.IsValid() && e.Real.IsValid()
 }
 
-// parseEndpoint returns an invalid value for invalid text.
-func parseEndpoint(address, port string) netip.AddrPort {
-	p, err := strconv.ParseUint(port, 16, 16)
-	if err != nil {
+// ParseEndpoint parses C0A80065:0050 and [fd00:0000:…:0101]:0050, with or without the brackets. It returns an invalid
+// value for other text.
+func ParseEndpoint(text []byte) netip.AddrPort {
+	colon := bytes.LastIndexByte(text, ':')
+	var raw [4]byte
+	port, err := hex.AppendDecode(raw[:0], text[colon+1:])
+	if colon < 0 || err != nil || len(port) != 2 {
 		return netip.AddrPort{}
 	}
-	if len(address) == 8 {
-		if n, err := strconv.ParseUint(address, 16, 32); err == nil {
-			return netip.AddrPortFrom(netip.AddrFrom4([4]byte{byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}), uint16(p))
-		}
+	p := binary.BigEndian.Uint16(port)
+	if b, err := hex.AppendDecode(raw[:0], text[:colon]); err == nil && len(b) == 4 {
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte(b)), p)
 	}
-	a, err := netip.ParseAddr(strings.Trim(address, "[]"))
+	a, err := netip.ParseAddr(string(bytes.Trim(text[:colon], "[]")))
 	if err != nil || !a.Is6() || a.Zone() != "" {
 		return netip.AddrPort{}
 	}
-	return netip.AddrPortFrom(a, uint16(p))
+	return netip.AddrPortFrom(a, p)
 }
 
 // Traffic returns a text that stays the same as long as IPVS forwards no packet. It is cheap.
