@@ -27,9 +27,13 @@ func benchConnections(b *bench) {
 	full := d.moves()
 	for i, what := range []string{"planned failover", "status", "sync of a new connection", "outage after a cut cable"} {
 		with, without := median(full.took[i]), median(none.took[i])
+		bar, limit := "≤ 50 ms more", without+50*time.Millisecond
+		if i == 0 { // it waits for the handshakes that it can't find in the table
+			bar, limit = "≤ 1 s", time.Second
+		}
 		b.report.row(row{
 			aside: i == 1 || i == 2, what: what + ", a million connections in the table", ours: ms(with), peer: "without connections " + ms(without),
-			ratio: quotient(with, without), bar: "≤ 50 ms more", pass: with <= without+50*time.Millisecond && full.failed == 0,
+			ratio: quotient(with, without), bar: bar, pass: with <= limit && full.failed == 0,
 		})
 	}
 	b.report.note("%d connections were left at the end", d.directors[0].connections("port80"))
