@@ -30,16 +30,10 @@ can change the file, root gives up its rights for those of that user.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f := readConfig(file)
-			var load loader
-			switch {
-			case f.isLdirectord(): // whose programs run with the rights of the caller
-				load = ldirectord.Loader{OtherMachine: other}.LoadText
-			case other:
-				load = config.ParseText
-			default:
-				load = f.rights(directorRights(cmd.Context())).LoadText
+			if f.otherMachine = other; !other {
+				f.director = directorRights(cmd.Context())
 			}
-			cfg, err := e.load(f, load)
+			cfg, err := e.load(f)
 			if err != nil {
 				return err
 			}
@@ -84,6 +78,9 @@ type configFile struct {
 	text   []byte
 	author *author // nil: this process keeps its rights
 	err    error   // of reading
+
+	otherMachine bool          // don't look for the keys and programs that it names
+	director     config.Rights // with which to look for them; those of an ldirectord.cf run with the caller's
 }
 
 // readConfig reads the file that the caller of the command named, or the default one.
@@ -96,7 +93,7 @@ func readConfigWith(path string, pipe bool, namedBy host.Writers) configFile {
 	if errors.Is(err, fs.ErrNotExist) {
 		author = nil // of nothing
 	}
-	return configFile{path, text, author, err}
+	return configFile{path: path, text: text, author: author, err: err}
 }
 
 // rights returns the rights with which the files that it names are checked.
@@ -107,29 +104,22 @@ func (f configFile) rights(director config.Rights) config.Rights {
 	return director
 }
 
-// loader is a function such as config.ParseText.
-type loader func(path string, text []byte) (*config.Config, []config.Warning, error)
-
 // load gives up root's rights for those of the author, and then validates the file.
-func (f configFile) load(validate loader) (*config.Config, []config.Warning, error) {
+func (f configFile) load() (*config.Config, []config.Warning, error) {
 	if f.err != nil {
 		return nil, nil, config.Unreadable(f.path, f.err)
 	}
 	if err := f.author.become(); err != nil {
 		return nil, nil, err
 	}
-	return validate(f.path, f.text)
-}
-
-// here validates a file for this machine.
-func (f configFile) here() loader {
-	if f.isLdirectord() {
-		return ldirectord.Loader{StateDir: instanceStateDir(f.path)}.LoadText
+	switch {
+	case ldirectord.IsFile(f.path, f.text):
+		return ldirectord.Loader{StateDir: instanceStateDir(f.path), OtherMachine: f.otherMachine}.LoadText(f.path, f.text)
+	case f.otherMachine:
+		return config.ParseText(f.path, f.text)
 	}
-	return f.rights(config.Rights{}).LoadText
+	return f.rights(f.director).LoadText(f.path, f.text)
 }
-
-func (f configFile) isLdirectord() bool { return ldirectord.IsFile(f.path, f.text) }
 
 // isLdirectordFile reports whether a director must read its file as ldirectord's.
 func isLdirectordFile(path string) bool {
@@ -138,8 +128,8 @@ func isLdirectordFile(path string) bool {
 }
 
 // load is like f.load, and reports as report does.
-func (e *env) load(f configFile, validate loader) (*config.Config, error) {
-	cfg, warnings, err := f.load(validate)
+func (e *env) load(f configFile) (*config.Config, error) {
+	cfg, warnings, err := f.load()
 	if f.author.limited() || f.author != nil && err != nil && strings.Contains(err.Error(), "permission") {
 		e.noteRights(f.author)
 	}

@@ -61,6 +61,8 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 		log.Error("can't complete a file whose writing was interrupted", "err", err)
 	}
 	reload.ExpireTrial(o.file, time.Now(), log)
+	loaded := exitAfterSignal(stop) // the file may be a pipe
+	defer loaded()
 	p, load := &directorProcess{log: log, file: o.file, socket: o.socket}, config.Load
 	if isLdirectordFile(o.file) {
 		p.cf = e.newCFDirector(o.file, log)
@@ -70,6 +72,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	if _, err := e.report(cfg, warnings, unusable); cfg == nil {
 		return err
 	}
+	loaded()
 	p.cfg = cfg
 	if unusable != nil {
 		log.Error("starting in spite of these errors, because they concern only checks and notifications; a reload is refused until they are fixed")

@@ -189,7 +189,7 @@ func (o *doctorOptions) ask(ctx context.Context) (a doctor.Request, file configF
 // load takes the rights of the file's author, and adds the file to the request. A missing file
 // is an error only if the operator named it; a file with mistakes is a finding.
 func (o *doctorOptions) load(a *doctor.Request, file configFile) (err error) {
-	a.Config, _, err = file.load(file.here())
+	a.Config, _, err = file.load()
 	missing := errors.Is(file.err, fs.ErrNotExist)
 	if mistakes, ok := errors.AsType[config.Errors](err); ok && !missing {
 		a.Mistakes = mistakes

@@ -132,7 +132,7 @@ func loadJournals(ctx context.Context, list directors, file string, search time.
 	}
 	dirs := []string{config.DefaultStateDir}
 	f := readConfig(file)
-	if cfg, _, err := f.load(f.here()); err == nil { // if the file has mistakes, use the default directory
+	if cfg, _, err := f.load(); err == nil { // if the file has mistakes, use the default directory
 		dirs[0] = cfg.Director.StateDir
 	} else if others := instance.StateDirs(); file == config.DefaultFile && !hasOwnFile() && len(others) > 0 {
 		dirs = others

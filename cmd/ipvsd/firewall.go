@@ -29,7 +29,7 @@ are in iptables. "ipvsd doctor" says which rules are missing.`,
 			}
 			f := readConfig(file)
 			readState := f.stateReader()
-			cfg, err := e.load(f, f.here())
+			cfg, err := e.load(f)
 			if err != nil {
 				return err
 			}

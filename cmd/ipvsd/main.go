@@ -39,6 +39,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -103,12 +104,15 @@ var orderlyStop = []string{"director", "demo", "setup", "teardown", lab.Command}
 
 // exitAfterSignal ends the process if a command doesn't return soon after ctx has ended, for example because it waits
 // for a pipe.
-func exitAfterSignal(ctx context.Context) (cancel func() bool) {
-	return context.AfterFunc(ctx, func() {
-		time.Sleep(time.Second)
-		fmt.Fprintln(os.Stderr, "ipvsd: interrupted")
-		os.Exit(1)
+func exitAfterSignal(ctx context.Context) (cancel func()) {
+	var canceled atomic.Bool
+	context.AfterFunc(ctx, func() {
+		if time.Sleep(time.Second); !canceled.Load() {
+			fmt.Fprintln(os.Stderr, "ipvsd: interrupted")
+			os.Exit(1)
+		}
 	})
+	return func() { canceled.Store(true) }
 }
 
 func printJSON(w io.Writer, v any) error {

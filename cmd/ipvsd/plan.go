@@ -141,7 +141,7 @@ func (e *env) plan(ctx context.Context, f configFile, socket string) (*config.Co
 		now, nowErr = readMachineNow(ctx, kernel, socket)
 		outdated = e.snatWithoutRights()
 	}
-	cfg, err := e.load(f, f.here())
+	cfg, err := e.load(f)
 	if err != nil {
 		return nil, plan{}, err
 	}

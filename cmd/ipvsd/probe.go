@@ -52,7 +52,7 @@ the file, root runs the check with that user's rights. Exit status: 0 healthy,
 				}
 			}
 			f := readConfig(file)
-			cfg, err := e.load(f, f.here())
+			cfg, err := e.load(f)
 			if err == nil {
 				err = e.prepareProbe(cfg, request.Virtual)
 			}

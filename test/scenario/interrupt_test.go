@@ -3,6 +3,7 @@ package scenario
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -22,15 +23,17 @@ func TestInterrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer writer.Close()
-	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
-		p := h.Start(os.Getenv(binaryVar), "config", "check", "-c", pipe)
-		time.Sleep(2 * time.Second)
-		if !p.Running() {
-			t.Fatalf("it doesn't wait:\n%s", p.Output())
-		}
-		p.Signal(sig)
-		if err := p.Wait(2 * time.Second); p.Running() || err == nil {
-			t.Errorf("after %v: running %t, %v\n%s", sig, p.Running(), err, p.Output())
+	for _, command := range [][]string{{"config", "check"}, {"director"}} {
+		for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
+			p := h.Start(slices.Concat([]string{os.Getenv(binaryVar)}, command, []string{"-c", pipe})...)
+			time.Sleep(2 * time.Second)
+			if !p.Running() {
+				t.Fatalf("it doesn't wait:\n%s", p.Output())
+			}
+			p.Signal(sig)
+			if err := p.Wait(2 * time.Second); p.Running() || err == nil {
+				t.Errorf("after %v: running %t, %v\n%s", sig, p.Running(), err, p.Output())
+			}
 		}
 	}
 }
