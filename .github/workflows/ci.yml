@@ -4,15 +4,16 @@ permissions:
   contents: read
 jobs:
   make:
-    name: make ${{ matrix.target }}
+    name: make ${{ matrix.target }} on Debian ${{ matrix.debian }}
     strategy:
       fail-fast: false
       matrix:
+        debian: [12, 13]
         target: [test, check, test-long, test-race, test-nftables, test-servers, test-browser]
     runs-on: ubuntu-24.04
-    # The tests compare with Debian 12's own programs. They need root, network namespaces and sysctls.
+    # The tests compare with Debian's own programs. They need root, network namespaces and sysctls.
     container:
-      image: debian:12
+      image: debian:${{ matrix.debian }}
       options: --privileged
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
