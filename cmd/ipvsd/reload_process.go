@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/status"
 )
 
 // reloadLimit is how long a reload may take, such as one that waits for DNS. It is less than TimeoutStartSec of the unit.
@@ -51,6 +54,16 @@ func socketOf(argv []string) string {
 		}
 	}
 	return socket
+}
+
+// socketOfDaemon returns the control socket of an ldirectord daemon. It is not the expected one if the daemon was started
+// with another path to its file.
+func socketOfDaemon(ctx context.Context, expected string, pid int) string {
+	if !isClosed(expected) {
+		return expected
+	}
+	open := directors(slices.DeleteFunc(instance.Sockets(), isClosed))
+	return append(open.having(ctx, func(st *status.Status) bool { return st.PID == pid }), expected)[0]
 }
 
 // reloadBySignal sends SIGHUP to the director with this control socket, and returns nil when the kernel's table is that of
