@@ -24,7 +24,7 @@ DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-debian13 test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -101,6 +101,10 @@ test-servers: deps-servers
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
 test-nftables: deps-nftables
 	test/lab/debian-kernel 'TestSNAT|TestDebian.*'
+
+# A planned failover with a million connections on Debian's own kernel: four minutes.
+test-million: deps-nftables
+	test/lab/debian-kernel TestMillionConnections
 
 # The demo and the package tests in a Debian 13 root, or other TARGETS. It needs root. For any command: deploy/in-debian13.
 TARGETS ?= demo test-packages

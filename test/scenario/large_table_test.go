@@ -11,8 +11,8 @@ import (
 
 // TestLargeTable moves the address under 100,000 connections. The lab's kernel
 // (6.1) needs so long to list them that the old director doesn't find all new ones
-// in time. Neither a request nor a new connection fails, and each move is as fast
-// as with an empty table.
+// in time. Neither a request nor a new connection fails, and each move ends
+// within a second.
 func TestLargeTable(t *testing.T) {
 	c := newCluster(t, 2)
 	c.startAll(witnessed)
