@@ -23,6 +23,7 @@ const (
 	inReal    = "[[virtual]]\naddress = \"192.0.2.10:80\"\n[[virtual.real]]\naddress = \"192.0.2.11\"\n%s\n"
 	inCheck   = inReal + "\x00[virtual.check]\ntype = \"https\"\n"
 	inCluster = "[cluster]\nname = \"lb1\"\nlisten = \"192.0.2.3\"\ninsecure = true\n%s\n[[vip]]\naddress = \"192.0.2.10\"\ninterface = \"eth0\"\n"
+	inVIP     = "[[vip]]\ninterface = \"eth0\"\n%s\n"
 	inHTTP    = "[http]\n%s\n"
 	inEmail   = "[email]\n%s\n"
 )
@@ -74,6 +75,7 @@ func TestPlainSpellings(t *testing.T) {
 		{inCheck, `min_tls = "1.2"`, []string{`min_tls = "TLS 1.2"`, `min_tls = "tls1.2"`, `min_tls = "TLSv1.2"`}},
 		{inCheck, "method = \"HEAD\"\nvirtualhost = \"a.example\"", []string{"method = \" head\"\nvirtualhost = \"a.example\u00a0\""}},
 		{inVirtual, `check = { type = "http" }`, []string{`check = { type = "HTTP_GET" }`}},
+		{inVIP, `address = "192.0.2.10/24"`, []string{`address = "192.0.2.10 / 24"`, `address = "192.0.2.10/255.255.255.0"`}},
 		{inEmail, `to = ["Ops Team <a@example.org>"]`, []string{`to = "Ops Team <a@example.org>"`}},
 	} {
 		want := meaning(t, fileWith(c.place, c.clean))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -80,6 +81,12 @@ func (l lines) String() string {
 // parsePrefix parses an address with or without a prefix length.
 func parsePrefix(s string) (netip.Prefix, string) {
 	host, bits, hasBits := strings.Cut(s, "/")
+	host, bits = trim(host), trim(bits)
+	if mask, err := netip.ParseAddr(bits); err == nil && mask.Is4() && !strings.Contains(host, ":") {
+		if length, ok := MaskBits(mask); ok {
+			bits = strconv.Itoa(length)
+		}
+	}
 	addr, port, problem := parseAddress(host)
 	switch {
 	case problem != "":
@@ -89,7 +96,7 @@ func parsePrefix(s string) (netip.Prefix, string) {
 	case !hasBits:
 		return netip.PrefixFrom(addr, addr.BitLen()), ""
 	}
-	prefix, err := netip.ParsePrefix(s)
+	prefix, err := netip.ParsePrefix(host + "/" + bits)
 	switch {
 	case err != nil || prefix.Bits() == 0:
 		return netip.Prefix{}, fmt.Sprintf("%q: %q is not the length of a network; write a number from 1 to %d", s, bits, addr.BitLen())
