@@ -170,7 +170,7 @@ func (c *ldirectordCall) run(ctx context.Context) int {
 		log.Flush()
 		return exitFailed
 	case running || stale:
-		if status := c.prepareFor(daemon); status != 0 || strings.HasSuffix(c.action, "reload") {
+		if status := c.prepareFor(ctx, daemon); status != 0 || strings.HasSuffix(c.action, "reload") {
 			return status
 		}
 	}
@@ -244,15 +244,17 @@ func (c *ldirectordCall) status(daemon instance.Process, stale bool) int {
 
 // prepareFor makes sure that a daemon can use the file. Then it signals the running one to reload, or ends it so that
 // its table stays.
-func (c *ldirectordCall) prepareFor(daemon instance.Process) (status int) {
+func (c *ldirectordCall) prepareFor(ctx context.Context, daemon instance.Process) (status int) {
 	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
 	reload := strings.HasSuffix(c.action, "reload")
 	if err == nil && !c.debug {
 		err = ldlog.CheckFiles(cfg)
 	}
 	switch {
-	case reload && (err == nil || daemon.IsOriginal()): // which can run more kinds of checks
+	case reload && daemon.IsOriginal(): // which can run more kinds of checks
 		return c.exit(daemon.Signal(syscall.SIGHUP))
+	case reload && err == nil:
+		return c.exit(reloadBySignal(ctx, socketOfDaemon(ctx, c.Socket(), daemon.PID), daemon.Signal))
 	case err != nil:
 		return c.exit(err)
 	case daemon.PID != 0 && !daemon.IsOriginal():

@@ -157,6 +157,7 @@ func newRootCommand(e *env) *cobra.Command {
 		newCleanCommand(e),
 		newDemoCommand(e),
 		newLabProcessCommand(),
+		newReloadProcessCommand(),
 		newVersionCommand(e),
 	)
 	setUsageErrors(root)

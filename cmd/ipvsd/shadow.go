@@ -67,7 +67,7 @@ func (e *env) runShadow(stop context.Context, o daemonOptions) error {
 	server.Handle(shadowCommands(d))
 	log.Info("starting as a shadow: all changes are made to a table in memory", "version", version, "file", cfg.File, "pid", os.Getpid())
 
-	ctx, cancel := context.WithCancel(stop)
+	ctx, cancel := signal.NotifyContext(stop, syscall.SIGUSR2) // the unit's signal for a restart
 	defer cancel()
 	loops := []func(context.Context) error{
 		checks.Run, lists.Run, d.Run, d.Compare, server.Run,
