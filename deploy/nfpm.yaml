@@ -17,7 +17,7 @@ description: |
   .
   Also prepares real servers for direct routing and tunnels.
 license: Apache-2.0
-depends: [adduser, kmod, procps] # procps has /bin/kill for reloads, and sysctl
+depends: [adduser, kmod, procps] # procps has sysctl
 suggests: [ipvsadm, curl]
 contents:
   - { src: "${STAGE}/ipvsd", dst: /usr/bin/ipvsd, expand: true, file_info: { mode: 0755 } }

@@ -65,7 +65,10 @@ func TestDirector(t *testing.T) {
 	m.runs(older)
 
 	t.Log("remove")
-	m.dpkg("-r", "ipvsd")
+	m.run("systemctl", "enable", "--now", "ipvsd-discover@web")
+	if out := m.dpkg("-r", "ipvsd"); !strings.Contains(out, "ipvsd: removed a virtual service from the kernel (ipvsadm -D -t "+vip+":80)") {
+		t.Errorf("dpkg doesn't say what it removes from the kernel:\n%s", out)
+	}
 	if out := m.run("ip", "-o", "address", "show", "dev", "eth0"); strings.Contains(out, vip) {
 		t.Errorf("the address stays after the removal:\n%s", out)
 	}

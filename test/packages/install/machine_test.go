@@ -52,11 +52,8 @@ func boot(t *testing.T, h *lab.Host) *machine {
 		return string(comm) == "systemd\n" && err == nil
 	})
 	m.run("systemctl", "start", "machine.target")
-	// The distribution's protection of links and sticky directories. It is the whole lab kernel's.
-	m.run("/lib/systemd/systemd-sysctl", "--prefix=/fs")
-	if got := m.run("cat", "/proc/sys/fs/protected_regular"); strings.TrimSpace(got) != "2" {
-		t.Fatalf("fs.protected_regular is %s; Debian's procps sets 2", got)
-	}
+	// Debian's protection of links and sticky directories, from procps or linux-sysctl-defaults. It is the whole lab kernel's.
+	m.run("sysctl", "fs.protected_regular=2", "fs.protected_fifos=1", "fs.protected_hardlinks=1", "fs.protected_symlinks=1")
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, _ := m.try("journalctl", "--no-pager", "-o", "short-precise", "-u", "ipvsd", "-u", "ipvsd-realserver")
@@ -147,7 +144,7 @@ func (m *machine) clean() {
 	}
 	for _, dir := range []string{
 		"/var/lib/dpkg/info/ipvsd.list", "/etc/ipvsd", "/etc/ipvsd-untrusted", "/var/lib/ipvsd", "/var/lib/ipvsd-realserver", "/run/ipvsd",
-		"/usr/share/doc/ipvsd",
+		"/usr/share/doc/ipvsd", "/run/ipvsd-discover", "/etc/systemd/system/ipvsd.service.wants",
 	} {
 		if m.is("test", "-e", dir) {
 			m.t.Errorf("%s: the package left %s", m.Name, dir)

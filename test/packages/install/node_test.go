@@ -14,7 +14,7 @@ func TestRealServer(t *testing.T) {
 	m.dpkg("-i", deb(older))
 	m.run("ipvsd", "realserver", "setup", "--vip", vip, "--persist")
 	const link = "/etc/systemd/system/multi-user.target.wants/ipvsd-realserver.service"
-	if to := strings.TrimSpace(m.run("readlink", link)); to != "/lib/systemd/system/ipvsd-realserver.service" {
+	if to := strings.TrimSpace(m.run("readlink", link)); strings.TrimPrefix(to, "/usr") != "/lib/systemd/system/ipvsd-realserver.service" {
 		t.Errorf("--persist enabled %s", to)
 	}
 	whole := func(what string) {

@@ -32,7 +32,4 @@ active = ["/bin/sh", "-c", "echo begins >>`+log+`; sleep 1; echo ends >>`+log+`"
 			t.Errorf("%s: the hook wrote %q", action, got)
 		}
 	}
-	if depends := m.run("dpkg-query", "-W", "-f", "${Depends}", "ipvsd"); !strings.Contains(depends, "procps") {
-		t.Errorf("a reload needs /bin/kill, and the package depends on %s", depends)
-	}
 }
