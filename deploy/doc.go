@@ -8,5 +8,6 @@
 //   - one-director, ldirectord-after-ipvsd.conf: ipvsd.service and ldirectord.service never run together
 //   - ldirectord: the second package, ipvsd-ldirectord; its preinst says how it takes the place of Debian's
 //   - nfpm.yaml: which files the package has and which packages it needs; package: builds it, and writes its changelog,
-//     licenses and completion for shells; deps: installs what tests need
+//     licenses and completion for shells; deps: installs what tests need; in-debian13: runs a command in that release
+//   - repository: adds packages to a signed apt repository
 package deploy

@@ -51,6 +51,9 @@ func buildPackages(dir string) error {
 	if out, err := exec.Command("sh", "testdata/repack-ldirectord.sh", dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("repack Debian's ldirectord: %v\n%s", err, out)
 	}
+	if out, err := exec.Command("bash", "testdata/go-install.sh", dir, newer).CombinedOutput(); err != nil {
+		return fmt.Errorf("go install: %v\n%s", err, out)
+	}
 	os.Setenv(folderVar, dir)
 	// dpkg must not write to the disk of the machine that runs the tests, so namespaces of this kernel won't do.
 	return os.Setenv("IPVSD_LAB_WAY", "uml")
