@@ -243,7 +243,7 @@ func writeSecrets(secrets []convert.Secret) error {
 // createSecret writes a line to a new file. If it runs as root, the file belongs to the user
 // ipvsd, as which the Debian package runs the director.
 func createSecret(path, text string) error {
-	if _, err := os.Lstat(path); err == nil {
+	if _, err := os.Lstat(path); err == nil { // also where this user can't write
 		return fs.ErrExist
 	}
 	uid, gid := -1, -1
@@ -251,5 +251,5 @@ func createSecret(path, text string) error {
 		uid, _ = strconv.Atoi(u.Uid)
 		gid, _ = strconv.Atoi(u.Gid)
 	}
-	return host.WriteFileAs(path, []byte(text+"\n"), 0o600, uid, gid)
+	return host.CreateFileAs(path, []byte(text+"\n"), 0o600, uid, gid)
 }

@@ -4,6 +4,7 @@
 // carries most of them out (packages api and director). director.go loads the file of the daemon and
 // formats its log, real.go changes real servers at run time, and realserver.go prepares a web server. The others:
 //   - main.go: the list of commands, and errors about wrong arguments
+//   - init_farm.go: how init reads its answers, and its warnings; init_text.go: its file, and the commands that it prints
 //   - apply.go: also confirm and rollback; withdraw.go: also announce
 //   - config.go: config check and reference, and how errors of the file are printed
 //   - drain.go: also disable and enable, the progress of a drain with --wait, and names that the Tab key completes
@@ -21,6 +22,7 @@
 //   - config_check_rights.go: `ipvsd config check` reads files with the rights that systemd gives the director
 //   - author.go: whose rights root takes for a file that another user can change, and how it gives up its own
 //   - director_process.go: the parts of the daemon, and the order in which they start and stop
+//   - late_address.go: how a director waits at boot for its own address
 //   - ldirectord.go: the actions of that command; ldirectord_daemon.go: how its daemon detaches; ldirectord_file.go:
 //     what a director does besides for an ldirectord.cf; ldirectord_execute.go: execute=
 //   - find_directors.go: which director a command means if instances of ldirectord run; no_director.go: advice if none does
@@ -28,6 +30,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,6 +49,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -77,7 +81,8 @@ func run(e *env, args []string) int {
 	root := newRootCommand(e)
 	root.InitDefaultCompletionCmd()
 	root.SetArgs(args)
-	if c, _, _ := root.Find(args); !slices.Contains(orderlyStop, c.Name()) {
+	c, _, _ := root.Find(args)
+	if !slices.Contains(orderlyStop, c.Name()) {
 		defer exitAfterSignal(ctx)()
 	}
 	err := unknownCommand(root, args)
@@ -86,6 +91,9 @@ func run(e *env, args []string) int {
 	}
 	if err == nil {
 		return 0
+	}
+	if errors.Is(err, api.ErrNoDaemon) && !c.Flags().Changed("socket") {
+		err = cmp.Or(withoutFile("/"), err)
 	}
 	code := 1
 	if exit, ok := errors.AsType[*exitError](err); ok {
@@ -100,7 +108,7 @@ func run(e *env, args []string) int {
 }
 
 // orderlyStop are the commands that need time to stop after a signal, or must not be left half done.
-var orderlyStop = []string{"director", "demo", "setup", "teardown", lab.Command}
+var orderlyStop = []string{"director", "demo", "init", "setup", "teardown", lab.Command}
 
 // exitAfterSignal ends the process if a command doesn't return soon after ctx has ended, for example because it waits
 // for a pipe.
@@ -132,6 +140,7 @@ func newRootCommand(e *env) *cobra.Command {
 	root.SetOut(e.stdout)
 	root.SetErr(e.stderr)
 	root.AddCommand(
+		newInitCommand(e),
 		newDirectorCommand(e),
 		newLdirectordCommand(e),
 		newConfigCommand(e),
@@ -164,10 +173,22 @@ func newRootCommand(e *env) *cobra.Command {
 	return root
 }
 
+// otherNames has advice for the commands that users of other daemons try.
+var otherNames = map[string]string{
+	"reload":  `"ipvsd apply" loads the changed file, and prints its errors`,
+	"check":   `"ipvsd config check" checks the file, and "ipvsd probe" the real servers`,
+	"start":   `run "systemctl start ipvsd", or "ipvsd director" for the foreground`,
+	"stop":    `run "systemctl stop ipvsd"`,
+	"restart": `run "systemctl restart ipvsd"; "ipvsd apply" is enough to load a changed file`,
+}
+
 // unknownCommand returns an error if a group of commands is followed by an unknown name.
 // Cobra would print the group's help and report success, so a script with a misspelled
 // "config check" would accept every file.
 func unknownCommand(root *cobra.Command, args []string) error {
+	if len(args) > 0 && otherNames[args[0]] != "" {
+		return fmt.Errorf("unknown command %q for \"ipvsd\"; %s", args[0], otherNames[args[0]])
+	}
 	c, rest, err := root.Find(args)
 	if err != nil || !c.HasSubCommands() || len(rest) == 0 || strings.HasPrefix(rest[0], "-") {
 		return nil

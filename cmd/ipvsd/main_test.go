@@ -15,6 +15,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"cluster", "rotat"}, "ipvsd: unknown command \"rotat\" for \"ipvsd cluster\"; there are keygen, rotate\n"},
 		{[]string{"completion", "tcsh"}, "ipvsd: unknown command \"tcsh\" for \"ipvsd completion\"; there are bash, fish, powershell, zsh\n"},
 		{[]string{"statsu"}, "ipvsd: unknown command \"statsu\" for \"ipvsd\"\n\nDid you mean this?\n\tstatus\n\n"},
+		{[]string{"reload"}, "ipvsd: unknown command \"reload\" for \"ipvsd\"; \"ipvsd apply\" loads the changed file, and prints its errors\n"},
 		{[]string{"config", "check", "ipvsd.toml"}, "ipvsd: \"ipvsd.toml\" is one argument too many; write ipvsd config check [flags]\n"},
 		{[]string{"config", "import"}, "ipvsd: an argument is missing; write ipvsd config import [--from FORMAT] [--join ADDRESS,...] [--secrets DIR] FILE... [flags]\n"},
 		{[]string{"probe", "web", "192.0.2.1", "192.0.2.2"}, "ipvsd: \"192.0.2.2\" is one argument too many; write ipvsd probe VIRTUAL [REAL] [flags]\n"},

@@ -22,6 +22,5 @@ func withoutFile(root string) error {
 	case !missing(realserver.DefaultRecord(root)):
 		return fmt.Errorf("%w; this machine is a real server, so try `ipvsd realserver status`", api.ErrNoDaemon)
 	}
-	return fmt.Errorf("%w, and there is no %s; write it, starting from /usr/share/doc/ipvsd/examples/two-web-servers.toml, "+
-		"and then run `systemctl start ipvsd`", api.ErrNoDaemon, config.DefaultFile)
+	return fmt.Errorf("%w, and there is no %s; write it with `ipvsd init`", api.ErrNoDaemon, config.DefaultFile)
 }

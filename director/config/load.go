@@ -103,7 +103,11 @@ func (director Rights) LoadText(path string, data []byte) (cfg *Config, warnings
 		cfg, warnings, err = newDiagnostics(path, here).read(data, true)
 	})
 	for _, file := range here.unchecked {
-		warnings = append(warnings, Warning{File: path, Text: file + " is not checked: permission denied"})
+		text := file + " is not checked: permission denied"
+		if !director.WasRoot {
+			text += "; run as root to check it"
+		}
+		warnings = append(warnings, Warning{File: path, Text: text})
 	}
 	return cfg, warnings, err
 }
@@ -122,8 +126,7 @@ func Unreadable(path string, err error) Errors {
 	text := reason(err).Error()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		text = "no such file; write it, starting from /usr/share/doc/ipvsd/examples/two-web-servers.toml " +
-			"(\"ipvsd config reference\" prints all keys), or name another with -c"
+		text = "no such file; write it with \"ipvsd init\", or name another with -c"
 	case errors.Is(err, fs.ErrPermission):
 		text = "no permission to read it; run as root, or give this user read permission"
 	case errors.Is(err, host.ErrTooLarge):

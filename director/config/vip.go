@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -76,6 +77,18 @@ func (l *lines) read(key string, v any) string {
 // String returns the list for a message.
 func (l lines) String() string {
 	return "[" + strings.ReplaceAll(strings.TrimSpace(string(l)), "\n", ", ") + "]"
+}
+
+// ParseAddress parses an address, with the messages that the file's addresses get. The port is 0 if there is none.
+func ParseAddress(s string) (netip.AddrPort, error) {
+	switch addr, port, problem := parseAddress(s); {
+	case problem != "":
+		return netip.AddrPort{}, errors.New(problem)
+	case port == 0:
+		return netip.AddrPort{}, fmt.Errorf("%q: write a port from 1 to 65535", s)
+	default:
+		return netip.AddrPortFrom(addr, uint16(max(port, 0))), nil
+	}
 }
 
 // parsePrefix parses an address with or without a prefix length.

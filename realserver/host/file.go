@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Owner returns the user ID and the group ID of a file.
@@ -38,7 +40,28 @@ func WriteFile(path string, data []byte, mode fs.FileMode) error {
 
 // WriteFileAs is like [WriteFile], but gives the file to this user and group. As
 // for [os.Chown], -1 changes nothing.
-func WriteFileAs(path string, data []byte, mode fs.FileMode, uid, gid int) (err error) {
+func WriteFileAs(path string, data []byte, mode fs.FileMode, uid, gid int) error {
+	return writeFile(path, data, mode, uid, gid, os.Rename)
+}
+
+// CreateFileAs is like [WriteFileAs], but fails with [fs.ErrExist] if anything has that name, even a symbolic link
+// that leads nowhere.
+func CreateFileAs(path string, data []byte, mode fs.FileMode, uid, gid int) error {
+	return writeFile(path, data, mode, uid, gid, func(from, to string) error {
+		err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
+		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) { // as on NFS
+			if err = unix.Link(from, to); err == nil {
+				return os.Remove(from)
+			}
+		}
+		if err != nil {
+			return &fs.PathError{Op: "create", Path: to, Err: err}
+		}
+		return nil
+	})
+}
+
+func writeFile(path string, data []byte, mode fs.FileMode, uid, gid int, rename func(from, to string) error) (err error) {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -56,7 +79,7 @@ func WriteFileAs(path string, data []byte, mode fs.FileMode, uid, gid int) (err 
 	if err = errors.Join(err, chown(tmp, uid, gid), tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
+	if err := rename(tmp.Name(), path); err != nil {
 		return err
 	}
 	d, err := os.Open(dir)

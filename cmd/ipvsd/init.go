@@ -1,0 +1,219 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+func newInitCommand(e *env) *cobra.Command {
+	var vips, reals, join []string
+	var output string
+	c := &cobra.Command{
+		Use:   "init [--vip ADDRESS:PORT --real A,B --join A,B] [-o FILE]",
+		Short: "Write a first configuration file, and print the commands for the other machines",
+		Long: `Writes a short file for a web farm with direct routing, and prints the commands
+that set up the real servers and start the directors. It asks for what the flags
+don't say; with --vip and --real it asks nothing. It compares the addresses with
+this machine's interfaces, starts nothing, and never overwrites a file.
+
+Ports 80 and 8080 get an HTTP check, 443 and 8443 an HTTPS check, and others a
+check that connects. Without a port, a virtual address has port 80.
+
+Run it on one director only: the others get a copy of its file and of its key. The
+key is /etc/ipvsd/cluster.key, or cluster.key beside the file if this user can't
+write to /etc/ipvsd. A key that is there already is used.`,
+		Example: `  ipvsd init
+  ipvsd init --vip 192.168.0.105:80,443 --real 192.168.0.101,192.168.0.102 --join 192.168.0.103,192.168.0.104`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			machine, err := vip.Read()
+			if err != nil {
+				return fmt.Errorf("read this machine's interfaces: %w", err)
+			}
+			f := &farm{machine: machine}
+			if f.paths, err = choosePaths(output, config.DefaultFile); err != nil {
+				return err
+			}
+			flags := map[string][]string{"vip": vips, "real": reals, "join": join}
+			if err := e.interview(cmd.Context(), f, flags, cmd.InOrStdin()); err != nil {
+				return fmt.Errorf("%w; nothing was written", err)
+			}
+			cfg, err := e.writeFarm(f)
+			if err != nil {
+				return fmt.Errorf("%w; nothing was written", err)
+			}
+			return f.printSteps(e.stdout, lookAround(cfg))
+		},
+	}
+	c.Flags().StringArrayVar(&vips, "vip", nil, "`ADDRESS:PORT` that clients connect to; may be a list with commas, or be repeated")
+	c.Flags().StringArrayVar(&reals, "real", nil, "the `ADDRESSES` of the real servers, separated by commas")
+	c.Flags().StringArrayVar(&join, "join", nil, "the `ADDRESSES` of the directors of a cluster, separated by commas")
+	c.Flags().StringVarP(&output, "output", "o", config.DefaultFile, "the `FILE` to write, which must not exist")
+	return c
+}
+
+// farmPaths says where the files go.
+type farmPaths struct {
+	file, key string
+	service   string // the file that ipvsd.service reads
+}
+
+// serviceKey returns the key that a file without key_file means.
+func (p farmPaths) serviceKey() string { return filepath.Join(filepath.Dir(p.service), "cluster.key") }
+
+// forService reports whether ipvsd.service can run the file, or a copy of it.
+func (p farmPaths) forService() bool { return p.key == p.serviceKey() }
+
+// choosePaths also finds what would keep the file from being written, so that nobody answers the questions in vain.
+func choosePaths(output, service string) (farmPaths, error) {
+	file, err := filepath.Abs(output)
+	if err != nil {
+		return farmPaths{}, err
+	}
+	p, dir := farmPaths{file: file, service: service}, filepath.Dir(file)
+	if p.key = p.serviceKey(); file != service && unix.Access(filepath.Dir(service), unix.W_OK) != nil {
+		p.key = filepath.Join(dir, filepath.Base(p.key))
+	}
+	info, _ := os.Lstat(file)
+	closed := unix.Access(dir, unix.W_OK)
+	if file == service && errors.Is(closed, fs.ErrNotExist) { // without the package
+		closed = unix.Access(filepath.Dir(dir), unix.W_OK)
+	}
+	switch {
+	case output == "" || output == "-" || strings.HasSuffix(output, "/") || info != nil && info.IsDir(),
+		filepath.Base(file) == filepath.Base(p.key), ldirectord.IsFile(file, nil), strings.ContainsFunc(file, host.IsControl):
+		return p, fmt.Errorf("-o %q can't be the configuration file; name a new file, such as ipvsd.toml", output)
+	case info != nil:
+		return p, existsError(file)
+	case errors.Is(closed, fs.ErrPermission):
+		return p, fmt.Errorf("no permission to write to %s; run as root, or name another file with -o", dir)
+	case closed != nil:
+		return p, fmt.Errorf("can't write to %s: %w", dir, closed)
+	}
+	return p, nil
+}
+
+func existsError(file string) error {
+	return fmt.Errorf("%s exists, and init never overwrites a file; edit it, move it away, or name another with -o", file)
+}
+
+// interview fills in the farm from the flags, and from answers where a needed flag is missing.
+func (e *env) interview(ctx context.Context, f *farm, flags map[string][]string, in io.Reader) error {
+	asking := flags["vip"] == nil || flags["real"] == nil
+	if asking {
+		fmt.Fprintf(e.stderr, "This writes %s. Ctrl-C ends without writing.\n", f.paths.file)
+		fmt.Fprintf(e.stderr, "This machine has %s.\n", terminal.Clean(f.ownAddresses()))
+	}
+	answers := bufio.NewScanner(in)
+	_, echoed := terminal.File(in)
+	for _, q := range []struct {
+		flag, text string
+		set        func(list []string) (warnings []string, err error)
+	}{
+		{"vip", "Which address and port do clients connect to? Take an unused address of the\nreal servers' network" + f.example(), f.setServices},
+		{"real", "Which addresses do the real servers (your web servers) have?", f.setReals},
+		{"join", "Which address does the second director have? Press Enter if there is none.", f.setDirectors},
+	} {
+		var warnings []string
+		var err error
+		if given := flags[q.flag]; given != nil || !asking {
+			if warnings, err = q.set(splitList(strings.Join(given, ","))); err != nil {
+				return fmt.Errorf("--%s: %w", q.flag, err)
+			}
+		} else {
+			fmt.Fprintf(e.stderr, "\n%s\n", q.text)
+			for {
+				line, err := e.prompt(ctx, answers, echoed)
+				if err != nil {
+					return fmt.Errorf("no answer for --%s: %w", q.flag, err)
+				}
+				if warnings, err = q.set(splitList(line)); err == nil {
+					break
+				}
+				fmt.Fprintln(e.stderr, err)
+			}
+		}
+		for _, w := range warnings {
+			fmt.Fprintln(e.stderr, "warning:", terminal.Clean(w))
+		}
+	}
+	if asking {
+		fmt.Fprintln(e.stderr)
+	}
+	return context.Cause(ctx)
+}
+
+// prompt reads a line. After an error, answers must not be used again.
+func (e *env) prompt(ctx context.Context, answers *bufio.Scanner, echoed bool) (line string, err error) {
+	fmt.Fprint(e.stderr, "> ")
+	read := make(chan bool, 1)
+	go func() { read <- answers.Scan() }() // a read of a terminal can't be canceled; it ends with the process
+	select {
+	case <-ctx.Done():
+		err = errors.New("interrupted")
+	case ok := <-read:
+		if line = answers.Text(); !ok {
+			err = cmp.Or(answers.Err(), errors.New("the input has ended"))
+		}
+	}
+	if err != nil || !echoed {
+		fmt.Fprintln(e.stderr, host.Excerpt(terminal.Clean(strings.TrimSpace(line))))
+	}
+	return line, err
+}
+
+// writeFarm creates the file and, if a cluster has none yet, the key. It creates both or neither.
+func (e *env) writeFarm(f *farm) (cfg *config.Config, err error) {
+	var wrote string
+	if len(f.directors) > 0 {
+		switch failed := createSecret(f.paths.key, gossip.GenerateKey()); {
+		case failed == nil:
+			wrote = "wrote " + f.paths.key + "\n"
+			defer func() {
+				if err != nil {
+					err = errors.Join(err, os.Remove(f.paths.key))
+				}
+			}()
+		case !errors.Is(failed, fs.ErrExist):
+			return nil, failed
+		default:
+			if _, _, err := gossip.ReadKeyFile(f.paths.key); err != nil {
+				return nil, err
+			}
+			wrote = "kept " + f.paths.key + ", which was there\n"
+		}
+	}
+	text, load := f.text(), config.Rights{}.LoadText
+	if f.elsewhere {
+		load = config.ParseText
+	}
+	cfg, warnings, err := load(f.paths.file, text)
+	if problems, ok := errors.AsType[config.Errors](err); ok {
+		return nil, fmt.Errorf("a director would refuse the file: %s", problems[0].Text)
+	}
+	if err = host.CreateFileAs(f.paths.file, text, 0o644, -1, -1); errors.Is(err, fs.ErrExist) {
+		return nil, existsError(f.paths.file)
+	} else if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(e.stdout, "wrote %s\n%s", f.paths.file, wrote)
+	return e.report(cfg, warnings, nil)
+}

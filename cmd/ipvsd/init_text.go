@@ -1,0 +1,183 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/netip"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/firewall"
+)
+
+// text returns the configuration file.
+func (f *farm) text() []byte {
+	b := []byte(`# Written by "ipvsd init". "ipvsd config reference" prints all keys.
+# After a change, "ipvsd config check" validates the file, and "ipvsd apply" loads it.
+`)
+	line := func(setting, comment string) { b = fmt.Appendf(b, "%-30s # %s\n", setting, comment) }
+	if len(f.directors) > 0 {
+		var join []string
+		for _, d := range f.directors {
+			if join = append(join, strconv.Quote(d.String())); d.Port() == config.DefaultPort {
+				join[len(join)-1] = strconv.Quote(d.Addr().String())
+			}
+		}
+		b = fmt.Appendf(b, "\n# The directors' own addresses. All have this same file, and the same cluster.key.\n[cluster]\njoin = [%s]\n",
+			strings.Join(join, ", "))
+		if !f.paths.forService() && !f.elsewhere {
+			b = fmt.Appendf(b, "key_file = %q\n", f.paths.key)
+		}
+	}
+	b = append(b, "\n[check]\ninterval = \"2s\"\ntimeout = \"2s\"\n"...)
+	line("fall = 2", "a real server is down after two failed checks in a row")
+	names := map[string]int{}
+	for _, s := range f.services {
+		name, check := fmt.Sprintf("port-%d", s.Port()), "connect"
+		switch s.Port() {
+		case 80, 8080:
+			name, check = "web", "http"
+		case 443, 8443:
+			name, check = "web-tls", "https"
+		}
+		if names[name]++; names[name] > 1 {
+			name += fmt.Sprintf("-%d", names[name])
+		}
+		b = fmt.Appendf(b, "\n[[virtual]]\nname = %q\naddress = %q\n", name, s)
+		line(`forward = "dr"`, `direct routing: each real server needs "ipvsd realserver setup"`)
+		if len(f.directors) > 0 {
+			line(`scheduler = "mh"`, "all directors choose alike, so new connections survive a failover")
+			b = append(b, "scheduler_flags = [\"mh-port\", \"mh-fallback\"]\n"...)
+		} else {
+			line(`scheduler = "wlc"`, "the real server with the fewest connections")
+		}
+		b = append(b, "\n  [virtual.check]\n"...)
+		if check == "connect" {
+			line(`  type = "connect"`, "the port accepts connections; docs/checks.md has better checks")
+		} else {
+			b = fmt.Appendf(b, "  type = %q\n", check)
+			line(`  request = "/"`, "better: a page that fails when your application does")
+			line(`  status = "200-399"`, "a redirect counts as healthy")
+		}
+		if check == "https" {
+			line("  verify = false", `to verify the certificate, write server_name = "NAME" instead`)
+		}
+		for _, a := range f.realsOf(s.Addr()) {
+			b = fmt.Appendf(b, "\n  [[virtual.real]]\n  address = %q\n", a)
+		}
+	}
+	return b
+}
+
+// surroundings is what else on this machine decides about the steps.
+type surroundings struct {
+	running  bool     // a director, with an earlier file
+	packaged bool     // the user of ipvsd.service exists
+	open     []string // commands that open the ports that the firewall closes
+}
+
+func lookAround(cfg *config.Config) surroundings {
+	_, unknown := user.Lookup(directorUser)
+	s := surroundings{running: !isClosed(api.DefaultSocket), packaged: unknown == nil}
+	report, _ := firewall.Inspect(cfg, false) // the last step names the doctor, who reports an error
+	for _, p := range report.Problems {
+		if p.Kind == firewall.Closed && p.Fix != "" {
+			s.open = append(s.open, strings.Split(p.Fix, "\n")...)
+		}
+	}
+	return s
+}
+
+// printSteps prints what remains to be done. Each command is on an indented line of its own.
+func (f *farm) printSteps(w io.Writer, here surroundings) error {
+	var b strings.Builder
+	steps := 0
+	step := func(where string, commands ...string) {
+		steps++
+		fmt.Fprintf(&b, "\n%d. %s:\n\n    %s\n", steps, where, strings.Join(commands, "\n    "))
+	}
+	if reals := slices.DeleteFunc(slices.Clone(f.reals), netip.Addr.IsLoopback); len(reals) > 0 {
+		setup := "ipvsd realserver setup"
+		for _, a := range f.vips() {
+			setup += " --vip " + a.String()
+		}
+		step("On each real server ("+listOf(reals)+"), install ipvsd and run", setup+" --persist")
+	}
+	if len(here.open) > 0 && !f.elsewhere {
+		step("On this machine, open the ports that its firewall closes (docs/firewall.md)", here.open...)
+	}
+	p, others := f.paths, f.otherDirectors()
+	service := p.forService() || f.elsewhere
+	start, doctor := "systemctl enable --now ipvsd", "ipvsd doctor"
+	if !service {
+		start, doctor = "ipvsd director -c "+shellWord(p.file), doctor+" -c "+shellWord(p.file)
+	}
+	if len(others) > 0 {
+		var copies []string
+		for _, a := range others {
+			copies = append(copies, p.copyTo(a, service)...)
+		}
+		step("Install ipvsd on "+listOf(others)+". Then, on this machine, copy the file and the key", copies...)
+	}
+	if !f.elsewhere {
+		commands := []string{start}
+		if service && here.running {
+			commands = []string{"systemctl enable ipvsd", "systemctl restart ipvsd"}
+		}
+		if service && p.file != p.service {
+			commands = slices.Insert(commands, 0, "cp -i "+shellWord(p.file)+" "+shellWord(p.service))
+		}
+		step("On this machine, start the director", commands...)
+	}
+	if len(others) > 0 {
+		step("On each other director ("+listOf(others)+"), start it", start)
+	}
+	fmt.Fprintf(&b, "\nThen \"ipvsd status\" shows the farm. Run \"%s\" on each director:\n"+
+		"it finds closed ports and wrong settings.\n", doctor)
+	switch {
+	case !service:
+		fmt.Fprintf(&b, "This director runs in the foreground, as root. The service reads only %s.\n", p.service)
+	case !here.packaged && !f.elsewhere:
+		b.WriteString("This machine doesn't have the package; docs/install.md says how to get ipvsd.service without it.\n")
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// copyTo returns the commands that copy file and key to another director: for its service, or else to the same paths.
+func (p farmPaths) copyTo(director netip.Addr, service bool) []string {
+	remote := "root@" + director.String() + ":"
+	if director.Is6() {
+		remote = "root@[" + director.String() + "]:"
+	}
+	scp := func(to string, files ...string) string {
+		line := "scp"
+		for _, word := range append(files, remote+to) {
+			line += " " + shellWord(word)
+		}
+		return line
+	}
+	dir := filepath.Dir(p.service)
+	switch {
+	case !service:
+		dir = filepath.Dir(p.file)
+		return []string{"ssh root@" + director.String() + " mkdir -p " + shellWord(shellWord(dir)), scp(dir+"/", p.file, p.key)}
+	case filepath.Base(p.file) != filepath.Base(p.service):
+		return []string{scp(p.service, p.file), scp(dir+"/", p.key)}
+	}
+	return []string{scp(dir+"/", p.file, p.key)}
+}
+
+// shellWord quotes a word for the shell, if that is needed.
+func shellWord(word string) string {
+	if plain, _ := regexp.MatchString(`^[\w@.:/-]+$`, word); plain {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
