@@ -69,6 +69,12 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 		load = p.cf.load
 	}
 	cfg, warnings, unusable := load(o.file)
+	if cfg == nil && awaitOwnAddress(stop, o.file, log) {
+		if stop.Err() != nil {
+			return nil
+		}
+		cfg, warnings, unusable = load(o.file)
+	}
 	if _, err := e.report(cfg, warnings, unusable); cfg == nil {
 		return err
 	}
