@@ -100,6 +100,8 @@ func readConfigWith(path string, pipe bool, namedBy host.Writers) configFile {
 func (f configFile) rights(director config.Rights) config.Rights {
 	if f.author != nil {
 		director.Run, director.Fewer, director.WasRoot = nil, f.author.limited(), true
+	} else {
+		director.Fewer = callerIsLimited()
 	}
 	return director
 }

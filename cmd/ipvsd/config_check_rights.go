@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"strconv"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -21,6 +22,16 @@ func directorRights(ctx context.Context) config.Rights {
 		return config.Rights{}
 	}
 	return rightsOf(string(out))
+}
+
+// callerIsLimited reports whether this process is neither root's nor that of the director's user. Members of the
+// director's group may control it, but can't read its secrets.
+func callerIsLimited() bool {
+	if os.Geteuid() == 0 {
+		return false
+	}
+	u, err := user.Lookup(directorUser)
+	return err != nil || u.Uid != strconv.Itoa(os.Geteuid())
 }
 
 // rightsOf returns the rights for properties of a unit, as systemctl shows them.

@@ -191,7 +191,10 @@ func (o *doctorOptions) ask(ctx context.Context) (a doctor.Request, file configF
 func (o *doctorOptions) load(a *doctor.Request, file configFile) (err error) {
 	a.Config, _, err = file.load()
 	missing := errors.Is(file.err, fs.ErrNotExist)
-	if mistakes, ok := errors.AsType[config.Errors](err); ok && !missing {
+	closed := func(p config.Problem) bool { return p.Text == config.Unreadable("", fs.ErrPermission)[0].Text }
+	if mistakes, ok := errors.AsType[config.Errors](err); ok && callerIsLimited() && slices.ContainsFunc(mistakes, closed) {
+		return slices.DeleteFunc(mistakes, func(p config.Problem) bool { return !closed(p) }) // the director may be able to read it
+	} else if ok && !missing {
 		a.Mistakes = mistakes
 	} else if o.named || !missing {
 		return err
