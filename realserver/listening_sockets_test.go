@@ -51,6 +51,22 @@ func TestServing(t *testing.T) {
 	}
 }
 
+func TestServedText(t *testing.T) {
+	for sockets, want := range map[string]string{
+		"0.0.0.0:22 [::]:22 0.0.0.0:80 [::]:80 [::]:443": "served on tcp 0.0.0.0:80, tcp [::]:443 (if it accepts IPv4)",
+		"0.0.0.0:22 [::]:22":                             "only ssh is served",
+		"192.168.0.105:22":                               "served on tcp 192.168.0.105:22",
+	} {
+		v := VIPReport{VIP: VIP{Addr: netip.MustParseAddr("192.168.0.105")}}
+		for text := range strings.FieldsSeq(sockets) {
+			v.Servers = append(v.Servers, Socket{"tcp", netip.MustParseAddrPort(text)})
+		}
+		if got := v.served(); got != want {
+			t.Errorf("%s: got %q, want %q", sockets, got, want)
+		}
+	}
+}
+
 func TestParseIPVS(t *testing.T) {
 	got := parseIPVS(strings.NewReader(`IP Virtual Server version 1.2.1 (size=4096)
 Prot LocalAddress:Port Scheduler Flags

@@ -250,12 +250,18 @@ func (v VIPReport) served() string {
 	if len(v.Servers) == 0 {
 		return "" // a note reports it, or the method is nat
 	}
-	words := make([]string, len(v.Servers))
-	for i, s := range v.Servers {
-		words[i] = s.String()
-		if v.Addr.Is4() && s.Addr.Addr().Is6() {
-			words[i] += " (if it accepts IPv4)"
+	var words []string
+	for _, s := range v.Servers {
+		switch maybe := v.Addr.Is4() && s.Addr.Addr().Is6(); {
+		case s.Protocol == "tcp" && s.Addr.Port() == 22 && s.Addr.Addr().IsUnspecified(): // every machine has it
+		case !maybe:
+			words = append(words, s.String())
+		case !slices.Contains(v.Servers, Socket{s.Protocol, netip.AddrPortFrom(netip.IPv4Unspecified(), s.Addr.Port())}):
+			words = append(words, s.String()+" (if it accepts IPv4)")
 		}
+	}
+	if len(words) == 0 {
+		return "only ssh is served"
 	}
 	return "served on " + strings.Join(words, ", ")
 }
