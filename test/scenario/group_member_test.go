@@ -39,22 +39,27 @@ umask 077; mkdir private; echo word >password; cp password private; echo http://
 openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout - -out - >pem 2>/dev/null
 chown -R ipvsd: private password url hook pem
 systemctl start ipvsd`)
-	try := func(user, command string, code int, want string) {
+	try := func(user, command string, code int, want string) string {
 		t.Helper()
 		out, err := w.command(t.Context(), w.hosts["lb1"], "setpriv --reuid "+user+" --regid "+user+" --init-groups ipvsd "+command).CombinedOutput()
-		t.Logf("%s$ %s\n%s", user, command, out)
 		if got := exitStatus(t, err); code >= 0 && got != code || !strings.Contains(string(out), want) || strings.Contains(string(out), "has errors") {
 			t.Errorf("%s: ipvsd %s: exit %d, want %d and %q\n%s", user, command, got, code, want, out)
 		}
+		return string(out)
 	}
+	checked := try("alice", "config check", 0, "fine")
 	for _, file := range []string{"cluster.key", "private/password", "password", "url", "hook", "pem"} {
-		try("alice", "config check", 0, "/etc/ipvsd/"+file+" is not checked: permission denied; run as root")
+		if !strings.Contains(checked, "/etc/ipvsd/"+file+" is not checked: permission denied; run as root") {
+			t.Errorf("config check says nothing about %s:\n%s", file, checked)
+		}
 	}
-	try("alice", "doctor", -1, "This is a director with the file")
-	try("alice", "plan", 1, "root")
+	if out := try("alice", "doctor", -1, "This is a director with the file"); strings.Contains(out, "\nerror ") { // the lab's clock is a warning
+		t.Errorf("the doctor finds errors:\n%s", out)
+	}
+	try("alice", "plan", 1, "IPVS needs root")
 	try("alice", "firewall --format ufw", 0, "7946")
 	try("alice", "probe -c /etc/ipvsd/ipvsd.toml web", 0, "= up")
-	try("alice", "probe -c /etc/ipvsd/ipvsd.toml secret", 1, "run as root")
+	try("alice", "probe -c /etc/ipvsd/ipvsd.toml secret", 1, "open /etc/ipvsd/p")
 	try("alice", "apply", 0, "")
 	try("alice", "init", 1, "never overwrites")
 	try("alice", "init -o /etc/ipvsd/new.toml", 1, "run as root")
