@@ -76,12 +76,16 @@ func (rc *reconciler) reconcileAll(ctx context.Context, t target, have table.Hav
 			rc.foreign++
 		}
 	}
-	shared := maps.Clone(want) // the sum must stay that of earlier versions
-	maps.DeleteFunc(shared, func(k table.ServiceKey, _ table.Entry) bool { return !t.run.virtuals[k].HeldByAll })
+	shared := table.State{} // the sum must stay that of earlier versions
+	for key, e := range want {
+		if t.run.virtuals[key].HeldByAll {
+			shared[key] = e
+		}
+	}
 	rc.hashTables = table.SumHashed(table.RecallWeights(have.State, rc.hashed), shared)
 
 	before := rc.programmed
-	rc.programmed = make(table.State, len(want))
+	rc.programmed = want // apply removes the services in which a step fails
 	a, err := rc.apply(ctx, t.run.cfg, before, have.State, want)
 	if err == nil {
 		err = rc.setTimeouts(ctx, t.run.cfg.IPVS.Timeouts())
