@@ -35,7 +35,7 @@ func (rec *recorder) recordApplied(f findings, a applied) {
 		rec.log.Info("kernel steps", "count", len(a.steps), "first", a.steps[0].String())
 	}
 	rec.steps = slices.Grow(rec.steps, len(a.steps))
-	for _, s := range a.steps {
+	for i, s := range a.steps {
 		level, reason := slog.LevelInfo, ""
 		if many || rec.isMinor(f, a, s) {
 			level = slog.LevelDebug
@@ -46,7 +46,7 @@ func (rec *recorder) recordApplied(f findings, a applied) {
 			}
 			rec.log.Log(context.Background(), level, "kernel step", "step", s.String(), "reason", reason)
 		}
-		rec.recordStep(f, a, s, reason)
+		rec.recordStep(f, a, &a.steps[i], reason)
 	}
 }
 

@@ -376,8 +376,8 @@ func (l *loop) stop(ctx context.Context) (err error) {
 		return fmt.Errorf("clean stop: %v", err)
 	}
 	l.opts.Log.Info("clean stop", "steps", len(a.steps), "failed", len(failed))
-	for _, s := range a.steps {
-		l.recorder.recordStep(l.findings(), a, s, "clean stop")
+	for i := range a.steps {
+		l.recorder.recordStep(l.findings(), a, &a.steps[i], "clean stop")
 	}
 	if err := l.reconciler.applySNAT(nil); err != nil {
 		return fmt.Errorf("clean stop: %v", err)

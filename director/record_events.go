@@ -43,7 +43,7 @@ func (rec *recorder) use(run running) { rec.run = run }
 const driftLogInterval = time.Minute
 
 type appliedStep struct {
-	table.Step
+	*table.Step
 	reason        string
 	before, after int64     // weight; -1: not in the table
 	minor         bool      // one of many similar steps, which get no entry of their own
@@ -93,7 +93,7 @@ func (rec *recorder) add(events ...event.Event) {
 }
 
 // recordStep keeps one of the steps in a for the journal.
-func (rec *recorder) recordStep(f findings, a applied, s table.Step, reason string) {
+func (rec *recorder) recordStep(f findings, a applied, s *table.Step, reason string) {
 	t := appliedStep{Step: s, reason: reason, before: -1, after: -1, at: a.ended}
 	pair := s.Pair()
 	if held, ok := a.before[pair.Service].Reals[pair.Real]; ok {
@@ -103,7 +103,7 @@ func (rec *recorder) recordStep(f findings, a applied, s table.Step, reason stri
 		t.after = int64(s.Real.Weight)
 	}
 	_, byAgent := f.percents[rec.run.watches[pair]]
-	t.minor = rec.isMinor(f, a, s) || strings.HasPrefix(reason, repairs) || byAgent && t.before > 0 && t.after > 0
+	t.minor = rec.isMinor(f, a, *s) || strings.HasPrefix(reason, repairs) || byAgent && t.before > 0 && t.after > 0
 	rec.steps = append(rec.steps, t)
 }
 

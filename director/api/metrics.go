@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -20,24 +19,16 @@ import (
 // Metrics holds the Prometheus registry and writes the response to a scrape.
 type Metrics struct {
 	registry     *prometheus.Registry
-	durations    *prometheus.HistogramVec
+	durations    *checkDurations
 	scrapeErrors prometheus.Counter
 	failovers    failovers
-
-	// observers caches the results of durations.WithLabelValues by virtual service:
-	// the lookup costs fifty times as much as the observation.
-	observers sync.Map // string -> prometheus.Observer
 }
 
 // NewMetrics returns a registry with the metrics of the process itself.
 func NewMetrics(version string) *Metrics {
 	m := &Metrics{
-		registry: prometheus.NewRegistry(),
-		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "ipvsd_check_duration_seconds",
-			Help:    "Duration of the health checks of a virtual service's real servers, including failed checks and timeouts.",
-			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
-		}, []string{"virtual"}),
+		registry:  prometheus.NewRegistry(),
+		durations: &checkDurations{of: map[string]*histogram{}},
 		scrapeErrors: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "ipvsd_scrape_errors_total",
 			Help: "Incomplete scrapes: the kernel's table could not be read, or the client disconnected.",
@@ -68,21 +59,16 @@ func NewMetrics(version string) *Metrics {
 // differ from those that Write derives from the status.
 func (m *Metrics) Registerer() prometheus.Registerer { return m.registry }
 
-// ObserveCheck counts one health check. It may be called from any goroutine and
-// takes about ten nanoseconds.
+// ObserveCheck counts one health check. It may be called from any goroutine.
 func (m *Metrics) ObserveCheck(virtual string, seconds float64) {
-	o, ok := m.observers.Load(virtual)
-	if !ok {
-		o, _ = m.observers.LoadOrStore(virtual, m.durations.WithLabelValues(virtual))
-	}
-	o.(prometheus.Observer).Observe(seconds)
+	m.durations.observe(virtual, seconds)
 }
 
 // Write writes the response to a scrape: first the metrics from st, then those
 // of the registry. If st.Kernel.ReadError is set, the values from the kernel
 // are omitted, not written as zeros. Write first counts the failovers in st.
 func (m *Metrics) Write(w io.Writer, format expfmt.Format, st status.Status) error {
-	m.forget(st.Virtuals)
+	m.durations.keep(st.Virtuals)
 	m.countFailovers(&st)
 	openMetrics := format.FormatType() == expfmt.TypeOpenMetrics
 	e := newExposition(w, openMetrics)
@@ -119,23 +105,6 @@ func withoutClashes(families []*dto.MetricFamily) []*dto.MetricFamily {
 	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
 		name, counter := strings.CutSuffix(f.GetName(), "_total")
 		return counter && names[name]
-	})
-}
-
-// forget deletes the histograms of virtual services that are no longer in the
-// configuration.
-func (m *Metrics) forget(now []status.Virtual) {
-	names := make(map[string]struct{}, len(now))
-	for i := range now {
-		names[now[i].Name] = struct{}{}
-	}
-	m.observers.Range(func(key, _ any) bool {
-		name := key.(string)
-		if _, ok := names[name]; !ok {
-			m.observers.Delete(name)
-			m.durations.DeleteLabelValues(name)
-		}
-		return true
 	})
 }
 
