@@ -30,7 +30,7 @@ type weightInputs struct {
 	downHere  map[table.Pair]downHere
 
 	unresponsive map[table.Pair]liveness.Failure
-	before       table.State // the previous result, which shares with the next one what is equal
+	kernel       table.State // only to save memory: the result shares what is equal
 }
 
 // servers returns the real servers of a virtual service as input for package
@@ -84,7 +84,7 @@ func newWeights(checks Checks) *weights {
 func (w *weights) inputs(run running, overrides override.Effects) weightInputs {
 	return weightInputs{
 		verdict: w.verdictIn(run), adopted: w.adopted, overrides: overrides, watches: run.watches, percents: w.percents,
-		memory: w.memory, now: time.Now(), downHere: w.downHere, unresponsive: w.unresponsive, before: w.want.State,
+		memory: w.memory, now: time.Now(), downHere: w.downHere, unresponsive: w.unresponsive,
 	}
 }
 
@@ -133,9 +133,9 @@ func (w *weights) updateVerdicts(run running, states map[checker.ID]checker.Stat
 
 // decideAll returns the desired state of all virtual services. It drops the histories of those that
 // left the configuration or whose rules no longer need one.
-func (w *weights) decideAll(run running, overrides override.Effects) (DesiredState, []event.Event) {
+func (w *weights) decideAll(run running, overrides override.Effects, kernel table.State) (DesiredState, []event.Event) {
 	s := w.inputs(run, overrides)
-	w.next = time.Time{}
+	s.kernel, w.next = kernel, time.Time{}
 	maps.DeleteFunc(w.memory, func(key table.ServiceKey, _ pool.History) bool {
 		return !run.virtuals[key].Pool.Remembers()
 	})

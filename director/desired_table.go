@@ -130,8 +130,8 @@ func (w DesiredState) add(v config.Virtual, s weightInputs) {
 	if d.Fallback {
 		e.Reals[v.Fallback.Addr] = *v.Fallback
 	}
-	if old := s.before[v.Service.ServiceKey].Reals; old != nil && maps.Equal(old, e.Reals) {
-		e.Reals = old
+	if held := s.kernel[v.Service.ServiceKey].Reals; held != nil && maps.Equal(held, e.Reals) {
+		e.Reals = held
 	}
 	if v.HeldByAll || w.sameHashes && v.Service.Hashes() {
 		e.Hashed = hashed(v, e, d)

@@ -242,11 +242,13 @@ func (l *loop) programAll(ctx context.Context) error {
 	l.keepSettings()
 	l.overrides.Save()
 	l.updateOverrides()
-	want, events := l.weights.decideAll(l.run, l.overrides.Effects())
-	l.recorder.add(events...)
-
 	snatErr := l.reconciler.applySNAT(snat.Rules(l.run.cfg)) // before a new virtual service forwards connections
-	have, readErr := l.reconciler.readAll(ctx, want.State, l.overrides.IsDraining)
+	have, readErr := l.reconciler.readAll(ctx)
+	want, events := l.weights.decideAll(l.run, l.overrides.Effects(), have.State)
+	l.recorder.add(events...)
+	if readErr == nil {
+		have, readErr = l.reconciler.withCounters(ctx, have.State, want.State, l.overrides.IsDraining)
+	}
 	err := readErr
 	if readErr == nil {
 		l.drained = l.overrides.CheckDrains(have, want.State, l.opts.Cluster, time.Now())

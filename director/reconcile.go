@@ -239,13 +239,15 @@ func (rc *reconciler) readServices(ctx context.Context, want table.State) (table
 	return have, readError(err)
 }
 
-// readAll reads the whole table. It reads counters only for services with a real server that is unwanted
-// or drains, because only such real servers may have connections to finish.
-func (rc *reconciler) readAll(ctx context.Context, want table.State, drains func(table.Pair) bool) (table.Have, error) {
+// readAll reads the whole table without counters.
+func (rc *reconciler) readAll(ctx context.Context) (table.Have, error) {
 	state, err := rc.kernel.ReadState(ctx)
-	if err != nil {
-		return table.Have{}, readError(err)
-	}
+	return table.Have{State: state}, readError(err)
+}
+
+// withCounters reads the counters of the services with a real server that is unwanted or drains. Only such real servers
+// may have connections to finish.
+func (rc *reconciler) withCounters(ctx context.Context, state, want table.State, drains func(table.Pair) bool) (table.Have, error) {
 	var keys []table.ServiceKey
 	for key, held := range state {
 		if _, ok := want[key]; !ok && !rc.owned.has(key) {
