@@ -146,7 +146,7 @@ func clock(f *Facts) []Finding {
 		return nil // the clock matters only in a cluster, for drains
 	}
 	return []Finding{{
-		Object: "clock",
+		Object: "this machine",
 		Reason: "the kernel reports that its clock is not synchronized (adjtimex: STA_UNSYNC)",
 		Fix:    "apt install chrony, or timedatectl set-ntp true",
 	}}

@@ -401,7 +401,7 @@ func TestDiagnose(t *testing.T) {
 		{"root's key for all", func(f *Facts) { f.withCluster(); f.KeyMode, f.RootsKey = 0o644, true }, []string{
 			"key-mode /etc/ipvsd/cluster.key: chown ipvsd: /etc/ipvsd/cluster.key; chmod 600 /etc/ipvsd/cluster.key",
 		}, "0644"},
-		{"clock", func(f *Facts) { f.withCluster(); f.Unsynced = true }, []string{"clock clock: apt install chrony, or timedatectl set-ntp true"}, "STA_UNSYNC"},
+		{"clock", func(f *Facts) { f.withCluster(); f.Unsynced = true }, []string{"clock this machine: apt install chrony, or timedatectl set-ntp true"}, "STA_UNSYNC"},
 		{"clock of a single director", func(f *Facts) { f.Unsynced = true }, nil, ""},
 		{"clock ahead", func(f *Facts) {
 			f.withCluster()

@@ -284,5 +284,9 @@ func (s Sources) listeners(f *Facts, asked []realserver.Socket) (out []Listener)
 			}
 		}
 	}
+	if _, err := os.Readlink(s.of(f.PID, "exe")); len(inodes) > 0 && errors.Is(err, os.ErrPermission) { // they may be the director's
+		f.unknown("which program has the director's ports", withPermissionHint(err), "port")
+		return slices.DeleteFunc(out, func(l Listener) bool { return l.PID == 0 })
+	}
 	return out
 }

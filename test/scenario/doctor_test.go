@@ -260,7 +260,7 @@ func TestDoctorCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	if tx.Status&unix.STA_UNSYNC != 0 {
-		left = append(left, "clock clock")
+		left = append(left, "clock this machine")
 	}
 	write(c.file(0, witnessed))
 	look("--fix").has("mended", left...)
