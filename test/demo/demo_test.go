@@ -142,3 +142,12 @@ Not everything worked as expected:
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestFindings(t *testing.T) {
+	var b strings.Builder
+	newPrinter(Options{Stdout: &b, Width: minWidth}).findings(`{"findings": [
+		{"check": "hash-size", "severity": "note", "reason": "small"}, {"check": "clock", "severity": "warning", "reason": "late"}]}`)
+	if want := "\n   The doctor's finding in this lab is about \"clock\": late.\n"; b.String() != want {
+		t.Errorf("got %q, want %q", &b, want)
+	}
+}

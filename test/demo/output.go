@@ -3,6 +3,7 @@ package demo
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -124,6 +125,22 @@ func (t *printer) status(host string, s status.Status) {
 	t.line(terminal.Plain, "")
 	t.twoStyles(terminal.Dim, textIndent+host+"# ", terminal.Bold, "ipvsd status")
 	t.rendered(&b)
+}
+
+// findings prints those of `ipvsd doctor --json` that the status counts.
+func (t *printer) findings(report string) {
+	var r struct {
+		Findings []struct{ Severity, Check, Reason string }
+	}
+	if err := json.Unmarshal([]byte(report), &r); err != nil {
+		t.say("ipvsd doctor: " + report)
+	}
+	for _, f := range r.Findings {
+		if f.Severity != "note" {
+			t.line(terminal.Plain, "")
+			t.say(fmt.Sprintf("The doctor's finding in this lab is about %q: %s.", f.Check, f.Reason))
+		}
+	}
 }
 
 // table prints the part of `ipvsd status` with the real servers.

@@ -269,8 +269,8 @@ func (p *player) showStatus(ctx context.Context, d *director) {
 	if v, err := d.status(ctx); err == nil {
 		p.out.status(d.name, v.Status)
 		if v.Doctor != nil && v.Doctor.Findings > 0 { // the status only counts them
-			findings, _ := d.host.Try(p.net.exe, "doctor") // findings make its exit status
-			p.out.command(d.name, "ipvsd doctor", findings)
+			report, _ := d.host.Try(p.net.exe, "doctor", "--json") // findings make its exit status
+			p.out.findings(report)
 		}
 	}
 }
