@@ -1,0 +1,100 @@
+"""The decisions of rolling-update.yml, from "ipvsd status --json" (docs/status.md)."""
+
+import ipaddress
+import json
+import shlex
+
+# Marks the drains of the playbook. It ends no others.
+REASON = "rolling update by Ansible"
+
+
+def choose_director(results):
+    """Returns the name and status of an active director, or else of a standby that sees one, and why others won't do."""
+    usable, problems = [], []
+    for result in results:
+        name = result["item"]
+        if not result.get("stdout"):
+            problems.append(f"{name}: {result.get('stderr') or result.get('msg')}")
+            continue
+        status = json.loads(result["stdout"])
+        if status["active"] or all(group["holder"] for group in status.get("cluster", {}).get("groups", [])):
+            usable.append({"name": name, "status": status})
+        else:
+            problems.append(f"{name}: it is a standby and sees no active director")
+    return max(usable, key=lambda director: director["status"]["active"], default={"problems": problems})
+
+
+def entries(status, addresses):
+    """Returns the real servers with one of a machine's addresses, in all virtual services."""
+    if isinstance(status, str):
+        status = json.loads(status or "{}")
+    own = {ipaddress.ip_address(address) for address in addresses}
+
+    def is_own(real):
+        return ipaddress.ip_address(real["address"].rpartition(":")[0].strip("[]")) in own
+
+    found = []
+    for virtual in status.get("virtuals") or []:
+        reals = [real for real in virtual["reals"] or [] if "verdict" in real]  # not the fallback, nor one that leaves
+        others = [real for real in reals if not is_own(real)]
+        for real in filter(is_own, reals):
+            hold = real.get("hold", {})
+            found.append({
+                "name": f"{real['address']} of {virtual['name']}",
+                "arguments": shlex.join([real["address"], "--virtual", virtual["service"]]),
+                "state": real["state"],
+                "held_by": holder(hold),
+                "last": real["weight"] > 0 and not any(can_replace(other, real) for other in others),
+                "verdict": real["verdict"],
+                "checks": [check.get("last") for check in real.get("checks", [real["check"]]) if check["type"] not in ("on", "off")],
+            })
+    return found
+
+
+def holder(hold):
+    """Returns who has taken a real server out of service. A file in maintenance_dir outlasts drain and enable."""
+    if hold.get("wish") not in ("drain", "disable"):
+        return "nobody"
+    return "playbook" if hold.get("reason") == REASON else "operator"
+
+
+def can_replace(other, real):
+    """Reports whether other serves, or is a backup that will when real is drained."""
+    if other["state"] not in ("up", "unchecked") or other.get("damped"):
+        return False
+    return other["weight"] > 0 or other["configured"] > 0 and other.get("tier", 1) > real.get("tier", 1)
+
+
+def drain_commands(found, seconds):
+    """Returns the shell commands that drain the entries in service."""
+    options = f"--deadline {int(seconds)}s --reason {shlex.quote(REASON)}"
+    return " && ".join(f"ipvsd drain {entry['arguments']} {options}" for entry in found if entry["held_by"] == "nobody")
+
+
+def enable_commands(found):
+    """Returns the shell commands that end the playbook's drains."""
+    return " && ".join(f"ipvsd enable {entry['arguments']}" for entry in found if entry["held_by"] == "playbook")
+
+
+def unhealthy(found, before):
+    """Returns why the entries that the playbook drained can't serve yet. Only checks after the status before count."""
+    if not found:
+        return ["the director does not answer, or no longer has this server"]
+    old = [check for entry in before for check in entry["checks"]]
+    reasons = []
+    for entry in found:
+        if entry["held_by"] != "playbook":
+            continue
+        failed = [check["reason"] for check in entry["checks"] if check and not check["ok"]]
+        if failed:
+            reasons.append(f"{entry['name']} fails its check: {failed[0]}")
+        elif any(not check or check in old for check in entry["checks"]):
+            reasons.append(f"{entry['name']} has not been checked since the update")
+        elif entry["verdict"] not in ("up", "unchecked"):
+            reasons.append(f"{entry['name']} is still {entry['verdict']}")
+    return reasons
+
+
+class FilterModule:
+    def filters(self):
+        return {"ipvsd_" + f.__name__: f for f in (choose_director, entries, drain_commands, enable_commands, unhealthy)}

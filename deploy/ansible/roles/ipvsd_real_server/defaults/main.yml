@@ -1,0 +1,3 @@
+# See docs/ansible.md.
+ipvsd_vips: []
+ipvsd_method: dr

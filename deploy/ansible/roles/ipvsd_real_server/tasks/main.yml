@@ -1,0 +1,15 @@
+# On a machine that is also a director, the other role decides when to upgrade.
+- name: Install the package
+  ansible.builtin.import_role:
+    name: ipvsd_package
+  when: "'ipvsd_directors' not in group_names"
+
+- name: Accept packets for the VIPs  # noqa command-instead-of-shell
+  ansible.builtin.shell:
+    cmd: >-
+      ipvsd realserver setup --persist --method={{ ipvsd_method | quote }} {{ '--dry-run' if ansible_check_mode else '' }}
+      {% for vip in [ipvsd_vips] | flatten %} --vip={{ vip | quote }}{% endfor %}
+  when: not ansible_check_mode or ipvsd_package.installed | default('') is truthy
+  check_mode: false
+  register: ipvsd_setup
+  changed_when: "'nothing to change' not in ipvsd_setup.stdout"
