@@ -1,0 +1,105 @@
+package ansible
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+)
+
+// TestRoles goes from empty machines to a farm with the example's files, and then changes it.
+func TestRoles(t *testing.T) {
+	newFarm(t).steps(
+		step{"check on empty machines", checkEmpty},
+		step{"first install", install},
+		step{"second run", runAgain},
+		step{"broken file", brokenFile},
+		step{"new file and new package", upgrade},
+	)
+}
+
+func checkEmpty(f *farm) {
+	out := f.succeeds("site.yml", "--check", "--diff", "--limit", "lb1,web1")
+	if !strings.Contains(out, `+address = "192.168.0.105:80"`) || strings.Contains(out, "changed=0") {
+		f.Errorf("want changes on both machines, and the new file:\n%s", out)
+	}
+	for _, m := range []*machine{f.lb1, f.web1} {
+		if m.has("/usr/bin/ipvsd") || m.has("/etc/ipvsd") || m.has("/var/cache/ipvsd.deb") {
+			f.Errorf("--check has changed %s", m.Name)
+		}
+	}
+}
+
+func install(f *farm) {
+	f.succeeds("site.yml")
+	if key := f.lb1.read(keyFile); key == "" || key != f.lb2.read(keyFile) {
+		f.Error("the directors don't have the same key")
+	}
+	f.wantStates("up up")
+	f.serves(func() {}, "80")
+}
+
+func runAgain(f *farm) {
+	before := f.lb1.status()
+	if out := f.succeeds("site.yml"); strings.Count(out, "changed=0") != 4 {
+		f.Errorf("want no change:\n%s", out)
+	}
+	if now := f.lb1.status(); !now.Config.Loaded.Equal(before.Config.Loaded) {
+		f.Error("the director has loaded its file again")
+	}
+}
+
+// brokenFile comes together with a new package. lb2 has also lost its key, which only a director outside of --limit has.
+func brokenFile(f *farm) {
+	before, key := f.lb2.read(configFile), f.lb1.read(keyFile)
+	f.lb2.sh("rm " + keyFile)
+	f.write("broken.j2", f.read("ipvsd.toml.j2")+"wieght = 2\n")
+	f.fails("ipvsd.toml.new:23:", "site.yml", "--limit", "lb2,web1", "--diff", "-vvv", "-e", "ipvsd_config=broken.j2 ipvsd_deb="+deb(newer))
+	if f.lb2.read(configFile) != before || f.lb2.status().Version != older || f.lb2.has(configFile+".new") {
+		f.Error("lb2 was changed")
+	}
+	if !strings.Contains(f.web1.sh("ipvsd version"), older) {
+		f.Error("web1 was upgraded")
+	}
+	if f.lb1.read(keyFile) != key || f.lb2.read(keyFile) != key {
+		f.Error("the key was not kept")
+	}
+}
+
+// upgrade uses the role in a playbook of the operator, and the package from an apt repository.
+func upgrade(f *farm) {
+	l, err := f.client.Listen("tcp", ":80")
+	if err != nil {
+		f.Fatal(err)
+	}
+	defer l.Close()
+	go http.Serve(l, http.FileServer(http.Dir(repository())))
+	f.client.Run("cp", repository()+"/ipvsd.gpg", f.dir)
+	f.write("group_vars/all.yml", `{ipvsd_deb: "", ipvsd_repository: "http://192.168.0.1"}`)
+	f.write("ipvsd.toml.j2", f.read("ipvsd.toml.j2")+shop)
+	f.write("own.yml", "[{hosts: ipvsd_directors, become: true, gather_facts: false, roles: [ipvsd_director]}]")
+	f.activate(f.lb1) // the first in the inventory
+
+	f.serves(func() { f.succeeds("own.yml") }, "80")
+	f.wantStates("up up up up")
+	one, two := f.lb1.status(), f.lb2.status()
+	if one.Version != newer || two.Version != newer || !two.Started.Before(one.Started) || !two.Active {
+		f.Errorf("want lb2 upgraded first, and active; lb1: %s since %v; lb2: %s since %v, active: %v",
+			one.Version, one.Started, two.Version, two.Started, two.Active)
+	}
+	var written []os.FileInfo
+	for _, m := range []*machine{f.lb2, f.lb1} {
+		log := m.sh("journalctl -o cat -u ipvsd")
+		if strings.Count(log, "Started ipvsd") != 2 || !strings.Contains(log, "reload") {
+			f.Errorf("%s: want a reload for the file, and only one restart:\n%s", m.Name, log)
+		}
+		info, err := os.Stat(m.path(configFile))
+		if err != nil {
+			f.Fatal(err)
+		}
+		written = append(written, info)
+	}
+	if !written[0].ModTime().Before(written[1].ModTime()) {
+		f.Error("the active director got the file first")
+	}
+}
