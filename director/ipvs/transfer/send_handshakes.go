@@ -47,7 +47,9 @@ func (l *Linux) watchHandshakes(s Settings) (stop func() (int, error), err error
 		defer out.Close()
 		defer watch.Close()
 		h.pick = NewFilter(s.Services, vips)
-		h.timeouts, _ = l.Kernel.Timeouts(context.Background()) // on an error they are 0, and the receiver uses its own
+		soon, forget := context.WithTimeout(context.Background(), PrepareTime)
+		defer forget()
+		h.timeouts, _ = l.Kernel.Timeouts(soon) // on an error they are 0, and the receiver uses its own
 		done <- h.run(ctx, watch)
 	}()
 	return func() (int, error) {
