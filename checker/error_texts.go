@@ -136,9 +136,8 @@ func versionIn(text string) string {
 	return tls.VersionName(v)
 }
 
-// quote puts s in quotes without escaping, so that backslashes in patterns are not
-// doubled.
-func quote(s string) string { return `"` + s + `"` }
+// quote puts s in quotes. It escapes only control characters, so that backslashes in patterns are not doubled.
+func quote(s string) string { return `"` + host.Excerpt(s) + `"` }
 
 // printable returns a server's text for one line of a terminal or a log, with a dot for each byte of binary data.
 func printable(s string) string { return strings.ReplaceAll(host.Printable(s, '.'), "\uFFFD", ".") }

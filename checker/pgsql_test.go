@@ -153,7 +153,7 @@ func TestPgSQL(t *testing.T) {
 		{name: "SCRAM", serve: with(func(d *pgServer) { d.asks = "4096" }), reason: `login refused: password authentication failed for user "probe" (28P01)`},
 		{name: "SCRAM that takes seconds of CPU time", serve: with(func(d *pgServer) { d.asks = "10000000" }), reason: "login: the server asks for 10000000 rounds of SCRAM, more than 100000"},
 		{name: "query", serve: sound.serve, with: query(""), ok: true, reason: "the query found a row"},
-		{name: "query matches", serve: sound.serve, with: query("^ready\tNULL$"), ok: true, reason: "the query found a row, has \"^ready\tNULL$\""},
+		{name: "query matches", serve: sound.serve, with: query("^ready\tNULL$"), ok: true, reason: `the query found a row, has "^ready\tNULL$"`},
 		{name: "query doesn't match", serve: sound.serve, with: query("^steady"), reason: `no row has "^steady"`},
 		{name: "no row", serve: with(func(d *pgServer) { d.rows = nil }), with: query(""), reason: "the query found no row"},
 		{name: "query refused", serve: with(func(d *pgServer) { d.refuse = "no such table" }), with: query(""), reason: "query refused: no such table (42P01)"},

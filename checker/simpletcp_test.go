@@ -32,6 +32,7 @@ func TestSimpleTCP(t *testing.T) {
 		{name: "any answer", serve: plays("< STATUS", "> whatever"), with: asks("STATUS\n", ""), ok: true, reason: "answer received"},
 		{name: "banner", serve: plays("> ready"), with: asks("", "ready"), ok: true, reason: "answer received"},
 		{name: "bytes", serve: plays("* \x00\x01\x02\x03"), with: asks("hex:00 ff", "hex:0102"), ok: true, reason: "answer received"},
+		{name: "pattern with a control", serve: hangsUp("a"), with: asks("", "\u009b\\d"), reason: `the answer lacks "\u009b\d"`},
 		{name: "other bytes", serve: hangsUp("\x00\x01"), with: asks("", "hex:0102"), reason: `the answer lacks "hex:0102"`},
 		{name: "wrong answer, closes", serve: hangsUp("not ready\n"), reason: `the answer lacks "^ready$"`},
 		{name: "wrong answer", serve: plays("< STATUS", "> not ready"), with: quicker, reason: `the answer lacks "^ready$"`},

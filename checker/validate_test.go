@@ -87,8 +87,8 @@ func TestValidate(t *testing.T) {
 		{"method", http(func(s *Spec) { s.Method = "get" }), []string{`method: "get": HTTP methods are written in capitals: GET`}},
 		{"no method", http(func(s *Spec) { s.Method = "GET /" }), []string{`method: "GET /" is no HTTP method; GET, HEAD or POST`}},
 		{"HEAD with receive", http(func(s *Spec) { s.Method, s.Receive = "HEAD", "x" }), []string{`receive: an answer to HEAD has no body to match; use method GET`}},
-		{"status", http(func(s *Spec) { s.Status = "2xx" }), []string{`status: "2xx" is no status code; write 200-299`}},
-		{"status order", http(func(s *Spec) { s.Status = "299-200" }), []string{`status: status range "299-200" is reversed; write 200-299`}},
+		{"status", http(func(s *Spec) { s.Status = "2xx" }), []string{`status: "2xx" is no status code; write "200-299"`}},
+		{"status order", http(func(s *Spec) { s.Status = "299-200" }), []string{`status: status range "299-200" is reversed; write "200-299"`}},
 		{"status word", http(func(s *Spec) { s.Status = "200,ok" }), []string{`status: "ok" is no status code; write codes and ranges such as "200-299,304"`}},
 		{"virtual host", http(func(s *Spec) { s.VirtualHost = "http://a.example/" }), []string{`virtualhost: "http://a.example/" is no host name; write "www.example.org" or "www.example.org:8080", without scheme and path`}},
 		{"headers", http(func(s *Spec) { s.Headers = "X-A b\nHost: c\nX-D: \x01" }), []string{
