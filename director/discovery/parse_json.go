@@ -13,11 +13,7 @@ import (
 // parseJSON reads a list in JSON with at most most real servers. Its errors name the line.
 func parseJSON(data []byte, most int) ([]Server, details, error) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(ignored))); ok {
-		cause := syntax.Error()
-		if c, _ := utf8.DecodeRune(data[max(syntax.Offset-1, 0):]); strings.ContainsRune(typographicQuotes, c) {
-			cause = fmt.Sprintf("%c is a typographic quote; write \"", c)
-		}
-		return nil, details{}, fmt.Errorf("line %d: %s", lineAt(data, syntax.Offset), cause)
+		return nil, details{}, fmt.Errorf("line %d: %s", lineAt(data, syntax.Offset), causeOf(syntax, data))
 	}
 	r := &jsonReader{json.NewDecoder(bytes.NewReader(data)), collector{most: most}}
 	r.UseNumber()
@@ -29,6 +25,20 @@ func parseJSON(data []byte, most int) ([]Server, details, error) {
 		err = fmt.Errorf("line %d: %w", lineAt(data, r.InputOffset()), err)
 	}
 	return r.result(err)
+}
+
+// causeOf names what people write although JSON forbids it.
+func causeOf(syntax *json.SyntaxError, data []byte) string {
+	at := max(syntax.Offset-1, 0)
+	switch c, _ := utf8.DecodeRune(data[at:]); {
+	case strings.ContainsRune(typographicQuotes, c):
+		return fmt.Sprintf("%c is a typographic quote; write \"", c)
+	case c == '/' || c == '#':
+		return syntax.Error() + "; JSON has no comments, but a file in YAML can have them"
+	case (c == ']' || c == '}') && bytes.HasSuffix(bytes.TrimSpace(data[:at]), []byte(",")):
+		return fmt.Sprintf("JSON has no comma before %c; remove it", c)
+	}
+	return syntax.Error()
 }
 
 func lineAt(data []byte, offset int64) int {

@@ -37,6 +37,9 @@ func parseYAML(data []byte, most int) ([]Server, details, error) {
 		if errors.Is(err, io.EOF) {
 			return r.result(nil)
 		}
+		if err != nil && bytes.Contains(data, []byte("\n\t")) {
+			err = fmt.Errorf("%w; YAML is indented with spaces, not with tabs", err)
+		}
 		var groups []*yaml.Node
 		if err == nil && len(document.Content) > 0 {
 			groups, err = r.content(document.Content[0], yaml.SequenceNode)
