@@ -61,7 +61,7 @@ func (im *importer) resource(m *resourceGroup, word string) bool {
 	case "LVSSyncDaemonSwap":
 		m.sync = true
 	case "MailTo":
-		im.Dropped(m.l.Position, "MailTo: for mail about a change of role, write the address to the key to, and role_changes = true, in [email]")
+		im.mailTo(m.l, arg)
 	case "SendArp":
 		if host, _, _ := strings.Cut(arg, "/"); !slices.ContainsFunc(m.vips, func(a address) bool { return a.ip.Addr().String() == host }) {
 			im.Dropped(m.l.Position, "%s: ipvsd announces only the addresses that it moves; write a [[vip]] for this one", word)
@@ -80,6 +80,26 @@ func (im *importer) resource(m *resourceGroup, word string) bool {
 		return false
 	}
 	return true
+}
+
+// mailTo reads "ADDRESS,ADDRESS::SUBJECT". ipvsd's subject says what happened.
+func (im *importer) mailTo(l line, arg string) {
+	const most = 100 // recipients in [email]
+	list, _, _ := strings.Cut(arg, "::")
+	for text := range strings.SplitSeq(list, ",") {
+		switch a, ok := convert.MailAddress(text); {
+		case !ok:
+			im.Dropped(l.Position, "MailTo: %q is not an address for mail", text)
+		case slices.Contains(im.mail, a):
+		case len(im.mail) == most:
+			im.Dropped(l.Position, "MailTo: %s gets no mail; the maximum is %d addresses", a, most)
+		default:
+			if im.mail = append(im.mail, a); len(im.mail) == 1 {
+				im.Info(l.Position, "MailTo: ipvsd also reports real servers to these addresses, and sends by SMTP to localhost:25; "+
+					"check that a mail server listens there")
+			}
+		}
+	}
 }
 
 func isAddr(s string) bool {

@@ -99,6 +99,7 @@ type importer struct {
 	first convert.Position // of the first line
 	haConfig
 	moves []resourceGroup
+	mail  []string // the recipients of MailTo
 }
 
 // begin moves the comments above the first line, which are about the whole file, to
@@ -129,5 +130,9 @@ func Convert(files []convert.File, opts convert.Options) convert.Result {
 		}
 	}
 	im.cluster()
+	if len(im.mail) > 0 {
+		im.doc.Table("email").Set("to", im.mail)
+		im.doc.Table("email").Set("role_changes", true)
+	}
 	return convert.Result{Doc: &im.doc, Notes: convert.Sort(im.Notes, files)}
 }
