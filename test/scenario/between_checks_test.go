@@ -40,11 +40,21 @@ func pairFile(keys string, ipv6 bool) string {
 	return fmt.Sprintf("[[virtual]]\nname = \"web\"\n%s\nreal = [%s]\n", keys, reals)
 }
 
+// inTime is lab.Eventually with a limit that counts.
+func inTime(t *testing.T, limit time.Duration, what string, ok func() bool) {
+	t.Helper()
+	began := time.Now()
+	lab.Eventually(t, limit, what, ok)
+	if took := time.Since(began); took > limit {
+		t.Errorf("%s: after %v, want at most %v", what, took, limit)
+	}
+}
+
 // awaitServer waits until a server answers a request that begins from now on.
 func awaitServer(t *testing.T, load *lab.Load, server string, limit time.Duration) {
 	t.Helper()
 	since := time.Now()
-	lab.Eventually(t, limit, server+" answers", func() bool { return load.Since(since, server) > 0 })
+	inTime(t, limit, server+" answers", func() bool { return load.Since(since, server) > 0 })
 }
 
 // killAndCut lets a real server die twice under load: its process, and its machine.
@@ -69,7 +79,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 		t.Errorf("killed: want at most 5 failures: %v", r)
 	}
 	webs[victim].Reopen()
-	lab.Eventually(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
+	inTime(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
 
 	began = time.Now()
 	time.Sleep(300 * time.Millisecond)
@@ -78,7 +88,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 	}
 	began = time.Now()
 	f.nodes[victim].Cut()
-	lab.Eventually(t, silentLimit+40*time.Millisecond, "the server has weight 0", func() bool { return !allServe(f) }) // 40 ms until its first client
+	inTime(t, silentLimit+40*time.Millisecond, "the server has weight 0", func() bool { return !allServe(f) }) // 40 ms until its first client
 	time.Sleep(1200 * time.Millisecond)
 	load.Stop() // waits for the requests on the way
 	r = load.Between(began, time.Now())
@@ -87,7 +97,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 		t.Errorf("cut: want at most 1 failure, and no request slower than 1.5 s: %v", r)
 	}
 	f.nodes[victim].Heal()
-	lab.Eventually(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
+	inTime(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
 }
 
 // allServe reports whether the kernel has two real servers with weight.
@@ -287,7 +297,7 @@ func TestReturnBetweenChecks(t *testing.T) {
 		f.awaitState("web", web1+":80", status.StateDown, 20*time.Second)
 		time.Sleep(6500 * time.Millisecond) // a silent server's next check hangs now
 		c.mend()
-		lab.Eventually(t, time.Second, c.name+": the server has its weight again", func() bool { return allServe(f) })
+		inTime(t, time.Second, c.name+": the server has its weight again", func() bool { return allServe(f) })
 	}
 
 	f.reload(file(3))
@@ -391,10 +401,13 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	long(t)
 	f, _ := drFarm(t, 2)
 	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
+	f.client.Run("iptables", "-A", "OUTPUT", "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "DROP")
+	f.nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "tcp", "--syn") // only counts
 	f.director.LossIn(20)
 	f.director.LossOut(20)
 	defer sendSYNs(t, f.client, 1024, 50*time.Millisecond, true)()
-	for began := time.Now(); time.Since(began).Minutes() < *lossMinutes; {
+	began := time.Now()
+	for time.Since(began).Minutes() < *lossMinutes {
 		time.Sleep(rand.N(2 * time.Second))
 		f.proc.Signal(syscall.SIGSTOP)
 		time.Sleep(rand.N(1500 * time.Millisecond))
@@ -403,6 +416,12 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	if log := f.proc.Output(); strings.Contains(log, unresponsive) || strings.Contains(log, "real server is down") {
 		t.Fatalf("a healthy server was taken out:\n%s", log)
 	}
+	var attempts int
+	_, _ = fmt.Sscan(f.nodes[0].Run("iptables", "-nvxL", "INPUT", "1"), &attempts)
+	t.Logf("in %v, web1 got %d of the director's attempts to connect", time.Since(began), attempts)
+	if attempts < int(time.Since(began).Seconds()/2) { // the checks alone make one in 10 s
+		t.Error("the director has hardly suspected web1")
+	}
 	f.nodes[0].Cut()
-	lab.Eventually(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
+	inTime(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
 }

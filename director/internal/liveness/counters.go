@@ -2,10 +2,10 @@ package liveness
 
 import (
 	"bytes"
-	"encoding/binary"
-	"encoding/hex"
 	"iter"
 	"net/netip"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 )
 
 // counts are the numbers of a real server's connections. The kernel counts one as active from the client's SYN on, and as
@@ -57,7 +57,7 @@ func parseCounts(text []byte) iter.Seq2[netip.AddrPort, counts] {
 			var c counts
 			c.inactive, line = lastNumber(line)
 			c.active, _ = lastNumber(line)
-			if addr, ok := parseEndpoint(endpoint); ok && !yield(addr, c) {
+			if addr := conns.ParseEndpoint(endpoint); addr.IsValid() && !yield(addr, c) {
 				return
 			}
 		}
@@ -74,21 +74,4 @@ func lastNumber(line []byte) (n int32, rest []byte) {
 		n += int32(line[i-1]-'0') * place
 	}
 	return n, line[:i]
-}
-
-// parseEndpoint parses C0A80065:0050 and [fd00:0000:…:0101]:0050.
-func parseEndpoint(text []byte) (_ netip.AddrPort, ok bool) {
-	var raw [18]byte
-	b := raw[:0]
-	for part := range bytes.SplitSeq(bytes.TrimPrefix(text, []byte("[")), []byte(":")) {
-		var err error
-		if b, err = hex.AppendDecode(b, bytes.TrimSuffix(part, []byte("]"))); err != nil {
-			return netip.AddrPort{}, false
-		}
-	}
-	addr, ok := netip.AddrFromSlice(b[:max(len(b)-2, 0)])
-	if !ok {
-		return netip.AddrPort{}, false
-	}
-	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(b[len(b)-2:])), true
 }

@@ -191,11 +191,14 @@ func (w *Watcher) lookAtSuspects(ctx context.Context, now time.Time) {
 		w.looks.use()
 		s.looking, s.nextTry = true, now.Sub(w.began)+trustPause
 		s.load.settle()
-		handshake, trusted, roundTrip := w.handshake(s.target), s.trusted, s.roundTrip
+		handshake, to, trusted, roundTrip := w.handshake(s.target), s.target.to.Addr(), s.trusted, s.roundTrip
 		w.start(ctx, func() answer {
 			if !trusted {
 				return answer{handshake(ctx), s, true}
 			}
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			w.running.Go(func() { w.traffic.solicit(ctx, to) })
 			return answer{confirm(ctx, handshake, roundTrip), s, true}
 		})
 	}

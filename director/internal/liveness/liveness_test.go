@@ -55,8 +55,9 @@ func (f *farm) suspects(all *servers, _ time.Time) (list []*server, _ time.Durat
 	return list, shortPause
 }
 
-func (*farm) watchResets(bool, bool) {}
-func (*farm) close()                 {}
+func (*farm) watchResets(bool, bool)              {}
+func (*farm) solicit(context.Context, netip.Addr) {}
+func (*farm) close()                              {}
 
 func (f *farm) do(change func()) {
 	f.mu.Lock()

@@ -2,18 +2,23 @@ package liveness
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"log/slog"
 	"net/netip"
 	"os"
 	"slices"
 	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // traffic finds the servers whose clients seem to fail. Tests replace it.
 type traffic interface {
 	suspects(_ *servers, now time.Time) (_ []*server, pause time.Duration) // until the next call
 	watchResets(ipv4, ipv6 bool)
+	solicit(context.Context, netip.Addr) // may run in any goroutine
 	close()
 }
 
@@ -111,6 +116,13 @@ func (k *kernelTraffic) readCounts(all *servers, now time.Time) (list []*server)
 }
 
 func (k *kernelTraffic) watchResets(ipv4, ipv6 bool) { k.warn(k.resets.watch(ipv4, ipv6)) }
+
+// solicit keeps one lost ARP packet from silencing all handshakes of a confirmation. It begins when the first ones have failed.
+func (*kernelTraffic) solicit(ctx context.Context, to netip.Addr) {
+	if worker.Sleep(ctx, firstGap+handshakeGap) {
+		_ = vip.Solicit(ctx, to, 2*handshakeGap) // the handshakes decide
+	}
+}
 
 func (k *kernelTraffic) warn(err error) {
 	if err != nil && !os.IsNotExist(err) && err.Error() != k.logged { // a kernel without IPVS is reported elsewhere
