@@ -8,12 +8,13 @@ VERSION ?= $(RELEASE)+git.$(shell TZ=UTC git show -s --date=format-local:%Y%m%d%
 LDFLAGS := -s -w -X main.version=$(VERSION)
 TOOL := $(GO) tool -modfile=test/tools/go.mod
 # The tests of these packages run in the lab kernel, where the race detector can't.
-LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/... ./test/releases
+LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/... ./test/releases ./test/ansible
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
 DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
-	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
+	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat \
+	ansible-core openssh-client openssh-server sudo
 
 # Real servers for every check; test/servers starts them, and only on loopback.
 DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgresql redis-server memcached \
@@ -69,6 +70,7 @@ test-long: deps-test
 	long="$$(test/scenario/long-tests)"; \
 	$(GO) test -count=1 -timeout 60m -run "^($$long)$$" ./test/scenario
 	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/... ./test/releases
+	$(GO) test -count=1 -timeout 60m ./test/ansible
 
 # The part of test-long with lintian, dpkg, apt and systemd.
 test-packages: deps-test
