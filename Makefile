@@ -13,7 +13,7 @@ DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
 DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
-	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat \
+	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl icinga2-bin openssl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat \
 	ansible-core openssh-client openssh-server sudo
 
 # Real servers for every check; test/servers starts them, and only on loopback.

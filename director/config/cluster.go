@@ -329,7 +329,8 @@ func (b *clusterReader) findSelf() {
 	}
 	switch len(mine) {
 	case 0:
-		b.fail("listen", "missing, and no address in join belongs to this machine; %s", cure)
+		b.fail("listen", "missing, and no address in join belongs to this machine; if its interface is still down, bring that up; "+
+			"otherwise add this machine to join, or %s", cure)
 	case 1:
 		b.Listen = mine[0]
 		b.Join = slices.DeleteFunc(b.Join, func(a netip.AddrPort) bool { return a == b.Listen })

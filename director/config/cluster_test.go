@@ -66,7 +66,7 @@ func TestSelf(t *testing.T) {
 		},
 		{
 			"not in join", `join = ["192.0.2.4"]`, machine("a", "192.0.2.3/24"),
-			`f:1: listen: missing, and no address in join belongs to this machine; write this director's own address, such as listen = "192.0.2.3:7946"`,
+			`f:1: listen: missing, and no address in join belongs to this machine; if its interface is still down, bring that up; otherwise add this machine to join, or write this director's own address, such as listen = "192.0.2.3:7946"`,
 		},
 		{
 			"twice in join", `join = ["192.0.2.3:1", "192.0.2.3:2"]`, machine("a", "192.0.2.3/24"),
