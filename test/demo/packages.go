@@ -38,7 +38,8 @@ func checkPackages(scale bool, installed func(debianPackage string) bool) error 
 	if len(missing) == 0 || missing[0] == "bird2" && !scale {
 		return nil
 	}
-	text := "the demo needs more packages. On Debian and Ubuntu:\n  sudo apt-get install --no-install-recommends " + strings.Join(missing, " ")
+	text := "the demo needs more packages. On Debian and Ubuntu:\n" +
+		"  sudo apt-get install --no-install-recommends " + strings.Join(missing, " ")
 	if !scale && slices.Contains(missing, "bird2") {
 		text += "   # bird2 only for --scale"
 	}

@@ -13,7 +13,8 @@ func emptyPackage(t *testing.T, name, version, arch, description string) string 
 	t.Helper()
 	dir := t.TempDir()
 	run(t, "install", "-d", "-m", "755", dir+"/tree/DEBIAN")
-	control := "Package: " + name + "\nVersion: " + version + "\nArchitecture: " + arch + "\nMaintainer: test\nDescription: " + description + "\n"
+	control := "Package: " + name + "\nVersion: " + version + "\nArchitecture: " + arch +
+		"\nMaintainer: test\nDescription: " + description + "\n"
 	if err := os.WriteFile(dir+"/tree/DEBIAN/control", []byte(control), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,8 @@ func TestRepositoryKeys(t *testing.T) {
 	var debs [2][]string
 	for i, v := range []string{"1-1", "2-1"} {
 		debs[i] = []string{
-			emptyPackage(t, "ipvsd", v, "amd64", "a"), emptyPackage(t, "ipvsd", v, "arm64", "a"), emptyPackage(t, "ipvsd-ldirectord", v, "all", "a"),
+			emptyPackage(t, "ipvsd", v, "amd64", "a"), emptyPackage(t, "ipvsd", v, "arm64", "a"),
+			emptyPackage(t, "ipvsd-ldirectord", v, "all", "a"),
 		}
 	}
 	mine, made := t.TempDir()+"/my repository", t.TempDir()+"/made"

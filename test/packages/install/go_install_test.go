@@ -42,7 +42,8 @@ func TestGoInstall(t *testing.T) {
 		}
 	}
 
-	m.sh("root", `sudo() { "$@"; }; export GOPATH=`+folder+`/go GOMODCACHE= GOPROXY=file://`+folder+"/proxy GOSUMDB=off\n"+installPage(t, "unit"))
+	user := `sudo() { "$@"; }; export GOPATH=` + folder + "/go GOMODCACHE= GOPROXY=file://" + folder + "/proxy GOSUMDB=off\n"
+	m.sh("root", user+installPage(t, "unit"))
 	m.write(file, alone)
 	m.sh("root", "ipvsd cluster keygen -o "+keyFile+"; chown root: "+keyFile+"; systemctl enable --now ipvsd") // a key as scp leaves it
 	m.runs(newer)
