@@ -128,7 +128,7 @@ func (e *env) interview(ctx context.Context, f *farm, flags map[string][]string,
 		flag, text string
 		set        func(list []string) (warnings []string, err error)
 	}{
-		{"vip", "Which address and port do clients connect to? Take an unused address of the\nreal servers' network" + f.example(), f.setServices},
+		{"vip", "Which address and port do clients connect to? " + f.vipAdvice(), f.setServices},
 		{"real", "Which addresses do the real servers (your web servers) have?", f.setReals},
 		{"join", "Which address does the second director have? Press Enter if there is none.", f.setDirectors},
 	} {

@@ -96,8 +96,8 @@ func (f *farm) vipWarning(a netip.Addr) string {
 	case err != nil:
 		return err.Error()
 	case len(f.machine.Subnets(a)) == 0:
-		return fmt.Sprintf("%s is in no subnet of this machine, which has %s. It goes on %s, and clients reach it only if a router sends it there",
-			a, f.ownAddresses(), name)
+		return fmt.Sprintf("%s is in no subnet of this machine, which has %s. "+
+			"It goes on %s, and clients reach it only if a router sends it there", a, f.ownAddresses(), name)
 	}
 	return ""
 }
@@ -226,14 +226,15 @@ func (f *farm) ownAddresses() string {
 	return config.JoinNames(list)
 }
 
-// example ends the question for the VIP with the form of an answer. Which address is unused, only the operator knows.
-func (f *farm) example() string {
+// vipAdvice shows the form of an answer. Which address is unused, only the operator knows.
+func (f *farm) vipAdvice() string {
+	const advice = "Take an unused address of the\nreal servers' network, such as "
 	for _, h := range f.own() {
 		if b := h.Addr.Addr().AsSlice(); len(b) == 4 && !h.Addr.IsSingleIP() {
-			return fmt.Sprintf(", such as %d.%d.%d.X:80, or %[1]d.%d.%d.X:80,443.", b[0], b[1], b[2])
+			return fmt.Sprintf(advice+"%d.%d.%d.X:80, or %[1]d.%d.%d.X:80,443.", b[0], b[1], b[2])
 		}
 	}
-	return ", such as [2001:db8::105]:80, or 192.168.0.105:80,443."
+	return advice + "[2001:db8::105]:80, or 192.168.0.105:80,443."
 }
 
 func appendNew[T comparable](list []T, v T) []T {

@@ -78,14 +78,17 @@ func TestInitAnswers(t *testing.T) {
 		{flags: "vip= N.105:80 |real=N.101, N.102,|real=N.101:80;N.107|join=", file: "web .105:80 http .101 .102 .107"},
 		{flags: "vip=N.105|real=N.101", file: "web .105:80 http .101", said: "no port, so the virtual service is N.105:80"},
 		{flags: "vip=N.105 443|real=N.101", file: "web-tls .105:443 https .101"},
-		{flags: "vip=N.105:80,25|vip=N.105:80,8080|real=N.101", file: "web .105:80 http .101; port-25 .105:25 connect .101; web-2 .105:8080 http .101"},
+		{
+			flags: "vip=N.105:80,25|vip=N.105:80,8080|real=N.101",
+			file:  "web .105:80 http .101; port-25 .105:25 connect .101; web-2 .105:8080 http .101",
+		},
 		{flags: "vip=[FD00::105]:80,N.105:80|real=[fd00::101],N.101", file: "web [fd00::105]:80 http fd00::101; web-2 .105:80 http .101"},
 		{flags: "vip=N.106:80|real=N.103,N.104|join=N.104", file: "web .106:80 http .103 .104" + pair}, // a VIP that is here already
 		{flags: web + "|join=N.103|join=N.104,N.104:7946", file: "web .105:80 http .101" + pair},
 		{flags: web + "|join=[fd00::104]:99", file: "web .105:80 http .101; [[fd00::103]:99 [fd00::104]:99]"},
 		{flags: "vip=N.103:80|real=N.101", file: "web .103:80 http .101", said: "this machine's own address"},
 		{flags: "vip=N.1:80|real=N.101", file: "web .1:80 http .101", said: "gateway"},
-		{flags: "vip=10.0.0.1:80|real=N.101", file: "web 10.0.0.1:80 http .101", said: "in no subnet of this machine, which has N.103/24 on eth0"},
+		{flags: "vip=10.0.0.1:80|real=N.101", file: "web 10.0.0.1:80 http .101", said: "in no subnet of this machine, which has N.103/24"},
 		{flags: "vip=[fd01::1]:80|real=fd00::101", file: "web [fd01::1]:80 http fd00::101", said: "there is no default route"},
 		{flags: "vip=N.105:80|real=N.101,10.0.0.1", file: "web .105:80 http .101 10.0.0.1", said: "has 10.0.0.1. Direct routing"},
 
@@ -237,7 +240,10 @@ func TestInitCommands(t *testing.T) {
 		here            surroundings
 		want            string
 	}{
-		{here: surroundings{running: true, open: []string{"ufw allow 80"}}, want: "ufw allow 80\nsystemctl enable ipvsd\nsystemctl restart ipvsd\n"},
+		{
+			here: surroundings{running: true, open: []string{"ufw allow 80"}},
+			want: "ufw allow 80\nsystemctl enable ipvsd\nsystemctl restart ipvsd\n",
+		},
 		{file: "/root/it's mine", join: "fd00::104", want: `scp '/root/it'\''s mine' 'root@[fd00::104]:/etc/ipvsd/ipvsd.toml'
 scp /etc/ipvsd/cluster.key 'root@[fd00::104]:/etc/ipvsd/'
 cp -i '/root/it'\''s mine' /etc/ipvsd/ipvsd.toml
@@ -247,7 +253,8 @@ scp '/a b/f' '/a b/cluster.key' 'root@192.168.0.104:/a b/'
 ipvsd director -c '/a b/f'
 ipvsd director -c '/a b/f'
 `},
-		{file: "/a/ipvsd.toml", key: "/a/cluster.key", join: "10.0.0.1,10.0.0.2", want: `scp /a/ipvsd.toml /a/cluster.key root@10.0.0.1:/etc/ipvsd/
+		{file: "/a/ipvsd.toml", key: "/a/cluster.key", join: "10.0.0.1,10.0.0.2", want: "" +
+			`scp /a/ipvsd.toml /a/cluster.key root@10.0.0.1:/etc/ipvsd/
 scp /a/ipvsd.toml /a/cluster.key root@10.0.0.2:/etc/ipvsd/
 ` + start},
 	} {

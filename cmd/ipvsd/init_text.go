@@ -136,7 +136,7 @@ func (f *farm) printSteps(w io.Writer, here surroundings) error {
 		step("On this machine, start the director", commands...)
 	}
 	if len(others) > 0 {
-		step("On each other director ("+listOf(others)+"), start it", start)
+		step("On each other director ("+listOf(others)+"), which needs a host name of its own, start it", start)
 	}
 	fmt.Fprintf(&b, "\nThen \"ipvsd status\" shows the farm. Run \"%s\" on each director:\n"+
 		"it finds closed ports and wrong settings.\n", doctor)

@@ -67,7 +67,8 @@ func (m *Member) addresses(s cluster.Status) []status.Address {
 			if here[addr] {
 				continue
 			}
-			a := status.Address{Address: addr, State: status.AddressMissing, Since: g.Since, Error: "no director holds it: " + g.Reason}
+			a := status.Address{Address: addr, State: status.AddressMissing, Since: g.Since}
+			a.Error = strings.TrimSuffix("no director holds it: "+g.Reason, ": ")
 			if g.Holder != "" {
 				a.State, a.Error = status.AddressElsewhere, ""
 				a.Holder = g.Holder

@@ -41,8 +41,10 @@ chown -R ipvsd: private password url hook pem
 systemctl start ipvsd`)
 	try := func(user, command string, code int, want string) string {
 		t.Helper()
-		out, err := w.command(t.Context(), w.hosts["lb1"], "setpriv --reuid "+user+" --regid "+user+" --init-groups ipvsd "+command).CombinedOutput()
-		if got := exitStatus(t, err); code >= 0 && got != code || !strings.Contains(string(out), want) || strings.Contains(string(out), "has errors") {
+		as := "setpriv --reuid " + user + " --regid " + user + " --init-groups "
+		out, err := w.command(t.Context(), w.hosts["lb1"], as+"ipvsd "+command).CombinedOutput()
+		got := exitStatus(t, err)
+		if code >= 0 && got != code || !strings.Contains(string(out), want) || strings.Contains(string(out), "has errors") {
 			t.Errorf("%s: ipvsd %s: exit %d, want %d and %q\n%s", user, command, got, code, want, out)
 		}
 		return string(out)
@@ -53,7 +55,7 @@ systemctl start ipvsd`)
 			t.Errorf("config check says nothing about %s:\n%s", file, checked)
 		}
 	}
-	if out := try("alice", "doctor", -1, "This is a director with the file"); strings.Contains(out, "\nerror ") { // the lab's clock is a warning
+	if out := try("alice", "doctor", -1, "This is a director with the file"); strings.Contains(out, "\nerror ") {
 		t.Errorf("the doctor finds errors:\n%s", out)
 	}
 	try("alice", "plan", 1, "IPVS needs root")

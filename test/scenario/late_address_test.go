@@ -18,7 +18,8 @@ func TestOwnAddressComesLate(t *testing.T) {
 	refused := func(what string, limit time.Duration) {
 		t.Helper()
 		l.start(file)
-		if err := l.proc.Wait(limit); !strings.Contains(fmt.Sprint(err), "exit status 1") || !strings.Contains(l.proc.Output(), "no address in join") {
+		err := l.proc.Wait(limit)
+		if !strings.Contains(fmt.Sprint(err), "exit status 1") || !strings.Contains(l.proc.Output(), "no address in join") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
