@@ -21,7 +21,7 @@
       {% if not ansible_check_mode %}
       {{ 'test -x /usr/bin/ipvsd ||' if ipvsd_deb else '' }} apt-get update -q >&2
       {% endif %}
-      {% if ansible_check_mode and (ipvsd_copied is changed or ipvsd_source is changed) %}
+      {% if ansible_check_mode and (ipvsd_copied is changed or ipvsd_source | default({}) is changed) %}
       echo 'Inst ipvsd from a new source'
       {% else %}
       apt-get install --simulate --allow-downgrades -- {{ ipvsd_apt_name | quote }}
