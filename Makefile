@@ -22,10 +22,11 @@ DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgr
 
 DEPS_BROWSER := chromium
 DEPS_NFTABLES := qemu-system-x86 cpio kmod procps curl iproute2 ipvsadm iptables nftables conntrack ufw firewalld dbus
+DEPS_SWARM := libdevmapper1.02.1 libseccomp2 tar
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-swarm test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -118,6 +119,11 @@ test-debian13: need-go
 test-hashicorp: need-go
 	$(GO) test -count=1 -tags hashicorp -run '^TestReal' ./director/discovery \
 		-exec "unshare --net sh -ec 'ip link set lo up; exec \"\$$@\"' sh"
+
+# A real Docker Swarm under traffic, on Debian's own kernel: 15 minutes. Docker is only unpacked for that machine.
+test-swarm: deps-nftables
+	@deploy/deps $(DEPS_SWARM)
+	GUEST_PACKAGES='$(DEPS_SWARM)' GUEST_UNPACKED='docker.io containerd runc tini busybox-static' test/lab/debian-kernel TestSwarm
 
 # The dashboard in Debian's chromium, driven by playwright-core. node and npm may
 # be others than Debian's.
