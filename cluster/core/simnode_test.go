@@ -50,6 +50,9 @@ func (n *node) config() Config {
 		Witnesses: p.witnesses, Preempt: p.preempt, PreemptDelay: time.Second, RecoverDelay: time.Second, SyncTimeout: time.Second,
 		StartHold: p.startHold, DropIsolated: p.isolated, MACs: []MAC{n.mac},
 	}
+	if n.w.seed>>n.i&1 == 1 { // the others are of a release without it
+		c.PrepareTimeout = ms(500)
+	}
 	for g, name := range n.w.groups {
 		c.Groups = append(c.Groups, Group{Name: name, Priority: p.prio[g][n.i], Interfaces: []string{"eth0"}})
 	}
@@ -232,6 +235,8 @@ func (n *node) do(a Action) {
 			turn := n.turn[g]
 			n.later(ms(1)/5, func() { n.probe(g, turn) })
 		}
+	case Prepare:
+		n.later(w.between(0, ms(700)), func() { n.step(Prepared(a)) })
 	case AskHolder:
 		n.askHolder(a)
 	case Examine:
