@@ -10,6 +10,7 @@ mount -t sysfs sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount --rbind /dev dev
 mount -t tmpfs -o mode=755 tmpfs run
+mkdir -m 1777 run/lock # since Debian 13, a unit of sysinit.target makes it
 mount --bind "/usr/lib/modules/$(uname -r)" "usr/lib/modules/$(uname -r)"
 # None of this machine's own services.
 mount -t tmpfs -o mode=755 tmpfs etc/systemd/system
