@@ -13,8 +13,8 @@ DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
 DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
-	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl icinga2-bin openssl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat \
-	ansible-core openssh-client openssh-server sudo
+	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
+DEPS_LONG := icinga2-bin openssl ansible-core openssh-client openssh-server sudo
 
 # Real servers for every check; test/servers starts them, and only on loopback.
 DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgresql redis-server memcached \
@@ -26,7 +26,7 @@ DEPS_SWARM := libdevmapper1.02.1 libseccomp2 tar
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-swarm test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-swarm test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-long deps-bench deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -46,6 +46,10 @@ lint: deps-lint
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
 	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests test/releases/exported-names
 	shellcheck deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
+	shellcheck --shell bash test/ansible/testdata/server.sh test/packages/install/testdata/go-install.sh
+	flake8 --max-line-length 140 deploy/ansible test/ansible
+	mypy --strict --cache-dir /dev/null $$(find deploy/ansible -name '*.py')
+	cd deploy/ansible && ansible-lint --offline -q </dev/null
 	$(GO) mod tidy -diff
 
 # lint, the exported Go names beside those of the last release, and the quick part of make test that checks imports,
@@ -67,7 +71,7 @@ test: deps-test
 	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
 
 # What make test leaves out in the lab: the longer scenarios, the packages and the earlier releases.
-test-long: deps-test
+test-long: deps-long
 	long="$$(test/scenario/long-tests)"; \
 	$(GO) test -count=1 -timeout 60m -run "^($$long)$$" ./test/scenario
 	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/... ./test/releases
@@ -200,10 +204,11 @@ need-go:
 		{ echo "ipvsd: building needs Go $(GO_NEEDED) or newer in PATH, and found $${have:-none}; see https://go.dev/doc/install"; exit 1; }
 
 # Nothing is installed on a machine that can't build ipvsd.
-deps-lint deps-run deps-test deps-bench deps-servers deps-nftables deps-browser: need-go
-deps-lint: ; @deploy/deps shellcheck
+deps-lint deps-run deps-test deps-long deps-bench deps-servers deps-nftables deps-browser: need-go
+deps-lint: ; @deploy/deps shellcheck flake8 mypy ansible-lint
 deps-run: ; @deploy/deps $(DEPS_RUN)
 deps-test: ; @deploy/deps $(DEPS_TEST)
+deps-long: ; @deploy/deps $(DEPS_TEST) $(DEPS_LONG)
 deps-bench: ; @deploy/deps $(DEPS_TEST)
 deps-servers: ; @deploy/deps $(DEPS_SERVERS)
 deps-nftables: ; @deploy/deps $(DEPS_NFTABLES)

@@ -3,14 +3,19 @@
 import ipaddress
 import json
 import shlex
+from typing import Any, Callable, Union
+
+# A JSON object, or an entry as entries returns it.
+Object = dict[str, Any]
 
 # Marks the drains of the playbook. It ends no others.
 REASON = "rolling update by Ansible"
 
 
-def choose_director(results):
+def choose_director(results: list[Object]) -> Object:
     """Returns the name and status of an active director, or else of a standby that sees one, and why others won't do."""
-    usable, problems = [], []
+    usable: list[Object] = []
+    problems = []
     for result in results:
         name = result["item"]
         if not result.get("stdout"):
@@ -21,20 +26,19 @@ def choose_director(results):
             usable.append({"name": name, "status": status})
         else:
             problems.append(f"{name}: it is a standby and sees no active director")
-    return max(usable, key=lambda director: director["status"]["active"], default={"problems": problems})
+    return max(usable, key=lambda director: bool(director["status"]["active"]), default={"problems": problems})
 
 
-def entries(status, addresses):
+def entries(status: Union[Object, str], addresses: list[str]) -> list[Object]:
     """Returns the real servers with one of a machine's addresses, in all virtual services."""
-    if isinstance(status, str):
-        status = json.loads(status or "{}")
+    parsed = json.loads(status or "{}") if isinstance(status, str) else status
     own = {ipaddress.ip_address(address) for address in addresses}
 
-    def is_own(real):
+    def is_own(real: Object) -> bool:
         return ipaddress.ip_address(real["address"].rpartition(":")[0].strip("[]")) in own
 
     found = []
-    for virtual in status.get("virtuals") or []:
+    for virtual in parsed.get("virtuals") or []:
         reals = [real for real in virtual["reals"] or [] if "verdict" in real]  # not the fallback, nor one that leaves
         others = [real for real in reals if not is_own(real)]
         for real in filter(is_own, reals):
@@ -51,32 +55,32 @@ def entries(status, addresses):
     return found
 
 
-def holder(hold):
+def holder(hold: Object) -> str:
     """Returns who has taken a real server out of service. A file in maintenance_dir outlasts drain and enable."""
     if hold.get("wish") not in ("drain", "disable"):
         return "nobody"
     return "playbook" if hold.get("reason") == REASON else "operator"
 
 
-def can_replace(other, real):
+def can_replace(other: Object, real: Object) -> bool:
     """Reports whether other serves, or is a backup that will when real is drained."""
     if other["state"] not in ("up", "unchecked") or other.get("damped"):
         return False
-    return other["weight"] > 0 or other["configured"] > 0 and other.get("tier", 1) > real.get("tier", 1)
+    return bool(other["weight"] > 0 or other["configured"] > 0 and other.get("tier", 1) > real.get("tier", 1))
 
 
-def drain_commands(found, seconds):
+def drain_commands(found: list[Object], seconds: Union[int, str]) -> str:
     """Returns the shell commands that drain the entries in service."""
     options = f"--deadline {int(seconds)}s --reason {shlex.quote(REASON)}"
     return " && ".join(f"ipvsd drain {entry['arguments']} {options}" for entry in found if entry["held_by"] == "nobody")
 
 
-def enable_commands(found):
+def enable_commands(found: list[Object]) -> str:
     """Returns the shell commands that end the playbook's drains."""
     return " && ".join(f"ipvsd enable {entry['arguments']}" for entry in found if entry["held_by"] == "playbook")
 
 
-def unhealthy(found, before):
+def unhealthy(found: list[Object], before: list[Object]) -> list[str]:
     """Returns why the entries that the playbook drained can't serve yet. Only checks after the status before count."""
     if not found:
         return ["the director does not answer, or no longer has this server"]
@@ -96,5 +100,6 @@ def unhealthy(found, before):
 
 
 class FilterModule:
-    def filters(self):
-        return {"ipvsd_" + f.__name__: f for f in (choose_director, entries, drain_commands, enable_commands, unhealthy)}
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        functions: list[Callable[..., Any]] = [choose_director, entries, drain_commands, enable_commands, unhealthy]
+        return {"ipvsd_" + f.__name__: f for f in functions}

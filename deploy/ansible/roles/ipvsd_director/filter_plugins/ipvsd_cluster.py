@@ -1,9 +1,10 @@
 """Reads the cluster's state from "ipvsd status --json" (docs/status.md)."""
 
 import json
+from typing import Callable
 
 
-def missing(text):
+def missing(text: str) -> list[str]:
     """Returns the reasons why this director could not serve now, or why its cluster is not whole."""
     if not text:
         return ["the director does not run; see journalctl -u ipvsd"]
@@ -22,5 +23,5 @@ def missing(text):
 
 
 class FilterModule:
-    def filters(self):
+    def filters(self) -> dict[str, Callable[[str], list[str]]]:
         return {"ipvsd_missing": missing}
