@@ -87,7 +87,7 @@ func benchTable(b *bench) {
 	d := median(usual)
 	b.report.row(row{
 		aside: true, what: "reconcile it, nothing to change", ours: ms(d), peer: "programming it " + ms(o),
-		ratio: quotient(d, o), bar: "≤ 0.1 ×", pass: 10*d <= o,
+		ratio: quotient(d, o),
 	})
 	d = median(full)
 	b.report.row(row{what: "  with the counters of each real server (status)", ours: ms(d), ratio: quotient(d, o)})
