@@ -14,9 +14,11 @@ func TestSumConnections(t *testing.T) {
 	}{
 		{"", 0, false},
 		{"TCP  C0A80069:0050 rr \n  -> C0A80065:0050      Route   100    3          20        \n", 23, false},
-		{"UDP  C0A80069:0035 rr ops \n  -> C0A80065:0035      Masq    1      0          4000000000\n" +
-			"FWM  00000007 wlc persistent 90000 FFFFFFFF\n  -> [fd00:0000:0000:0000:0000:0000:0000:0001]:0000      Tunnel  1      4000000000 1\n",
-			8000000001, true},
+		{
+			"UDP  C0A80069:0035 rr ops \n  -> C0A80065:0035      Masq    1      0          4000000000\n" +
+				"FWM  00000007 wlc persistent 90000 FFFFFFFF\n  -> [fd00:0000:0000:0000:0000:0000:0000:0001]:0000      Tunnel  1      4000000000 1\n",
+			8000000001, true,
+		},
 	} {
 		if sum, persistent, err := sumConnections(strings.NewReader(heading + c.text)); sum != c.sum || persistent != c.persistent || err != nil {
 			t.Errorf("%q: %d, %t, %v; want %d, %t", c.text, sum, persistent, err, c.sum, c.persistent)
