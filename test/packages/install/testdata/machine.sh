@@ -19,11 +19,12 @@ for target in sysinit local-fs sockets timers multi-user; do
 done
 mount -t tmpfs tmpfs lib/systemd/system-generators
 # Of the packages, only those that ipvsd depends on or shares folders with: dpkg
-# reads the lists of all of them each time, and runs their triggers.
+# reads the lists of all of them each time, and runs their triggers. Without
+# base-files, which owns the link /lib on Debian 13, it would remove that link.
 mkdir run/dpkg run/dpkg/info run/dpkg/updates run/dpkg/triggers
-awk 'BEGIN { RS = ""; ORS = "\n\n" } /^Package: (adduser|kmod|procps|systemd)\n/' var/lib/dpkg/status |
+awk 'BEGIN { RS = ""; ORS = "\n\n" } /^Package: (adduser|base-files|kmod|procps|systemd)\n/' var/lib/dpkg/status |
   grep -vE '^(Pre-)?Depends:' >run/dpkg/status # apt would miss them
-for package in adduser kmod procps systemd; do cp var/lib/dpkg/info/$package.list run/dpkg/info/; done
+for package in adduser base-files kmod procps systemd; do cp var/lib/dpkg/info/$package.list run/dpkg/info/; done
 mount --bind run/dpkg var/lib/dpkg
 cat >run/machine.target <<'END'
 [Unit]
