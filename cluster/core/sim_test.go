@@ -48,6 +48,7 @@ type plan struct {
 	tickFirst bool          // after a freeze the timer comes before the messages
 	isolated  bool          // DropIsolated
 	old       []bool        // by node: it runs a release without holder queries
+	prepares  uint64        // a bit for each node: it waits before a planned handover, which older releases don't
 	slow      time.Duration // a step may wait that long for a CPU
 }
 

@@ -50,7 +50,7 @@ func (n *node) config() Config {
 		Witnesses: p.witnesses, Preempt: p.preempt, PreemptDelay: time.Second, RecoverDelay: time.Second, SyncTimeout: time.Second,
 		StartHold: p.startHold, DropIsolated: p.isolated, MACs: []MAC{n.mac},
 	}
-	if n.w.seed>>n.i&1 == 1 { // the others are of a release without it
+	if p.prepares>>n.i&1 == 1 {
 		c.PrepareTimeout = ms(500)
 	}
 	for g, name := range n.w.groups {

@@ -57,6 +57,7 @@ func planOf(seed uint64) plan {
 		}
 		p.prio = append(p.prio, prio)
 	}
+	p.prepares = r.Uint64()
 	return p
 }
 

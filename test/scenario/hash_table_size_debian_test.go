@@ -17,15 +17,16 @@ func TestDebianHashTableSize(t *testing.T) {
 	f.write(onBothNodes("web", `address = "192.168.0.105:80"`))
 	for _, tt := range []struct {
 		name, change string
-		bits         int
+		bits, least  int // newer kernels take less on a small machine
 	}{
-		{"the operator's file beside the package's", "echo options ip_vs conn_tab_bits=16 >" + own, 16},
-		{"the operator's file alone", "rm " + packaged + "; echo options ip_vs conn-tab-bits=12 >" + own, 12},
-		{"no file", "rm " + own, 20},
+		{"the operator's file beside the package's", "echo options ip_vs conn_tab_bits=16 >" + own, 16, 16},
+		{"the operator's file alone", "rm " + packaged + "; echo options ip_vs conn-tab-bits=12 >" + own, 12, 12},
+		{"no file", "rm " + own, 20, 19},
 	} {
 		f.director.Run("sh", "-ec", "mkdir -p /etc/modprobe.d; "+tt.change+"; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
 		proc := f.restart()
-		if head := f.director.Run("head", "-n1", "/proc/net/ip_vs"); !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.bits)) {
+		head := f.director.Run("head", "-n1", "/proc/net/ip_vs")
+		if !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.bits)) && !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.least)) {
 			t.Errorf("%s: %s, want 2^%d", tt.name, head, tt.bits)
 		}
 		if small := examine(t, f.director, "-c", f.file(), "--socket", f.socket()).reports("hash-size"); small != (tt.bits == 12) {
