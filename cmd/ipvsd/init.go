@@ -82,7 +82,7 @@ func (p farmPaths) serviceKey() string { return filepath.Join(filepath.Dir(p.ser
 // forService reports whether ipvsd.service can run the file, or a copy of it.
 func (p farmPaths) forService() bool { return p.key == p.serviceKey() }
 
-// choosePaths also finds what would keep the file from being written, so that nobody answers the questions in vain.
+// choosePaths returns the paths. It also checks that the file can be written, before init asks its questions.
 func choosePaths(output, service string) (farmPaths, error) {
 	file, err := filepath.Abs(output)
 	if err != nil {

@@ -16,7 +16,7 @@ var (
 	durationBounds = [...]float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 )
 
-// checkDurations has a histogram for each virtual service. A prometheus.HistogramVec needs ten times the memory.
+// checkDurations has a histogram for each virtual service. A prometheus.HistogramVec needs about 1 KB for each.
 type checkDurations struct {
 	mu sync.Mutex
 	of map[string]*histogram

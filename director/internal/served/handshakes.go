@@ -14,7 +14,7 @@ type Handshake struct {
 	Client, Virtual netip.AddrPort
 
 	// To is where the SYN went: the end of a tunnel with the virtual port, or the address that nat has put in. With direct
-	// routing it is Virtual, and only MAC tells the real server.
+	// routing it is Virtual, and only MAC identifies the real server.
 	To  netip.AddrPort
 	MAC [6]byte
 
@@ -147,7 +147,7 @@ func handshakeFilter(offsets []int) []unix.SockFilter {
 		{Code: equal, K: unix.ARPHRD_ETHER, Jf: 1},
 		{Code: unix.BPF_LDX | unix.BPF_IMM, K: ethernetHeader},
 	}
-	try := func(at, version, protocolAt, header uint32) []unix.SockFilter { // goes on after its end if the frame doesn't fit
+	try := func(at, version, protocolAt, header uint32) []unix.SockFilter { // without a match, the next test follows
 		return []unix.SockFilter{
 			{Code: load, K: at},
 			{Code: unix.BPF_ALU | unix.BPF_RSH, K: 4},
