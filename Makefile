@@ -55,7 +55,7 @@ lint: deps-lint
 # lint, the exported Go names beside those of the last release, and the quick part of make test that checks imports,
 # links and generated pages.
 check: lint
-	test/releases/exported-names 261810f
+	test/releases/exported-names 261810f 146d8e9
 	$(GO) test -count=1 -run '^Test(Arrows|Pages.*)$$' ./cmd/ipvsd
 	$(GO) test -count=1 -run '^Test(Links|MigrationGuide)' ./docs/gen ./director/config/convert/...
 
