@@ -137,14 +137,14 @@ func (f *farm) serves(do func(), ports ...string) {
 func (f *farm) wantStates(want string) {
 	f.Helper()
 	for _, m := range []*machine{f.lb1, f.lb2} {
-		lab.Eventually(f, patience, m.Name+" has the states "+want+", not "+m.states(), func() bool { return m.states() == want })
+		lab.Within(f, patience, m.Name+" has the states "+want+", not "+m.states(), func() bool { return m.states() == want })
 	}
 }
 
 // activate makes a director the active one.
 func (f *farm) activate(m *machine) {
 	f.Helper()
-	lab.Eventually(f, patience, m.Name+" is active", func() bool {
+	lab.Within(f, patience, m.Name+" is active", func() bool {
 		if !m.status().Active {
 			m.sh("sleep 2; ipvsd failover --to " + m.Name + " || true") // a director that has just started refuses
 		}

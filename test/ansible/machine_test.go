@@ -28,7 +28,7 @@ func boot(t *testing.T, h *lab.Host, sshKey string) *machine {
 	init := h.Start("bash", "-ec", `mount -t cgroup2 cgroup2 /sys/fs/cgroup; mkdir /sys/fs/cgroup/$0; echo $$ >/sys/fs/cgroup/$0/cgroup.procs
 		container=lab exec unshare --mount --pid --cgroup --uts --fork --kill-child bash ../packages/install/testdata/machine.sh`, h.Name)
 	m := &machine{Host: h}
-	lab.Eventually(t, patience, h.Name+" runs systemd", func() bool {
+	lab.Within(t, patience, h.Name+" runs systemd", func() bool {
 		if !init.Running() {
 			t.Fatalf("%s did not boot:\n%s", h.Name, init.Output())
 		}

@@ -119,7 +119,7 @@ func (s *site) suffer(bal balancer, client *lab.Host, kill func()) lab.Report {
 	defer s.end(p)
 	url := "http://" + vip.String() + "/"
 	seen := map[string]bool{}
-	lab.Eventually(s.b.stage, 30*time.Second, bal.name+" uses both servers", func() bool {
+	lab.Eventually(s.b.stage, bal.name+" uses both servers", func() bool {
 		if body, err := client.Get(url, time.Second); err == nil {
 			seen[body] = true
 		}

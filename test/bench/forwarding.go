@@ -41,7 +41,7 @@ func (b *bench) wire() *wire {
 func (w *wire) start(file string, argv ...string) *lab.Proc {
 	w.b.stage.must(os.WriteFile(w.dir+"/conf", []byte(file), 0o600))
 	p := w.director.Start(append(argv, w.dir+"/conf")...)
-	lab.Eventually(w.b.stage, 20*time.Second, "the real server is in the table", func() bool {
+	lab.Eventually(w.b.stage, "the real server is in the table", func() bool {
 		time.Sleep(500 * time.Millisecond)
 		list, _ := w.director.Try("cat", "/proc/net/ip_vs")
 		return strings.Contains(list, "0A09010B:0050")

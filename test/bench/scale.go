@@ -55,7 +55,7 @@ func benchScale(b *bench) {
 		directors = append(directors, h)
 	}
 	for _, h := range directors {
-		lab.Eventually(b.stage, 30*time.Second, h.Name+" has the address", func() bool {
+		lab.Eventually(b.stage, h.Name+" has the address", func() bool {
 			return slices.Contains(h.Addrs("lo"), netip.MustParsePrefix(routedVIP+"/32"))
 		})
 	}

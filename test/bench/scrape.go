@@ -21,7 +21,7 @@ func benchScrape(b *bench) {
 	p.check, p.interval, p.timeout, p.http = "on", time.Minute, time.Second, "127.0.0.1:9117"
 	s := b.site()
 	_, _, daemon := s.untilReady(p)
-	lab.Eventually(b.stage, time.Minute, "all real servers are in", func() bool { return s.get(p, "/readyz") == nil })
+	lab.Within(b.stage, time.Minute, "all real servers are in", func() bool { return s.get(p, "/readyz") == nil })
 
 	var ours, peer, alone, many []time.Duration
 	b.stage.must(s.get(p, "/metrics"))

@@ -72,7 +72,7 @@ func (s *site) web(args ...string) *lab.Proc {
 
 // awaitPort waits until the node listens on a port.
 func (s *site) awaitPort(port int) {
-	lab.Eventually(s.b.stage, 10*time.Second, fmt.Sprintf("the node listens on port %d", port), func() bool {
+	lab.Eventually(s.b.stage, fmt.Sprintf("the node listens on port %d", port), func() bool {
 		conn, err := s.node.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port), time.Second)
 		if err == nil {
 			_ = conn.Close()

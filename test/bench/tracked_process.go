@@ -39,7 +39,7 @@ func (d *duo) stopHAProxy() (outages []time.Duration) {
 	standby, active := start(1), start(0)
 	d.start()
 	for range d.b.few {
-		lab.Eventually(d.b.stage, 30*time.Second, "the first director serves", func() bool {
+		lab.Eventually(d.b.stage, "the first director serves", func() bool {
 			holder, _, settled := d.holder()
 			_, err := d.client.Get(sharedURL, time.Second)
 			return settled && holder == d.directors[0] && err == nil

@@ -42,7 +42,7 @@ func TestCapture(t *testing.T) {
 		b.Announce(v6)
 	}
 	b.NDP(a.Addr("6"), 1) // a question is no announcement
-	lab.Eventually(t, 2*time.Second, "three of each", func() bool { return garp.Count() == 3 && una.Count() == 3 })
+	lab.Eventually(t, "three of each", func() bool { return garp.Count() == 3 && una.Count() == 3 })
 	for _, f := range append(garp.Stop(), una.Stop()...) {
 		if f.Source().String() != b.MAC().String() {
 			t.Errorf("from %v, want %v", f.Source(), b.MAC())

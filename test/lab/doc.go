@@ -19,7 +19,7 @@
 //			webs = append(webs, real.Web(":80", name)) // answers with its name
 //		}
 //		ipvsd := director.Start(os.Getenv("IPVSD"), "run", "-c", conf) // killed at the test's end
-//		lab.Eventually(t, 5*time.Second, "both webs answer", func() bool {
+//		lab.Eventually(t, "both webs answer", func() bool {
 //			a, _ := client.Get("http://192.0.2.100/", time.Second)
 //			b, _ := client.Get("http://192.0.2.100/", time.Second)
 //			return a != "" && b != "" && a != b

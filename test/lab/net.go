@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -136,24 +135,3 @@ func (n *Net) Hosts() []*Host {
 	return append([]*Host(nil), n.hosts...)
 }
 
-// patience is how long Eventually waits at least: it tells a thing that never comes from one that comes late on a busy
-// machine, and how soon things come is for benchmarks to say.
-const patience = 20 * time.Second
-
-// Eventually asks ok every 20 ms until it is true, and fails the test after the timeout (20 s at least), saying what was
-// awaited.
-func Eventually(t T, timeout time.Duration, what string, ok func() bool) {
-	t.Helper()
-	timeout = max(timeout, patience)
-	start := time.Now()
-	for {
-		if ok() {
-			return
-		}
-		if time.Since(start) > timeout {
-			t.Fatalf("waited %v in vain for: %s", timeout, what)
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}

@@ -16,7 +16,7 @@ func TestCut(t *testing.T) {
 		t.Errorf("%q answered through a cut cable", got)
 	}
 	b.Heal()
-	lab.Eventually(t, 5*time.Second, "b answers over IPv4 again", func() bool {
+	lab.Eventually(t, "b answers over IPv4 again", func() bool {
 		_, err := a.Get("http://192.0.2.2/", time.Second)
 		return err == nil
 	})
@@ -39,13 +39,13 @@ func TestLoss(t *testing.T) {
 		}
 		x.fault(0)
 		// Not at once: the neighbour tables may await an answer to an ARP request that was lost.
-		lab.Eventually(t, 5*time.Second, "b answers after the loss "+x.name, answers)
+		lab.Eventually(t, "b answers after the loss "+x.name, answers)
 	}
 	// One-way: b is heard while it hears nothing.
 	b.LossIn(100)
 	c := a.Capture(lab.GratuitousARP(b.Addr("4")))
 	b.Announce(b.Addr("4"))
-	lab.Eventually(t, 2*time.Second, "a hears b's announcement", func() bool { return c.Count() == 1 })
+	lab.Eventually(t, "a hears b's announcement", func() bool { return c.Count() == 1 })
 	if answers() {
 		t.Error("b heard a question")
 	}
@@ -71,7 +71,7 @@ func TestDelay(t *testing.T) {
 func TestProc(t *testing.T) {
 	a, b := pair(t)
 	p := b.Start("sh", "-c", "echo hello; sleep 1000 & wait")
-	lab.Eventually(t, 5*time.Second, "the process's output", func() bool { return p.Output() == "hello\n" })
+	lab.Eventually(t, "the process's output", func() bool { return p.Output() == "hello\n" })
 	if err := p.Wait(10 * time.Millisecond); err != lab.ErrRunning {
 		t.Errorf("wait: %v, want %v", err, lab.ErrRunning)
 	}
@@ -101,7 +101,7 @@ func TestKillServer(t *testing.T) {
 		events {} http { access_log off; server { listen 80; location / { return 200 nginx; } } }' >`+conf)
 	start := func() *lab.Proc {
 		p := server.Start("nginx", "-c", conf)
-		lab.Eventually(t, 5*time.Second, "nginx answers", func() bool {
+		lab.Eventually(t, "nginx answers", func() bool {
 			name, _ := client.Get("http://192.0.2.2/", time.Second)
 			return name == "nginx"
 		})

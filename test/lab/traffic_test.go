@@ -125,12 +125,12 @@ func TestHold(t *testing.T) {
 			n := lab.New(t)
 			e := n.Host("server", "192.0.2.2/24").Echo(network, ":7", "e")
 			k := n.Host("client", "192.0.2.1/24").Hold(network, "192.0.2.2:7")
-			lab.Eventually(t, 5*time.Second, "three answers", func() bool { return k.Report().Answered >= 3 })
+			lab.Eventually(t, "three answers", func() bool { return k.Report().Answered >= 3 })
 			if e.Open() != 1 {
 				t.Errorf("%d connections open, want 1", e.Open())
 			}
 			e.Close()
-			lab.Eventually(t, 5*time.Second, "the connection breaks", func() bool { return k.Report().Broken != nil })
+			lab.Eventually(t, "the connection breaks", func() bool { return k.Report().Broken != nil })
 			t.Log(k.Stop())
 		})
 	}

@@ -22,7 +22,7 @@ import (
 var releases = []struct {
 	commit string
 	lists  bool
-}{{"c0e3c23", false}, {"261810f", true}}
+}{{"c0e3c23", false}, {"261810f", true}, {"146d8e9", true}}
 
 // folderVar names the folder with a binary for each release, and with that of this tree.
 const (
@@ -76,7 +76,7 @@ func (d *director) start(release, file string) *lab.Proc {
 	d.binary = filepath.Join(os.Getenv(folderVar), release)
 	d.write("ipvsd.toml", "[director]\nstate_dir = \"DIR/state\"\n[http]\nlisten = \"\"\n"+file)
 	p := d.Start(d.command("director", "-c", filepath.Join(d.dir, "ipvsd.toml"))...)
-	lab.Eventually(d.t, 20*time.Second, release+" is ready", func() bool { return strings.Contains(p.Output(), "ready") })
+	lab.Eventually(d.t, release+" is ready", func() bool { return strings.Contains(p.Output(), "ready") })
 	time.Sleep(3 * time.Second) // for the first checks and lists
 	return p
 }

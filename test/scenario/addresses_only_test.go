@@ -108,7 +108,7 @@ func TestAddressesOnly(t *testing.T) {
 	c.oneHolder("loadb2")
 	two.host.Cut()
 	two.proc.Kill()
-	lab.Eventually(t, 3*time.Second, "loadb1 holds the address", one.hasVIP)
+	lab.Within(t, 3*time.Second, "loadb1 holds the address", one.hasVIP)
 	time.Sleep(time.Second)
 	r := load.Stop()
 	t.Logf("%v", r)
@@ -118,7 +118,7 @@ func TestAddressesOnly(t *testing.T) {
 
 	two.host.Heal()
 	two.start(c.addressOnly(1))
-	lab.Eventually(t, 10*time.Second, "loadb2 is back", func() bool { return two.status().Ready && len(one.status().Cluster.Members) == 2 })
+	lab.Eventually(t, "loadb2 is back", func() bool { return two.status().Ready && len(one.status().Cluster.Members) == 2 })
 	c.oneHolder("loadb1")
 	webs[0].Page("/", 500, "no")
 	c.oneHolder("loadb2")
@@ -129,12 +129,12 @@ func TestAddressesOnly(t *testing.T) {
 	// The first virtual service needs IPVS.
 	virtual := c.addressOnly(0) + "[[virtual]]\naddress = \"" + vip4 + ":81\"\n[[virtual.real]]\n" + rs1 + "\n"
 	one.hangUp(virtual)
-	lab.Eventually(t, 5*time.Second, "the file is refused", func() bool {
+	lab.Eventually(t, "the file is refused", func() bool {
 		return strings.Contains(one.status().Config.Error, "the kernel has no IPVS")
 	})
 	restore()
 	one.reload(virtual)
-	lab.Eventually(t, 5*time.Second, "the virtual service is in the kernel", func() bool {
+	lab.Eventually(t, "the virtual service is in the kernel", func() bool {
 		s := one.status()
 		return len(s.Virtuals) == 1 && len(s.Virtuals[0].Reals) == 1 && s.Virtuals[0].Reals[0].InKernel
 	})

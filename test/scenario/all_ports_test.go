@@ -34,8 +34,8 @@ name = "own"
 address = "192.168.0.105:9"
 [[virtual.real]]
 ` + rs2 + "\n")
-	f.awaitTable(3*time.Second, "-A -t 192.168.0.105:0 -s rr -p 60", "-a -t 192.168.0.105:0 -r 192.168.0.101:0 -g -w 1", "-a -t 192.168.0.105:0 -r 192.168.0.102:0 -g -w 1")
-	f.awaitState("own", "192.168.0.102:9", status.StateUp, 5*time.Second)
+	f.awaitTable("-A -t 192.168.0.105:0 -s rr -p 60", "-a -t 192.168.0.105:0 -r 192.168.0.101:0 -g -w 1", "-a -t 192.168.0.105:0 -r 192.168.0.102:0 -g -w 1")
+	f.awaitState("own", "192.168.0.102:9", status.StateUp)
 
 	ask := func(port string) string {
 		t.Helper()
@@ -56,7 +56,7 @@ address = "192.168.0.105:9"
 	}
 
 	first[server].Close()
-	lab.Eventually(t, 5*time.Second, "the client is served by the other real server", func() bool {
+	lab.Eventually(t, "the client is served by the other real server", func() bool {
 		name, err := f.client.Get("tcp://192.168.0.105:8", time.Second)
 		return err == nil && name != server
 	})

@@ -59,9 +59,9 @@ func (r *rack) start(profile, vip string) {
 	r.t.Helper()
 	at := place{addr: vip, ifname: "eth0"}
 	r.lbs[0].start(r.withVIPs(0, fmt.Sprintf("profile = %q", profile), vip))
-	lab.Eventually(r.t, settleLimit, "loadb1 holds the address", func() bool { return r.lbs[0].holds(at) })
+	lab.Eventually(r.t, "loadb1 holds the address", func() bool { return r.lbs[0].holds(at) })
 	r.lbs[1].start(r.withVIPs(1, fmt.Sprintf("profile = %q", profile), vip))
-	lab.Eventually(r.t, settleLimit, "loadb2 is a standby", func() bool { return r.lbs[1].group("default").Holder == "loadb1" })
+	lab.Eventually(r.t, "loadb2 is a standby", func() bool { return r.lbs[1].group("default").Holder == "loadb1" })
 	time.Sleep(time.Second)
 }
 
@@ -138,7 +138,7 @@ func TestSwitchAnswersForDeadDirector(t *testing.T) {
 			time.Sleep(300 * time.Millisecond)
 			two, at := r.lbs[1], place{addr: tt.vip, ifname: "eth0"}
 			r.die()
-			lab.Eventually(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			lab.Within(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
 			time.Sleep(4 * time.Second)
 			served := load.Stop()
 			t.Logf("%v", served)
@@ -180,7 +180,7 @@ func TestSwitchAnswersAtStart(t *testing.T) {
 				t.Fatalf("loadb2 beside a machine that has the address:\n%s", out)
 			}
 			one.host.Cut()
-			lab.Eventually(t, 8*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			lab.Within(t, 8*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
 			if got, err := r.client.Get(urlOf(vip), 2*time.Second); !strings.Contains(got, "loadb2") {
 				t.Errorf("got %q, %v", got, err)
 			}
@@ -223,7 +223,7 @@ func TestSwitchAnswersAndDirectorsAreCut(t *testing.T) {
 			noneFailed(t, load.Stop())
 
 			r.die()
-			lab.Eventually(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			lab.Within(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
 			if got, err := r.client.Get(urlOf(vip), time.Second); !strings.Contains(got, "loadb2") {
 				t.Errorf("got %q, %v", got, err)
 			}

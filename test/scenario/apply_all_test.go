@@ -43,7 +43,7 @@ func TestApplyAll(t *testing.T) {
 	// all waits until all directors see each other, all or none have the second real server, and nothing is on trial.
 	all := func(when string, has bool) {
 		t.Helper()
-		lab.Eventually(t, time.Minute, when, func() bool {
+		lab.Within(t, time.Minute, when, func() bool {
 			for _, l := range c.lbs {
 				s := l.status()
 				if s.Cluster == nil || s.Config.Trial != nil || len(s.Config.Notes) > 0 || strings.Contains(printTable(l.host), second) != has {

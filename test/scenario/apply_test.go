@@ -20,7 +20,7 @@ func TestApply(t *testing.T) {
 	two, one := quick(`scheduler = "rr"`, rs1, rs2), quick(`scheduler = "rr"`, rs1)
 	second := "-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1"
 	f.start(two)
-	f.awaitTable(5*time.Second, second)
+	f.awaitTable(second)
 	load := f.client.Load("http://192.168.0.105/")
 	verb := func(want int, args ...string) string {
 		t.Helper()
@@ -57,7 +57,7 @@ func TestApply(t *testing.T) {
 	if out := verb(0, "apply", "--confirm", "1m"); !strings.Contains(out, "192.168.0.102:80") || !strings.Contains(out, "on trial") {
 		t.Errorf("apply:\n%s", out)
 	}
-	f.awaitTable(5*time.Second, "!"+second)
+	f.awaitTable("!"+second)
 	if s := f.status(); s.Config.Trial == nil {
 		t.Error("status doesn't tell of the trial")
 	}
@@ -65,7 +65,7 @@ func TestApply(t *testing.T) {
 		t.Errorf("a second trial:\n%s", out)
 	}
 	verb(0, "confirm")
-	f.eventually(5*time.Second, "confirmed", onTrial(false))
+	f.eventually("confirmed", onTrial(false))
 	if text(".trial")+text(".confirmed") != "" {
 		t.Error("confirm leaves files behind")
 	}
@@ -78,9 +78,9 @@ func TestApply(t *testing.T) {
 	f.write(two)
 	after := text("")
 	verb(0, "apply", "--confirm", "5s")
-	f.awaitTable(5*time.Second, second)
-	f.eventually(20*time.Second, "the trial is over", onTrial(false))
-	f.awaitTable(5*time.Second, "!"+second)
+	f.awaitTable(second)
+	f.eventually("the trial is over", onTrial(false))
+	f.awaitTable("!"+second)
 	if text("") != before || text(".rejected") != after {
 		t.Errorf("on disk is\n%s\nrejected is\n%s", text(""), text(".rejected"))
 	}
@@ -88,9 +88,9 @@ func TestApply(t *testing.T) {
 	// Rolled back by hand.
 	f.write(two)
 	verb(0, "apply", "--confirm", "1h")
-	f.awaitTable(5*time.Second, second)
+	f.awaitTable(second)
 	verb(0, "rollback")
-	f.awaitTable(5*time.Second, "!"+second)
+	f.awaitTable("!"+second)
 
 	// The director is killed and started again: the trial goes on. It ends while
 	// no director runs: the next one starts with the file before.
@@ -105,12 +105,12 @@ func TestApply(t *testing.T) {
 	if err := f.proc.Wait(5 * time.Second); err != nil {
 		t.Error(err)
 	}
-	lab.Eventually(t, 20*time.Second, "the deadline", func() bool {
+	lab.Eventually(t, "the deadline", func() bool {
 		info, err := os.Stat(f.file() + ".trial")
 		return err == nil && time.Since(info.ModTime()) > 11*time.Second
 	})
 	f.restart()
-	f.awaitTable(5*time.Second, "!"+second)
+	f.awaitTable("!"+second)
 	if text("") != before || f.status().Config.Trial != nil {
 		t.Errorf("after the deadline the file is\n%s", text(""))
 	}

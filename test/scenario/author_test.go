@@ -5,7 +5,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -76,7 +75,7 @@ printf '[cluster]\nlisten = "192.168.0.103"\njoin = ["192.168.0.104"]\n' | insta
 	caps := "+net_admin,+net_raw"
 	daemon := d.Start("setpriv", "--reuid=ipvsd", "--regid=ipvsd", "--clear-groups", "--inh-caps", caps, "--ambient-caps", caps,
 		"/run/ipvsd-binary", "director")
-	lab.Eventually(t, 20*time.Second, "the director has checked all real servers", func() bool {
+	lab.Eventually(t, "the director has checked all real servers", func() bool {
 		out, _ := tryOn(t, d, "status", "--json")
 		return strings.Count(out, fmt.Sprintf(`"state": %q`, status.StateUp)) >= 3
 	})

@@ -160,7 +160,7 @@ func (b *beside) ipvsd(files []cf) {
 	file, socket := b.write("ipvsd.toml", text, 0o644), filepath.Join(b.dir, "ipvsd.sock")
 	p := b.ours.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", socket)
 	b.logs = append(b.logs, func() { b.t.Logf("ipvsd with\n%s\n%s", text, p.Output()) })
-	lab.Eventually(b.t, 20*time.Second, "ipvsd is ready", func() bool {
+	lab.Eventually(b.t, "ipvsd is ready", func() bool {
 		var s status.Status
 		out, code := tryOn(b.t, b.ours, "status", "--json", "--socket", socket)
 		return code != 1 && json.Unmarshal([]byte(out), &s) == nil && s.Ready

@@ -40,21 +40,11 @@ func pairFile(keys string, ipv6 bool) string {
 	return fmt.Sprintf("[[virtual]]\nname = \"web\"\n%s\nreal = [%s]\n", keys, reals)
 }
 
-// inTime is lab.Eventually with a limit that counts.
-func inTime(t *testing.T, limit time.Duration, what string, ok func() bool) {
-	t.Helper()
-	began := time.Now()
-	lab.Eventually(t, limit, what, ok)
-	if took := time.Since(began); took > limit {
-		t.Errorf("%s: after %v, want at most %v", what, took, limit)
-	}
-}
-
 // awaitServer waits until a server answers a request that begins from now on.
 func awaitServer(t *testing.T, load *lab.Load, server string, limit time.Duration) {
 	t.Helper()
 	since := time.Now()
-	inTime(t, limit, server+" answers", func() bool { return load.Since(since, server) > 0 })
+	lab.Within(t, limit, server+" answers", func() bool { return load.Since(since, server) > 0 })
 }
 
 // killAndCut lets a real server die twice under load: its process, and its machine.
@@ -79,7 +69,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 		t.Errorf("killed: want at most 5 failures: %v", r)
 	}
 	webs[victim].Reopen()
-	inTime(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
+	lab.Within(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
 
 	began = time.Now()
 	time.Sleep(300 * time.Millisecond)
@@ -88,7 +78,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 	}
 	began = time.Now()
 	f.nodes[victim].Cut()
-	inTime(t, silentLimit+40*time.Millisecond, "the server has weight 0", func() bool { return !allServe(f) }) // 40 ms until its first client
+	lab.Within(t, silentLimit+40*time.Millisecond, "the server has weight 0", func() bool { return !allServe(f) }) // 40 ms until its first client
 	time.Sleep(1200 * time.Millisecond)
 	load.Stop() // waits for the requests on the way
 	r = load.Between(began, time.Now())
@@ -97,7 +87,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 		t.Errorf("cut: want at most 1 failure, and no request slower than 1.5 s: %v", r)
 	}
 	f.nodes[victim].Heal()
-	inTime(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
+	lab.Within(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
 }
 
 // allServe reports whether the kernel has two real servers with weight.
@@ -140,7 +130,7 @@ func TestDeathWithEachScheduler(t *testing.T) {
 		} else {
 			f.reload(file)
 		}
-		lab.Eventually(t, 5*time.Second, "the reload is in the kernel", func() bool {
+		lab.Eventually(t, "the reload is in the kernel", func() bool {
 			return strings.Contains(readTable(t, f.director), "-a -f 7") == strings.Contains(keys, "fwmark") && allServe(f)
 		})
 		killAndCut(t, f, webs, "http://192.168.0.105/")
@@ -294,15 +284,15 @@ func TestReturnBetweenChecks(t *testing.T) {
 		{"silent", func() { f.nodes[0].Run("iptables", "-A", "INPUT", "-j", "DROP") }, func() { f.nodes[0].Run("iptables", "-F") }},
 	} {
 		c.fail()
-		f.awaitState("web", web1+":80", status.StateDown, 20*time.Second)
+		f.awaitState("web", web1+":80", status.StateDown)
 		time.Sleep(6500 * time.Millisecond) // a silent server's next check hangs now
 		c.mend()
-		inTime(t, time.Second, c.name+": the server has its weight again", func() bool { return allServe(f) })
+		lab.Within(t, time.Second, c.name+": the server has its weight again", func() bool { return allServe(f) })
 	}
 
 	f.reload(file(3))
 	webs[0].Close()
-	f.awaitState("web", web1+":80", status.StateDown, 20*time.Second)
+	f.awaitState("web", web1+":80", status.StateDown)
 	webs[0].Reopen()
 	time.Sleep(10 * time.Second)
 	if r := real(f.status(), "web", web1+":80"); r.State != status.StateDown || r.Check.Streak != 2 {
@@ -322,7 +312,7 @@ func TestDeathInACluster(t *testing.T) {
 		l.start(head + pairFile("scheduler = \"rr\"\n"+rarely, false) + strings.NewReplacer(vip4, edgeVIP, `"web"`, `"edge"`).Replace(edge) +
 			fmt.Sprintf("[[group]]\nname = \"edge\"\nvips = [%q]\nholders = \"all\"\n", edgeVIP))
 	}
-	lab.Eventually(t, 15*time.Second, "both are ready, and one is active", func() bool {
+	lab.Eventually(t, "both are ready, and one is active", func() bool {
 		return c.lbs[0].status().Ready && c.lbs[1].status().Ready && (c.lbs[0].hasVIP() || c.lbs[1].hasVIP())
 	})
 	kill := func(what, vip string) {
@@ -349,7 +339,7 @@ func TestDeathInACluster(t *testing.T) {
 		active, standby = standby, active
 	}
 	active.host.Cut()
-	lab.Eventually(t, 5*time.Second, standby.name+" has the address", standby.hasVIP)
+	lab.Eventually(t, standby.name+" has the address", standby.hasVIP)
 	kill("after a failover", vip4)
 }
 
@@ -363,7 +353,7 @@ func TestDeathWithLdirectordFile(t *testing.T) {
 	file := f.save("web.cf", fmt.Sprintf("quiescent=yes\ncheckinterval=2\nfailurecount=3\nlogfile=%q\n"+
 		"virtual=%s:80\n\tchecktype=connect\n\treal=%s gate\n\treal=%s gate\n", log, vip4, web1, web2))
 	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", f.socket())
-	lab.Eventually(t, 10*time.Second, "both serve", func() bool { return allServe(f) })
+	lab.Eventually(t, "both serve", func() bool { return allServe(f) })
 	f.client.Load("http://"+vip4+"/", lab.Every(100*time.Millisecond))
 	outage := func(lasts time.Duration, suspended bool, lines int) {
 		t.Helper()
@@ -386,9 +376,9 @@ func TestDeathWithLdirectordFile(t *testing.T) {
 	f.save("web.cf.toml", "[director]\nwatch_between_checks = false\n")
 	f.director.Run("ipvsadm", "-e", "-t", vip4+":80", "-r", web2, "-g", "-w", "0")
 	time.Sleep(5 * time.Second)
-	f.awaitTable(time.Second, at(web2, 0))
+	f.awaitTable(at(web2, 0))
 	f.proc.Signal(syscall.SIGHUP)
-	f.awaitTable(time.Second, at(web2, 1))
+	f.awaitTable(at(web2, 1))
 	if err := os.Truncate(log, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -423,5 +413,5 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 		t.Error("the director has hardly suspected web1")
 	}
 	f.nodes[0].Cut()
-	inTime(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
+	lab.Within(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
 }

@@ -35,7 +35,7 @@ real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
   port = 8080
 `)
 	one := f.node(0, false)
-	f.awaitState("web", one, status.StateUp, 5*time.Second)
+	f.awaitState("web", one, status.StateUp)
 	load := f.client.Load("http://192.168.0.105/")
 	served := func(r lab.Report) bool { return r.Servers["web1"].Count > 0 && r.Servers["web2"].Count > 0 }
 	if !load.WaitFor(served, 5*time.Second) {
@@ -43,8 +43,8 @@ real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 	}
 
 	health.Close()
-	f.awaitState("web", one, status.StateDown, 5*time.Second)
-	f.awaitTable(5*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
+	f.awaitState("web", one, status.StateDown)
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
 	const reason = "check 2 (connect 8080): connection refused"
 	r := real(f.status(), "web", one)
 	if r.Reason != reason || len(r.Checks) != 2 || r.Checks[0].State != "up" || r.Checks[1].State != "down" {
@@ -58,7 +58,7 @@ real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 	}
 
 	health.Reopen()
-	f.awaitState("web", one, status.StateUp, 5*time.Second)
+	f.awaitState("web", one, status.StateUp)
 	noneFailed(t, load.Stop())
 }
 
@@ -85,11 +85,11 @@ real = [{ address = "192.168.0.101" }, { address = "192.168.0.102", check = { ad
 `
 	f.start(file)
 	for i := range f.nodes {
-		f.awaitState("web", f.node(i, false), status.StateDown, 5*time.Second)
+		f.awaitState("web", f.node(i, false), status.StateDown)
 	}
 	f.reload(strings.Replace(file, "[check]\n", "[check]\nsource = \"192.168.0.113\"\n", 1))
 	for i := range f.nodes {
-		f.awaitState("web", f.node(i, false), status.StateUp, 5*time.Second)
+		f.awaitState("web", f.node(i, false), status.StateUp)
 	}
 }
 
@@ -120,9 +120,9 @@ check = [
 ]
 `, weights))
 	const one, two = "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w ", "-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w "
-	f.awaitTable(5*time.Second, one+"50", two+"50")
+	f.awaitTable(one+"50", two+"50")
 	set("192.168.0.101", "drain # new kernel\n")
-	f.awaitTable(5*time.Second, one+"0", two+"50")
+	f.awaitTable(one+"0", two+"50")
 	load := f.client.Load("http://192.168.0.105/")
 	if !load.WaitFor(func(r lab.Report) bool { return r.Servers["web2"].Count > 20 }, 10*time.Second) {
 		t.Error("web2 does not serve")
@@ -134,7 +134,7 @@ check = [
 	}
 	set("192.168.0.101", "")
 	set("status", "0") // up, weight unchanged
-	f.awaitTable(5*time.Second, one+"50", two+"50")
+	f.awaitTable(one+"50", two+"50")
 	set("status", "1")
-	f.awaitTable(5*time.Second, one+"0", two+"0")
+	f.awaitTable(one+"0", two+"0")
 }

@@ -171,14 +171,14 @@ func (v *vpc) active(i int) bool {
 // machine the address, and a client gets answers from both web servers there.
 func (v *vpc) move(i int, machine string) {
 	v.t.Helper()
-	lab.Eventually(v.t, 3*time.Minute, machine+" has the address", func() bool { return v.active(i) && v.cloud.Holder() == machine })
+	lab.Within(v.t, 3*time.Minute, machine+" has the address", func() bool { return v.active(i) && v.cloud.Holder() == machine })
 	v.served()
 }
 
 func (v *vpc) served() {
 	v.t.Helper()
 	seen := map[string]bool{}
-	lab.Eventually(v.t, time.Minute, "both web servers answer", func() bool {
+	lab.Within(v.t, time.Minute, "both web servers answer", func() bool {
 		if name, err := v.client.Get("http://"+publicIP+"/", 2*time.Second); err == nil {
 			seen[name] = true
 		}
@@ -211,7 +211,7 @@ func TestClouds(t *testing.T) {
 			}
 			v.move(0, p.machines[0])
 			if p.kind == cloudtest.AWS { // its file lets a load balancer ask
-				lab.Eventually(t, time.Minute, "lb1 is active and both are ready, by their health", func() bool {
+				lab.Within(t, time.Minute, "lb1 is active and both are ready, by their health", func() bool {
 					return v.health(0, "/active") == "200" && v.health(1, "/active") == "503" &&
 						v.health(0, "/readyz") == "200" && v.health(1, "/readyz") == "200"
 				})
@@ -221,7 +221,7 @@ func TestClouds(t *testing.T) {
 			asked := len(v.cloud.Asked())
 			v.cloud.Fail(cloudtest.Throttled, cloudtest.Hangs)
 			v.cloud.Fail(slices.Repeat([]cloudtest.Fault{cloudtest.Broken}, 1000)...)
-			lab.Eventually(t, 3*time.Minute, "lb1 is active, and the API was asked again and again", func() bool {
+			lab.Within(t, 3*time.Minute, "lb1 is active, and the API was asked again and again", func() bool {
 				return v.active(0) && len(v.cloud.Asked()) >= asked+3
 			})
 			if v.cloud.Holder() != p.machines[1] {
@@ -237,7 +237,7 @@ func TestClouds(t *testing.T) {
 
 			v.lbs[0].Cut()
 			v.procs[0].Kill()
-			lab.Eventually(t, 3*time.Minute, "lb2 has the address of the dead one", func() bool { return v.cloud.Holder() == p.machines[1] })
+			lab.Within(t, 3*time.Minute, "lb2 has the address of the dead one", func() bool { return v.cloud.Holder() == p.machines[1] })
 			v.served()
 			for _, bad := range v.cloud.Bad() {
 				t.Errorf("a bad request: %s", bad)

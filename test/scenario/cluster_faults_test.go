@@ -34,7 +34,7 @@ func (tr *trial) returns() {
 
 	one.proc.Signal(syscall.SIGSTOP)
 	frozen := time.Now()
-	lab.Eventually(t, settleLimit, "loadb2 holds the address of the frozen one", func() bool { return two.hasVIP() && !one.hasVIP() })
+	lab.Eventually(t, "loadb2 holds the address of the frozen one", func() bool { return two.hasVIP() && !one.hasVIP() })
 	time.Sleep(10*time.Second - time.Since(frozen))
 	one.proc.Signal(syscall.SIGCONT)
 	if d := tr.both(tr.places[0], 3*time.Second); d > time.Second {
@@ -121,7 +121,7 @@ func (tr *trial) split() {
 	heal := func(l *lb) time.Time { l.host.LossIn(0); l.host.LossOut(0); return time.Now() }
 	healed := func(what string, from time.Time) {
 		t.Helper()
-		lab.Eventually(t, settleLimit, what+": one holder", func() bool { return one.holds(vip) != two.holds(vip) })
+		lab.Eventually(t, what+": one holder", func() bool { return one.holds(vip) != two.holds(vip) })
 		t.Logf("%s: one holder %v after healing", what, time.Since(from).Round(10*time.Millisecond))
 	}
 
@@ -140,7 +140,7 @@ func (tr *trial) split() {
 	// The other one, which has the witness, takes over. The active one doesn't
 	// give up: it can't know that somebody else serves.
 	cut(one)
-	lab.Eventually(t, settleLimit, "loadb2 takes over", two.hasVIP)
+	lab.Eventually(t, "loadb2 takes over", two.hasVIP)
 	time.Sleep(2 * time.Second)
 	if !one.hasVIP() {
 		t.Error("the active one that was cut off gave up, which the policy doesn't say")
@@ -151,7 +151,7 @@ func (tr *trial) split() {
 
 	// The adverts of a director that receives nothing must not keep the address there.
 	two.host.LossIn(100)
-	lab.Eventually(t, 3*time.Second, "loadb1 takes over", one.hasVIP)
+	lab.Within(t, 3*time.Second, "loadb1 takes over", one.hasVIP)
 	tr.served("the active one receives nothing")
 	tr.logged(one, "cluster note", "code="+string(core.PeerReceivesNothing))
 	healed("the active one received nothing", heal(two))
@@ -163,7 +163,7 @@ func (tr *trial) split() {
 		l.reload(tr.file(i, none))
 	}
 	cut(one)
-	lab.Eventually(t, settleLimit, "both hold it", func() bool { return one.hasVIP() && two.hasVIP() })
+	lab.Eventually(t, "both hold it", func() bool { return one.hasVIP() && two.hasVIP() })
 	time.Sleep(time.Second)
 	healed(`quorum = "none"`, heal(one))
 	holder := "loadb2"

@@ -118,7 +118,7 @@ func (l *lb) reload(file string) {
 	l.t.Helper()
 	before := l.status().Config.Reloads["ok"]
 	l.hangUp(file)
-	lab.Eventually(l.t, settleLimit, l.name+" took the file", func() bool { return l.status().Config.Reloads["ok"] > before })
+	lab.Eventually(l.t, l.name+" took the file", func() bool { return l.status().Config.Reloads["ok"] > before })
 }
 
 // hangUp replaces the file and doesn't wait.

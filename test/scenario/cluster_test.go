@@ -134,7 +134,7 @@ func (c *cluster) startWith(file func(i int) string) {
 		l.start(file(i))
 	}
 	for _, l := range c.lbs {
-		lab.Eventually(c.t, 15*time.Second, l.name+" is ready and sees all", func() bool {
+		lab.Eventually(c.t, l.name+" is ready and sees all", func() bool {
 			s := l.status()
 			if !s.Ready || s.Cluster == nil {
 				return false
@@ -150,7 +150,7 @@ func (c *cluster) startWith(file func(i int) string) {
 	}
 	// The director that heard the others first may be active.
 	holder := ""
-	lab.Eventually(c.t, 15*time.Second, "a director is active", func() bool {
+	lab.Eventually(c.t, "a director is active", func() bool {
 		holder = c.lbs[0].status().Cluster.Groups[0].Holder
 		return holder != ""
 	})
@@ -167,7 +167,7 @@ func (c *cluster) startWith(file func(i int) string) {
 // every living one says so.
 func (c *cluster) oneHolder(name string) {
 	c.t.Helper()
-	lab.Eventually(c.t, 10*time.Second, name+" alone holds the address", func() bool {
+	lab.Eventually(c.t, name+" alone holds the address", func() bool {
 		for _, l := range c.lbs {
 			if l.hasVIP() != (l.name == name) {
 				return false
@@ -285,7 +285,7 @@ func TestClusterDeath(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 
 			tt.hurt(c.lbs[0])
-			lab.Eventually(t, tt.within, "loadb2 holds the address", c.lbs[1].hasVIP)
+			lab.Within(t, tt.within, "loadb2 holds the address", c.lbs[1].hasVIP)
 			time.Sleep(time.Second)
 			r := load.Stop()
 			t.Logf("%v", r)
@@ -334,8 +334,8 @@ func TestClusterThree(t *testing.T) {
 	load := c.client.Load("http://192.168.0.105/")
 	time.Sleep(500 * time.Millisecond)
 	c.lbs[0].host.Cut()
-	lab.Eventually(t, 5*time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
-	lab.Eventually(t, 5*time.Second, "the lone director gave it up", func() bool { return !c.lbs[0].hasVIP() })
+	lab.Eventually(t, "loadb2 holds the address", c.lbs[1].hasVIP)
+	lab.Eventually(t, "the lone director gave it up", func() bool { return !c.lbs[0].hasVIP() })
 	c.lbs[0].host.Heal()
 	time.Sleep(2 * time.Second)
 	c.oneHolder("loadb2")

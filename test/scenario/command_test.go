@@ -35,12 +35,12 @@ func TestBadFile(t *testing.T) {
 	}
 
 	f.start(good)
-	f.awaitTable(5*time.Second, at(web1, 1), at(web2, 1))
+	f.awaitTable(at(web1, 1), at(web2, 1))
 	load := f.client.Load("http://192.168.0.105/")
 	before := f.table()
 	f.write(bad)
 	f.proc.Signal(syscall.SIGHUP)
-	f.eventually(3*time.Second, "the reload is refused", func(s status.Status) bool {
+	f.eventually("the reload is refused", func(s status.Status) bool {
 		return s.Config.Reloads["refused"] == 1 && strings.Contains(s.Config.Error, "sheduler")
 	})
 	if f.table() != before {
@@ -84,7 +84,7 @@ func TestCommands(t *testing.T) {
 		t.Errorf("plan with nothing to do: exit %d\n%s", code, out)
 	}
 	f.director.Run("ipvsadm", "-e", "-t", "192.168.0.105:80", "-r", "192.168.0.101:80", "-g", "-w", "1")
-	f.awaitTable(5*time.Second, at(web1, 1), at(web2, 1))
+	f.awaitTable(at(web1, 1), at(web2, 1))
 	if out, code := f.try("status", "--socket", f.socket()); code != 0 || !strings.Contains(out, "192.168.0.101:80") {
 		t.Errorf("status, all up: exit %d\n%s", code, out)
 	}
@@ -93,7 +93,7 @@ func TestCommands(t *testing.T) {
 	}
 
 	webs[0].Page(testPage, 200, "broken")
-	f.awaitState("web", "192.168.0.101:80", status.StateDown, 3*time.Second)
+	f.awaitState("web", "192.168.0.101:80", status.StateDown)
 	if out, code := f.try("status", "--socket", f.socket()); code != 2 || !strings.Contains(out, `body lacks "Test Page"`) {
 		t.Errorf("status, one down: exit %d\n%s", code, out)
 	}
@@ -116,7 +116,7 @@ func TestCommands(t *testing.T) {
 	f.nodes[1].Echo("tcp", ":7", "web2")
 	echo := "\n[[virtual]]\nname = \"echo\"\naddress = \"192.168.0.105:7\"\n[virtual.check]\ntype = \"connect\"\n[[virtual.real]]\n" + rs2 + "\n"
 	f.reload(file + echo)
-	f.awaitState("echo", "192.168.0.102:7", status.StateUp, 3*time.Second)
+	f.awaitState("echo", "192.168.0.102:7", status.StateUp)
 	hold := f.client.Hold("tcp", "192.168.0.105:7")
 	f.directorKeys = `removal_grace = "0s"`
 	f.write(file)
@@ -178,7 +178,7 @@ func TestSysctl(t *testing.T) {
 		t.Error("the log doesn't say what is missing")
 	}
 	f.reload(quick(`scheduler = "rr"`, rs1))
-	lab.Eventually(t, 2*time.Second, "set after the reload", func() bool {
+	lab.Eventually(t, "set after the reload", func() bool {
 		return f.director.Sysctl("net.ipv4.vs.expire_nodest_conn") == "1"
 	})
 }
@@ -189,7 +189,7 @@ func TestStuckTarget(t *testing.T) {
 	f, webs := drFarm(t, 2)
 	f.start(quick(`scheduler = "rr"`, rs1, rs2))
 	webs[0].Hang(testPage)
-	f.awaitState("web", "192.168.0.101:80", status.StateDown, 3*time.Second)
+	f.awaitState("web", "192.168.0.101:80", status.StateDown)
 	if r := real(f.status(), "web", "192.168.0.101:80"); !strings.Contains(r.Reason, "timeout after 500ms") {
 		t.Errorf("reason %q", r.Reason)
 	}
@@ -206,7 +206,7 @@ func TestSchedulerMissing(t *testing.T) {
 	f, _ := drFarm(t, 1)
 	f.write(quick(`scheduler = "rr"`, rs1) + "\n[[virtual]]\nname = \"odd\"\naddress = \"192.168.0.105:81\"\nscheduler = \"twos\"\n[[virtual.real]]\n" + rs1 + "\n")
 	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
-	f.awaitTable(5*time.Second, "-A -t 192.168.0.105:80 -s rr", "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
+	f.awaitTable("-A -t 192.168.0.105:80 -s rr", "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
 	s := f.status()
 	if s.Ready || !strings.Contains(s.Kernel.Error, "-A -t 192.168.0.105:81 -s twos") || !strings.Contains(s.Kernel.Error, "no such scheduler") {
 		t.Errorf("ready %v, kernel error %q", s.Ready, s.Kernel.Error)
@@ -232,8 +232,8 @@ check = { type = "external", command = %q, interval = "500ms", timeout = "500ms"
 real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 `, program, program))
 	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
-	f.awaitTable(10*time.Second, at(web1, 1), at(web2, 1))
-	lab.Eventually(t, 5*time.Second, "a client is served", func() bool {
+	f.awaitTable(at(web1, 1), at(web2, 1))
+	lab.Eventually(t, "a client is served", func() bool {
 		_, err := f.client.Get("http://192.168.0.105/", time.Second)
 		return err == nil
 	})
@@ -245,13 +245,13 @@ real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 		t.Errorf("doctor: exit %d\n%s", code, out)
 	}
 	f.proc.Signal(syscall.SIGHUP)
-	f.eventually(3*time.Second, "a reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
+	f.eventually("a reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
 
 	if err := os.WriteFile(program, []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	f.eventually(3*time.Second, "the checks run", func(s status.Status) bool { return s.Ready })
+	f.eventually("the checks run", func(s status.Status) bool { return s.Ready })
 	f.proc.Signal(syscall.SIGHUP)
-	f.eventually(3*time.Second, "a reload works", func(s status.Status) bool { return s.Config.Error == "" })
+	f.eventually("a reload works", func(s status.Status) bool { return s.Config.Error == "" })
 	noneFailed(t, load.Stop())
 }

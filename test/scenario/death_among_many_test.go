@@ -36,7 +36,7 @@ func TestDeathAmongThousand(t *testing.T) {
 		fail()
 		began := time.Now()
 		var step []string
-		lab.Eventually(t, time.Minute, "web1 has weight 0", func() bool {
+		lab.Within(t, time.Minute, "web1 has weight 0", func() bool {
 			step = suspended.FindStringSubmatch(f.proc.Output()[seen:])
 			return step != nil
 		})

@@ -41,7 +41,7 @@ func TestRemovedContainer(t *testing.T) {
 	f.start(fmt.Sprintf("[[virtual]]\naddress = \"%s:80\"\nforward = \"nat\"\ndiscover = { file = %q }\n", vip4, list))
 	step := func(what string, served bool, ok func(*status.Discovery) bool) {
 		t.Helper()
-		f.eventually(5*time.Second, what, func(s status.Status) bool { return ok(s.Virtuals[0].Discovery) })
+		f.eventually(what, func(s status.Status) bool { return ok(s.Virtuals[0].Discovery) })
 		time.Sleep(time.Second)
 		if name, err := f.client.Get("http://"+vip4+"/", time.Second); (err == nil) != served {
 			t.Errorf("%s: the client gets %q, %v", what, name, err)
@@ -66,7 +66,7 @@ func TestFailingSNATIsReported(t *testing.T) {
 	_, noNAT := f.director.Try("modprobe", "nft_chain_nat")
 	f.write("[[virtual]]\naddress = \"" + vip4 + ":80\"\nforward = \"nat\"\nsnat = true\nreal = [{ address = \"192.168.0.101\" }]\n")
 	p := f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
-	f.eventually(10*time.Second, "the real server is up", func(s status.Status) bool { return len(s.Virtuals) > 0 && s.Virtuals[0].Up })
+	f.eventually("the real server is up", func(s status.Status) bool { return len(s.Virtuals) > 0 && s.Virtuals[0].Up })
 	time.Sleep(3 * time.Second)
 	doctor, _ := f.try("doctor", "--socket", f.socket())
 	if fails := noNAT != nil; strings.Contains(p.Output(), "ready") == fails || strings.Contains(doctor, "nft_chain_nat") != fails {

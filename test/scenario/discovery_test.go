@@ -108,7 +108,7 @@ scheduler = "rr"
 discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 `
 	f.start(file)
-	f.eventually(5*time.Second, "the status says why there is no real server", func(s status.Status) bool {
+	f.eventually("the status says why there is no real server", func(s status.Status) bool {
 		return s.Virtuals[0].Discovery.Error == "no such file or directory" && s.Virtuals[1].Discovery.Error == "the list is empty"
 	})
 
@@ -136,7 +136,7 @@ discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 			return true
 		}
 	}
-	f.eventually(10*time.Second, "ten real servers serve", serving(10))
+	f.eventually("ten real servers serve", serving(10))
 	loads := []*lab.Load{f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond)), f.client.Load("http://192.168.0.105:81/", lab.Every(100*time.Millisecond))}
 	noFailures := func(when string) {
 		t.Helper()
@@ -163,12 +163,12 @@ discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 		}
 		noFailures("containers come and go")
 	}
-	f.eventually(5*time.Second, "ten real servers serve", serving(10))
+	f.eventually("ten real servers serve", serving(10))
 
 	// A DNS server that is slow, empty or dead, and a file that stays broken.
 	broken := func(what, api string) {
 		t.Helper()
-		f.eventually(20*time.Second, what, func(s status.Status) bool { return s.Virtuals[1].Discovery.Error == api && serving(10)(s) })
+		f.eventually(what, func(s status.Status) bool { return s.Virtuals[1].Discovery.Error == api && serving(10)(s) })
 		noFailures(what)
 	}
 	names.set(10*time.Second, alive...)
@@ -189,11 +189,11 @@ discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 	// More than half vanish at once: they stay for a minute.
 	serveDNS()
 	publish(alive[:4])
-	f.eventually(10*time.Second, "the others are held", func(s status.Status) bool {
+	f.eventually("the others are held", func(s status.Status) bool {
 		return s.Virtuals[0].Discovery.Held == 6 && s.Virtuals[1].Discovery.Held == 6 && serving(10)(s)
 	})
 	time.Sleep(time.Minute)
-	f.eventually(5*time.Second, "they leave", serving(4))
+	f.eventually("they leave", serving(4))
 	for _, l := range loads {
 		noneFailed(t, l.Stop())
 	}

@@ -129,7 +129,7 @@ func TestDoctorRoutes(t *testing.T) {
 		return quick(`forward = "nat"`, `address = "10.0.0.11"`) + fmt.Sprintf("[[vip]]\naddress = %q\ninterface = \"eth0\"\n", address)
 	}
 	f.start(file(vip4))
-	f.awaitState("web", "10.0.0.11:80", "up", 5*time.Second)
+	f.awaitState("web", "10.0.0.11:80", "up")
 	look := func(more ...string) diagnosis {
 		return examine(t, f.director, append([]string{"-c", f.file(), "--socket", f.socket()}, more...)...)
 	}
@@ -139,8 +139,8 @@ func TestDoctorRoutes(t *testing.T) {
 	f.director.SetSysctl("net.ipv4.vs.run_estimation", "0")
 	look().has("no estimator", "counters net.ipv4.vs.run_estimation")
 	look("--fix").has("the estimator runs")
-	lab.Eventually(t, 5*time.Second, "the client is served", served)
-	f.eventually(10*time.Second, "the counters move", func(s status.Status) bool { return s.Virtuals[0].Counters.Connections > 0 })
+	lab.Eventually(t, "the client is served", served)
+	f.eventually("the counters move", func(s status.Status) bool { return s.Virtuals[0].Counters.Connections > 0 })
 
 	f.director.Run("ip", "route", "del", "192.168.0.0/24")
 	f.director.Run("ip", "route", "del", "fd00::/64")
@@ -152,7 +152,7 @@ func TestDoctorRoutes(t *testing.T) {
 	d.follow("subnet-route", f.director)
 	look().follow("subnet-route", f.director)
 	look().has("the routes are back")
-	lab.Eventually(t, 5*time.Second, "the client is served", served)
+	lab.Eventually(t, "the client is served", served)
 
 	f.director.DelAddr("eth0", "192.168.0.103/24")
 	if served() {
@@ -177,13 +177,13 @@ func TestDoctorNATBypass(t *testing.T) {
 		t.Errorf("before the first client: cure %q", cure)
 	}
 	f.client.Load("http://"+vip4+"/", lab.Every(500*time.Millisecond))
-	f.eventually(15*time.Second, "clients fail", func(s status.Status) bool { return s.Virtuals[0].ClientsFail != nil })
+	f.eventually("clients fail", func(s status.Status) bool { return s.Virtuals[0].ClientsFail != nil })
 	d := look("--fix")
 	d.has("answers bypass the director", "clients web")
 	if reason, cure := d.finding("clients"); !strings.Contains(reason, "no answers") || !strings.Contains(cure, "gateway") {
 		t.Errorf("reason %q, cure %q", reason, cure)
 	}
 	f.behind()
-	f.eventually(15*time.Second, "clients are served", func(s status.Status) bool { return s.Virtuals[0].ClientsFail == nil })
+	f.eventually("clients are served", func(s status.Status) bool { return s.Virtuals[0].ClientsFail == nil })
 	look().has("answers pass the director")
 }

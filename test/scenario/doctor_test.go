@@ -125,7 +125,7 @@ func TestDoctor(t *testing.T) {
 		!slices.Equal(fixed.Lasting, []string{"echo 'net.ipv4.conf.eth0.rp_filter = 2' >> /etc/sysctl.d/60-ipvsd.conf"}) {
 		t.Errorf("--fix: %q, to last %q", fixed.Fixed, fixed.Lasting)
 	}
-	lab.Eventually(t, 5*time.Second, "the far client gets an answer", func() bool { return get() == nil })
+	lab.Eventually(t, "the far client gets an answer", func() bool { return get() == nil })
 	look("--fix").has("mended twice")
 
 	// nat on one arm, without forwarding, and what the running director sets.
@@ -167,7 +167,7 @@ func TestDoctorAnswers(t *testing.T) {
 		"[[virtual]]\nname = \"six\"\naddress = \"[fd00::105]:80\"\n[virtual.check]\ntype = \"off\"\n[[virtual.real]]\naddress = \"fd00::102\"\n"
 	f.start(file)
 	look := func() diagnosis { return examine(t, f.director, "-c", f.file(), "--socket", f.socket()) }
-	lab.Eventually(t, 10*time.Second, "the director holds both addresses", func() bool {
+	lab.Eventually(t, "the director holds both addresses", func() bool {
 		n := 0
 		for _, a := range f.status().Addresses {
 			if a.State == status.AddressAdded {
@@ -219,7 +219,7 @@ func TestDoctorNeighbours(t *testing.T) {
 		cmd := h.Command(context.Background(), "ldirectord", "-d", cf, "start")
 		cmd.Env = append(os.Environ(), "PERLIO=perlio") // else it starts itself again
 		p := h.StartCmd(cmd)
-		lab.Eventually(t, 30*time.Second, "ldirectord has its virtual service", func() bool {
+		lab.Eventually(t, "ldirectord has its virtual service", func() bool {
 			return strings.Contains(h.Run("ipvsadm", "-Sn"), "192.168.0.106:80") || !p.Running()
 		})
 		if !p.Running() {
@@ -288,7 +288,7 @@ func TestDoctorCluster(t *testing.T) {
 	for i := range c.lbs {
 		c.lbs[i].start(c.file(i, witnessed))
 	}
-	lab.Eventually(t, 20*time.Second, "one holds the address", func() bool { return c.lbs[0].hasVIP() != c.lbs[1].hasVIP() })
+	lab.Eventually(t, "one holds the address", func() bool { return c.lbs[0].hasVIP() != c.lbs[1].hasVIP() })
 	for i, l := range c.lbs {
 		d := examine(t, l.host, "-c", l.config(), "--socket", l.socket())
 		d.has(l.name, left...)
@@ -332,7 +332,7 @@ func TestDoctorRounds(t *testing.T) {
 	f.director.Route("default", "10.0.0.254")
 	f.director.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
 	f.start(quick(`scheduler = "rr"`, rs1))
-	f.eventually(20*time.Second, "the first round is over", func(s status.Status) bool { return s.Doctor != nil && s.Doctor.Findings == 1 })
+	f.eventually("the first round is over", func(s status.Status) bool { return s.Doctor != nil && s.Doctor.Findings == 1 })
 	metrics := f.director.Run("curl", "-sf", "http://127.0.0.1:9117/metrics")
 	for _, line := range []string{`ipvsd_doctor_findings{check="rp-filter",severity="warning"} 1`, `ipvsd_doctor_findings{check="module",severity="error"} 0`} {
 		if !strings.Contains(metrics, line+"\n") {

@@ -3,7 +3,6 @@ package scenario
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -24,7 +23,7 @@ func TestDoctorOnDirectorThatIsWebNode(t *testing.T) {
 	})
 	examine(t, f.director, "-c", f.file(), "--socket", f.socket(), "--fix").has("before the director runs")
 	f.restart()
-	lab.Eventually(t, 20*time.Second, "the director holds the address", func() bool {
+	lab.Eventually(t, "the director holds the address", func() bool {
 		return strings.Contains(f.director.Run("ip", "-o", "address", "show", "dev", "eth0"), "192.168.0.105/")
 	})
 	examine(t, f.director, "-c", f.file(), "--socket", f.socket(), "--fix").has("while the director holds the address")

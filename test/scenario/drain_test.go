@@ -55,7 +55,7 @@ func TestDrain(t *testing.T) {
 	}
 	f.directorKeys = `maintenance_dir = "` + maintenance + `"`
 	f.start(quick(`scheduler = "rr"`, rs1, rs2) + echoes)
-	f.awaitTable(5*time.Second, "-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1", "-a -t 192.168.0.105:7 -r 192.168.0.102:7 -g -w 1")
+	f.awaitTable("-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1", "-a -t 192.168.0.105:7 -r 192.168.0.102:7 -g -w 1")
 	load := f.client.Load("http://192.168.0.105/", lab.Every(40*time.Millisecond))
 	hold := f.client.Hold("tcp", "192.168.0.105:7")
 	n, other := 0, 1
@@ -72,9 +72,9 @@ func TestDrain(t *testing.T) {
 	out := f.must("drain", machine, "--reason", "kernel update")
 	says(t, out, machine+":7 of echo: weight 0, 1 connection left; out when they have ended",
 		machine+":80 of web: weight 0, ", "kernel: -e -t 192.168.0.105:7 -r "+machine+":7 -g -w 0")
-	f.awaitTable(time.Second, row("7", off))
-	f.awaitState("web", machine+":80", status.StateDrained, 10*time.Second) // nobody holds that one
-	f.awaitTable(2*time.Second, row("7", off), "!"+row("80", off), "!"+row("80", on))
+	f.awaitTable(row("7", off))
+	f.awaitState("web", machine+":80", status.StateDrained) // nobody holds that one
+	f.awaitTable(row("7", off), "!"+row("80", off), "!"+row("80", on))
 	before := webs[n].Count("/")
 	time.Sleep(time.Second)
 	if now := webs[n].Count("/"); now != before || webs[other].Count("/") == 0 {
@@ -84,7 +84,7 @@ func TestDrain(t *testing.T) {
 	f.proc.Kill()
 	time.Sleep(500 * time.Millisecond)
 	f.restart()
-	f.awaitTable(5*time.Second, row("7", off), "!"+row("80", off), "!"+row("80", on))
+	f.awaitTable(row("7", off), "!"+row("80", off), "!"+row("80", on))
 	s := real(f.status(), "echo", machine+":7")
 	if s.State != status.StateDraining || s.Active != 1 || s.Hold == nil || s.Hold.Reason != "kernel update" {
 		t.Errorf("after kill -9: %+v %+v", s, s.Hold)
@@ -97,35 +97,35 @@ func TestDrain(t *testing.T) {
 	if r := hold.Stop(); r.Broken != nil {
 		t.Errorf("held connection: %v", r)
 	}
-	f.awaitState("echo", machine+":7", status.StateDrained, 15*time.Second)
-	f.awaitTable(2*time.Second, "!"+row("7", off), "!"+row("7", on))
+	f.awaitState("echo", machine+":7", status.StateDrained)
+	f.awaitTable("!"+row("7", off), "!"+row("7", on))
 
 	says(t, f.must("enable", machine), machine+":80 of web: in, with weight 1", "kernel: -a -t 192.168.0.105:80 -r "+machine+":80 -g -w 1")
-	f.awaitTable(2*time.Second, row("7", on), row("80", on))
-	lab.Eventually(t, 3*time.Second, "it has traffic again", func() bool { return webs[n].Count("/") > before })
+	f.awaitTable(row("7", on), row("80", on))
+	lab.Eventually(t, "it has traffic again", func() bool { return webs[n].Count("/") > before })
 
 	// A deadline cuts what is left.
 	hold = f.client.Hold("tcp", "192.168.0.105:7")
 	machine = map[string]string{"web1": "192.168.0.101", "web2": "192.168.0.102"}[hold.Report().Server]
 	says(t, f.must("drain", machine+":7", "--deadline", "3s", "--wait"), "at the latest",
 		"0 of 1 real server drained, 1 established connection left, cut in ", "drained after ")
-	f.awaitState("echo", machine+":7", status.StateDrained, 6*time.Second)
-	f.awaitTable(time.Second, "!"+row("7", off), row("80", on))
+	f.awaitState("echo", machine+":7", status.StateDrained)
+	f.awaitTable("!"+row("7", off), row("80", on))
 	if s := real(f.status(), "echo", machine+":7"); s.Hold == nil || s.Hold.Cut != 1 {
 		t.Errorf("at the deadline: %+v %+v", s, s.Hold)
 	}
-	lab.Eventually(t, 10*time.Second, "the deadline cuts the held connection", func() bool {
+	lab.Within(t, 10*time.Second, "the deadline cuts the held connection", func() bool {
 		r := hold.Report()
 		return r.Broken != nil || r.Silence > time.Second
 	})
 	f.must("enable", machine+":7")
-	f.awaitTable(2*time.Second, row("7", on))
+	f.awaitTable(row("7", on))
 
 	// Out at once; the last one is told.
 	f.must("disable", "192.168.0.101:7")
 	out = f.must("disable", "192.168.0.102:7", "--virtual", "echo")
 	says(t, out, "warning: echo has no other real server that is up, and no fallback: new clients are refused")
-	f.awaitTable(time.Second, "!-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1", "!-a -t 192.168.0.105:7 -r 192.168.0.102:7 -g -w 1")
+	f.awaitTable("!-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1", "!-a -t 192.168.0.105:7 -r 192.168.0.102:7 -g -w 1")
 	f.must("enable", "192.168.0.101:7")
 	f.must("enable", "192.168.0.102:7")
 	if out, code := f.try("drain", "192.168.0.199", "--socket", f.socket()); code != 1 || !strings.Contains(out, `no real server "192.168.0.199"; there are 192.168.0.101:80 (web)`) {
@@ -137,12 +137,12 @@ func TestDrain(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	f.awaitTable(4*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0", "-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1")
-	f.awaitState("web", "192.168.0.101:80", status.StateMaintenance, time.Second)
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0", "-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1")
+	f.awaitState("web", "192.168.0.101:80", status.StateMaintenance)
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	f.awaitTable(4*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
 	noneFailed(t, load.Stop())
 }
 
@@ -165,7 +165,7 @@ func TestClusterDrain(t *testing.T) {
 	says(t, out, "director loadb1: has received it", "warning: echo has no other real server that is up")
 	awaitHold := func(l *lb, state string, limit time.Duration) {
 		t.Helper()
-		lab.Eventually(t, limit, l.name+": "+echo1+" is "+state, func() bool { return real(l.status(), "echo", echo1).State == state })
+		lab.Within(t, limit, l.name+": "+echo1+" is "+state, func() bool { return real(l.status(), "echo", echo1).State == state })
 	}
 	for _, l := range c.lbs {
 		awaitHold(l, status.StateDraining, 2*time.Second)
@@ -176,7 +176,7 @@ func TestClusterDrain(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	c.lbs[0].proc.Kill()
-	lab.Eventually(t, 8*time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
+	lab.Eventually(t, "loadb2 holds the address", c.lbs[1].hasVIP)
 	time.Sleep(6 * time.Second)
 	awaitHold(c.lbs[1], status.StateDraining, time.Second)
 	if r := hold.Stop(); r.Broken != nil {
@@ -193,7 +193,7 @@ func TestClusterDrain(t *testing.T) {
 	for _, l := range c.lbs {
 		awaitHold(l, status.StateUp, 10*time.Second)
 	}
-	lab.Eventually(t, 3*time.Second, "the server answers again", func() bool {
+	lab.Eventually(t, "the server answers again", func() bool {
 		name, err := c.client.Get("tcp://192.168.0.105:7", time.Second)
 		return err == nil && name == "web1"
 	})

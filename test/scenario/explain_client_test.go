@@ -160,7 +160,7 @@ func TestExplainHashedClient(t *testing.T) {
 		`no connection to 1-ipv4.\nIts next connection goes to 192.168.0.10.:1 by the hash of its address \(sh\)`, "ADDRESS:PORT")
 
 	f.nodes[0].Cut()
-	f.eventually(10*time.Second, "web1 is down", func(s status.Status) bool {
+	f.eventually("web1 is down", func(s status.Status) bool {
 		for _, v := range s.Virtuals {
 			if v.Reals[0].Weight > 0 {
 				return false

@@ -48,7 +48,7 @@ func TestExplain(t *testing.T) {
 	}
 
 	webs[0].Page(testPage, 200, "broken")
-	f.awaitState("web", "192.168.0.101:80", status.StateDown, 15*time.Second)
+	f.awaitState("web", "192.168.0.101:80", status.StateDown)
 	out, code := explain("192.168.0.101")
 	told(t, "a real server that fell", out, code,
 		`At \d\d:\d\d:\d\d \(.*\) the check of 192\.168\.0\.101:80 in web failed 2 times in a row: body lacks "Test Page"`,
@@ -59,7 +59,7 @@ func TestExplain(t *testing.T) {
 	told(t, "its virtual service", out, code, `192\.168\.0\.101:80 in web failed`, `1 of 2 real servers of web serves\.\n    192\.168\.0\.101:80 is down: body lacks`)
 
 	webs[0].Page(testPage, 200, testBody)
-	f.awaitState("web", "192.168.0.101:80", status.StateUp, 15*time.Second)
+	f.awaitState("web", "192.168.0.101:80", status.StateUp)
 	out, code = explain("192.168.0.101:80")
 	told(t, "a real server that came back", out, code, `failed 2 times in a row`, `succeeded 3 times in a row: `, `went from 0 to 3`,
 		`Now, at .* is up`)
@@ -73,7 +73,7 @@ func TestExplain(t *testing.T) {
 	bad := strings.Replace(good, "scheduler", "sheduler", 1)
 	f.write(bad)
 	f.proc.Signal(syscall.SIGHUP)
-	f.eventually(5*time.Second, "the reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
+	f.eventually("the reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
 	out, code = explain("reload")
 	told(t, "a refused reload", out, code, `the file was read again \(SIGHUP\) and refused: 1 error\.\n    .*ipvsd\.toml:\d+: unknown key "sheduler"; did you mean "scheduler"\?`,
 		"Now, at .* the file runs that was loaded at")
@@ -120,7 +120,7 @@ func TestExplainFailover(t *testing.T) {
 	c.oneHolder("loadb2")
 	var out string
 	var code int
-	lab.Eventually(t, 10*time.Second, "loadb2 tells the phases", func() bool {
+	lab.Eventually(t, "loadb2 tells the phases", func() bool {
 		out, code = tryOn(t, two.host, "explain", "failover", "-c", two.config(), "--socket", two.socket())
 		return strings.Contains(out, "first announcement")
 	})
@@ -137,7 +137,7 @@ func awaitJournal(t *testing.T, socket, text string) {
 	t.Helper()
 	client := api.NewClient(socket)
 	defer client.Close()
-	lab.Eventually(t, 20*time.Second, "in the journal: "+text, func() bool {
+	lab.Eventually(t, "in the journal: "+text, func() bool {
 		events, _ := client.Journal(t.Context())
 		return slices.ContainsFunc(events, func(e event.Event) bool { return strings.Contains(e.Text, text) })
 	})

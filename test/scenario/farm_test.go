@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -105,7 +104,7 @@ func (f *farm) restart() *lab.Proc {
 			f.t.Logf("table:\n%s", f.director.Run("ipvsadm", "-Ln"))
 		}
 	})
-	f.eventually(10*time.Second, "the director is ready and has added its addresses, or says why not", func(s status.Status) bool {
+	f.eventually("the director is ready and has added its addresses, or says why not", func(s status.Status) bool {
 		return s.Ready && !slices.ContainsFunc(s.Addresses, func(a status.Address) bool {
 			return a.State == status.AddressMissing && a.Error == ""
 		})
@@ -119,7 +118,7 @@ func (f *farm) reload(body string) {
 	before := f.status().Config.Reloads["ok"]
 	f.write(body)
 	f.proc.Signal(syscall.SIGHUP)
-	f.eventually(5*time.Second, "the reload is done", func(s status.Status) bool { return s.Config.Reloads["ok"] > before })
+	f.eventually("the reload is done", func(s status.Status) bool { return s.Config.Reloads["ok"] > before })
 }
 
 // try runs ipvsd on the director and returns its output and exit status.
@@ -152,9 +151,9 @@ func (f *farm) status() status.Status {
 	return statusOf(f.t, f.socket())
 }
 
-func (f *farm) eventually(limit time.Duration, what string, ok func(status.Status) bool) {
+func (f *farm) eventually(what string, ok func(status.Status) bool) {
 	f.t.Helper()
-	lab.Eventually(f.t, limit, what, func() bool { return ok(f.status()) })
+	lab.Eventually(f.t, what, func() bool { return ok(f.status()) })
 }
 
 // node is the address and port 80 of a web node.
@@ -182,9 +181,9 @@ func (f *farm) behind() {
 }
 
 // awaitState waits until a real server has a state.
-func (f *farm) awaitState(virtual, addr, state string, limit time.Duration) {
+func (f *farm) awaitState(virtual, addr, state string) {
 	f.t.Helper()
-	f.eventually(limit, addr+" is "+state, func(s status.Status) bool { return real(s, virtual, addr).State == state })
+	f.eventually(addr+" is "+state, func(s status.Status) bool { return real(s, virtual, addr).State == state })
 }
 
 // real finds a real server in a status by virtual service and address.
@@ -207,9 +206,9 @@ func (f *farm) table() string { f.t.Helper(); return printTable(f.director) }
 
 // awaitTable waits until the table has each of the lines; "!line" is one that
 // it must not have.
-func (f *farm) awaitTable(limit time.Duration, lines ...string) {
+func (f *farm) awaitTable(lines ...string) {
 	f.t.Helper()
-	lab.Eventually(f.t, limit, "the table has "+strings.Join(lines, "; "), func() bool {
+	lab.Eventually(f.t, "the table has "+strings.Join(lines, "; "), func() bool {
 		return hasLines(readTable(f.t, f.director), lines...)
 	})
 	if got := f.table(); !hasLines(got, lines...) {

@@ -199,7 +199,7 @@ func (w *walled) failsOver() {
 	for _, c := range append(closing, server, client) {
 		c.Close()
 	}
-	lab.Eventually(t, 30*time.Second, "the connections end after the failover", func() bool {
+	lab.Eventually(t, "the connections end after the failover", func() bool {
 		return w.open() == 0 && !slices.ContainsFunc(first.status().Virtuals, func(v status.Virtual) bool { return v.Reals[0].Active > 0 })
 	})
 	if found, cures := w.findings(first.config(), first.socket()); len(found) > 0 {
@@ -255,7 +255,7 @@ func (w *walled) passesTooBig(vip string) {
 	if _, err := icmp.Write(message); err != nil {
 		t.Fatal(err)
 	}
-	lab.Eventually(t, 3*time.Second, "the real server learns the path MTU from "+vip, func() bool {
+	lab.Eventually(t, "the real server learns the path MTU from "+vip, func() bool {
 		return strings.Contains(w.nodes[0].Run("ip", "route", "get", to.Addr().String(), "from", vip), "mtu 1300")
 	})
 }

@@ -134,7 +134,7 @@ func (w *walled) serves(when string) {
 	w.t.Helper()
 	for _, vip := range w.vips {
 		for _, s := range w.services {
-			lab.Eventually(w.t, 10*time.Second, when+": "+s.nameOn(vip)+" answers", func() bool { return w.answers(s, vip) })
+			lab.Eventually(w.t, when+": "+s.nameOn(vip)+" answers", func() bool { return w.answers(s, vip) })
 			for range 2 {
 				if !w.answers(s, vip) {
 					w.t.Errorf("%s: %s answers only sometimes", when, s.nameOn(vip))
@@ -156,7 +156,7 @@ func (w *walled) open() (n int) {
 func (w *walled) works(when string, of func() status.Status) {
 	w.t.Helper()
 	w.serves(when)
-	lab.Eventually(w.t, 30*time.Second, when+": the connections end", func() bool {
+	lab.Eventually(w.t, when+": the connections end", func() bool {
 		return w.open() == 0 && !slices.ContainsFunc(of().Virtuals, func(v status.Virtual) bool { return v.Reals[0].Active > 0 })
 	})
 }

@@ -17,12 +17,12 @@ func TestDebianFirewalld(t *testing.T) {
 			w.sh(`mkdir -p /run/dbus; cd /usr/share/polkit-1/actions
 				ln -sf org.fedoraproject.FirewallD1.server.policy.choice org.fedoraproject.FirewallD1.policy`)
 			w.director.Start("dbus-daemon", "--system", "--nofork", "--nopidfile")
-			lab.Eventually(t, time.Minute, "D-Bus runs", func() bool {
+			lab.Within(t, time.Minute, "D-Bus runs", func() bool {
 				_, err := w.director.Try("test", "-S", "/run/dbus/system_bus_socket")
 				return err == nil
 			})
 			w.director.Start("firewalld", "--nofork", "--nopid")
-			lab.Eventually(t, 30*time.Second, "firewalld runs", func() bool {
+			lab.Eventually(t, "firewalld runs", func() bool {
 				time.Sleep(3 * time.Second)
 				_, err := w.director.Try("firewall-cmd", "--state")
 				return err == nil

@@ -141,7 +141,7 @@ func TestFlood(t *testing.T) {
 	free()
 	active.start(file(0))
 	for _, l := range c.lbs {
-		lab.Eventually(t, 15*time.Second, l.name+" is back to normal", func() bool {
+		lab.Eventually(t, l.name+" is back to normal", func() bool {
 			s := l.status()
 			return s.Doctor != nil && s.Doctor.Error == "" && s.Cluster.Sync.Running &&
 				l.host.Sysctl("net.ipv4.vs.am_droprate") == "10" && real(s, "web", "192.168.0.101:80").State == status.StateUp
@@ -151,7 +151,7 @@ func TestFlood(t *testing.T) {
 	if active.hasVIP() {
 		holder = active
 	}
-	lab.Eventually(t, 5*time.Second, "sloppy_tcp is on again", func() bool { return holder.host.Sysctl("net.ipv4.vs.sloppy_tcp") == "1" })
+	lab.Eventually(t, "sloppy_tcp is on again", func() bool { return holder.host.Sysctl("net.ipv4.vs.sloppy_tcp") == "1" })
 	if _, err := c.client.Get("http://192.168.0.105/", time.Second); err != nil {
 		t.Errorf("after the floods: %v", err)
 	}

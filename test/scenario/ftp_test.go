@@ -58,7 +58,7 @@ func ftpService(address, more string) string {
 
 func (f *ftpFarm) run(file string) {
 	f.start(file)
-	f.eventually(10*time.Second, "the servers are up", func(s status.Status) bool {
+	f.eventually("the servers are up", func(s status.Status) bool {
 		for _, v := range s.Virtuals {
 			for _, r := range v.Reals {
 				if r.Weight == 0 {

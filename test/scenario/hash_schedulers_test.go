@@ -124,7 +124,7 @@ func TestSourceHashWeights(t *testing.T) {
 	before := shares("five times 100", weights)
 
 	f.nodes[0].DelAddr("eth0", "192.168.0.203/24")
-	f.awaitTable(5*time.Second, "-a -u 192.168.0.106:53 -r 192.168.0.203:53 -g -w 0")
+	f.awaitTable("-a -u 192.168.0.106:53 -r 192.168.0.203:53 -g -w 0")
 	time.Sleep(4 * time.Second)
 	for i, now := range chosenBy(t, f.director, f.client, 53) {
 		if (now != before[i]) != (before[i] == 203) || now == 0 {
@@ -138,7 +138,7 @@ func TestSourceHashWeights(t *testing.T) {
 	shares("one more at run time", weights)
 
 	f.nodes[0].DelAddr("eth0", "192.168.0.204/24")
-	f.awaitTable(5*time.Second, "-a -u 192.168.0.106:53 -r 192.168.0.204:53 -g -w 0")
+	f.awaitTable("-a -u 192.168.0.106:53 -r 192.168.0.204:53 -g -w 0")
 	delete(weights, 204)
 	before = shares("unequal weights, and one is down", weights)
 

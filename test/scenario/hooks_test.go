@@ -123,13 +123,13 @@ smtp = "192.168.0.1:25"
 	}
 
 	webs[0].Page(testPage, 500, "no")
-	lab.Eventually(t, 10*time.Second, "the hook ran", func() bool {
+	lab.Eventually(t, "the hook ran", func() bool {
 		return strings.HasPrefix(lines(), "real_down arg web 192.168.0.105:80 192.168.0.101:80 1/2 : ")
 	})
 	if !strings.Contains(lines(), "500") {
 		t.Errorf("no reason:\n%s", lines())
 	}
-	lab.Eventually(t, 15*time.Second, "mail came", func() bool { return len(mail.got()) == 1 })
+	lab.Eventually(t, "mail came", func() bool { return len(mail.got()) == 1 })
 	text := mail.got()[0]
 	for _, want := range []string{
 		"To: <ops@example.org>", "Subject: [ipvsd ", "web: real server 192.168.0.101:80 is down", "Auto-Submitted: auto-generated",
@@ -143,20 +143,20 @@ smtp = "192.168.0.1:25"
 	// Another program, which hangs: the table changes at once all the same.
 	_ = os.Remove(told)
 	f.reload(file(hang))
-	lab.Eventually(t, 5*time.Second, "the reload was told", func() bool { return strings.HasPrefix(lines(), "reload") })
+	lab.Eventually(t, "the reload was told", func() bool { return strings.HasPrefix(lines(), "reload") })
 	webs[1].Page(testPage, 500, "no")
-	f.awaitTable(4*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 0", "-a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1")
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 0", "-a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1")
 	webs[0].Page(testPage, 200, testBody)
-	f.awaitTable(4*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
-	lab.Eventually(t, 15*time.Second, "more mail came", func() bool { return len(mail.got()) >= 2 })
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
+	lab.Eventually(t, "more mail came", func() bool { return len(mail.got()) >= 2 })
 	if text := mail.got()[1]; !strings.Contains(text, "192.168.0.102:80: down since") {
 		t.Errorf("the second mail:\n%s", text)
 	}
-	lab.Eventually(t, 15*time.Second, "the hooks behind it ran", func() bool {
+	lab.Eventually(t, "the hooks behind it ran", func() bool {
 		return strings.Contains(lines(), "real_up arg web 192.168.0.105:80 192.168.0.101:80")
 	})
 	if !strings.Contains(f.proc.Output(), "timeout after 4s, killed") {
 		t.Error("the log says nothing of the program that hung")
 	}
-	f.eventually(5*time.Second, "the status has the comment", func(s status.Status) bool { return s.Virtuals[0].Comment == "the shop" })
+	f.eventually("the status has the comment", func(s status.Status) bool { return s.Virtuals[0].Comment == "the shop" })
 }

@@ -57,7 +57,7 @@ install -d -o nagios /run/icinga2; install -m 644 icinga2.conf /run/icinga2`)
 	})
 	reports := func(state, realsUp string) {
 		t.Helper()
-		lab.Eventually(t, time.Minute, "state "+state+" with "+realsUp+" real servers", func() bool {
+		lab.Within(t, time.Minute, "state "+state+" with "+realsUp+" real servers", func() bool {
 			gotState, _ := values.Load("ipvsd.metadata.state")
 			gotUp, _ := values.Load("ipvsd.perfdata.reals_up.value")
 			return gotState == state && gotUp == realsUp

@@ -43,7 +43,7 @@ func TestImportedRoutes(t *testing.T) {
 	}
 	noise := regexp.MustCompile(` proto \w+`)
 	observe := func(who string) []string {
-		lab.Eventually(t, 20*time.Second, who+" serves the distant client", func() bool {
+		lab.Eventually(t, who+" serves the distant client", func() bool {
 			out, _ := f.client.Try("curl", "-sm", "1", "--interface", "198.51.100.1", "http://192.168.0.105/")
 			return strings.Contains(out, "director")
 		})

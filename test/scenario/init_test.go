@@ -90,7 +90,7 @@ func TestInit(t *testing.T) {
 		active = "lb2"
 	}
 	w.must(active, "systemctl poweroff -ff")
-	lab.Eventually(t, 5*time.Second, "the other director serves", func() bool {
+	lab.Eventually(t, "the other director serves", func() bool {
 		_, err := client.Get("http://192.168.0.105/page", 500*time.Millisecond)
 		return err == nil
 	})

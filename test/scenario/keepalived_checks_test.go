@@ -190,7 +190,7 @@ func (k *checked) ipvsd(file string) {
 			k.t.Logf("ipvsd with\n%s\n%s", text, p.Output())
 		}
 	})
-	lab.Eventually(k.t, 30*time.Second, "ipvsd is ready", func() bool {
+	lab.Eventually(k.t, "ipvsd is ready", func() bool {
 		var s status.Status
 		out, code := tryOn(k.t, k.ours, "status", "--json", "--socket", socket)
 		return code != 1 && json.Unmarshal([]byte(out), &s) == nil && s.Ready

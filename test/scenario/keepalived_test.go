@@ -20,7 +20,7 @@ func TestFromKeepalived(t *testing.T) {
 	c := newCluster(t, 2)
 	one, two := c.lbs[0], c.lbs[1]
 	one.keepalived(keepalivedFile(0))
-	lab.Eventually(t, 30*time.Second, "keepalived on loadb1 holds the address, and its servers are up", func() bool {
+	lab.Eventually(t, "keepalived on loadb1 holds the address, and its servers are up", func() bool {
 		_, err := c.client.Get("http://192.168.0.105/", time.Second)
 		return err == nil && one.hasVIP()
 	})
@@ -32,7 +32,7 @@ func TestFromKeepalived(t *testing.T) {
 	two.stopKeepalived()
 	two.start(c.imported(1))
 	holder := one.host.MAC("eth0").String()
-	lab.Eventually(t, 20*time.Second, "ipvsd on loadb2 has checked all, and says who has the address", func() bool {
+	lab.Eventually(t, "ipvsd on loadb2 has checked all, and says who has the address", func() bool {
 		s := two.status()
 		return s.Ready && s.Cluster != nil && strings.Contains(s.Cluster.Groups[0].Waits, holder)
 	})
@@ -46,7 +46,7 @@ func TestFromKeepalived(t *testing.T) {
 	time.Sleep(syncDelay) // what a standby of ipvsd is told by keepalived's sync daemon
 	load = c.client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
 	one.stopKeepalived()
-	lab.Eventually(t, 10*time.Second, "ipvsd on loadb2 has taken the address", two.hasVIP)
+	lab.Eventually(t, "ipvsd on loadb2 has taken the address", two.hasVIP)
 	time.Sleep(time.Second)
 	r := load.Stop()
 	t.Logf("keepalived stopped on the active director: %v", r)
@@ -59,7 +59,7 @@ func TestFromKeepalived(t *testing.T) {
 
 	load = c.client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
 	one.start(c.imported(0))
-	lab.Eventually(t, 15*time.Second, "both directors see each other", func() bool {
+	lab.Eventually(t, "both directors see each other", func() bool {
 		alive := 0
 		if s := two.status(); s.Cluster != nil {
 			for _, m := range s.Cluster.Members {

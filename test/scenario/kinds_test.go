@@ -132,8 +132,8 @@ func (k kind) run(t *testing.T) {
 		k.prepare(f)
 	}
 	f.start(k.file)
-	f.awaitTable(3*time.Second, k.table)
-	lab.Eventually(t, 5*time.Second, "the service answers", func() bool {
+	f.awaitTable(k.table)
+	lab.Eventually(t, "the service answers", func() bool {
 		_, err := f.client.Get(k.url, time.Second)
 		return err == nil
 	})
@@ -145,8 +145,8 @@ func (k kind) run(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	k.kill(f, first)
-	f.awaitState("svc", k.real, status.StateDown, 4*time.Second)
-	f.eventually(4*time.Second, "weight 0: "+k.reason, func(s status.Status) bool {
+	f.awaitState("svc", k.real, status.StateDown)
+	f.eventually("weight 0: "+k.reason, func(s status.Status) bool {
 		r := real(s, "svc", k.real)
 		return r.Weight == 0 && strings.HasPrefix(r.Reason, k.reason)
 	})
@@ -158,7 +158,7 @@ func (k kind) run(t *testing.T) {
 		t.Errorf("the dead server answered %d requests", n)
 	}
 	k.heal(f, first)
-	f.awaitState("svc", k.real, status.StateUp, 5*time.Second)
+	f.awaitState("svc", k.real, status.StateUp)
 	load = f.client.Load(k.url)
 	if !load.WaitFor(both, 5*time.Second) {
 		t.Errorf("no spread after the return: %v", load.Report())
@@ -171,7 +171,7 @@ func (k kind) run(t *testing.T) {
 func TestPersistence(t *testing.T) {
 	f, webs := drFarm(t, 2)
 	f.start(quick("scheduler = \"rr\"\npersistence = \"1m\"\npersistence_netmask = 24", rs1, rs2))
-	f.awaitTable(3*time.Second, "-A -t 192.168.0.105:80 -s rr -p 60 -M 255.255.255.0")
+	f.awaitTable("-A -t 192.168.0.105:80 -s rr -p 60 -M 255.255.255.0")
 	if got := f.director.Sysctl("net.ipv4.vs.expire_quiescent_template"); got != "1" {
 		t.Errorf("expire_quiescent_template is %s", got)
 	}

@@ -39,7 +39,7 @@ func TestLargeTable(t *testing.T) {
 
 	c.lbs[0].host.Cut()
 	c.lbs[0].proc.Kill()
-	lab.Eventually(t, time.Second, "loadb2 takes over from the dead loadb1", c.lbs[1].hasVIP)
+	lab.Within(t, time.Second, "loadb2 takes over from the dead loadb1", c.lbs[1].hasVIP)
 	time.Sleep(time.Second)
 	for _, h := range held {
 		r := h.Stop()

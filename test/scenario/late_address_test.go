@@ -35,7 +35,7 @@ func TestOwnAddressComesLate(t *testing.T) {
 		t.Errorf("want one line from a director that waits:\n%s", log)
 	}
 	l.host.AddAddr("eth0", "192.168.0.111/24")
-	lab.Eventually(t, 15*time.Second, "it serves", func() bool {
+	lab.Eventually(t, "it serves", func() bool {
 		_, err := c.client.Get("http://192.168.0.105/", time.Second)
 		return err == nil
 	})

@@ -137,7 +137,7 @@ func (f *ldFarm) want(status int, command string, texts ...string) string {
 func (f *ldFarm) awaitText(path, pattern string) {
 	f.t.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
-	lab.Eventually(f.t, 10*time.Second, path+" has "+pattern, func() bool { return re.MatchString(f.read(path)) })
+	lab.Eventually(f.t, path+" has "+pattern, func() bool { return re.MatchString(f.read(path)) })
 }
 
 // TestLdirectordCommand: what cluster managers rely on, and where the command is better than the original.
@@ -147,7 +147,7 @@ func TestLdirectordCommand(t *testing.T) {
 	f.put(defaultCF, good)
 	f.want(3, "ldirectord status", "ldirectord is stopped for "+defaultCF)
 	f.want(0, "ldirectord "+defaultCF+" start")
-	f.awaitTable(0, cfWeb1, cfWeb2)
+	f.awaitTable(cfWeb1, cfWeb2)
 	pid := f.pid("ldirectord.cf")
 	process := func(name string) string { return f.read(fmt.Sprintf("/proc/%d/%s", pid, name)) }
 	if comm, line := process("comm"), process("cmdline"); comm != "ldirectord\n" || line != f.ours+"\x00"+defaultCF+"\x00start\x00" {
@@ -210,10 +210,10 @@ func TestLdirectordCommand(t *testing.T) {
 	}
 	f.kill(f.pid("ldirectord"), syscall.SIGQUIT)
 	f.awaitText(defaultLdLog, `terminated on signal: QUIT$`)
-	f.awaitTable(0, "!"+cfWeb1)
+	f.awaitTable("!"+cfWeb1)
 
 	f.put(defaultCF, "logfile=\"/no/such/log\"\n"+good)
-	lab.Eventually(t, 5*time.Second, "no pid file", func() bool { return len(f.pidFiles()) == 0 })
+	lab.Eventually(t, "no pid file", func() bool { return len(f.pidFiles()) == 0 })
 	f.want(2, "ldirectord start", "at line 1: unable to open logfile: /no/such/log")
 	f.want(3, "ldirectord status")
 }
@@ -225,11 +225,11 @@ func TestLdirectordTakeover(t *testing.T) {
 	f.put(defaultCF, "fork=yes\nquiescent=yes\n"+cfHead+cfWeb)
 	f.want(0, "original ldirectord.cf start")
 	f.awaitText(defaultLdLog, `Spawned child \S+ PID=\d+$`)
-	f.awaitTable(30*time.Second, cfWeb1, cfWeb2)
+	f.awaitTable(cfWeb1, cfWeb2)
 	original := f.pid("ldirectord.cf")
 	worker, _ := strconv.Atoi(regexp.MustCompile(`PID=(\d+)`).FindStringSubmatch(f.read(defaultLdLog))[1])
 	f.web[1].Close()
-	f.awaitTable(30*time.Second, strings.Replace(cfWeb2, "-w 2", "-w 0", 1))
+	f.awaitTable(strings.Replace(cfWeb2, "-w 2", "-w 0", 1))
 
 	load := f.client.Load("http://" + vip4 + "/")
 	f.want(0, "ldirectord ldirectord.cf status", fmt.Sprint("running with pid: ", original))
@@ -241,7 +241,7 @@ func TestLdirectordTakeover(t *testing.T) {
 	}
 	time.Sleep(3 * time.Second)
 	f.web[1].Reopen()
-	f.awaitTable(5*time.Second, cfWeb1, cfWeb2)
+	f.awaitTable(cfWeb1, cfWeb2)
 
 	f.kill(f.pid("ldirectord"), syscall.SIGKILL)
 	time.Sleep(time.Second)
@@ -253,7 +253,7 @@ func TestLdirectordTakeover(t *testing.T) {
 	// A daemon that doesn't react is killed in time, and its services go, too.
 	f.want(0, "ldirectord stop")
 	deaf := f.director.Start("perl", "-e", `$SIG{TERM} = "IGNORE"; print "ready\n"; close STDOUT; sleep 100`, originalLdirectord, "start")
-	lab.Eventually(t, 10*time.Second, "it ignores SIGTERM", func() bool { return deaf.Output() != "" })
+	lab.Eventually(t, "it ignores SIGTERM", func() bool { return deaf.Output() != "" })
 	f.put("/run/ldirectord.ldirectord.pid", fmt.Sprintln(deaf.PID()))
 	f.director.Run("ipvsadm", "-A", "-t", vip4+":80")
 	began := time.Now()
@@ -271,7 +271,7 @@ func TestLdirectordInstances(t *testing.T) {
 	f.put("/etc/ha.d/other.cf", "execute=ldirectord.cf\n"+cfHead+cfOther)
 	f.put("/etc/ha.d/other.cf.toml", "[http]\nlisten = \"127.0.0.1:9118\"\n")
 	f.want(0, "ldirectord start")
-	f.awaitTable(0, cfWeb1, cfWeb2, cfThird)
+	f.awaitTable(cfWeb1, cfWeb2, cfThird)
 	f.want(0, "ldirectord status", "for "+defaultCF+" is running", "for /etc/ha.d/other.cf is running")
 	if text, err := f.director.Get("http://127.0.0.1:9118/metrics", time.Second); !strings.Contains(text, "192.168.0.106:80") {
 		t.Errorf("metrics: %v\n%s", err, text)
@@ -279,21 +279,21 @@ func TestLdirectordInstances(t *testing.T) {
 
 	f.want(0, "ipvsd status", defaultCF, "/etc/ha.d/other.cf", "192.168.0.105:80", "192.168.0.106:80")
 	f.want(0, "ipvsd drain 192.168.0.101 --wait")
-	f.awaitTable(0, "!"+cfWeb1, cfWeb2, "!"+cfThird)
+	f.awaitTable("!"+cfWeb1, cfWeb2, "!"+cfThird)
 	other := f.pid("other.cf")
 	f.want(0, "ldirectord ldirectord.cf restart")
 	if !hasEnded(other) || hasEnded(f.pid("other.cf")) {
 		t.Errorf("the restart has not replaced %d", other)
 	}
-	f.awaitTable(0, "!"+cfWeb1, cfWeb2, "!"+cfThird)
+	f.awaitTable("!"+cfWeb1, cfWeb2, "!"+cfThird)
 	f.want(0, "ipvsd enable 192.168.0.101:80 --virtual 192.168.0.106:80")
-	f.awaitTable(2*time.Second, "!"+cfWeb1, cfThird)
+	f.awaitTable("!"+cfWeb1, cfThird)
 	f.want(0, "ipvsd enable 192.168.0.101")
 	f.want(1, "ipvsd drain 192.168.0.9", "no real server")
 	f.want(0, "ipvsd probe 192.168.0.106:80")
 	f.want(1, "ipvsd apply", "--socket /run/ipvsd-ldirectord/other.cf.sock")
 	f.web[1].Close()
-	f.awaitTable(5*time.Second, "!"+cfWeb2)
+	f.awaitTable("!"+cfWeb2)
 	f.want(2, "ipvsd status")
 	f.want(0, "ipvsd explain 192.168.0.102", "connection refused")
 
@@ -301,7 +301,7 @@ func TestLdirectordInstances(t *testing.T) {
 	f.write("[http]\nlisten = \"\"\n[[virtual]]\naddress = \"192.168.0.107:80\"\n[[virtual.real]]\naddress = \"192.168.0.101:80\"\n")
 	f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file())
 	const fourth = "-a -t 192.168.0.107:80 -r 192.168.0.101:80 -g -w 1"
-	f.awaitTable(5*time.Second, fourth)
+	f.awaitTable(fourth)
 	f.want(2, "ipvsd status", "192.168.0.105:80", "192.168.0.106:80", "192.168.0.107:80")
 	_, text, _ := f.call(os.Getenv(binaryVar), "status", "--json")
 	if strings.Count(text, "\n}\n") != 1 || !strings.Contains(text, ".107:80") {
@@ -312,12 +312,12 @@ func TestLdirectordInstances(t *testing.T) {
 
 	f.put(defaultCF, cfHead+cfWeb)
 	f.want(0, "ldirectord reload")
-	f.awaitTable(5*time.Second, cfWeb1, "!"+cfThird)
+	f.awaitTable(cfWeb1, "!"+cfThird)
 	f.put(defaultCF, "execute=other.cf\n"+cfHead+cfWeb)
 	f.want(0, "ldirectord reload")
-	f.awaitTable(5*time.Second, cfWeb1, cfThird)
+	f.awaitTable(cfWeb1, cfThird)
 	f.want(0, "ldirectord stop")
-	f.awaitTable(0, "!"+cfWeb1, "!"+cfThird, fourth)
+	f.awaitTable("!"+cfWeb1, "!"+cfThird, fourth)
 	if files := f.pidFiles(); len(files) > 0 {
 		t.Errorf("pid files after the stop: %v", files)
 	}
@@ -370,7 +370,7 @@ func TestLdirectordReports(t *testing.T) {
 	f.awaitText("/var/log/own.log", `^`+date+`\|ldirectord.cf\|`+strconv.Itoa(p.PID())+`\] `+added)
 	f.awaitText("/var/log/checks", `^`+date+`\] \[\d+\] connect tcp 192.168.0.101 80 1 gate /  \[up\] -$`)
 	f.awaitText("/var/log/checks", `\] connect tcp 192.168.0.102 80 2 gate /  \[down\] connection refused$`)
-	f.awaitTable(5*time.Second, cfThird)
+	f.awaitTable(cfThird)
 	time.Sleep(30 * time.Second)
 	f.do(func() error { return os.Rename("/var/log/own.log", "/var/log/own.log.1") })
 	f.web[1].Reopen()
@@ -380,7 +380,7 @@ func TestLdirectordReports(t *testing.T) {
 	if err := p.Wait(10 * time.Second); err != nil {
 		t.Fatalf("%v\n%s", err, p.Output())
 	}
-	f.awaitTable(0, "!"+cfThird)
+	f.awaitTable("!"+cfThird)
 	want := []string{
 		"[shop] Added real server: 192.168.0.101:80 (192.168.0.105:80) (Weight set to 1)",
 		"[shop] Inaccessible real server: 192.168.0.102:80 (192.168.0.105:80)",

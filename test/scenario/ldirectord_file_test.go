@@ -35,7 +35,7 @@ func (f *farm) save(name, text string) string {
 // awaitLines waits until a file of the farm has exactly these lines.
 func (f *farm) awaitLines(name string, lines ...string) {
 	f.t.Helper()
-	lab.Eventually(f.t, 10*time.Second, fmt.Sprintf("%s has %q", name, lines), func() bool {
+	lab.Eventually(f.t, fmt.Sprintf("%s has %q", name, lines), func() bool {
 		text, _ := os.ReadFile(filepath.Join(f.dir, name))
 		return string(text) == strings.Join(lines, "\n")+"\n"
 	})
@@ -86,7 +86,7 @@ virtual=192.168.0.105:80
 		t.Errorf("probe: %s", probed)
 	}
 	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", f.socket())
-	f.awaitTable(10*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
 	f.awaitLines("checked", "192.168.0.105 21 127.0.0.1 2121")
 	if got := f.director.Run("sh", "-c", "ip address; ss -Hltn; sysctl net.ipv4.vs.expire_nodest_conn"); strings.Contains(got, vip4) ||
 		strings.Contains(got, "LISTEN") || !strings.HasSuffix(strings.TrimSpace(got), "= 0") {
@@ -109,8 +109,8 @@ virtual=192.168.0.105:80
 		t.Errorf("without autoreload: %+v", s)
 	}
 	f.proc.Signal(syscall.SIGHUP)
-	f.eventually(5*time.Second, "the error is shown", func(s status.Status) bool { return strings.Contains(s.Config.Error, file+":19: ") })
-	f.awaitTable(time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1")
+	f.eventually("the error is shown", func(s status.Status) bool { return strings.Contains(s.Config.Error, file+":19: ") })
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1")
 	for _, command := range [][]string{{"apply", "--confirm", "1m"}, {"rollback"}, {"apply", "--all", file}} {
 		if out, code := f.try(append(command, "--socket", f.socket())...); code != 1 || !strings.Contains(out, "ldirectord") {
 			t.Errorf("%s: exit status %d, %s", command, code, out)

@@ -69,7 +69,7 @@ func TestReload(t *testing.T) {
 	f.nodes[2].AddAddr("eth0", "192.168.0.104/24")
 	f.start(quick(`scheduler = "rr"`, rs1, rs2) + echo(rs1))
 	// More checks than there can be between the first reload and the end.
-	f.eventually(20*time.Second, "some checks ran", func(s status.Status) bool {
+	f.eventually("some checks ran", func(s status.Status) bool {
 		return real(s, "web", "192.168.0.102:80").Check.Good >= 20
 	})
 
@@ -89,7 +89,7 @@ func TestReload(t *testing.T) {
 		{"turns persistence on", quick("scheduler = \"rr\"\npersistence = \"5m\"", rs1, rs2, web3) + echo(rs2), []string{"-A -t 192.168.0.105:80 -s rr -p 300"}},
 	} {
 		f.reload(step.file)
-		f.awaitTable(6*time.Second, step.want...)
+		f.awaitTable(step.want...)
 		time.Sleep(300 * time.Millisecond)
 		if r := load.Report(); len(r.Failed) > 0 {
 			t.Errorf("%s: %v", step.name, r)
@@ -121,10 +121,10 @@ func TestReloadForward(t *testing.T) {
 		"address = \"192.168.0.102:8080\"\n forward = \"nat\"",
 	}
 	f.reload(quick(`scheduler = "rr"`, nat...))
-	f.awaitTable(6*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:8080 -m -w 1", "!-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:8080 -m -w 1", "!-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
 	time.Sleep(500 * time.Millisecond)
 	f.reload(quick(`scheduler = "rr"`, rs1, rs2))
-	f.awaitTable(6*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1", "!-a -t 192.168.0.105:80 -r 192.168.0.101:8080 -m -w 0")
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1", "!-a -t 192.168.0.105:80 -r 192.168.0.101:8080 -m -w 0")
 	time.Sleep(500 * time.Millisecond)
 	noneFailed(t, load.Stop())
 }
@@ -147,13 +147,13 @@ func TestKill(t *testing.T) {
 	webs[1].Hang(testPage) // no verdict before its timeout
 	before := f.table()
 	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
-	f.eventually(5*time.Second, "the director programmed the kernel", func(s status.Status) bool { return s.Kernel.Programmed })
+	f.eventually("the director programmed the kernel", func(s status.Status) bool { return s.Kernel.Programmed })
 	if now := f.table(); now != before {
 		t.Errorf("the restart changed the table from\n%s\nto\n%s", before, now)
 	}
 	webs[1].Page(testPage, 200, testBody)
-	f.eventually(5*time.Second, "ready again", func(s status.Status) bool { return s.Ready })
-	f.awaitTable(5*time.Second, "-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1")
+	f.eventually("ready again", func(s status.Status) bool { return s.Ready })
+	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1")
 	time.Sleep(time.Second)
 	noneFailed(t, load.Stop())
 	if r := hold.Stop(); r.Broken != nil {
@@ -177,7 +177,7 @@ func TestDrift(t *testing.T) {
 		"-E -t 192.168.0.105:80 -s wlc -p 60",
 	} {
 		f.director.Run(append([]string{"ipvsadm"}, strings.Fields(hurt)...)...)
-		lab.Eventually(t, 5*time.Second, "repaired after ipvsadm "+hurt, func() bool { return f.table() == want })
+		lab.Within(t, 5*time.Second, "repaired after ipvsadm "+hurt, func() bool { return f.table() == want })
 	}
 	f.director.Run(append([]string{"ipvsadm"}, strings.Fields(foreign)...)...)
 	time.Sleep(3 * time.Second)
@@ -229,7 +229,7 @@ func TestStop(t *testing.T) {
 	if f.status().Addresses[0].State != status.AddressAdded {
 		t.Errorf("addresses: %+v", f.status().Addresses)
 	}
-	f.awaitTable(5*time.Second, at(web1, 1))
+	f.awaitTable(at(web1, 1))
 	table := f.table()
 
 	end(syscall.SIGUSR2)
@@ -266,8 +266,8 @@ func TestLeftover(t *testing.T) {
 	f.proc.Kill()
 	f.director.Run("ipvsadm", "-A", "-u", "192.168.0.106:53", "-s", "rr")
 	f.start(quick(`scheduler = "rr"`, rs1))
-	f.awaitTable(3*time.Second, "-A -t 192.168.0.105:80 -s rr", "!-A -t 192.168.0.106:80 -s wlc", "-A -u 192.168.0.106:53 -s rr")
-	lab.Eventually(t, 3*time.Second, "its address is gone", func() bool {
+	f.awaitTable("-A -t 192.168.0.105:80 -s rr", "!-A -t 192.168.0.106:80 -s wlc", "-A -u 192.168.0.106:53 -s rr")
+	lab.Eventually(t, "its address is gone", func() bool {
 		return !slices.Contains(f.director.Addrs("eth0"), netip.MustParsePrefix("192.168.0.106/32"))
 	})
 }

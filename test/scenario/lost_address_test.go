@@ -36,7 +36,7 @@ func lostAddress(t *testing.T, profile string) {
 	regain := func(l *lb) { ipBatch(l.host, "addr add "+own[l]+"/24 dev eth0; route replace default via "+gateway4) }
 	faulty := func(l *lb, why string) {
 		t.Helper()
-		within(t, map[string]time.Duration{"standard": time.Second, "relaxed": 4 * time.Second}[profile], l.name+" is faulty: "+why, func() bool {
+		lab.Within(t, map[string]time.Duration{"standard": time.Second, "relaxed": 4 * time.Second}[profile], l.name+" is faulty: "+why, func() bool {
 			s := l.status().Cluster
 			return s.Groups[0].State == "fault" && strings.Contains(fmt.Sprint(s.Notes), why) && !l.hasVIP()
 		})
@@ -98,7 +98,7 @@ func lostAddress(t *testing.T, profile string) {
 		faulty(one, "default route")
 		two.host.Cut()
 		two.proc.Kill()
-		lab.Eventually(t, 5*time.Second, "it takes over", one.hasVIP)
+		lab.Eventually(t, "it takes over", one.hasVIP)
 	})
 	step("no other director", one, 200*time.Millisecond, func() {
 		lose(one)
@@ -121,6 +121,6 @@ func TestLostSubnetRoute(t *testing.T) {
 	}
 	briefOutage(t, "the subnet's route", load, time.Second)
 	ipBatch(one.host, "route add 192.168.0.0/24 dev eth0")
-	within(t, 5*time.Second, "it is a standby again", func() bool { return one.status().Cluster.Groups[0].State == "standby" })
+	lab.Within(t, 5*time.Second, "it is a standby again", func() bool { return one.status().Cluster.Groups[0].State == "standby" })
 	c.oneHolder("loadb2")
 }

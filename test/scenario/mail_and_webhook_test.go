@@ -62,7 +62,7 @@ role_changes = true
 url = "http://192.168.0.1:8065/hooks/SECRET"
 timeout = "3s"`)
 	one, two := c.lbs[0], c.lbs[1]
-	lab.Eventually(t, 15*time.Second, "both roles are posted", func() bool {
+	lab.Eventually(t, "both roles are posted", func() bool {
 		return posted("`loadb1` is now active") > 0 && posted("`loadb2` is now") > 0
 	})
 	plugin(one, 0, "OK - active")
@@ -70,7 +70,7 @@ timeout = "3s"`)
 
 	webs[1].Page(testPage, 500, "no")
 	down := "real server `192.168.0.102:80` of `web` is down"
-	lab.Eventually(t, 5*time.Second, "the real server is posted", func() bool { return posted(down) > 0 })
+	lab.Eventually(t, "the real server is posted", func() bool { return posted(down) > 0 })
 	plugin(one, 1, "WARNING - web: 192.168.0.102:80 is down")
 	time.Sleep(6 * time.Second)
 
@@ -82,12 +82,12 @@ timeout = "3s"`)
 	load := f.client.Load("http://192.168.0.105/")
 	one.proc.Kill()
 	one.host.Cut()
-	lab.Eventually(t, 2*time.Second, "loadb2 has the address", two.hasVIP)
-	lab.Eventually(t, 15*time.Second, "the second attempt has the failover", func() bool { return posted(takeover) > before })
+	lab.Within(t, 2*time.Second, "loadb2 has the address", two.hasVIP)
+	lab.Eventually(t, "the second attempt has the failover", func() bool { return posted(takeover) > before })
 	if r := load.Stop(); r.Outage.Duration() > 2*time.Second {
 		t.Errorf("clients waited for the chat: %v", r)
 	}
-	lab.Eventually(t, 10*time.Second, "mail about the failover", func() bool {
+	lab.Eventually(t, "mail about the failover", func() bool {
 		return slices.ContainsFunc(mail.got()[mails:], func(m string) bool {
 			return strings.Contains(m, "Subject: [ipvsd loadb2] now active for group default") && strings.Contains(m, "from loadb1")
 		})
@@ -98,7 +98,7 @@ timeout = "3s"`)
 	plugin(one, 2, "CRITICAL - no director is running")
 	plugin(two, 1, "WARNING - director loadb1 is")
 	webs[0].Page(testPage, 500, "no")
-	lab.Eventually(t, 5*time.Second, "the virtual service is posted", func() bool { return posted(`"event":"virtual_down"`) == 1 })
+	lab.Eventually(t, "the virtual service is posted", func() bool { return posted(`"event":"virtual_down"`) == 1 })
 	plugin(two, 2, "CRITICAL - web: no real server is up")
 
 	st, _ := tryOn(t, two.host, "status", "--json", "--socket", two.socket())

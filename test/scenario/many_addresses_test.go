@@ -101,9 +101,9 @@ func TestManyAddresses(t *testing.T) {
 	const noSync = "[cluster.sync]\nenabled = false\n"
 	first := r.withVIPs(0, "preempt = true\npreempt_delay = \"1s\"\n"+noSync, vips...)
 	one.start(first)
-	lab.Eventually(t, settleLimit, "loadb1 is active", func() bool { return strings.Contains(one.proc.Output(), "addresses up") })
+	lab.Eventually(t, "loadb1 is active", func() bool { return strings.Contains(one.proc.Output(), "addresses up") })
 	two.start(r.withVIPs(1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", noSync, track), vips...))
-	lab.Eventually(t, settleLimit, "loadb2 is a standby", func() bool { return strings.Contains(two.proc.Output(), "to=standby") })
+	lab.Eventually(t, "loadb2 is a standby", func() bool { return strings.Contains(two.proc.Output(), "to=standby") })
 
 	move := func(what string, from, to *lb, do func()) {
 		t.Helper()

@@ -163,7 +163,7 @@ func TestManyDirectors(t *testing.T) {
 	for _, l := range b.lbs {
 		unreachable(l, false)
 	}
-	lab.Eventually(t, 0, "clients are served again", func() bool {
+	lab.Eventually(t, "clients are served again", func() bool {
 		_, err := b.client.Get("tcp://"+target(sharedVIP4, 7), time.Second)
 		return err == nil
 	})

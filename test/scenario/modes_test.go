@@ -108,20 +108,20 @@ func tutorialLife(t *testing.T, method string, ipv6 bool) {
 
 	// Death: out within the interval and the check's own time, in again after.
 	webs[0].Close()
-	f.awaitState("web", f.node(0, ipv6), status.StateDown, 4*time.Second)
+	f.awaitState("web", f.node(0, ipv6), status.StateDown)
 	// The check that was under way when it died may have been cut off first.
-	f.eventually(4*time.Second, "weight 0: connection refused", func(s status.Status) bool {
+	f.eventually("weight 0: connection refused", func(s status.Status) bool {
 		r := real(s, "web", f.node(0, ipv6))
 		return r.Weight == 0 && r.Reason == "connection refused"
 	})
 	spread("web2")
 	webs[0].Reopen()
-	f.awaitState("web", f.node(0, ipv6), status.StateUp, 4*time.Second)
+	f.awaitState("web", f.node(0, ipv6), status.StateUp)
 	spread("web1", "web2")
 
 	// A broken page, with the server alive.
 	webs[1].Page(testPage, 200, "Wartung\n")
-	f.awaitState("web", f.node(1, ipv6), status.StateDown, 4*time.Second)
+	f.awaitState("web", f.node(1, ipv6), status.StateDown)
 	if r := real(f.status(), "web", f.node(1, ipv6)); r.Reason != `body lacks "Test Page"` {
 		t.Errorf("broken page: reason %q", r.Reason)
 	}
@@ -129,15 +129,15 @@ func tutorialLife(t *testing.T, method string, ipv6 bool) {
 
 	// Nobody left: the fallback has the traffic, and only as long.
 	webs[0].Page(testPage, 503, "no")
-	f.awaitState("web", f.node(0, ipv6), status.StateDown, 4*time.Second)
+	f.awaitState("web", f.node(0, ipv6), status.StateDown)
 	if r := real(f.status(), "web", f.node(0, ipv6)); r.Reason != "status 503" {
 		t.Errorf("error page: reason %q", r.Reason)
 	}
 	spread("sorry")
 	webs[0].Page(testPage, 200, testBody)
 	webs[1].Page(testPage, 200, testBody)
-	f.awaitState("web", f.node(0, ipv6), status.StateUp, 4*time.Second)
-	f.awaitState("web", f.node(1, ipv6), status.StateUp, 4*time.Second)
+	f.awaitState("web", f.node(0, ipv6), status.StateUp)
+	f.awaitState("web", f.node(1, ipv6), status.StateUp)
 	spread("web1", "web2")
 
 	// Only the dead server's share may have failed, until its check saw it.

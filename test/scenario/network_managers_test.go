@@ -58,21 +58,11 @@ func sourceFor(h *lab.Host, to string) string {
 	return netip.MustParseAddrPort(c.LocalAddr().String()).Addr().String()
 }
 
-// within is lab.Eventually with a limit that counts.
-func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
-	t.Helper()
-	began := time.Now()
-	lab.Eventually(t, limit, what, ok)
-	if took := time.Since(began); took > limit {
-		t.Errorf("%s only after %s", what, took)
-	}
-}
-
 // awaitSource waits until a host connects from an address to all the others.
 func awaitSource(t *testing.T, h *lab.Host, from string, to ...string) {
 	t.Helper()
 	for _, a := range to {
-		within(t, time.Second, fmt.Sprintf("%s connects from %s to %s", h.Name, from, a), func() bool { return sourceFor(h, a) == from })
+		lab.Within(t, time.Second, fmt.Sprintf("%s connects from %s to %s", h.Name, from, a), func() bool { return sourceFor(h, a) == from })
 	}
 }
 
@@ -107,7 +97,7 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 	f.start(prefixedVIPs + "[[vip]]\naddress = \"192.168.0.107\"\ninterface = \"eth0\"\n" + quick("", rs1))
 	awaitSource(t, d, "192.168.0.103", "192.168.0.101")
 	f.withOutside(d)
-	f.awaitState("web", f.node(0, false), "up", 5*time.Second)
+	f.awaitState("web", f.node(0, false), "up")
 	const (
 		del, flush = "addr del 192.168.0.103/24 dev eth0", "addr flush dev eth0 scope global"
 		add        = "addr add 192.168.0.103/24 dev eth0; route replace default via 192.168.0.1"
@@ -149,7 +139,7 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 				!strings.Contains(got, "192.168.0.105/24") || !strings.Contains(got, "192.168.0.106/24") || !strings.Contains(got, "fd00::105/64") {
 				t.Fatalf("%s: eth0 has %s", what, got)
 			}
-			f.eventually(time.Second, "no address has an error", func(s status.Status) bool {
+			f.eventually("no address has an error", func(s status.Status) bool {
 				return !slices.ContainsFunc(s.Addresses, func(a status.Address) bool { return a.Error != "" })
 			})
 		}
@@ -163,14 +153,14 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	ipBatch(d, "route del default")
-	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "lost its IPv4 default") })
+	f.eventually("status says what is lost", func(s status.Status) bool { return addressError(s, "lost its IPv4 default") })
 	ipBatch(d, "link del eth0")
-	f.eventually(time.Second, "status says what is lost", func(s status.Status) bool { return addressError(s, "no interface eth0") })
+	f.eventually("status says what is lost", func(s status.Status) bool { return addressError(s, "no interface eth0") })
 	d.Attach("lan", "eth0")
-	f.eventually(3*time.Second, "the VIPs come first", func(s status.Status) bool { return addressError(s, "lost its own address") })
+	f.eventually("the VIPs come first", func(s status.Status) bool { return addressError(s, "lost its own address") })
 	ipBatch(d, add)
 	awaitSource(t, d, "192.168.0.103", "192.168.0.101", outside4)
-	lab.Eventually(t, 3*time.Second, "clients are served", func() bool {
+	lab.Eventually(t, "clients are served", func() bool {
 		body, _ := f.client.Get("http://"+vip4+"/", 300*time.Millisecond)
 		return body != ""
 	})
@@ -202,7 +192,7 @@ func TestDHCPRestart(t *testing.T) {
 	networkd := func() *lab.Proc { return two.host.Start("/lib/systemd/systemd-networkd") }
 	leased := func(l *lb, own string) {
 		t.Helper()
-		lab.Eventually(t, 20*time.Second, l.name+" has its lease", func() bool { return sourceFor(l.host, outside4) == own })
+		lab.Eventually(t, l.name+" has its lease", func() bool { return sourceFor(l.host, outside4) == own })
 		awaitSource(t, l.host, own, "192.168.0.101")
 	}
 	one.host.Own("/etc")

@@ -56,7 +56,7 @@ func TestNotify(t *testing.T) {
 	f.proc.Signal(syscall.SIGHUP)
 	await("RELOADING=1")
 	await("READY=1")
-	f.eventually(3*time.Second, "reloaded", func(s status.Status) bool { return s.Config.Reloads["ok"] == 1 })
+	f.eventually("reloaded", func(s status.Status) bool { return s.Config.Reloads["ok"] == 1 })
 
 	f.proc.Signal(syscall.SIGTERM)
 	await("STOPPING=1")

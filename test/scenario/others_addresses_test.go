@@ -36,7 +36,7 @@ func (f *farm) wantAddresses(when string, addrs ...string) {
 func (f *farm) end(sig syscall.Signal) {
 	f.t.Helper()
 	f.proc.Signal(sig)
-	lab.Eventually(f.t, 10*time.Second, "the director has ended", func() bool { return !f.proc.Running() })
+	lab.Eventually(f.t, "the director has ended", func() bool { return !f.proc.Running() })
 }
 
 func (f *farm) clean() {

@@ -62,7 +62,7 @@ func sufferLoss(t *testing.T, directors int, settings string, note core.Code) {
 
 	died := time.Now()
 	active.die()
-	lab.Eventually(t, 5*time.Second, "a takeover", func() bool { return slices.ContainsFunc(tr.lbs[1:], (*lb).hasVIP) })
+	lab.Within(t, 5*time.Second, "a takeover", func() bool { return slices.ContainsFunc(tr.lbs[1:], (*lb).hasVIP) })
 	t.Logf("no false takeover in %v minutes; a real one after %v", *lossMinutes, time.Since(died))
 	for _, l := range tr.lbs[1:] {
 		l.host.LossOut(0)

@@ -65,7 +65,7 @@ func pathLife(t *testing.T, method string, ipv6 bool) {
 	through := pathFile(method, "vip", ipv6)
 	state := func(addr, state string) {
 		t.Helper()
-		f.awaitState("web", addr, state, pathLimit)
+		f.awaitState("web", addr, state)
 	}
 
 	f.start(through)
@@ -122,7 +122,7 @@ func pathLife(t *testing.T, method string, ipv6 bool) {
 	}
 	f.proc.Kill()
 	f.start(pathFile(method, "direct", ipv6))
-	lab.Eventually(t, pathLimit, "nothing of the checks is left", func() bool { return f.checkLines() == "" })
+	lab.Eventually(t, "nothing of the checks is left", func() bool { return f.checkLines() == "" })
 }
 
 // pathTold is what the commands say of checks that go to the VIP.
@@ -181,7 +181,7 @@ func TestPathVIPKinds(t *testing.T) {
 	all := func(state string) {
 		t.Helper()
 		for port := range virtuals {
-			f.awaitState(port, "10.0.0.11:"+port, state, pathLimit)
+			f.awaitState(port, "10.0.0.11:"+port, state)
 		}
 	}
 	f.start(file)
@@ -204,9 +204,9 @@ func TestPathVIPKinds(t *testing.T) {
 	// nothing of the server, so nobody is taken for dead.
 	downs := strings.Count(f.proc.Output(), "real server is down")
 	f.director.Run("ipvsadm", "-C")
-	f.awaitTable(pathLimit, "-A -t 192.168.0.105:80 -s wlc")
+	f.awaitTable("-A -t 192.168.0.105:80 -s wlc")
 	before := real(f.status(), "80", "10.0.0.11:80").Check.Good
-	f.eventually(pathLimit, "checks go on", func(s status.Status) bool {
+	f.eventually("checks go on", func(s status.Status) bool {
 		return real(s, "80", "10.0.0.11:80").Check.Good > before+3
 	})
 	if strings.Count(f.proc.Output(), "real server is down") != downs {
@@ -226,7 +226,7 @@ func TestPathVIPCluster(t *testing.T) {
 		t.Helper()
 		for _, l := range c.lbs {
 			for name, addr := range map[string]string{"web": "192.168.0.101:80", "echo": "192.168.0.101:7"} {
-				lab.Eventually(t, pathLimit, l.name+" sees "+name+" "+state, func() bool {
+				lab.Eventually(t, l.name+" sees "+name+" "+state, func() bool {
 					return real(l.status(), name, addr).State == state
 				})
 			}
@@ -237,7 +237,7 @@ func TestPathVIPCluster(t *testing.T) {
 		next := c.lbs[1-i]
 		c.nodes[0].DelAddr("lo", "192.168.0.105/32")
 		both(status.StateDown)
-		lab.Eventually(t, 2*pathLimit, holder+" is active", func() bool {
+		lab.Eventually(t, holder+" is active", func() bool {
 			if !next.status().Active {
 				tryOn(t, next.host, "failover", "--to", holder, "--socket", next.socket())
 			}
@@ -246,7 +246,7 @@ func TestPathVIPCluster(t *testing.T) {
 		c.oneHolder(holder)
 		// Nothing happens then, which takes a few checks to see.
 		before := c.checked()
-		lab.Eventually(t, pathLimit, "each has checked again", func() bool { return c.checked() >= before+3 })
+		lab.Eventually(t, "each has checked again", func() bool { return c.checked() >= before+3 })
 		both(status.StateDown)
 		c.nodes[0].AddAddr("lo", "192.168.0.105/32")
 		both(status.StateUp)

@@ -56,7 +56,7 @@ func share(l *lab.Load, since time.Time, server string) float64 {
 // only waits until for half a second all answers came from these servers.
 func only(t *testing.T, l *lab.Load, servers ...string) {
 	t.Helper()
-	lab.Eventually(t, 8*time.Second, "only "+strings.Join(servers, " and ")+" answer", func() bool {
+	lab.Eventually(t, "only "+strings.Join(servers, " and ")+" answer", func() bool {
 		time.Sleep(500 * time.Millisecond)
 		r := l.Between(time.Now().Add(-500*time.Millisecond), time.Now())
 		n := 0
@@ -83,7 +83,7 @@ func TestPoolTiers(t *testing.T) {
 	only(t, load, "web3")
 	good(webs[0])
 	only(t, load, "web1")
-	f.awaitTable(5*time.Second, at(web3, 0))
+	f.awaitTable(at(web3, 0))
 	if why := real(f.status(), "web", web3+":80").WeightReason; why != "backup: 1 of the earlier tiers are up" {
 		t.Errorf("why: %q", why)
 	}
@@ -101,10 +101,10 @@ func TestPoolMinUp(t *testing.T) {
 	only(t, load, "web2", "web3")
 	bad(webs[1])
 	only(t, load, "sorry")
-	f.awaitTable(5*time.Second, sorryLine, at(web3, 0))
+	f.awaitTable(sorryLine, at(web3, 0))
 	good(webs[0])
 	only(t, load, "web1", "web3")
-	f.awaitTable(5*time.Second, "!"+sorryLine)
+	f.awaitTable("!"+sorryLine)
 	noneFailed(t, load.Stop())
 }
 
@@ -116,27 +116,27 @@ func TestPoolFailOpen(t *testing.T) {
 	load := f.client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2", "web3")
 	bad(webs...)
-	f.eventually(5*time.Second, "fail-open", func(s status.Status) bool { return strings.Contains(s.Virtuals[0].FailOpen, "3 of 3") })
+	f.eventually("fail-open", func(s status.Status) bool { return strings.Contains(s.Virtuals[0].FailOpen, "3 of 3") })
 	only(t, load, "web1", "web2", "web3")
-	f.awaitTable(time.Second, at(web1, 1), at(web2, 1), at(web3, 1), "!"+sorryLine)
+	f.awaitTable(at(web1, 1), at(web2, 1), at(web3, 1), "!"+sorryLine)
 	if m := f.director.Run("curl", "-s", "http://127.0.0.1:9117/metrics"); !strings.Contains(m, "ipvsd_virtual_fail_open{virtual=\"web\"} 1") {
 		t.Error("no metric says so")
 	}
 	good(webs[:2]...)
-	f.eventually(8*time.Second, "fail-open is over", func(s status.Status) bool { return s.Virtuals[0].FailOpen == "" })
-	f.awaitTable(3*time.Second, at(web1, 1), at(web2, 1), at(web3, 0))
+	f.eventually("fail-open is over", func(s status.Status) bool { return s.Virtuals[0].FailOpen == "" })
+	f.awaitTable(at(web1, 1), at(web2, 1), at(web3, 0))
 	noneFailed(t, load.Report())
 
 	// Again, and for good: at last the fallback has the traffic.
 	good(webs...)
-	f.awaitTable(5*time.Second, at(web3, 1))
+	f.awaitTable(at(web3, 1))
 	bad(webs...)
-	f.eventually(5*time.Second, "fail-open again", func(s status.Status) bool { return s.Virtuals[0].FailOpen != "" })
+	f.eventually("fail-open again", func(s status.Status) bool { return s.Virtuals[0].FailOpen != "" })
 	before := load.Report()
 	webs[2].Close()
-	f.awaitTable(8*time.Second, at(web1, 1), at(web2, 1), at(web3, 0))
+	f.awaitTable(at(web1, 1), at(web2, 1), at(web3, 0))
 	webs[2].Reopen()
-	f.awaitTable(20*time.Second, at(web1, 0), at(web2, 0), at(web3, 0), sorryLine)
+	f.awaitTable(at(web1, 0), at(web2, 0), at(web3, 0), sorryLine)
 	only(t, load, "sorry")
 	r := load.Stop()
 	if len(r.Failed) > 0 {
@@ -153,23 +153,23 @@ func TestPoolFailOpen(t *testing.T) {
 func TestPoolSlowStart(t *testing.T) {
 	f, webs := drFarm(t, 2)
 	f.start(quick("scheduler = \"wrr\"\nslow_start = \"10s\"\n", rs1, rs2))
-	f.awaitTable(3*time.Second, at(web1, 100), at(web2, 100))
+	f.awaitTable(at(web1, 100), at(web2, 100))
 	load := f.client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2")
 	bad(webs[1])
 	only(t, load, "web1")
 	good(webs[1])
-	f.awaitTable(5*time.Second, at(web1, 100), at(web2, 20))
+	f.awaitTable(at(web1, 100), at(web2, 20))
 	begun := time.Now()
-	f.eventually(3*time.Second, "the status says so", func(s status.Status) bool {
+	f.eventually("the status says so", func(s status.Status) bool {
 		return strings.HasPrefix(real(s, "web", web2+":80").WeightReason, "slow start: ")
 	})
 	f.reload(quick("scheduler = \"wrr\"\nslow_start = \"10s\"\nfallback = { address = \"127.0.0.1\" }\n", rs1, rs2))
-	f.awaitTable(8*time.Second, at(web1, 100), at(web2, 60))
+	f.awaitTable(at(web1, 100), at(web2, 60))
 	if s := share(load, begun, "web2"); s < 0.05 || s > 0.4 {
 		t.Errorf("while it began web2 had %.0f %% of the traffic", 100*s)
 	}
-	f.awaitTable(8*time.Second, at(web1, 100), at(web2, 100))
+	f.awaitTable(at(web1, 100), at(web2, 100))
 	if took := time.Since(begun); took < 5*time.Second {
 		t.Errorf("it took %s only, the reload has cut it short", took)
 	}
@@ -185,7 +185,7 @@ func TestPoolSlowStart(t *testing.T) {
 func TestPoolPercent(t *testing.T) {
 	f, _ := drFarm(t, 2)
 	f.start(quick("scheduler = \"wrr\"\n", rs1+"\nweight = \"75%\"", rs2+"\nweight = \"25%\""))
-	f.awaitTable(3*time.Second, at(web1, 75), at(web2, 25))
+	f.awaitTable(at(web1, 75), at(web2, 25))
 	load := f.client.Load("http://192.168.0.105/")
 	begun := time.Now()
 	time.Sleep(6 * time.Second)
@@ -215,9 +215,9 @@ timeout = "2s"
 [[virtual.real]]
 ` + rs1 + "\n[[virtual.real]]\n" + rs2 + "\n")
 	load := f.client.Load("http://192.168.0.105/")
-	f.awaitTable(3*time.Second, at(web1, 100), at(web2, 100))
+	f.awaitTable(at(web1, 100), at(web2, 100))
 	says.Store("up 25%")
-	f.awaitTable(5*time.Second, at(web1, 25), at(web2, 100))
+	f.awaitTable(at(web1, 25), at(web2, 100))
 	begun := time.Now()
 	time.Sleep(5 * time.Second)
 	if s := share(load, begun, "web1"); s < 0.13 || s > 0.27 {
@@ -263,9 +263,9 @@ func TestPoolDamping(t *testing.T) {
 	only(t, load, "web1", "web2")
 	for range 3 {
 		bad(webs[0])
-		f.awaitState("web", web1+":80", status.StateDown, 5*time.Second)
+		f.awaitState("web", web1+":80", status.StateDown)
 		good(webs[0])
-		f.awaitState("web", web1+":80", status.StateUp, 5*time.Second)
+		f.awaitState("web", web1+":80", status.StateUp)
 	}
 	calm := time.Now()
 	only(t, load, "web2")
@@ -274,7 +274,7 @@ func TestPoolDamping(t *testing.T) {
 		t.Errorf("after the reload: %+v", r)
 	}
 	only(t, load, "web2")
-	f.awaitTable(15*time.Second, at(web1, 1))
+	f.awaitTable(at(web1, 1))
 	if took := time.Since(calm); took < 7*time.Second {
 		t.Errorf("back in after %s", took)
 	}

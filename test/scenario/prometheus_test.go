@@ -66,7 +66,7 @@ scrape_configs:
 			return tr.client.DialContext(ctx, network, addr)
 		},
 	}}}
-	lab.Eventually(t, time.Minute, "prometheus has scraped both directors", func() bool {
+	lab.Within(t, time.Minute, "prometheus has scraped both directors", func() bool {
 		var up []series
 		return p.ask("query_range", p.window("sum(up) == 2"), &struct{ Result *[]series }{&up}) == nil && len(up) == 1
 	})

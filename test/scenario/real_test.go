@@ -25,7 +25,7 @@ func TestRealAtRunTime(t *testing.T) {
 	const second = "-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g"
 	both := func(when, line string) {
 		t.Helper()
-		lab.Eventually(t, 10*time.Second, when, func() bool {
+		lab.Eventually(t, when, func() bool {
 			return strings.Contains(printTable(one.host), line) && strings.Contains(printTable(two.host), line)
 		})
 	}
@@ -42,7 +42,7 @@ func TestRealAtRunTime(t *testing.T) {
 	both("added", second+" -w 2")
 	two.proc.Kill()
 	two.start(withoutSecond(c.file(1, "")))
-	lab.Eventually(t, 10*time.Second, "loadb2 is back", func() bool { return two.status().Ready })
+	lab.Eventually(t, "loadb2 is back", func() bool { return two.status().Ready })
 	both("after a crash", second+" -w 2")
 
 	const source = "ipvsd real add by root on loadb2: sale"
@@ -76,7 +76,7 @@ func TestRealAtRunTime(t *testing.T) {
 		t.Errorf("%d responses:\n%s", responses, out)
 	}
 	for _, l := range c.lbs {
-		lab.Eventually(t, 2*time.Minute, "removed", func() bool { return !strings.Contains(printTable(l.host), second) })
+		lab.Within(t, 2*time.Minute, "removed", func() bool { return !strings.Contains(printTable(l.host), second) })
 	}
 	noneFailed(t, load.Stop())
 }

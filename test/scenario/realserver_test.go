@@ -151,7 +151,7 @@ func TestRealserverNDP(t *testing.T) {
 	for _, h := range nodes {
 		h.AddAddr("eth0", nodeVIP6.String()+"/128")
 	}
-	lab.Eventually(t, 5*time.Second, "with the VIP on eth0 all three machines answer", func() bool {
+	lab.Eventually(t, "with the VIP on eth0 all three machines answer", func() bool {
 		return len(client.NDP(nodeVIP6, 3)) == 3
 	})
 	if out, err := nodes[0].Try(os.Getenv(binaryVar), "realserver", "setup", "--vip", nodeVIP6.String()); err == nil ||

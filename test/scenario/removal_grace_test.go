@@ -30,7 +30,7 @@ func TestRemovalGraceForUDP(t *testing.T) {
 			f.directorKeys = `removal_grace = "10s"`
 			f.start(file(rs1))
 			client := newFlow(t, f.client, vip4+":53")
-			lab.Eventually(t, 5*time.Second, "web1 answers", func() bool { return client.ask() == "web1" })
+			lab.Eventually(t, "web1 answers", func() bool { return client.ask() == "web1" })
 			f.reload(file(rs1 + "\n[[virtual.real]]\n" + rs2))
 			time.Sleep(time.Second)
 
@@ -49,7 +49,7 @@ func TestRemovalGraceForUDP(t *testing.T) {
 					t.Fatalf("%d s after the reload, the flow is answered by %q", i+1, got)
 				}
 			}
-			lab.Eventually(t, 5*time.Second, "the flow moves to web2", func() bool { return client.ask() == "web2" })
+			lab.Eventually(t, "the flow moves to web2", func() bool { return client.ask() == "web2" })
 		})
 	}
 }

@@ -74,12 +74,12 @@ func TestResetFiltersBesideOthers(t *testing.T) {
 		"action", "drop") // as an earlier version left it
 	file := c.head(1) + onBothNodes("echo", echoService)
 	c.startServices(onBothNodes("echo", echoService))
-	lab.Eventually(t, 5*time.Second, "status reports the qdisc", reported)
+	lab.Eventually(t, "status reports the qdisc", reported)
 	if filters("ingress") {
 		t.Error("there are filters for incoming packets")
 	}
 	standby.host.Run("tc", "qdisc", "del", "dev", "eth0", "ingress")
-	lab.Eventually(t, 5*time.Second, "the standby has its filters", func() bool { return !reported() && filters("egress") })
+	lab.Eventually(t, "the standby has its filters", func() bool { return !reported() && filters("egress") })
 
 	kill := func() {
 		standby.proc.Kill()
@@ -92,11 +92,11 @@ func TestResetFiltersBesideOthers(t *testing.T) {
 		t.Error("ipvsd clean left the filters")
 	}
 	standby.start(file)
-	lab.Eventually(t, 10*time.Second, "the standby has its filters again", func() bool { return filters("egress") })
+	lab.Eventually(t, "the standby has its filters again", func() bool { return filters("egress") })
 	kill()
 	c.lbs[0].stop()
 	standby.start(fmt.Sprintf("[director]\nstate_dir = %q\n", state) + onBothNodes("echo", echoService))
-	lab.Eventually(t, 10*time.Second, "without [cluster], a closed port refuses clients", func() bool {
+	lab.Eventually(t, "without [cluster], a closed port refuses clients", func() bool {
 		_, err := c.client.Dial("tcp", vip4+":81", time.Second)
 		return standby.hasVIP() && strings.Contains(fmt.Sprint(err), "refused")
 	})

@@ -100,7 +100,7 @@ func (r *routed) frr(h *lab.Host, role, protocol string) {
 	var procs []*lab.Proc
 	for _, d := range daemons {
 		procs = append(procs, h.Start("/usr/lib/frr/"+d))
-		lab.Eventually(r.t, 10*time.Second, d+" runs", func() bool {
+		lab.Eventually(r.t, d+" runs", func() bool {
 			return h.Do(func() error { _, err := os.Stat("/run/frr/" + d + ".vty"); return err }) == nil
 		})
 	}
@@ -137,7 +137,7 @@ func (r *routed) paths(vip string) int { return len(r.router.NextHops(netip.Must
 
 func (r *routed) awaitPaths(n int) {
 	r.t.Helper()
-	lab.Eventually(r.t, 2*time.Minute, fmt.Sprintf("the router uses %d directors", n), func() bool {
+	lab.Within(r.t, 2*time.Minute, fmt.Sprintf("the router uses %d directors", n), func() bool {
 		return r.paths(sharedVIP4) == n && r.paths(sharedVIP6) == n
 	})
 }
@@ -276,13 +276,13 @@ func TestTwoSites(t *testing.T) {
 			served := func(by string) {
 				t.Helper()
 				for _, vip := range []string{sharedVIP4, sharedVIP6} {
-					lab.Eventually(t, 0, by+" serves "+vip, func() bool {
+					lab.Eventually(t, by+" serves "+vip, func() bool {
 						got, _ := r.client.Get("http://"+target(vip, 80)+"/", time.Second)
 						return got == by
 					})
 				}
 			}
-			lab.Eventually(t, 0, "the router knows both sites, and BFD watches them", func() bool {
+			lab.Eventually(t, "the router knows both sites, and BFD watches them", func() bool {
 				return strings.Count(r.router.Run("birdc", "show", "route"), "unicast") == 4 &&
 					strings.Count(r.router.Run("birdc", "show", "bfd", "sessions"), " Up ") == 4
 			})

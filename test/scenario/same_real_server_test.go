@@ -96,7 +96,7 @@ real = [%s]
 	const down = "192.168.0.204"
 	await := func(l *lb, state string) {
 		t.Helper()
-		lab.Eventually(t, settleLimit, fmt.Sprintf("%s is ready, and %s is %s", l.name, down, state), func() bool {
+		lab.Eventually(t, fmt.Sprintf("%s is ready, and %s is %s", l.name, down, state), func() bool {
 			s := l.status()
 			r := real(s, "dns", down+":53")
 			return s.Ready && r.State == state && (r.Weight > 0) == (state == status.StateUp)
@@ -145,7 +145,7 @@ real = [%s]
 
 	alone := c.lbs[0]
 	alone.host.Run("ip", "neigh", "replace", down, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "permanent")
-	lab.Eventually(t, settleLimit, "only loadb1 can't reach "+down, func() bool {
+	lab.Eventually(t, "only loadb1 can't reach "+down, func() bool {
 		return slices.Equal(real(alone.status(), "dns", down+":53").UpOn, []string{"loadb2", "loadb3"})
 	})
 	same("loadb1 can't reach one")
@@ -197,7 +197,7 @@ real = [%s]
 	}
 
 	c.lbs[2].reload(strings.Replace(file(2, 201), `.201" }`, `.201", weight = 2 }`, 1))
-	lab.Eventually(t, 30*time.Second, "loadb1 reports the other hash tables of loadb3", func() bool {
+	lab.Eventually(t, "loadb1 reports the other hash tables of loadb3", func() bool {
 		return slices.Equal(others(c.lbs[0]), []string{"loadb3"})
 	})
 }

@@ -24,7 +24,7 @@ func (f *farm) shadow(file string) {
 			f.t.Logf("shadow:\n%s", proc.Output())
 		}
 	})
-	f.eventually(10*time.Second, "the shadow compares", func(s status.Status) bool { return s.Shadow != nil && !s.Shadow.Since.IsZero() })
+	f.eventually("the shadow compares", func(s status.Status) bool { return s.Shadow != nil && !s.Shadow.Since.IsZero() })
 }
 
 // agrees checks that the shadow has seen no difference.
@@ -42,7 +42,7 @@ func (f *farm) reportsDeath(web *lab.Web, pause func(syscall.Signal)) {
 	pause(syscall.SIGSTOP)
 	before := f.table()
 	web.Close()
-	f.eventually(20*time.Second, "a difference", func(s status.Status) bool { return s.Shadow.Differing == 1 })
+	f.eventually("a difference", func(s status.Status) bool { return s.Shadow.Differing == 1 })
 	time.Sleep(5 * time.Second)
 	if d := f.status().Shadow.Open[0]; d.Kind != status.DiffersOut || d.Real != f.node(0, false) || !strings.Contains(d.Why, "refused") {
 		f.t.Errorf("%+v", d)
@@ -51,7 +51,7 @@ func (f *farm) reportsDeath(web *lab.Web, pause func(syscall.Signal)) {
 		f.t.Errorf("the table was\n%s\nand is\n%s", before, after)
 	}
 	pause(syscall.SIGCONT)
-	f.eventually(30*time.Second, "the tables agree", func(s status.Status) bool { return s.Shadow.Differing == 0 })
+	f.eventually("the tables agree", func(s status.Status) bool { return s.Shadow.Differing == 0 })
 	if got := f.status().Shadow.Totals; len(got) != 1 || got[status.OutSooner].Count != 1 || got[status.OutSooner].Seconds < 5 {
 		f.t.Errorf("%+v", got)
 	}
@@ -76,7 +76,7 @@ func TestShadowBesideLdirectord(t *testing.T) {
 	cmd := f.director.Command(context.Background(), "ldirectord", file, "start")
 	cmd.Env = append(os.Environ(), "PERLIO=perlio") // else it starts itself again
 	ldirectord := f.director.StartCmd(cmd)
-	lab.Eventually(t, time.Minute, "ldirectord's table", func() bool { return strings.Contains(readTable(t, f.director), "192.168.0.102") })
+	lab.Within(t, time.Minute, "ldirectord's table", func() bool { return strings.Contains(readTable(t, f.director), "192.168.0.102") })
 	time.Sleep(5 * time.Second)
 	f.shadow(file)
 	f.agrees()

@@ -64,7 +64,7 @@ func (c *cluster) edgeHolders() string {
 
 func (c *cluster) awaitEdge(limit time.Duration, why, holders string) {
 	c.t.Helper()
-	lab.Eventually(c.t, limit, why+": "+holders+" have the address", func() bool { return c.edgeHolders() == holders })
+	lab.Within(c.t, limit, why+": "+holders+" have the address", func() bool { return c.edgeHolders() == holders })
 }
 
 // routeEdge lets the client reach edgeVIP through one director.
@@ -125,7 +125,7 @@ func TestSharedAddresses(t *testing.T) {
 	says(t, one.must("explain", "failover", "-c", one.config()), "loadb2, loadb3 hold group edge", "loadb1 is standby for it", "withdrawn by root on loadb2: new kernel")
 	one.stop()
 	one.start(c.sharedFile(0))
-	lab.Eventually(t, 10*time.Second, "loadb1 is ready", func() bool { return one.status().Ready })
+	lab.Eventually(t, "loadb1 is ready", func() bool { return one.status().Ready })
 	time.Sleep(3 * time.Second)
 	if got := c.edgeHolders(); got != "loadb2 loadb3" {
 		t.Errorf("after a restart of the withdrawn director, %s have the address", got)
@@ -137,11 +137,11 @@ func TestSharedAddresses(t *testing.T) {
 		t.Errorf("withdraw the last director: exit %d", code)
 	}
 	t.Logf("withdraw --last:\n%s", three.must("withdraw", "--last"))
-	c.awaitEdge(0, "withdraw --last", "")
+	c.awaitEdge(200*time.Millisecond, "withdraw --last", "")
 	for _, l := range c.lbs {
 		t.Logf("announce:\n%s", l.must("announce"))
 	}
-	c.awaitEdge(0, "announce", "loadb1 loadb2 loadb3")
+	c.awaitEdge(200*time.Millisecond, "announce", "loadb1 loadb2 loadb3")
 	out, code = tryOn(t, one.host, "failover", "--group", "edge", "--socket", one.socket())
 	if code == 0 || !strings.Contains(out, "ipvsd withdraw") {
 		t.Errorf("failover of the group: exit %d\n%s", code, out)
@@ -189,7 +189,7 @@ func TestSharedAddresses(t *testing.T) {
 	c.awaitEdge(15*time.Second, "no real server for loadb2", "loadb1 loadb3")
 	cut(one, "-I")
 	cut(three, "-I")
-	lab.Eventually(t, 15*time.Second, "all are down for loadb1", func() bool { return real(one.status(), "web", "192.168.0.101:80").State == status.StateDown })
+	lab.Eventually(t, "all are down for loadb1", func() bool { return real(one.status(), "web", "192.168.0.101:80").State == status.StateDown })
 	time.Sleep(15 * time.Second)
 	if got := c.edgeHolders(); got == "" {
 		t.Error("no director has the address while all checks fail")
@@ -246,6 +246,6 @@ func TestSharedDrain(t *testing.T) {
 		}
 	}
 	for _, l := range c.lbs {
-		lab.Eventually(t, 15*time.Second, "the drain has ended for "+l.name, func() bool { return state(l) == status.StateDrained })
+		lab.Eventually(t, "the drain has ended for "+l.name, func() bool { return state(l) == status.StateDrained })
 	}
 }

@@ -56,11 +56,11 @@ real = [{ address = "fd00::101" }, { address = "fd00::102" }]
 	answers(false)
 	f.reload(file(true))
 	if _, err := f.director.Try("modprobe", "nft_chain_nat"); err != nil {
-		f.eventually(5*time.Second, "the status says that nftables is missing", func(s status.Status) bool {
+		f.eventually("the status says that nftables is missing", func(s status.Status) bool {
 			return strings.HasPrefix(s.Kernel.Error, "snat: write the nftables table ipvsd of ipv4: ") && s.Virtuals[0].Up
 		})
 		f.reload(file(false))
-		f.eventually(5*time.Second, "nothing is missing without snat", func(s status.Status) bool { return s.Kernel.Error == "" })
+		f.eventually("nothing is missing without snat", func(s status.Status) bool { return s.Kernel.Error == "" })
 		return
 	}
 	answers(true)
@@ -80,7 +80,7 @@ real = [{ address = "192.168.0.101:80" }, { address = "192.168.0.102:80" }]
 	if out, code := f.try("real", "remove", "marked", "192.168.0.102:80", "--socket", f.socket()); code != 0 {
 		t.Errorf("real remove: exit %d\n%s", code, out)
 	}
-	lab.Eventually(t, 10*time.Second, "ipvsd plan has nothing to do", func() bool {
+	lab.Eventually(t, "ipvsd plan has nothing to do", func() bool {
 		_, code := f.try("plan", "-c", f.file(), "--socket", f.socket())
 		return code == 0
 	})

@@ -93,7 +93,7 @@ func (s *soak) startDHCP() {
 // lease starts dhclient and waits for the default route, which it adds last.
 func (s *soak) lease(l *lb) {
 	s.dhclients[l] = l.dhclient()
-	lab.Eventually(s.t, settleLimit, l.name+" has a lease", func() bool { return sourceFor(l.host, outside4) != "" })
+	lab.Eventually(s.t, l.name+" has a lease", func() bool { return sourceFor(l.host, outside4) != "" })
 }
 
 func (s *soak) release(l *lb) {

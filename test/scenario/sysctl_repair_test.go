@@ -31,7 +31,7 @@ real = [{ address = "192.168.0.102" }]
 `)
 	served := func(what string) {
 		t.Helper()
-		lab.Eventually(t, 10*time.Second, what+": nat and dr serve", func() bool {
+		lab.Within(t, 10*time.Second, what+": nat and dr serve", func() bool {
 			_, nat := f.client.Get("http://192.168.0.105:8080/", 500*time.Millisecond)
 			_, dr := f.client.Get("http://192.168.0.105/", 500*time.Millisecond)
 			return nat == nil && dr == nil
@@ -53,7 +53,7 @@ real = [{ address = "192.168.0.102" }]
 		f.director.Run("ip", "address", "add", "192.168.0.104/32", "dev", "inner")
 		f.director.Run("ip", "link", "set", "inner", "up")
 		f.director.Run("ip", "route", "add", "192.168.0.102", "dev", "inner")
-		lab.Eventually(t, 35*time.Second, "the new interface accepts the answers to checks", func() bool {
+		lab.Within(t, 35*time.Second, "the new interface accepts the answers to checks", func() bool {
 			return f.director.Sysctl("net.ipv4.conf.inner.accept_local") == "1"
 		})
 		time.Sleep(10 * time.Second) // without the setting, the check would fail by now

@@ -21,10 +21,10 @@ func TestTimeouts(t *testing.T) {
 	set := func() bool {
 		return strings.Contains(f.director.Run("ipvsadm", "-L", "--timeout"), "3600 99 30")
 	}
-	lab.Eventually(t, 5*time.Second, "the timeouts are set", set)
+	lab.Eventually(t, "the timeouts are set", set)
 	f.director.Run("ipvsadm", "--set", "60", "0", "0")
-	lab.Eventually(t, 5*time.Second, "the timeout is set again", set)
-	f.awaitState("web", "192.168.0.101:80", "up", 5*time.Second)
+	lab.Within(t, 5*time.Second, "the timeout is set again", set)
+	f.awaitState("web", "192.168.0.101:80", "up")
 	if out, code := f.try("plan", "-c", f.file(), "--socket", f.socket()); code != 0 {
 		t.Errorf("plan afterwards: exit %d\n%s", code, out)
 	}

@@ -39,7 +39,7 @@ func newProxy(l *lb, program string) *proxy {
 func (p *proxy) run() {
 	p.t.Helper()
 	p.master = p.host.Start(p.argv...)
-	lab.Eventually(p.t, 10*time.Second, p.process+" answers", func() bool {
+	lab.Eventually(p.t, p.process+" answers", func() bool {
 		_, err := p.host.Get("http://127.0.0.1/", time.Second)
 		return err == nil
 	})

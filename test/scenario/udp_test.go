@@ -62,7 +62,7 @@ scheduler = "rr"
 type = "ping"
 ` + kindCheck)
 	for _, node := range []string{"192.168.0.101:53", "192.168.0.102:53"} {
-		f.awaitState("dns", node, status.StateUp, 5*time.Second)
+		f.awaitState("dns", node, status.StateUp)
 	}
 	flows := map[string]flow{}
 	for range f.nodes {
@@ -85,11 +85,11 @@ type = "ping"
 	if out, code := f.try("enable", "192.168.0.101", "--socket", f.socket()); code != 0 {
 		t.Fatalf("enable: exit %d\n%s", code, out)
 	}
-	f.awaitTable(3*time.Second, "-a -u 192.168.0.105:53 -r 192.168.0.101:53 -g -w 1")
+	f.awaitTable("-a -u 192.168.0.105:53 -r 192.168.0.101:53 -g -w 1")
 
 	f.nodes[0].Cut()
 	died := time.Now()
-	lab.Eventually(t, 5*time.Second, "the client of web1 is answered by web2", func() bool { return flows["web1"].ask() == "web2" })
+	lab.Eventually(t, "the client of web1 is answered by web2", func() bool { return flows["web1"].ask() == "web2" })
 	t.Logf("the client of web1 moved to web2 after %v", time.Since(died))
 	if got := flows["web2"].ask(); got != "web2" {
 		t.Errorf("the client of web2 was answered by %q", got)

@@ -81,7 +81,7 @@ interval = "500ms"
 	c.startAll(witnessed + track)
 	a := c.lbs[0].host
 	a.Run("iptables", "-I", "INPUT", "-s", "192.168.0.102", "-j", "DROP")
-	lab.Eventually(t, 20*time.Second, "loadb1 says why its priority is lower", func() bool {
+	lab.Eventually(t, "loadb1 says why its priority is lower", func() bool {
 		for _, l := range c.lbs {
 			found := false
 			for _, m := range l.status().Cluster.Members {
@@ -93,10 +93,10 @@ interval = "500ms"
 		}
 		return true
 	})
-	lab.Eventually(t, 20*time.Second, "loadb2 has the address", c.lbs[1].hasVIP)
+	lab.Eventually(t, "loadb2 has the address", c.lbs[1].hasVIP)
 	c.oneHolder("loadb2")
 	a.Run("iptables", "-F")
-	lab.Eventually(t, 30*time.Second, "loadb1 has it back", c.lbs[0].hasVIP)
+	lab.Eventually(t, "loadb1 has it back", c.lbs[0].hasVIP)
 	c.oneHolder("loadb1")
 	s := c.lbs[0].status().Cluster
 	if last := s.Groups[0].Last; last == nil || last.From != "loadb2" {

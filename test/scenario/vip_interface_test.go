@@ -47,7 +47,7 @@ func TestVIPFindsItsInterface(t *testing.T) {
 		t.Helper()
 		c.oneHolder(l.name)
 		for _, url := range []string{"http://10.0.0.1:8080/", "http://[fd01::1]:8080/"} {
-			lab.Eventually(t, 5*time.Second, l.name+" answers for "+url, func() bool {
+			lab.Eventually(t, l.name+" answers for "+url, func() bool {
 				got, _ := inside.Get(url, time.Second)
 				return strings.Contains(got, l.name)
 			})
@@ -71,7 +71,7 @@ func TestVIPFindsItsInterface(t *testing.T) {
 
 	two.host.AddAddr("ens19", "10.0.0.3/24")
 	two.host.AddAddr("ens19", "fd01::3/64")
-	lab.Eventually(t, 20*time.Second, "the second director takes over", func() bool {
+	lab.Eventually(t, "the second director takes over", func() bool {
 		_, code := tryOn(t, one.host, "failover", "--socket", one.socket())
 		time.Sleep(time.Second)
 		return code == 0
@@ -93,12 +93,12 @@ func TestVIPWaitsForItsSubnet(t *testing.T) {
 	f.director.Attach("inside", "eth1")
 	f.director.Route("default", "192.168.0.1")
 	f.start(insideVIPs)
-	f.eventually(2*time.Second, "the status says what is missing", func(s status.Status) bool {
+	f.eventually("the status says what is missing", func(s status.Status) bool {
 		return len(s.Addresses) > 0 && strings.Contains(s.Addresses[0].Error, "no interface has a subnet")
 	})
 	f.director.AddAddr("eth1", "10.0.0.2/24")
 	f.director.AddAddr("eth1", "fd01::2/64")
-	lab.Eventually(t, 2*time.Second, "eth1 has the VIPs", func() bool {
+	lab.Eventually(t, "eth1 has the VIPs", func() bool {
 		return hasAddress(f.director, "eth1", "10.0.0.1/24") && hasAddress(f.director, "eth1", "fd01::1/64")
 	})
 }

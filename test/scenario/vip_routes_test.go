@@ -55,7 +55,7 @@ func TestRoutesMoveWithTheVIP(t *testing.T) {
 		t.Helper()
 		for _, vip := range []string{"203.0.113.10", "2001:db8:1::10"} {
 			for _, client := range []*lab.Host{router, far} {
-				lab.Eventually(t, 3*time.Second, fmt.Sprintf("%s: %s serves %s at %s", what, by.name, client.Name, vip), func() bool {
+				lab.Eventually(t, fmt.Sprintf("%s: %s serves %s at %s", what, by.name, client.Name, vip), func() bool {
 					body, _ := client.Get("http://"+target(vip, 80)+"/", 300*time.Millisecond)
 					return strings.Contains(body, by.name)
 				})
@@ -65,7 +65,7 @@ func TestRoutesMoveWithTheVIP(t *testing.T) {
 	}
 	clean := func(what string, l *lb) {
 		t.Helper()
-		within(t, time.Second, what+": nothing is left", func() bool { return routesOfIPVSD(l.host) == "" })
+		lab.Within(t, time.Second, what+": nothing is left", func() bool { return routesOfIPVSD(l.host) == "" })
 		if sourceFor(l.host, "10.7.0.1") == "" || !strings.Contains(l.host.Run("ip", "rule"), "30000:") {
 			t.Errorf("%s: the route or the rule of another program is gone", what)
 		}
@@ -84,14 +84,14 @@ func TestRoutesMoveWithTheVIP(t *testing.T) {
 		"addr del 2001:db8:1::10/64 dev eth1", "addr flush dev eth1 scope global",
 	} {
 		ipBatch(one.host, harm)
-		within(t, time.Second, "repaired after "+harm, func() bool { return routesOfIPVSD(one.host) == all })
+		lab.Within(t, time.Second, "repaired after "+harm, func() bool { return routesOfIPVSD(one.host) == all })
 	}
 	ipBatch(one.host, "route del 203.0.113.0/24")
 	served("repairs", one)
 
 	loads := []*lab.Load{impatient(far, "203.0.113.10"), impatient(far, "2001:db8:1::10")}
 	one.reload(strings.Replace(file(0), "eth1:web", "eth1:www", 1))
-	within(t, time.Second, "the label changes", func() bool { return strings.Contains(one.host.Run("ip", "addr"), "eth1:www") })
+	lab.Within(t, time.Second, "the label changes", func() bool { return strings.Contains(one.host.Run("ip", "addr"), "eth1:www") })
 	one.proc.Signal(syscall.SIGUSR2)
 	if err := one.proc.Wait(10 * time.Second); err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestRoutesMoveWithTheVIP(t *testing.T) {
 	}
 
 	one.reload(strings.Replace(file(0), "blackhole 10.8.0.0/24", "10.9.0.0/24 via 10.99.0.1", 1))
-	within(t, time.Second, "a route that can't be added is an error", func() bool {
+	lab.Within(t, time.Second, "a route that can't be added is an error", func() bool {
 		return addressError(one.status(), `add the route "10.9.0.0/24 via 10.99.0.1 metric 5"`) &&
 			!strings.Contains(routesOfIPVSD(one.host), "10.8.0.0")
 	})
@@ -147,7 +147,7 @@ label = "lo:edge"
 routes = ["10.7.0.0/24 via 192.168.0.1 src 203.0.113.10"]
 rules = ["from 203.0.113.10 table 7"]
 `)
-	lab.Eventually(t, 15*time.Second, "both are there", func() bool { return strings.Count(routesOfIPVSD(l.host), "proto 118") == 2 })
+	lab.Eventually(t, "both are there", func() bool { return strings.Count(routesOfIPVSD(l.host), "proto 118") == 2 })
 	awaitSource(t, l.host, "203.0.113.10", "10.7.0.1")
 	l.host.Run("sh", "-c", "ip addr show label lo:edge | grep 203.0.113.10")
 	l.stop()
@@ -164,7 +164,7 @@ func TestHookAfterRepair(t *testing.T) {
 	l.start(strings.Replace(c.file(0, `[cluster.hooks]
 active = ["/bin/ip", "route", "replace", "10.7.0.0/24", "via", "192.168.0.1", "src", "192.168.0.105"]`),
 		"[director]", "[director]\ninherit_capabilities = true", 1))
-	lab.Eventually(t, 15*time.Second, "the hook has run", func() bool { return sourceFor(l.host, "10.7.0.1") == vip4 })
+	lab.Eventually(t, "the hook has run", func() bool { return sourceFor(l.host, "10.7.0.1") == vip4 })
 	l.host.DelAddr("eth0", vip4+"/32")
 	awaitSource(t, l.host, vip4, "10.7.0.1")
 }
@@ -176,7 +176,7 @@ func TestLinkLocalVIP(t *testing.T) {
 	f.net.Bridge("other")
 	f.director.Attach("other", "eth1", "fe80::1/64").Web(":80", "director")
 	f.start("[[vip]]\naddress = \"fe80::1/64\"\ninterface = \"eth0\"\n")
-	f.eventually(time.Second, "the VIP is added", func(s status.Status) bool { return s.Addresses[0].State == status.AddressAdded })
+	f.eventually("the VIP is added", func(s status.Status) bool { return s.Addresses[0].State == status.AddressAdded })
 	f.client.Run("curl", "-gsSf", "-m", "3", "http://[fe80::1%25eth0]/")
 }
 

@@ -56,7 +56,7 @@ func TestVRFCluster(t *testing.T) {
 		return regexp.MustCompile(`(?m)^listen = .*`).ReplaceAllString(c.file(i, witnessed+track), "")
 	}
 	c.startWith(file)
-	lab.Eventually(t, 5*time.Second, "the status says why IPVS can't reach the real server", func() bool {
+	lab.Eventually(t, "the status says why IPVS can't reach the real server", func() bool {
 		r := real(c.lbs[0].status(), "web", "192.168.0.101:80")
 		return r.State == status.StateDown && strings.Contains(r.Reason, "VRF")
 	})
@@ -101,7 +101,7 @@ func TestVRFCluster(t *testing.T) {
 		}
 	}
 	c.lbs[0].die()
-	lab.Eventually(t, 3*time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
+	lab.Within(t, 3*time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
 	tr.served("after the death of loadb1")
 	tr.end()
 }
@@ -128,7 +128,7 @@ func TestVRFOfActiveDirector(t *testing.T) {
 	tr.whole("the VRF is back", holder)
 	tr.lb(holder).die()
 	other := c.lbs[slices.IndexFunc(c.lbs, func(l *lb) bool { return l.name != holder })]
-	lab.Eventually(t, 3*time.Second, other.name+" holds the address", other.hasVIP)
+	lab.Within(t, 3*time.Second, other.name+" holds the address", other.hasVIP)
 	tr.served("after the death of " + holder)
 	tr.end()
 }
@@ -180,7 +180,7 @@ address = "fd00::1"
 				l.host.Run("ip", "-6", "route", "add", "default", "via", "fe80::1", "dev", "eth0", "vrf", "blue")
 			}
 			holds := func(l *lb) bool { return l.holds(place{addr: vip6, ifname: "eth0"}) }
-			lab.Eventually(t, 20*time.Second, "one director has the address on eth0", func() bool { return holds(c.lbs[0]) != holds(c.lbs[1]) })
+			lab.Eventually(t, "one director has the address on eth0", func() bool { return holds(c.lbs[0]) != holds(c.lbs[1]) })
 			time.Sleep(3 * time.Second)
 			i := slices.IndexFunc(c.lbs, holds)
 			if i < 0 {
@@ -189,7 +189,7 @@ address = "fd00::1"
 			active, standby := c.lbs[i], c.lbs[1-i]
 			active.host.LossIn(100)
 			active.host.LossOut(100)
-			lab.Eventually(t, 5*time.Second, "only the standby has the address", func() bool { return holds(standby) && !holds(active) })
+			lab.Eventually(t, "only the standby has the address", func() bool { return holds(standby) && !holds(active) })
 		})
 	}
 }
@@ -216,7 +216,7 @@ func TestVRFForwarding(t *testing.T) {
 		f.start(file)
 		addDoctorsRules(t, f.director, f.file(), f.socket())
 		for i := range f.nodes {
-			f.awaitState("web", f.node(i, ipv6), status.StateUp, 15*time.Second)
+			f.awaitState("web", f.node(i, ipv6), status.StateUp)
 		}
 		time.Sleep(time.Second)
 		load := f.client.Load("http://" + target(vip, 80) + "/")
@@ -236,7 +236,7 @@ func TestVRFForwarding(t *testing.T) {
 // awaitProblem waits for a problem of the cluster, and fails if one advises to open a port.
 func (l *lb) awaitProblem(text string) {
 	l.t.Helper()
-	lab.Eventually(l.t, 45*time.Second, l.name+" reports: "+text, func() bool {
+	lab.Within(l.t, 45*time.Second, l.name+" reports: "+text, func() bool {
 		s := l.status()
 		if s.Cluster == nil {
 			return false
@@ -260,7 +260,7 @@ func TestClusterCannotSend(t *testing.T) {
 	l.host.DelAddr("eth0", "192.168.0.112/24")
 	l.awaitProblem("no interface of this machine has the address 192.168.0.112")
 	l.host.AddAddr("eth0", "192.168.0.112/24")
-	lab.Eventually(t, 5*time.Second, "the problem is gone", func() bool {
+	lab.Eventually(t, "the problem is gone", func() bool {
 		return !strings.Contains(strings.Join(l.status().Cluster.Problems, "\n"), "cannot send")
 	})
 }

@@ -33,7 +33,7 @@ func TestYoungConnections(t *testing.T) {
 			age := time.Since(start)
 			c.lbs[0].host.Cut()
 			c.lbs[0].proc.Kill()
-			lab.Eventually(t, 3*time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
+			lab.Within(t, time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
 			time.Sleep(5 * time.Second)
 
 			broken, servers := 0, map[string]int{}
@@ -53,7 +53,7 @@ func TestYoungConnections(t *testing.T) {
 
 			// The clients of a real server that is down go to the other one.
 			c.nodes[0].Cut()
-			lab.Eventually(t, 5*time.Second, "web1 is down", func() bool {
+			lab.Eventually(t, "web1 is down", func() bool {
 				return real(c.lbs[1].status(), "web", "192.168.0.101:80").State == status.StateDown
 			})
 			load := c.client.Load("http://192.168.0.105/")

@@ -45,8 +45,8 @@ func newStage(t *testing.T, n int, profile string) *stage {
 	for i := range n {
 		s.start(i)
 	}
-	lab.Eventually(t, 20*time.Second, "lb1 to serve", func() bool { return s.holders() == "lb1" })
-	lab.Eventually(t, 20*time.Second, "the directors to know each other", func() bool {
+	lab.Eventually(t, "lb1 to serve", func() bool { return s.holders() == "lb1" })
+	lab.Eventually(t, "the directors to know each other", func() bool {
 		return !slices.ContainsFunc(s.procs[1:], func(p *lab.Proc) bool { return !strings.Contains(p.Output(), "hook web standby") })
 	})
 	time.Sleep(2 * time.Second) // modules, caches, the short lifetime
@@ -89,7 +89,7 @@ func (s *stage) holders() string {
 func (s *stage) saw(began time.Time, settle time.Duration) (worst gap) {
 	s.t.Helper()
 	time.Sleep(settle)
-	lab.Eventually(s.t, 15*time.Second, "answers", func() bool {
+	lab.Eventually(s.t, "answers", func() bool {
 		return !s.pings[0].since(began).open && !s.pings[1].since(began).open
 	})
 	for i, p := range s.pings {
@@ -153,7 +153,7 @@ func TestKilled(t *testing.T) {
 	s := newStage(t, 2, "standard")
 	began := time.Now()
 	s.procs[0].Kill()
-	lab.Eventually(t, 6*time.Second, "lb2 to hold it", func() bool { return s.holders() == "lb2" })
+	lab.Within(t, 6*time.Second, "lb2 to hold it", func() bool { return s.holders() == "lb2" })
 	t.Logf("held by lb2 after %v", time.Since(began))
 	if g := s.saw(began, time.Second); g.longest > patience {
 		t.Errorf("the client waited %v", g.longest)
@@ -167,7 +167,7 @@ func TestFrozen(t *testing.T) {
 	s := newStage(t, 2, "standard")
 	began := time.Now()
 	s.procs[0].Signal(syscall.SIGSTOP)
-	lab.Eventually(t, 6*time.Second, "lb2 to hold it", func() bool { return s.holders() == "lb2" })
+	lab.Within(t, 6*time.Second, "lb2 to hold it", func() bool { return s.holders() == "lb2" })
 	t.Logf("held by lb2 after %v", time.Since(began))
 	if g := s.saw(began, 3*time.Second); g.longest > patience {
 		t.Errorf("the client waited %v", g.longest)

@@ -178,7 +178,7 @@ func TestDelay(t *testing.T) {
 		}
 		all = append(all, time.Since(begun).Round(10*time.Millisecond))
 		h.Stop()
-		lab.Eventually(t, 2*syncd.Delay, "its end is known, too", func() bool { return len(established(t, p.dirs[1])) == 0 })
+		lab.Eventually(t, "its end is known, too", func() bool { return len(established(t, p.dirs[1])) == 0 })
 	}
 	slices.Sort(all)
 	t.Log(all)

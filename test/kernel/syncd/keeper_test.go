@@ -21,7 +21,7 @@ func TestForeignHand(t *testing.T) {
 	h.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "lo", "--syncid", "9")
 	mustRun(t, h, p, want, 15*time.Second)
 	for _, part := range []string{"runs as backup --mcast-interface lo --syncid 9", "--start-daemon master --mcast-interface eth0 --syncid 3"} {
-		lab.Eventually(t, 2*time.Second, part, func() bool { return strings.Contains(p.Output(), part) })
+		lab.Eventually(t, part, func() bool { return strings.Contains(p.Output(), part) })
 	}
 }
 
@@ -33,11 +33,11 @@ func TestInterface(t *testing.T) {
 	first := start(t, p.dirs[0], want)
 	problem := func(text string) {
 		t.Helper()
-		lab.Eventually(t, 5*time.Second, text, func() bool { return strings.Contains(last(first), text) })
+		lab.Eventually(t, text, func() bool { return strings.Contains(last(first), text) })
 	}
 	logged := func(reason string) {
 		t.Helper()
-		lab.Eventually(t, 5*time.Second, reason, func() bool { return strings.Contains(first.Output(), reason) })
+		lab.Eventually(t, reason, func() bool { return strings.Contains(first.Output(), reason) })
 	}
 	problem("there is no interface eth1")
 	p.dirs[0].Attach("private", "eth1")
@@ -98,8 +98,8 @@ func TestBackupOnly(t *testing.T) {
 	p.dirs[0].SetSysctl("net.ipv4.vs.backup_only", "1")
 	want := syncd.Want{Interface: "eth0", SyncID: 8}
 	proc := start(t, p.dirs[0], want)
-	lab.Eventually(t, 5*time.Second, "a master", func() bool { return len(daemons(t, p.dirs[0])) == 1 })
-	lab.Eventually(t, 2*time.Second, "the problem", func() bool {
+	lab.Eventually(t, "a master", func() bool { return len(daemons(t, p.dirs[0])) == 1 })
+	lab.Eventually(t, "the problem", func() bool {
 		return strings.Contains(last(proc), "net.ipv4.vs.backup_only is 1")
 	})
 	if r := p.client.Hold("tcp", echo).Stop(); r.Answered == 0 {
@@ -111,7 +111,7 @@ func TestBackupOnly(t *testing.T) {
 		c.Close()
 		t.Error("with both daemons and backup_only the director serves all the same")
 	}
-	lab.Eventually(t, 15*time.Second, "the backup is stopped", func() bool { return len(daemons(t, p.dirs[0])) == 1 })
+	lab.Eventually(t, "the backup is stopped", func() bool { return len(daemons(t, p.dirs[0])) == 1 })
 	p.dirs[0].SetSysctl("net.ipv4.vs.backup_only", "0")
 	mustRun(t, p.dirs[0], proc, want, 15*time.Second)
 }

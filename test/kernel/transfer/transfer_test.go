@@ -107,7 +107,7 @@ func TestYoung(t *testing.T) {
 	p := newPair(t)
 	held := p.hold()
 	p.carry(t, 2)
-	lab.Eventually(t, 2*time.Second, "the second director knows both connections", func() bool {
+	lab.Eventually(t, "the second director knows both connections", func() bool {
 		return strings.Count(p.dirs[1].Run("ipvsadm", "-Lnc"), "ESTABLISHED") == 2
 	})
 	for _, h := range p.dirs {
@@ -126,7 +126,7 @@ func TestYoung(t *testing.T) {
 func TestNoCarrier(t *testing.T) {
 	p := newPair(t)
 	p.dirs[0].Cut()
-	lab.Eventually(t, 5*time.Second, "sending fails", func() bool {
+	lab.Eventually(t, "sending fails", func() bool {
 		_, err := p.send()
 		return err != nil && strings.Contains(err.Error(), "on eth0: it has no carrier")
 	})

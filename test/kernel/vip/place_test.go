@@ -35,8 +35,8 @@ func TestVLANAndBond(t *testing.T) {
 			}
 			const addr = "198.51.100.100"
 			p := start(director, wants(addr+"/32@?"))
-			lab.Eventually(t, 10*time.Second, "the director holds it on "+tt.face, holds(director, tt.face, addr+"/32"))
-			lab.Eventually(t, 5*time.Second, "the client reaches it", func() bool {
+			lab.Eventually(t, "the director holds it on "+tt.face, holds(director, tt.face, addr+"/32"))
+			lab.Eventually(t, "the client reaches it", func() bool {
 				_, err := client.Dial("tcp", netip.AddrPortFrom(netip.MustParseAddr(addr), 9).String(), time.Second)
 				return errors.Is(err, syscall.ECONNREFUSED)
 			})

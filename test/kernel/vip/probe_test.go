@@ -41,7 +41,7 @@ func TestProbeOfSilence(t *testing.T) {
 	told := map[netip.Addr]*lab.Capture{v4Addr: client.Capture(lab.GratuitousARP(v4Addr)), v6Addr: client.Capture(lab.UnsolicitedNA(v6Addr))}
 	p := start(director, wants(v4+"@eth0", v6+"@eth0"), probing)
 	for _, a := range []netip.Addr{v4Addr, v6Addr} {
-		lab.Eventually(t, 5*time.Second, "the first announcement of "+a.String(), func() bool { return told[a].Count() > 0 })
+		lab.Eventually(t, "the first announcement of "+a.String(), func() bool { return told[a].Count() > 0 })
 		frames := asked[a].Stop()
 		if len(frames) != 3 {
 			t.Fatalf("%d questions about %s\n%s", len(frames), a, p.Output())
@@ -60,7 +60,7 @@ func TestProbeOfSilence(t *testing.T) {
 	// Put back after a foreign hand without a question.
 	asked[v4Addr] = client.Capture(questions(v4Addr))
 	director.DelAddr("eth0", v4)
-	lab.Eventually(t, 2*time.Second, "the repair", holds(director, "eth0", v4))
+	lab.Within(t, 2*time.Second, "the repair", holds(director, "eth0", v4))
 	if n := asked[v4Addr].Count(); n > 0 {
 		t.Errorf("%d questions before the repair", n)
 	}
@@ -72,11 +72,11 @@ func TestProbeOfAnotherHolder(t *testing.T) {
 	n, client, director := network(t)
 	other := n.Host("other", "192.0.2.11/24", "2001:db8::11/64")
 	o := start(other, wants(v4+"@eth0", v6+"@eth0"))
-	lab.Eventually(t, 5*time.Second, "the other", func() bool { return holds(other, "eth0", v4)() && holds(other, "eth0", v6)() })
+	lab.Eventually(t, "the other", func() bool { return holds(other, "eth0", v4)() && holds(other, "eth0", v6)() })
 	p := start(director, wants(v4+"@", v6+"@"), probing)
 	for _, a := range []netip.Addr{v4Addr, v6Addr} {
 		said := fmt.Sprintf("%s is in use by %s on eth0: another director holds it, or a real server lacks `ipvsd realserver setup`", a, other.MAC())
-		lab.Eventually(t, 5*time.Second, said, func() bool { return strings.Contains(p.Output(), said) })
+		lab.Eventually(t, said, func() bool { return strings.Contains(p.Output(), said) })
 	}
 	time.Sleep(6 * time.Second)
 	if holds(director, "eth0", v4)() || holds(director, "eth0", v6)() {
@@ -90,7 +90,7 @@ func TestProbeOfAnotherHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	lab.Eventually(t, 6*time.Second, "both addresses", func() bool {
+	lab.Eventually(t, "both addresses", func() bool {
 		return holds(director, "eth0", v4)() && holds(director, "eth0", v6)()
 	})
 	t.Logf("taken over after %v", time.Since(began))
@@ -99,7 +99,7 @@ func TestProbeOfAnotherHolder(t *testing.T) {
 	p.Kill()
 	asked := client.Capture(func(f []byte) bool { return questions(v4Addr)(f) || questions(v6Addr)(f) })
 	p = start(director, wants(v4+"@", v6+"@"), probing)
-	lab.Eventually(t, 5*time.Second, "both to be adopted", func() bool { return strings.Count(p.Output(), "adopted=true") == 2 })
+	lab.Eventually(t, "both to be adopted", func() bool { return strings.Count(p.Output(), "adopted=true") == 2 })
 	if n := asked.Count(); n > 0 {
 		t.Errorf("%d questions about adopted addresses", n)
 	}
@@ -114,10 +114,10 @@ func TestProbeOfBareWebNode(t *testing.T) {
 	web.AddAddr("lo", v6)
 	p := start(director, wants(v4+"@eth0", v6+"@eth0"), probing)
 	said := fmt.Sprintf("%s is in use by %s", v4Addr, web.MAC())
-	lab.Eventually(t, 5*time.Second, said, func() bool { return strings.Contains(p.Output(), said) })
-	lab.Eventually(t, 5*time.Second, "the IPv6 address", holds(director, "eth0", v6))
+	lab.Eventually(t, said, func() bool { return strings.Contains(p.Output(), said) })
+	lab.Eventually(t, "the IPv6 address", holds(director, "eth0", v6))
 	web.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-	lab.Eventually(t, 6*time.Second, "the address once the web node is set up", holds(director, "eth0", v4))
+	lab.Eventually(t, "the address once the web node is set up", holds(director, "eth0", v4))
 }
 
 // The host has two interfaces on one segment and the VIP on its loopback: it
@@ -131,7 +131,7 @@ func TestProbeOfOneself(t *testing.T) {
 			net.HardwareAddr(f[6:12]).String() == director.MAC("eth1").String()
 	})
 	p := start(director, wants(v4+"@eth0"), probing)
-	lab.Eventually(t, 3*time.Second, "the address", holds(director, "eth0", v4))
+	lab.Eventually(t, "the address", holds(director, "eth0", v4))
 	if answers.Count() == 0 {
 		t.Error("the host didn't answer itself: nothing was tested")
 	}
@@ -146,37 +146,37 @@ func TestAutoInterface(t *testing.T) {
 	const far4, far6 = "203.0.113.100/32", "2001:db8:2::100/128"
 	p := start(director, wants("198.51.100.100/32@", "2001:db8:1::100/128@", v4+"@", "192.0.2.10/32@", far4+"@", far6+"@"), probing)
 	for _, want := range []struct{ ifname, addr string }{{"eth1", "198.51.100.100/32"}, {"eth1", "2001:db8:1::100/128"}, {"eth0", v4}} {
-		lab.Eventually(t, 5*time.Second, want.addr+" on "+want.ifname, holds(director, want.ifname, want.addr))
+		lab.Eventually(t, want.addr+" on "+want.ifname, holds(director, want.ifname, want.addr))
 	}
 	for _, said := range []string{
 		`status 192.0.2.10/32 eth0 "held, not ours"`,
 		`status 203.0.113.100/32  "failed" announced 0 repaired 0 no interface has a subnet with 203.0.113.100, and there is no default route: set its interface in [[vip]]`,
 		`no interface has a subnet with 2001:db8:2::100`,
 	} {
-		lab.Eventually(t, 5*time.Second, said, func() bool { return strings.Contains(p.Output(), said) })
+		lab.Eventually(t, said, func() bool { return strings.Contains(p.Output(), said) })
 	}
 
 	// A default route comes up, and no event tells of it.
 	director.Route("default", "198.51.100.2")
-	lab.Eventually(t, 6*time.Second, far4, holds(director, "eth1", far4))
+	lab.Eventually(t, far4, holds(director, "eth1", far4))
 	director.Run("ip", "-6", "route", "add", "default", "via", "2001:db8::1", "dev", "eth0")
-	lab.Eventually(t, 6*time.Second, far6, holds(director, "eth0", far6))
-	lab.Eventually(t, 2*time.Second, "the status", func() bool { return strings.Contains(p.Output(), `status 203.0.113.100/32 eth1 "held"`) })
+	lab.Eventually(t, far6, holds(director, "eth0", far6))
+	lab.Eventually(t, "the status", func() bool { return strings.Contains(p.Output(), `status 203.0.113.100/32 eth1 "held"`) })
 
 	// Renamed, it is the same interface still; made anew, it is found again.
 	director.Run("ip", "link", "set", "eth1", "down")
 	director.Run("ip", "link", "set", "eth1", "name", "lan1")
 	director.Run("ip", "link", "set", "lan1", "up")
 	director.AddAddr("lan1", "2001:db8:1::1/64") // went with the link
-	lab.Eventually(t, 5*time.Second, "the IPv4 address after the rename", holds(director, "lan1", "198.51.100.100/32"))
-	lab.Eventually(t, 7*time.Second, "the IPv6 address after the rename", holds(director, "lan1", "2001:db8:1::100/128"))
-	lab.Eventually(t, 5*time.Second, "its new name in the status", func() bool {
+	lab.Eventually(t, "the IPv4 address after the rename", holds(director, "lan1", "198.51.100.100/32"))
+	lab.Eventually(t, "the IPv6 address after the rename", holds(director, "lan1", "2001:db8:1::100/128"))
+	lab.Eventually(t, "its new name in the status", func() bool {
 		return strings.Contains(p.Output(), `status 198.51.100.100/32 lan1 "held"`)
 	})
 	director.Run("ip", "link", "del", "lan1")
-	lab.Eventually(t, 5*time.Second, "the loss to be told", func() bool { return strings.Contains(p.Output(), "no interface has a subnet with 198.51.100.100") })
+	lab.Eventually(t, "the loss to be told", func() bool { return strings.Contains(p.Output(), "no interface has a subnet with 198.51.100.100") })
 	director.Attach("other", "eth2", "198.51.100.1/24")
-	lab.Eventually(t, 6*time.Second, "the address where its subnet is", holds(director, "eth2", "198.51.100.100/32"))
+	lab.Eventually(t, "the address where its subnet is", holds(director, "eth2", "198.51.100.100/32"))
 	if t.Failed() {
 		t.Log(p.Output())
 	}

@@ -137,7 +137,7 @@ func TestAddressesComeAndLeave(t *testing.T) {
 	arps := client.Capture(lab.GratuitousARP(v4Addr))
 	nas := client.Capture(lab.UnsolicitedNA(v6Addr))
 	p := start(director, wants(v4+"@?", v6+"@?"))
-	lab.Eventually(t, 5*time.Second, "both addresses", func() bool {
+	lab.Eventually(t, "both addresses", func() bool {
 		return holds(director, "eth0", v4)() && holds(director, "eth0", v6)()
 	})
 	if got := client.ARP(v4Addr, 2); len(got) != 1 || got[0].String() != director.MAC().String() {
@@ -146,7 +146,7 @@ func TestAddressesComeAndLeave(t *testing.T) {
 	if got := client.NDP(v6Addr, 2); len(got) != 1 || got[0].String() != director.MAC().String() {
 		t.Errorf("NDP for the VIP: %v", got)
 	}
-	lab.Eventually(t, 10*time.Second, "the whole burst", func() bool { return arps.Count() >= 14 && nas.Count() >= 7 })
+	lab.Eventually(t, "the whole burst", func() bool { return arps.Count() >= 14 && nas.Count() >= 7 })
 
 	// The form on the wire: ARP as request and reply, by the director; NA
 	// with override, hop limit 255, and without the router flag.
@@ -197,7 +197,7 @@ func TestNeighboursFollow(t *testing.T) {
 	client.Run("ip", "neigh", "add", v6Addr.String(), "lladdr", old, "dev", "eth0", "nud", "reachable")
 	p := start(director, wants(v4+"@eth0", v6+"@eth0"))
 	for _, a := range []netip.Addr{v4Addr, v6Addr} {
-		lab.Eventually(t, 5*time.Second, "the client to know where "+a.String()+" is", func() bool {
+		lab.Eventually(t, "the client to know where "+a.String()+" is", func() bool {
 			out, _ := client.Try("ip", "neigh", "show", a.String())
 			return strings.Contains(out, director.MAC().String())
 		})
@@ -211,7 +211,7 @@ func TestForeignRemovalIsRepaired(t *testing.T) {
 	_, director := pair(t)
 	p := start(director, wants(v4+"@eth0", v6+"@eth0"))
 	for _, a := range []string{v4, v6} {
-		lab.Eventually(t, 5*time.Second, a, holds(director, "eth0", a))
+		lab.Eventually(t, a, holds(director, "eth0", a))
 		best := time.Hour // of three: the lab's one processor has other things to do, too
 		for range 3 {
 			director.DelAddr("eth0", a)
@@ -233,7 +233,7 @@ func TestOwnAddressIsLeftAlone(t *testing.T) {
 	director.AddAddr("eth0", v4)
 	arps := client.Capture(lab.GratuitousARP(v4Addr))
 	p := start(director, wants(v4+"@eth0"))
-	lab.Eventually(t, 5*time.Second, "the status", func() bool { return strings.Contains(p.Output(), `"held, not ours"`) })
+	lab.Eventually(t, "the status", func() bool { return strings.Contains(p.Output(), `"held, not ours"`) })
 	p.Signal(syscall.SIGTERM)
 	if err := p.Wait(5 * time.Second); err != nil {
 		t.Error(err)
@@ -251,16 +251,16 @@ func TestOwnAddressIsLeftAlone(t *testing.T) {
 func TestLeftovers(t *testing.T) {
 	client, director := pair(t)
 	p := start(director, wants(v4+"@eth0", v6+"@eth0", "192.0.2.101/32@eth0", "2001:db8::101/128@eth0"))
-	lab.Eventually(t, 5*time.Second, "the last address", holds(director, "eth0", "2001:db8::101/128"))
+	lab.Eventually(t, "the last address", holds(director, "eth0", "2001:db8::101/128"))
 	p.Kill()
 	if got := client.ARP(v4Addr, 2); len(got) != 1 {
 		t.Errorf("ARP after the kill: %v", got)
 	}
 	p = start(director, wants(v4+"@?", v6+"@?"))
-	lab.Eventually(t, 5*time.Second, "the leftovers to leave", func() bool {
+	lab.Eventually(t, "the leftovers to leave", func() bool {
 		return !holds(director, "eth0", "192.0.2.101/32")() && !holds(director, "eth0", "2001:db8::101/128")()
 	})
-	lab.Eventually(t, 5*time.Second, "both to be held", func() bool { return strings.Count(p.Output(), "adopted=true") == 2 })
+	lab.Eventually(t, "both to be held", func() bool { return strings.Count(p.Output(), "adopted=true") == 2 })
 	if out := p.Output(); strings.Contains(out, "ip addr add") || strings.Count(out, `belongs on "eth0"`) != 2 {
 		t.Errorf("the second start:\n%s", out)
 	}
@@ -272,7 +272,7 @@ func TestLifetime(t *testing.T) {
 	both := func() bool { return holds(director, "eth0", v4)() && holds(director, "eth0", v6)() }
 	none := func() bool { return !holds(director, "eth0", v4)() && !holds(director, "eth0", v6)() }
 	p := start(director, wants(v4+"@eth0", v6+"@eth0"), "VIPLAB_LIFETIME=2s")
-	lab.Eventually(t, 5*time.Second, "both", both)
+	lab.Eventually(t, "both", both)
 	for until := time.Now().Add(4 * time.Second); time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
 		if !both() {
 			t.Fatalf("lost while renewed: %v\n%s", director.Addrs("eth0"), p.Output())
@@ -280,7 +280,7 @@ func TestLifetime(t *testing.T) {
 	}
 	p.Kill()
 	began := time.Now()
-	lab.Eventually(t, 6*time.Second, "the kernel to remove both", none)
+	lab.Within(t, 6*time.Second, "the kernel to remove both", none)
 	if d := time.Since(began); d < time.Second || d > 4*time.Second {
 		t.Errorf("gone after %v", d)
 	}
@@ -290,34 +290,34 @@ func TestIPv6Off(t *testing.T) {
 	_, director := pair(t)
 	director.SetSysctl("net.ipv6.conf.eth0.disable_ipv6", "1")
 	p := start(director, wants(v6+"@eth0"))
-	lab.Eventually(t, 5*time.Second, "the reason to be told", func() bool {
+	lab.Eventually(t, "the reason to be told", func() bool {
 		return strings.Contains(p.Output(), "IPv6 is off on eth0 (net.ipv6.conf.eth0.disable_ipv6)")
 	})
 	director.SetSysctl("net.ipv6.conf.eth0.disable_ipv6", "0")
-	lab.Eventually(t, 5*time.Second, "the address once IPv6 is on", holds(director, "eth0", v6))
+	lab.Eventually(t, "the address once IPv6 is on", holds(director, "eth0", v6))
 }
 
 func TestInterfaceMadeAnew(t *testing.T) {
 	_, director := pair(t)
 	director.Attach("other", "eth1", "198.51.100.1/24")
 	p := start(director, wants("198.51.100.100/32@eth1", "2001:db8:1::100/128@eth1"))
-	lab.Eventually(t, 5*time.Second, "the address", holds(director, "eth1", "2001:db8:1::100/128"))
+	lab.Eventually(t, "the address", holds(director, "eth1", "2001:db8:1::100/128"))
 	director.Cut("eth1")
-	lab.Eventually(t, 5*time.Second, "the missing carrier to be told", func() bool { return strings.Contains(p.Output(), "eth1 has no carrier") })
+	lab.Eventually(t, "the missing carrier to be told", func() bool { return strings.Contains(p.Output(), "eth1 has no carrier") })
 	arps := director.Capture(lab.GratuitousARP(netip.MustParseAddr("198.51.100.100")), "eth1")
 	director.Heal("eth1")
-	lab.Eventually(t, 5*time.Second, "the announcement after the cable is back", func() bool { return arps.Count() > 0 })
+	lab.Eventually(t, "the announcement after the cable is back", func() bool { return arps.Count() > 0 })
 	arps.Stop()
 	director.Run("ip", "link", "set", "eth1", "down")
-	lab.Eventually(t, 5*time.Second, "the trouble to be told", func() bool { return strings.Contains(p.Output(), "is down") })
+	lab.Eventually(t, "the trouble to be told", func() bool { return strings.Contains(p.Output(), "is down") })
 	director.Run("ip", "link", "set", "eth1", "up")
-	lab.Eventually(t, 5*time.Second, "the IPv6 address to be back", holds(director, "eth1", "2001:db8:1::100/128"))
+	lab.Eventually(t, "the IPv6 address to be back", holds(director, "eth1", "2001:db8:1::100/128"))
 	director.Run("ip", "link", "del", "eth1")
-	lab.Eventually(t, 5*time.Second, "the loss to be told", func() bool { return strings.Contains(p.Output(), "there is no interface eth1") })
+	lab.Eventually(t, "the loss to be told", func() bool { return strings.Contains(p.Output(), "there is no interface eth1") })
 	director.Run("ip", "link", "add", "eth1", "type", "dummy")
 	director.Run("ip", "link", "set", "eth1", "up")
-	lab.Eventually(t, 5*time.Second, "the address on the new interface", holds(director, "eth1", "198.51.100.100/32"))
-	lab.Eventually(t, 5*time.Second, "the IPv6 address on the new interface", holds(director, "eth1", "2001:db8:1::100/128"))
+	lab.Eventually(t, "the address on the new interface", holds(director, "eth1", "198.51.100.100/32"))
+	lab.Eventually(t, "the IPv6 address on the new interface", holds(director, "eth1", "2001:db8:1::100/128"))
 	if t.Failed() {
 		t.Log(p.Output())
 	}
@@ -328,7 +328,7 @@ func TestNoPrivileges(t *testing.T) {
 	cmd := director.Command(context.Background(), "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", os.Args[0])
 	cmd.Env = append(os.Environ(), wants(v4+"@eth0"))
 	p := director.StartCmd(cmd)
-	lab.Eventually(t, 5*time.Second, "a clear error", func() bool {
+	lab.Eventually(t, "a clear error", func() bool {
 		return strings.Contains(p.Output(), "add 192.0.2.100/32 to eth0: operation not permitted: needs root or CAP_NET_ADMIN")
 	})
 	if t.Failed() {

@@ -86,7 +86,7 @@ const syncDelay = 4 * time.Second
 // roles waits until both say which one is active, and see each other.
 func roles(t *testing.T, pair []*machine) (active, standby *machine) {
 	t.Helper()
-	lab.Eventually(t, patience, "one of two is active", func() bool {
+	lab.Within(t, patience, "one of two is active", func() bool {
 		one, two := pair[0].status(), pair[1].status()
 		for _, s := range []*status.Status{&one, &two} {
 			if s.Cluster == nil || len(s.Cluster.Members) != 2 || s.Cluster.Members[0].State != "alive" || s.Cluster.Members[1].State != "alive" {

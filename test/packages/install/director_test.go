@@ -43,7 +43,7 @@ func TestDirector(t *testing.T) {
 	unharmed(t, client, "kill -9", func() {
 		before := m.pid()
 		m.run("systemctl", "kill", "-s", "KILL", "ipvsd")
-		lab.Eventually(t, patience, "systemd starts it again", func() bool { return m.pid() != before && m.is("systemctl", "is-active", "ipvsd") })
+		lab.Within(t, patience, "systemd starts it again", func() bool { return m.pid() != before && m.is("systemctl", "is-active", "ipvsd") })
 		m.runs(newer)
 	})
 

@@ -50,7 +50,7 @@ func TestGoInstall(t *testing.T) {
 	if status := m.run("cat", "/proc/"+m.pid()+"/status"); !strings.Contains(status, "CapEff:\t0000000000003000") {
 		t.Errorf("the director has other capabilities than with the package:\n%s", status)
 	}
-	m.awaitServed(client, patience)
+	m.awaitServed(client)
 	unharmed(t, client, "reload and restart", func() {
 		m.wantRefusal("ipvsd", file, "nonsense = 1\n"+alone, "ipvsd.toml:1")
 		m.write(file, alone)

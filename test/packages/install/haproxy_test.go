@@ -103,5 +103,5 @@ func holds(t *testing.T, when string, holder, other *machine) {
 		}
 		return false
 	}
-	lab.Eventually(t, patience, when+": "+holder.Name+" holds the address", func() bool { return has(holder) && !has(other) })
+	lab.Within(t, patience, when+": "+holder.Name+" holds the address", func() bool { return has(holder) && !has(other) })
 }

@@ -36,12 +36,12 @@ func TestHookStartsService(t *testing.T) {
 
 	m.run("systemctl", "start", "ipvsd")
 	m.runs(newer)
-	lab.Eventually(t, patience, "systemd refuses the hook", func() bool {
+	lab.Within(t, patience, "systemd refuses the hook", func() bool {
 		out, _ := m.try("journalctl", "--no-pager", "-u", "ipvsd")
 		return strings.Contains(out, "authentication required")
 	})
 	m.write("/etc/polkit-1/rules.d/50-ipvsd.rules", block("js"))
-	lab.Eventually(t, patience, "the hook has started the service", func() bool { return m.is("systemctl", "is-active", "nginx") })
+	lab.Within(t, patience, "the hook has started the service", func() bool { return m.is("systemctl", "is-active", "nginx") })
 	as := []string{"setpriv", "--reuid=ipvsd", "--regid=ipvsd", "--clear-groups", "systemctl", "start", "other"}
 	if m.is(as...) {
 		t.Error("the director's user may start another service")

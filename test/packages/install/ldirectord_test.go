@@ -90,7 +90,7 @@ func TestOverLdirectord(t *testing.T) {
 	m.sh("root", `echo CONFIG_FILE=/etc/ha.d/ldirectord.cf >>/etc/default/ldirectord; echo '# mine' >>/etc/logrotate.d/ldirectord
 		systemctl reload ldirectord
 		systemd-run --unit=manager sh -c '/etc/ha.d/resource.d/ldirectord managed.cf start; exec sleep infinity'`)
-	lab.Eventually(t, patience, "both daemons have filled the table", func() bool {
+	lab.Within(t, patience, "both daemons have filled the table", func() bool {
 		return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 3
 	})
 	m.wantDaemons("at first", perl)
@@ -152,11 +152,11 @@ func TestWithoutLdirectord(t *testing.T) {
 	const text = unitFile + managedFile
 	m.write("/etc/ha.d/ldirectord.cf", text)
 	m.run("systemctl", "enable", "--now", "ldirectord")
-	lab.Eventually(t, patience, "the table is filled", func() bool { return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 3 })
+	lab.Within(t, patience, "the table is filled", func() bool { return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 3 })
 
 	unharmed(t, client, "restart, reload, kill -9", func() {
 		m.sh("root", "/etc/init.d/ldirectord restart; service ldirectord reload; systemctl kill -s KILL ldirectord")
-		lab.Eventually(t, patience, "systemd starts it again", func() bool {
+		lab.Within(t, patience, "systemd starts it again", func() bool {
 			return m.sh("root", "systemctl show -P NRestarts ldirectord") == "1" && states() == "active inactive"
 		})
 		m.run("systemctl", "start", "ipvsd")

@@ -37,7 +37,7 @@ func boot(t *testing.T, h *lab.Host) *machine {
 		echo $$ >/sys/fs/cgroup/`+h.Name+`/cgroup.procs
 		container=lab exec unshare --mount --pid --cgroup --fork --kill-child bash testdata/machine.sh`)
 	m := &machine{Host: h, t: t}
-	lab.Eventually(t, patience, h.Name+" runs systemd", func() bool {
+	lab.Within(t, patience, h.Name+" runs systemd", func() bool {
 		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", init.PID()))
 		pid := strings.TrimSpace(string(children))
 		if err != nil || pid == "" {
@@ -112,7 +112,7 @@ func (m *machine) status() (s status.Status) {
 // runs waits until the director of a version is ready and every real server up.
 func (m *machine) runs(version string) {
 	m.t.Helper()
-	lab.Eventually(m.t, patience, version+" runs on "+m.Name+" and all real servers are up", func() bool {
+	lab.Within(m.t, patience, version+" runs on "+m.Name+" and all real servers are up", func() bool {
 		s := m.status()
 		for _, v := range s.Virtuals {
 			if slices.ContainsFunc(v.Reals, func(r status.Real) bool { return r.State != status.StateUp }) {

@@ -60,7 +60,7 @@ func TestReload(t *testing.T) {
 
 	m.write(cf, unitFile+managedFile)
 	m.run("systemctl", "start", "ldirectord")
-	lab.Eventually(t, patience, "the table is filled", func() bool { return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 3 })
+	lab.Within(t, patience, "the table is filled", func() bool { return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 3 })
 	unharmed(t, client, "reloads of ldirectord", func() {
 		m.wantRefusal("ldirectord", cf, unitFile+"nonsense=1\n", "at line 9")
 		m.wantRefusal("ldirectord", cf, "", "the new file has no virtual service") // only the daemon knows that it had some
@@ -99,12 +99,12 @@ func TestLateAddress(t *testing.T) {
 	m.write(file, alone)
 	m.sh("root", "ipvsd cluster keygen -o "+keyFile+`; ip address flush dev eth0; ip link set eth0 down
 		systemctl start --no-block ipvsd; sleep 8; ip link set eth0 up; ip address add 192.168.0.103/24 dev eth0`)
-	m.awaitServed(client, 15*time.Second)
+	m.awaitServed(client)
 }
 
-func (m *machine) awaitServed(client *lab.Host, limit time.Duration) {
+func (m *machine) awaitServed(client *lab.Host) {
 	m.t.Helper()
-	lab.Eventually(m.t, limit, "a client is served", func() bool {
+	lab.Within(m.t, patience, "a client is served", func() bool {
 		_, err := client.Get("http://"+vip+"/", time.Second)
 		return err == nil
 	})

@@ -24,7 +24,7 @@ active = ["/bin/sh", "-c", "echo begins >>`+log+`; sleep 1; echo ends >>`+log+`"
 	m.run("ipvsd", "cluster", "keygen", "-o", "/etc/ipvsd/cluster.key")
 	for _, action := range []string{"restart", "stop"} {
 		m.run("sh", "-c", "systemctl stop ipvsd; rm -f "+log+"; systemctl start ipvsd")
-		lab.Eventually(t, patience, "the hook runs", func() bool { return m.is("test", "-s", log) })
+		lab.Within(t, patience, "the hook runs", func() bool { return m.is("test", "-s", log) })
 		if got := m.run("sh", "-c", "cat "+log+"; systemctl "+action+" ipvsd"); got != "begins\n" {
 			t.Fatalf("before the %s, the hook wrote %q", action, got)
 		}
