@@ -134,4 +134,3 @@ func (n *Net) Hosts() []*Host {
 	defer n.mu.Unlock()
 	return append([]*Host(nil), n.hosts...)
 }
-

@@ -57,7 +57,7 @@ func TestApply(t *testing.T) {
 	if out := verb(0, "apply", "--confirm", "1m"); !strings.Contains(out, "192.168.0.102:80") || !strings.Contains(out, "on trial") {
 		t.Errorf("apply:\n%s", out)
 	}
-	f.awaitTable("!"+second)
+	f.awaitTable("!" + second)
 	if s := f.status(); s.Config.Trial == nil {
 		t.Error("status doesn't tell of the trial")
 	}
@@ -80,7 +80,7 @@ func TestApply(t *testing.T) {
 	verb(0, "apply", "--confirm", "5s")
 	f.awaitTable(second)
 	f.eventually("the trial is over", onTrial(false))
-	f.awaitTable("!"+second)
+	f.awaitTable("!" + second)
 	if text("") != before || text(".rejected") != after {
 		t.Errorf("on disk is\n%s\nrejected is\n%s", text(""), text(".rejected"))
 	}
@@ -90,7 +90,7 @@ func TestApply(t *testing.T) {
 	verb(0, "apply", "--confirm", "1h")
 	f.awaitTable(second)
 	verb(0, "rollback")
-	f.awaitTable("!"+second)
+	f.awaitTable("!" + second)
 
 	// The director is killed and started again: the trial goes on. It ends while
 	// no director runs: the next one starts with the file before.
@@ -110,7 +110,7 @@ func TestApply(t *testing.T) {
 		return err == nil && time.Since(info.ModTime()) > 11*time.Second
 	})
 	f.restart()
-	f.awaitTable("!"+second)
+	f.awaitTable("!" + second)
 	if text("") != before || f.status().Config.Trial != nil {
 		t.Errorf("after the deadline the file is\n%s", text(""))
 	}

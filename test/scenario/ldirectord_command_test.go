@@ -210,7 +210,7 @@ func TestLdirectordCommand(t *testing.T) {
 	}
 	f.kill(f.pid("ldirectord"), syscall.SIGQUIT)
 	f.awaitText(defaultLdLog, `terminated on signal: QUIT$`)
-	f.awaitTable("!"+cfWeb1)
+	f.awaitTable("!" + cfWeb1)
 
 	f.put(defaultCF, "logfile=\"/no/such/log\"\n"+good)
 	lab.Eventually(t, "no pid file", func() bool { return len(f.pidFiles()) == 0 })
@@ -293,7 +293,7 @@ func TestLdirectordInstances(t *testing.T) {
 	f.want(0, "ipvsd probe 192.168.0.106:80")
 	f.want(1, "ipvsd apply", "--socket /run/ipvsd-ldirectord/other.cf.sock")
 	f.web[1].Close()
-	f.awaitTable("!"+cfWeb2)
+	f.awaitTable("!" + cfWeb2)
 	f.want(2, "ipvsd status")
 	f.want(0, "ipvsd explain 192.168.0.102", "connection refused")
 
@@ -380,7 +380,7 @@ func TestLdirectordReports(t *testing.T) {
 	if err := p.Wait(10 * time.Second); err != nil {
 		t.Fatalf("%v\n%s", err, p.Output())
 	}
-	f.awaitTable("!"+cfThird)
+	f.awaitTable("!" + cfThird)
 	want := []string{
 		"[shop] Added real server: 192.168.0.101:80 (192.168.0.105:80) (Weight set to 1)",
 		"[shop] Inaccessible real server: 192.168.0.102:80 (192.168.0.105:80)",

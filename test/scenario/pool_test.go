@@ -104,7 +104,7 @@ func TestPoolMinUp(t *testing.T) {
 	f.awaitTable(sorryLine, at(web3, 0))
 	good(webs[0])
 	only(t, load, "web1", "web3")
-	f.awaitTable("!"+sorryLine)
+	f.awaitTable("!" + sorryLine)
 	noneFailed(t, load.Stop())
 }
 
