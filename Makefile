@@ -12,7 +12,7 @@ LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 # The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
-DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
+DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
 	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
 DEPS_LONG := icinga2-bin openssl ansible-core openssh-client openssh-server sudo
 

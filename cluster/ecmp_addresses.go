@@ -184,7 +184,7 @@ func (l *loop) share() {
 	}
 	fault := ""
 	for _, f := range l.faults.given[""] {
-		if f.Weight == 0 { // a [[cluster.track]] that makes the director ineligible
+		if f.Weight == 0 || f.Weight == core.LastResort { // a [[cluster.track]] that makes the director ineligible
 			fault = cmp.Or(fault, f.Text)
 		}
 	}

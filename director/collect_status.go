@@ -83,6 +83,9 @@ func (d *Director) Status(ctx context.Context) status.Status {
 		Ready:   d.Ready(),
 		Config:  v.config,
 		Kernel:  v.kernel,
+
+		Stuck:     *d.stuck.Load(),
+		DiskError: d.disk.problem(),
 	}
 	s.Config.Trial, s.Config.Notes = d.overrides.Trial.Load(), slices.Concat(v.config.Notes, *d.fileNotes.Load())
 	if err != nil {

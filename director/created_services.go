@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/table"
 	files "github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -16,12 +17,13 @@ import (
 // createdServices records on disk which virtual services ipvsd created. A service
 // that left the configuration while no director ran is therefore still removed,
 // and a service that something else created is never touched. The record is
-// written before the kernel's table changes.
+// written before the kernel's table changes, unless the disk is slow.
 type createdServices struct {
 	path    string // "": in memory only
 	owned   map[table.ServiceKey]bool
 	unknown int  // entries of the file that were not understood
 	unsaved bool // the file could not be written and lacks the latest changes
+	disk    *worker.Task
 }
 
 // readCreatedServices reads the record in dir. A missing record is empty. An unreadable
@@ -71,7 +73,7 @@ func (r *createdServices) has(k table.ServiceKey) bool { return r.owned[k] }
 // set replaces the record with keys. If the file can't be written, the record changes in
 // memory, and the next call tries again.
 func (r *createdServices) set(keys map[table.ServiceKey]bool) error {
-	if maps.Equal(keys, r.owned) && !r.unsaved {
+	if maps.Equal(keys, r.owned) && !r.unsaved && r.disk.Err() == nil {
 		return nil
 	}
 	r.owned = keys
@@ -81,7 +83,7 @@ func (r *createdServices) set(keys map[table.ServiceKey]bool) error {
 	list := slices.SortedFunc(maps.Keys(keys), table.ServiceKey.Compare)
 	b, err := json.MarshalIndent(map[string][]table.ServiceKey{"services": list}, "", "  ")
 	if err == nil {
-		err = files.WriteFile(r.path, append(b, '\n'), 0o600)
+		err = r.disk.Do(worker.DiskWait, func() error { return files.WriteFile(r.path, append(b, '\n'), 0o600) })
 	}
 	r.unsaved = err != nil
 	return err

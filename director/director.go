@@ -141,6 +141,7 @@ type Options struct {
 	// other machines answer for its VIPs. It needs CAP_NET_RAW.
 	WatchNetwork bool
 
+	OnStuck      func(stuck bool)                    // called when a loop gets stuck, and when all respond again; may be nil
 	OwnAddresses func() (map[netip.Addr]bool, error) // of this machine; nil: the kernel's
 }
 
@@ -151,6 +152,8 @@ type Director struct {
 	programmedOnce chan struct{} // closed after the first programming, even if steps failed
 	snapshot       atomic.Pointer[view]
 	fileNotes      atomic.Pointer[[]string]
+	stuck          atomic.Pointer[[]string] // names of loops
+	disk           diskTasks
 
 	clientFailures   atomic.Pointer[clientFailures]
 	addressConflicts atomic.Pointer[addressConflicts]
@@ -195,6 +198,7 @@ func New(cfg *config.Config, opts Options) *Director {
 		hooks:     notify.NewHooks(opts.Log),
 		liveness:  liveness.New(opts.Prober, opts.Checks, opts.Log),
 	}
+	d.overrides.Disk = &d.disk.overrides
 	d.mailer = notify.NewMailer(opts.Log, d.isResponsible)
 	d.webhook = notify.NewWebhook(opts.Log, d.isResponsible)
 	d.webhook.Set(cfg.Webhook, running{cfg: cfg}.directorName()) // the role may change before the loop runs
@@ -207,6 +211,7 @@ func New(cfg *config.Config, opts Options) *Director {
 	}
 	d.snapshot.Store(v)
 	d.fileNotes.Store(new([]string))
+	d.stuck.Store(new([]string))
 	d.clientFailures.Store(new(clientFailures))
 	d.addressConflicts.Store(new(addressConflicts))
 	return d
@@ -311,6 +316,7 @@ func (d *Director) Run(ctx context.Context) error {
 	if err := l.start(ctx, d.started); err != nil {
 		return err
 	}
+	beside.Go(func() { d.watchLoops(ctx) })
 	next := time.Now()  // time of the next full round
 	var pause time.Time // no round for new verdicts until then
 	timer := time.NewTimer(0)

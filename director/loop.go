@@ -31,6 +31,7 @@ type loop struct {
 	opts           Options
 	snapshot       *atomic.Pointer[view] // where the loop publishes its state
 	programmedOnce chan struct{}
+	disk           *diskTasks
 
 	run          running
 	lists        discovery.Lists  // as last merged into the configuration
@@ -55,7 +56,7 @@ type loop struct {
 func newLoop(d *Director) *loop {
 	first := d.snapshot.Load()
 	l := &loop{
-		opts: d.opts, snapshot: &d.snapshot, programmedOnce: d.programmedOnce,
+		opts: d.opts, snapshot: &d.snapshot, programmedOnce: d.programmedOnce, disk: &d.disk,
 		lists: d.opts.Discovery.Lists(), refused: first.refused, configStatus: first.config, kernelStatus: first.kernel,
 
 		overrides:  d.overrides,
@@ -112,7 +113,7 @@ func (l *loop) start(ctx context.Context, started time.Time) error {
 		return fmt.Errorf("read the kernel's table: %w", err)
 	}
 	cfg := l.run.cfg
-	l.reconciler.loadOwned(cfg.Director.StateDir)
+	l.reconciler.loadOwned(cfg.Director.StateDir, &l.disk.services)
 	l.recorder.add(event.Event{ // the command logs the start
 		Kind: event.Daemon, Time: started, After: event.Started,
 		Text: fmt.Sprintf("ipvsd %s started with %s and %d virtual services", l.opts.Version, cfg.File, len(cfg.Virtuals)),
@@ -133,7 +134,7 @@ func (l *loop) configureParts() {
 	l.opts.Checks.Set(l.run.allChecks()) // first, so that the next round already has verdicts
 	l.liveness.Set(liveness.Input{Config: l.run.cfg, IDs: l.run.watches, States: l.opts.Checks.States()})
 	l.keepSettings()
-	loadFTPModule(l.run.cfg, l.opts.Log)
+	loadFTPModule(l.run.cfg, &l.disk.module, l.opts.Log)
 	if l.opts.Addresses != nil {
 		l.opts.Addresses.Set(l.run.cfg)
 	}
@@ -367,6 +368,7 @@ func (l *loop) stop(ctx context.Context) (err error) {
 	defer func() {
 		l.recorder.recordStop(clean, err)
 		l.flushEvents()
+		l.disk.wait()
 	}()
 	if !clean {
 		return nil

@@ -60,6 +60,7 @@ func (d *Director) carryOut(ctx context.Context, wish override.Action, add func(
 	if d.replicator != nil {
 		a.Directors = d.replicator.Push(ctx)
 	}
+	a.Warnings = append(a.Warnings, d.awaitSaved()...)
 	s := d.Status(ctx)
 	for _, p := range pairs {
 		a.Reals = append(a.Reals, override.ResultOf(&s, p))
@@ -75,9 +76,6 @@ func (l *loop) fillResponse(a *override.Response, wish override.Action, served [
 	}
 	if l.kernelStatus.Error != "" {
 		a.Warnings = append(a.Warnings, "the kernel's table differs from the desired state: "+l.kernelStatus.Error)
-	}
-	if err := l.overrides.SaveError(); err != "" {
-		a.Warnings = append(a.Warnings, "not saved, a restart would lose it: "+err)
 	}
 	for _, key := range served {
 		v := l.run.virtuals[key]

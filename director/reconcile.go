@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/locate"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -168,11 +169,12 @@ func keysOf(s table.State) map[table.ServiceKey]bool {
 }
 
 // loadOwned reads which virtual services earlier processes have created.
-func (rc *reconciler) loadOwned(stateDir string) {
+func (rc *reconciler) loadOwned(stateDir string, disk *worker.Task) {
 	var err error
 	if rc.owned, err = readCreatedServices(stateDir); err != nil {
 		rc.log.Warn("record of own virtual services unreadable, only those in the configuration are managed", "err", err)
 	}
+	rc.owned.disk = disk
 	if rc.owned.unknown > 0 {
 		rc.log.Warn("record of own virtual services has unreadable entries, possibly of a later version; they stay in the kernel",
 			"services", rc.owned.unknown)

@@ -30,16 +30,13 @@ func (d *Director) Withdraw(ctx context.Context, q override.DirectorRequest) ove
 	}
 	err := d.do(ctx, func(l *loop) {
 		l.overrides.Add(override.Request{Wish: q.Wish, By: q.By, Reason: q.Reason}, override.Key{Director: a.Director}, l.run.directorName())
-	}, func(l *loop) {
-		if err := l.overrides.SaveError(); err != "" {
-			a.Warnings = append(a.Warnings, "not saved, a restart would lose it: "+err)
-		}
-	})
+	}, func(*loop) {})
 	if err != nil {
 		a.Error = fmt.Sprintf("the director's event loop does not respond: %v", err)
 		return a
 	}
 	a.Directors = d.replicator.Push(ctx)
+	a.Warnings = d.awaitSaved()
 	limited, cancel := context.WithTimeout(ctx, withdrawWait)
 	defer cancel()
 	for {

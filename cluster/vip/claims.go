@@ -40,6 +40,13 @@ func (k *Keeper) Claim(configured, earlier []netip.Addr) {
 	c.configured = setOf(configured)
 }
 
+// HasClaimed reports whether Claim was called.
+func (k *Keeper) HasClaimed() bool {
+	k.claims.mu.Lock()
+	defer k.claims.mu.Unlock()
+	return k.claims.configured != nil
+}
+
 // take makes an address ours, unless another director has claimed it and force is false.
 func (c *claims) take(a netip.Addr, force bool) {
 	if c.mine[a] != nil {

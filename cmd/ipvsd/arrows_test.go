@@ -16,7 +16,7 @@ var arrows = map[string][]string{
 	"cluster/gossip": {"cluster/worker", "realserver/host"},
 	"cluster/vip":    {"cluster/worker", "realserver/host"},
 	"cmd/ipvsd": {
-		"cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/shadow",
+		"cluster/worker", "cmd/ipvsd/internal/instance", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/shadow",
 		"checker", "cluster", "cluster/gossip", "cluster/vip", "cmd/ipvsd/terminal", "director", "director/api", "director/config",
 		"director/config/convert", "director/config/convert/ipvsadm", "director/discovery/orchestrator",
 		"director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"time"
@@ -48,10 +49,13 @@ type daemonOptions struct {
 }
 
 func (e *env) runDirector(stop context.Context, o daemonOptions) error {
-	log, err := e.logger(o)
+	stderr := &logWriter{to: e.stderr}
+	defer stderr.close()
+	log, err := e.loggerTo(stderr, o)
 	if err != nil {
 		return err
 	}
+	stderr.dropped = func(lines int) { log.Warn("log lines dropped, because the log did not accept them", "lines", lines) }
 	withoutHugePages()
 	repaired, err := host.FinishRewrites()
 	if len(repaired) > 0 {
@@ -98,7 +102,9 @@ func openKernel(ctx context.Context, kernel *ipvs.Table, cfg *config.Config) err
 
 // logger returns a logger for standard error. It omits the time if the output goes to the
 // systemd journal, which adds its own.
-func (e *env) logger(o daemonOptions) (*slog.Logger, error) {
+func (e *env) logger(o daemonOptions) (*slog.Logger, error) { return e.loggerTo(e.stderr, o) }
+
+func (e *env) loggerTo(w io.Writer, o daemonOptions) (*slog.Logger, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(o.logLevel)); err != nil {
 		return nil, fmt.Errorf("--log-level %s: not debug, info, warn or error", o.logLevel)
@@ -114,9 +120,9 @@ func (e *env) logger(o daemonOptions) (*slog.Logger, error) {
 	}
 	switch o.logFormat {
 	case "text":
-		return slog.New(slog.NewTextHandler(e.stderr, opts)), nil
+		return slog.New(slog.NewTextHandler(w, opts)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(e.stderr, opts)), nil
+		return slog.New(slog.NewJSONHandler(w, opts)), nil
 	}
 	return nil, fmt.Errorf("--log-format %s: not text or json", o.logFormat)
 }

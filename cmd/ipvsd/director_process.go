@@ -15,6 +15,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -89,7 +90,8 @@ func (p *directorProcess) createDirector() (err error) {
 	})
 	parts := director.Options{
 		Kernel: &p.kernel, Log: p.log, Version: version, Journal: p.journal, Discovery: p.lists, SNAT: snat.Apply, WatchNetwork: true,
-		Firewall: firewall.NewKeeper(p.log), FileError: p.fileError, Addresses: member.Single{Keeper: p.keeper}, Doctor: p.doctor.Status,
+		Firewall: firewall.NewKeeper(p.log), FileError: p.fileError, Addresses: member.Single{Keeper: p.keeper, Disk: new(worker.Task)},
+		Doctor: p.doctor.Status,
 	}
 	cfg, excuse := p.cfg, p.keeper.Excuse
 	if p.cf != nil { // the rules of nftables and the filters may be those of another director on this machine
@@ -99,6 +101,7 @@ func (p *directorProcess) createDirector() (err error) {
 			return err
 		}
 		parts.Addresses, parts.Cluster, excuse = p.member, p.member, p.member.Excuse
+		parts.OnStuck = p.member.SetStuck
 	} else if err := member.RemoveResetFilters(); err != nil {
 		p.log.Warn("filters of an earlier standby may be left", "err", err)
 	}

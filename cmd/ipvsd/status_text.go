@@ -271,6 +271,12 @@ func problems(st *status.Status) []string {
 	if st.Kernel.ReadError != "" && st.Kernel.ReadError != st.Kernel.Error {
 		list = append(list, "kernel: "+st.Kernel.ReadError)
 	}
+	for _, loop := range st.Stuck {
+		list = append(list, "the event loop of the "+loop+" is stuck")
+	}
+	if st.DiskError != "" {
+		list = append(list, "the state directory is out of date: "+st.DiskError)
+	}
 	list = append(list, clusterProblems(st.Cluster)...)
 	list = append(list, shadowProblems(st.Shadow)...)
 	if d := st.Doctor; d != nil && d.Error != "" {

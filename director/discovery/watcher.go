@@ -26,6 +26,7 @@ type Watcher struct {
 	lists     atomic.Pointer[Lists]
 	requested worker.Signal // limits was set
 	changed   worker.Signal
+	disk      worker.Task // writes the lists
 }
 
 // New returns a Watcher that starts with the lists in the state directory.
@@ -112,7 +113,7 @@ func (w *Watcher) follow(ctx context.Context, d config.Discover) {
 }
 
 // apply publishes the list after an answer. It saves changes first, because
-// other commands read the file.
+// other commands read the file, but it doesn't wait for a slow disk.
 func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server, more details, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -141,12 +142,16 @@ func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server
 	same := lists[d].same(before)
 	if !same {
 		maps.DeleteFunc(lists, func(d config.Discover, _ List) bool { _, ok := limits[d]; return !ok })
-		if err := lists.write(w.dir); err != nil {
-			w.log.Error("the list of real servers can't be saved, a restart would begin with an older one", "source", d, "err", err)
-		}
+		_ = w.disk.Do(worker.DiskWait, func() error { w.save(lists); return nil })
 	}
 	w.lists.Store(&lists)
 	if !same {
 		w.changed.Set()
+	}
+}
+
+func (w *Watcher) save(lists Lists) {
+	if err := lists.write(w.dir); err != nil {
+		w.log.Error("the list of real servers can't be saved, a restart would begin with an older one", "err", err)
 	}
 }

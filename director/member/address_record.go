@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -64,17 +65,21 @@ func markedAddresses() (list []netip.Addr) {
 	return list
 }
 
-// claimAddresses passes the addresses of a configuration to claim, and records them.
-func claimAddresses(cfg *config.Config, claim func(configured, earlier []netip.Addr)) {
-	dir, managed := cfg.Director.StateDir, managedAddresses(cfg)
-	claim(managed, earlierAddresses(dir))
-	if recorded, err := readAddressRecord(dir); dir == "" || err == nil && slices.Equal(recorded, managed) {
-		return
-	}
-	if data, err := json.Marshal(addressRecord{managed}); err == nil {
-		// The director reports a state directory that it can't write. The addresses in the file are adopted without the record, too.
-		_ = host.WriteFile(addressRecordIn(dir), append(data, '\n'), 0o600)
-	}
+// recordAddresses writes the record if it has changed.
+func recordAddresses(disk *worker.Task, dir string, managed []netip.Addr) {
+	// The director reports a state directory that it can't write. The addresses in the file are adopted without the record, too.
+	_ = disk.Do(worker.DiskWait, func() error {
+		recorded, err := readAddressRecord(dir)
+		unchanged := err == nil && slices.Equal(recorded, managed)
+		if dir == "" || unchanged {
+			return nil
+		}
+		data, err := json.Marshal(addressRecord{managed})
+		if err != nil {
+			return err
+		}
+		return host.WriteFile(addressRecordIn(dir), append(data, '\n'), 0o600)
+	})
 }
 
 // RemoveAddresses removes the addresses, routes and rules that a killed director with this state directory has left. Without a

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -12,10 +13,35 @@ import (
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
+// ownFaults are the reasons why this director is a worse one than it could be.
+type ownFaults struct {
+	mu      sync.Mutex
+	tracked []core.Fault
+	stuck   bool
+}
+
+func (f *ownFaults) all() []core.Fault {
+	if !f.stuck {
+		return f.tracked
+	}
+	// It stays active if no other director can be: the kernel still forwards.
+	return append(slices.Clip(f.tracked), core.Fault{Name: "stuck", Text: "an event loop is stuck", Weight: core.LastResort, Sure: true})
+}
+
 // Health passes the failed conditions of this director to the election.
 func (m *Member) Health(faults []core.Fault) {
-	m.faults.Store(&faults)
-	m.Node.Health("", faults)
+	m.faults.mu.Lock()
+	defer m.faults.mu.Unlock()
+	m.faults.tracked = faults
+	m.Node.Health("", m.faults.all())
+}
+
+// SetStuck tells the election whether an event loop of this director is stuck.
+func (m *Member) SetStuck(stuck bool) {
+	m.faults.mu.Lock()
+	defer m.faults.mu.Unlock()
+	m.faults.stuck = stuck
+	m.Node.Health("", m.faults.all())
 }
 
 // PublishSummary sends the summary of our real servers to the other directors.
@@ -102,7 +128,9 @@ func (m *Member) complete(s *cluster.Status) {
 			}
 		}
 		if p.Self {
-			p.Faults = faultText(*m.faults.Load())
+			m.faults.mu.Lock()
+			p.Faults = faultText(m.faults.tracked)
+			m.faults.mu.Unlock()
 		}
 	}
 }

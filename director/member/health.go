@@ -35,6 +35,7 @@ type Health struct {
 	cluster summaries    // nil: a single director
 	track   config.Track // the fewer_reals track; Kind "": there is none
 	fewer   fewerReals
+	files   trackedFiles
 	Compare *time.Ticker // runs at the interval of track
 }
 
@@ -119,7 +120,8 @@ func (p *Health) Publish(cfg *config.Config, states map[checker.ID]checker.State
 		p.changed = false
 		p.count(states)
 	}
-	faults := Faults(cfg, states, linkIsUp, p.fewer.why())
+	p.files.read(cfg.Cluster.Tracks)
+	faults := faults(cfg, states, linkIsUp, p.fewer.why(), p.files.fault)
 	if !slices.Equal(faults, p.faults) {
 		p.faults, p.own.Faults = faults, faultText(faults)
 		p.cluster.Health(faults)

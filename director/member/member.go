@@ -27,7 +27,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -50,7 +49,9 @@ type Member struct {
 	requests     // with the node, the log and the running configuration, which all parts use
 	sync         *syncd.Keeper
 	syncProgress *syncProgress
-	faults       atomic.Pointer[[]core.Fault] // as last passed to Health
+	faults       ownFaults
+
+	addressRecord, keyFile worker.Task // the disk may hang
 
 	transfer *transfer.Keeper // of connections that are too new to be synchronized
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them
@@ -73,7 +74,6 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 	m.transfer = transfer.New(log, &transfer.Linux{Kernel: kernel, Interfaces: m.vipInterfaces})
 	m.sync = syncd.New(log, syncd.Linux{}, m.updated.Set)
 	m.cfg.Store(cfg)
-	m.faults.Store(new([]core.Fault))
 	m.history.read = kernel.Read
 	m.syncProgress = m.newSyncProgress()
 	o := ClusterOptions(cfg)
@@ -245,18 +245,23 @@ func (m *Member) Set(cfg *config.Config) {
 	m.cfg.Store(cfg)
 	o := ClusterOptions(cfg)
 	o.Log = m.log
-	claimAddresses(cfg, m.Node.Claim)
+	m.Node.Claim(managedAddresses(cfg), nil)
+	recordAddresses(&m.addressRecord, cfg.Director.StateDir, managedAddresses(cfg))
 	if err := m.Node.Reload(o); err != nil {
 		m.log.Error("new cluster settings refused, the previous ones stay in use", "err", err)
 	}
 	if path := cfg.Cluster.KeyFile; path != "" {
-		warnings, err := m.Node.Keyring().Load(path)
-		m.warn(warnings)
-		if err != nil {
-			m.log.Error("loading the cluster keys failed, the previous ones stay in use", "err", err)
-		}
+		_ = m.keyFile.Do(worker.DiskWait, func() error { m.loadKeys(path); return nil })
 	}
 	m.configureSync()
+}
+
+func (m *Member) loadKeys(path string) {
+	warnings, err := m.Node.Keyring().Load(path)
+	m.warn(warnings)
+	if err != nil {
+		m.log.Error("loading the cluster keys failed, the previous ones stay in use", "err", err)
+	}
 }
 
 // Ping returns nil once all loops of the member have responded.

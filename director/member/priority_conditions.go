@@ -6,11 +6,14 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -49,6 +52,44 @@ func trackID(t config.Track) checker.ID { return checker.ID("track " + t.String(
 // Faults returns the tracked conditions that fail now. linkUp reports whether
 // an interface exists and is up. fewer is why fewer_reals fails, or "".
 func Faults(cfg *config.Config, states map[checker.ID]checker.State, linkUp func(string) bool, fewer string) []core.Fault {
+	return faults(cfg, states, linkUp, fewer, fileFault)
+}
+
+// trackedFiles reads the tracked files. While their disk hangs, the last results stay.
+type trackedFiles struct {
+	disk    worker.Task
+	results sync.Map // trackedFile -> core.Fault
+}
+
+func (f *trackedFiles) read(tracks []config.Track) {
+	files := slices.DeleteFunc(slices.Clone(tracks), func(t config.Track) bool { return t.Kind != config.TrackFile })
+	if len(files) == 0 {
+		return
+	}
+	_ = f.disk.Do(worker.DiskWait, func() error {
+		for _, t := range files {
+			text, weight := fileFault(t)
+			f.results.Store(trackedFile{t.File, t.Weight}, core.Fault{Text: text, Weight: weight})
+		}
+		return nil
+	})
+}
+
+type trackedFile struct {
+	path   string
+	weight int
+}
+
+// fault is like fileFault, with the result of the last read.
+func (f *trackedFiles) fault(t config.Track) (text string, weight int) {
+	result, _ := f.results.Load(trackedFile{t.File, t.Weight})
+	fault, _ := result.(core.Fault)
+	return fault.Text, fault.Weight
+}
+
+func faults(
+	cfg *config.Config, states map[checker.ID]checker.State, linkUp func(string) bool, fewer string, file func(config.Track) (string, int),
+) []core.Fault {
 	var out []core.Fault
 	for _, t := range cfg.Cluster.Tracks {
 		text, weight := "", t.Weight
@@ -67,7 +108,7 @@ func Faults(cfg *config.Config, states map[checker.ID]checker.State, linkUp func
 		case t.Kind == config.TrackCheck && states[trackID(t)] == checker.Down:
 			text = t.String() + " fails"
 		case t.Kind == config.TrackFile:
-			text, weight = fileFault(t)
+			text, weight = file(t)
 		}
 		if text != "" {
 			sure := t.Kind == config.TrackProcess && t.Fall <= 1

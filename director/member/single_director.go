@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 )
@@ -34,10 +35,18 @@ func WantedAddresses(cfg *config.Config) []vip.Want {
 }
 
 // Single adds the virtual addresses of a director that has no cluster.
-type Single struct{ *vip.Keeper }
+type Single struct {
+	*vip.Keeper
+	Disk *worker.Task // writes the record of the addresses; nil: Set waits for the disk
+}
 
 func (k Single) Set(cfg *config.Config) {
-	claimAddresses(cfg, k.Claim)
+	var earlier []netip.Addr
+	if !k.HasClaimed() {
+		earlier = earlierAddresses(cfg.Director.StateDir)
+	}
+	k.Claim(managedAddresses(cfg), earlier)
+	recordAddresses(k.Disk, cfg.Director.StateDir, managedAddresses(cfg))
 	if cfg.Director.LeaveAddresses {
 		k.Observe(WantedAddresses(cfg))
 	} else {

@@ -23,6 +23,7 @@ import (
 type Manager struct {
 	Describe func(table.Pair) string      // names a real server in a sentence; set before the first Update
 	Trial    atomic.Pointer[status.Trial] // nil: the file is confirmed. Until then, no override ends because its real server left the file
+	Disk     *worker.Task                 // writes the file, so that a disk that hangs doesn't stop the caller; nil: the caller waits
 
 	log         *slog.Logger
 	base        *config.Config      // without the changes of `ipvsd real`
@@ -137,17 +138,19 @@ func (m *Manager) replace(set Set) bool {
 // full disk, does not block the operator: it is logged, and each full round
 // tries again.
 func (m *Manager) Save() {
-	if !m.unsaved {
+	if !m.unsaved && m.Disk.Err() == nil {
 		return
 	}
-	if err := m.set.Write(m.cfg.Director.StateDir); err != nil {
-		if m.saveError != err.Error() {
-			m.log.Error("overrides not saved, a restart would lose them", "err", err)
-		}
-		m.saveError = err.Error()
+	set, dir := m.set, m.cfg.Director.StateDir
+	err := m.Disk.Do(worker.DiskWait, func() error { return set.Write(dir) })
+	if err == nil {
+		m.unsaved, m.saveError = false, ""
 		return
 	}
-	m.unsaved, m.saveError = false, ""
+	if m.saveError != err.Error() {
+		m.log.Error("overrides not saved, a restart would lose them", "err", err)
+	}
+	m.saveError = err.Error()
 }
 
 // SaveError returns why the overrides on disk are out of date, or "".

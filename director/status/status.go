@@ -22,6 +22,9 @@ type Status struct {
 	Virtuals  []Virtual `json:"virtuals"`
 	Addresses []Address `json:"addresses"`
 
+	Stuck     []string `json:"stuck,omitempty"`      // event loops that have not responded for 10 s: director, checker, addresses
+	DiskError string   `json:"disk_error,omitempty"` // why the state directory is out of date
+
 	Cluster *cluster.Status `json:"cluster,omitempty"` // the cluster as this director sees it; nil: no cluster is configured
 	Doctor  *Doctor         `json:"doctor,omitempty"`  // result of the daemon's latest `ipvsd doctor` run; nil: none has ended yet
 	Shadow  *Shadow         `json:"shadow,omitempty"`  // how the table differs from the kernel's; nil: the director runs without --shadow
