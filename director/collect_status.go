@@ -11,8 +11,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/override"
-	"github.com/ipvsd/ipvsd/director/pool"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -25,24 +25,21 @@ type view struct {
 	kernel  status.Kernel
 	refused []config.Refusal // the discovered real servers that can't be used
 
-	causes      map[table.Pair]override.Cause      // the overrides in effect
-	directors   map[string]override.Override       // operators' requests, by director
-	decisions   map[table.ServiceKey]pool.Decision // see DesiredState.Decisions
-	adjusted    adjustments
-	downHere    map[table.Pair]downHere // real servers that only this director sees down
-	otherTables differing               // directors whose kernels have other hash tables
-	otherReals  differing               // directors that discovered other real servers
+	decision  decide.Decision
+	causes    map[table.Pair]override.Cause // the overrides in effect
+	directors map[string]override.Override  // operators' requests, by director
+	downHere  map[table.Pair]decide.DownHere
+	others    otherDirectors
 }
 
 func (l *loop) publish() {
 	v := view{
-		running: l.run, config: l.configStatus, kernel: l.kernelStatus, refused: l.refused,
-		causes: l.overrides.Causes(), directors: l.sharing.directors, adjusted: maps.Clone(l.reconciler.adjusted),
-		decisions: maps.Clone(l.weights.want.Decisions), downHere: maps.Clone(l.weights.downHere),
-		otherTables: l.weights.otherTables, otherReals: l.weights.otherReals,
+		running: l.run, config: l.configStatus, kernel: l.kernelStatus, refused: l.refused, decision: l.facts.Last,
+		causes: l.overrides.Causes(), directors: l.sharing.directors, downHere: maps.Clone(l.facts.DownHere), others: l.others,
 	}
 	v.config.Notes, v.config.Reloads = l.overrides.RemovedReals(), maps.Clone(v.config.Reloads)
-	v.kernel.Drifts, v.kernel.Foreign, v.kernel.Leaving = maps.Clone(v.kernel.Drifts), l.reconciler.foreign, len(l.reconciler.leaving)
+	v.kernel.Drifts, v.kernel.Foreign = maps.Clone(v.kernel.Drifts), l.reconciler.foreign
+	v.kernel.Leaving = len(v.decision.With(decide.Leaving))
 	l.snapshot.Store(&v)
 }
 
@@ -58,7 +55,8 @@ func (v *view) isReady(checks Checks) bool {
 	for _, virtual := range v.cfg.Virtuals {
 		for _, r := range virtual.Reals {
 			id := v.watches[table.Pair{Service: virtual.Service.ServiceKey, Real: r.Addr}]
-			if r.Check.Type != checker.Off && states[id] == checker.Unknown {
+			applied := v.decision.Of(virtual.Service.ServiceKey).Of(r.Addr).Rule != decide.NoVerdict
+			if r.Check.Type != checker.Off && (states[id] == checker.Unknown || !applied) {
 				return false
 			}
 		}
@@ -75,12 +73,26 @@ func (d *Director) KernelError() string { return d.snapshot.Load().kernel.Error 
 func (d *Director) Status(ctx context.Context) status.Status {
 	v := d.snapshot.Load()
 	have, err := d.opts.Kernel.Read(ctx)
+	s := d.ownStatus(v, have, err)
+	if s.Cluster != nil {
+		d.problems.addTo(&s)
+	}
+	return s
+}
+
+// ownProblems doesn't read the kernel, because another director waits for them.
+func (d *Director) ownProblems() []status.Problem {
+	v := d.snapshot.Load()
+	return d.ownStatus(v, table.Have{State: v.decision.Table()}, nil).Problems
+}
+
+func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status {
 	s := status.Status{
 		Version: d.opts.Version,
 		PID:     os.Getpid(),
 		Started: d.started,
 		Active:  true,
-		Ready:   d.Ready(),
+		Ready:   v.isReady(d.opts.Checks),
 		Config:  v.config,
 		Kernel:  v.kernel,
 
@@ -110,6 +122,7 @@ func (d *Director) Status(ctx context.Context) status.Status {
 	if d.opts.Doctor != nil {
 		s.Doctor = d.opts.Doctor()
 	}
+	s.Diagnose(now)
 	return s
 }
 
@@ -131,12 +144,15 @@ func extraServers(v config.Virtual, have table.Have) []netip.AddrPort {
 
 func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Have, now time.Time) status.Virtual {
 	key := v.Service.ServiceKey
-	decision := snapshot.decisions[key]
+	decision := snapshot.decision.Of(key)
 	out := status.Virtual{
 		Name:      v.Name,
 		Comment:   v.Comment,
 		Service:   key.String(),
 		Scheduler: v.Service.Scheduler,
+		Serving:   decision.Serving,
+		Fallback:  decision.Fallback,
+		Reason:    decision.Why,
 		FailOpen:  decision.FailOpen,
 		Counters:  traffic(have.Services[key]),
 
@@ -146,8 +162,12 @@ func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Ha
 		out.SNAT = v.SNAT.String()
 	}
 	held := have.State[key].Reals
+	if out.Serving && have.State != nil && have.State[key].Live() == 0 {
+		out.Serving, out.Fallback = false, false
+		out.Reason = "the kernel's table has no real server with weight"
+	}
 	out.Reals = make([]status.Real, 0, max(len(v.Reals), len(held)))
-	for i, r := range v.Reals {
+	for _, r := range v.Reals {
 		pair := table.Pair{Service: key, Real: r.Addr}
 		st, _ := d.opts.Checks.Status(snapshot.watches[pair])
 		rs := realStatus(r, held[r.Addr], have.Reals[pair], st, now)
@@ -155,32 +175,20 @@ func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Ha
 		if c, ok := snapshot.causes[pair]; ok {
 			c.Describe(&rs)
 		}
-		if i < len(decision.Assignments) {
-			a := decision.Assignments[i]
-			rs.WeightReason, rs.Passing, rs.Damped = a.Why, a.Passing, a.Damped
-			setTime(&rs.WeightUntil, a.Until)
+		if reason := decision.Of(r.Addr); reason.Rule != decide.Overridden {
+			rs.WeightReason, rs.Passing, rs.Damped = reason.Why, reason.Passing, reason.Damped
+			setTime(&rs.WeightUntil, reason.Until)
 		}
-		if why, ok := snapshot.adjusted[key][r.Addr]; ok {
-			rs.WeightReason, rs.Passing = why, true
-		}
-		if d, ok := snapshot.downHere[pair]; ok {
-			rs.UpOn, rs.WeightReason = d.upOn, d.String()
-			if !d.settled {
-				rs.Passing, rs.WeightUntil = true, &d.until
-			}
-		}
+		rs.UpOn = snapshot.downHere[pair].UpOn
 		out.Up = out.Up || rs.State == status.StateUp || rs.State == status.StateUnknown && rs.Weight > 0
 		out.Reals = append(out.Reals, rs)
 	}
 	for _, addr := range extraServers(v, have) {
-		rs := status.Real{Address: addr.String(), State: status.StateLeaving, Reason: "removed from the configuration, finishing its connections", InKernel: true}
+		reason := decision.Of(addr)
+		rs := status.Real{Address: addr.String(), State: status.StateLeaving, Reason: cmp.Or(reason.Why, "not in the configuration"), InKernel: true}
 		setCounters(&rs, held[addr], have.Reals[table.Pair{Service: key, Real: addr}])
-		switch {
-		case rs.Weight > 0 && v.Fallback != nil && v.Fallback.Addr == addr:
-			out.Fallback = true
-			rs.State, rs.Reason, rs.Configured = status.StateFallback, cmp.Or(decision.Why, "no real server is up"), v.Fallback.Weight
-		case rs.Weight > 0:
-			rs.Reason = "removed from the configuration, in service until another has its first verdict"
+		if rs.Weight > 0 && v.Fallback != nil && v.Fallback.Addr == addr {
+			rs.State, rs.Reason, rs.Configured = status.StateFallback, decision.Why, v.Fallback.Weight
 		}
 		out.Reals = append(out.Reals, rs)
 	}

@@ -24,57 +24,46 @@ const settleTime = 10 * time.Second
 // minute, and real servers that vanished stay for another one.
 const listTime = 3 * time.Minute
 
-// downHere is a real server that this director sees down, and all others see up. It
-// keeps its weight for a while: if the real server has failed, another director
-// notices it, too. If none does, the path from this director is at fault, and this
-// director's own verdict applies.
-type downHere struct {
-	upOn    []string // the other directors
-	until   time.Time
-	settled bool // until has passed
-}
-
-func (d downHere) String() string {
-	others := strings.Join(d.upOn, " and ")
-	if !d.settled {
-		return "kept in service, because it is up on " + others
-	}
-	return fmt.Sprintf("up on %s, so the path from this director is at fault", others)
-}
-
-// compareDirectors applies a comparison with the directors that have the same address at
+// updateDownHere applies a comparison with the directors that have the same address at
 // the same time. It returns the real servers whose weight may have to change.
-func (w *weights) compareDirectors(run running, found member.Comparison, now time.Time) (changed []table.Pair, events []event.Event) {
-	for pair := range w.downHere {
+func (f *facts) updateDownHere(run running, found member.Comparison, now time.Time) (changed []table.Pair, events []event.Event) {
+	for pair := range f.DownHere {
 		if !slices.Contains(found.DownHere, pair) {
-			delete(w.downHere, pair)
+			delete(f.DownHere, pair)
 			changed = append(changed, pair)
 		}
 	}
 	for _, pair := range found.DownHere {
-		d, known := w.downHere[pair]
-		d.upOn = found.Directors
+		d, known := f.DownHere[pair]
+		d.UpOn = found.Directors
 		switch {
 		case !known:
-			d.until = now.Add(noticeTime(run, pair))
+			d.Until = now.Add(noticeTime(run, pair))
 			changed = append(changed, pair)
-		case !d.settled && !now.Before(d.until):
-			d.settled = true
+		case !d.Settled && !now.Before(d.Until):
+			d.Settled = true
 			changed = append(changed, pair)
 			events = append(events, event.Event{
 				Kind: event.Weight, Pair: pair, Cause: d.String(), Level: slog.LevelWarn, Message: "real server is down only for this director",
 				Text: fmt.Sprintf("%s is down only here: %s", run.describe(pair), d),
 			})
 		}
-		w.downHere[pair] = d
-	}
-	if w.otherTables.update(found.OtherTables, now, settleTime) {
-		events = append(events, differenceEvent(w.otherTables.names, "hash tables", "a connection may get another real server there"))
-	}
-	if w.otherReals.update(found.OtherReals, now, listTime) {
-		events = append(events, differenceEvent(w.otherReals.names, "discovered real servers", "their sources return different lists"))
+		f.DownHere[pair] = d
 	}
 	return changed, events
+}
+
+// otherDirectors are those whose kernels have other hash tables, and those that discovered other real servers.
+type otherDirectors struct{ tables, reals differing }
+
+func (o *otherDirectors) update(found member.Comparison, now time.Time) (events []event.Event) {
+	if o.tables.update(found.OtherTables, now, settleTime) {
+		events = append(events, differenceEvent(o.tables.names, "hash tables", "a connection may get another real server there"))
+	}
+	if o.reals.update(found.OtherReals, now, listTime) {
+		events = append(events, differenceEvent(o.reals.names, "discovered real servers", "their sources return different lists"))
+	}
+	return events
 }
 
 // noticeTime returns how much later than this director another one may notice that a
@@ -121,9 +110,9 @@ func differenceEvent(names []string, what, effect string) event.Event {
 }
 
 // waitsForOthers reports whether a real server keeps its weight only because others see it up.
-func (w *weights) waitsForOthers() bool {
-	for _, d := range w.downHere {
-		if !d.settled {
+func (f *facts) waitsForOthers() bool {
+	for _, d := range f.DownHere {
+		if !d.Settled {
 			return true
 		}
 	}
@@ -135,7 +124,7 @@ func (w *weights) waitsForOthers() bool {
 func (v *view) describeMembers(c *cluster.Status) {
 	for i := range c.Members {
 		m := &c.Members[i]
-		m.OtherHashTables, m.OtherRealServers = slices.Contains(v.otherTables.names, m.Name), !m.Skew && slices.Contains(v.otherReals.names, m.Name)
+		m.OtherHashTables, m.OtherRealServers = slices.Contains(v.others.tables.names, m.Name), !m.Skew && slices.Contains(v.others.reals.names, m.Name)
 		if o := v.directors[m.Name]; o.Wish == override.Withdraw {
 			m.Withdrawn = withdrawalText(o)
 		}

@@ -1,42 +1,15 @@
 // Package director keeps the kernel's IPVS table in line with the configuration, the health checks and the operators'
 // overrides.
 //
-//	file      ─▶ Config   ─┐
-//	checks    ─▶ Verdicts ─┼─▶ Desired ─▶ want ─┐
-//	operators ─▶ Effects  ─┘                    ├─▶ Plan ─▶ []Step ─▶ kernel
-//	kernel    ─▶ Read     ──────────────▶ have ─┘
+//	file, checks, operators ─▶ facts ─▶ decide.Table ─▶ decision ─▶ want ─┐
+//	                                                       │              ├─▶ Plan ─▶ []Step ─▶ kernel
+//	kernel ─▶ Read ─▶ have ────────────────────────────────┼──────────────┘
+//	                                                       └─▶ log, journal, hooks, status
 //
 // The goroutine of Director.Run owns all mutable state. Other goroutines send it values through channels and read
 // immutable snapshots. An event only wakes the loop, which then compares the kernel's table with the desired state.
-// Each part of the loop (weights, reconciler, recorder, notifier, sharing) has its own state. It gets its inputs as
-// arguments and returns its results; only loop.round connects the parts.
-//   - loop.go: start, reload and stop (clean_stop), and service without checks if none can run; director.go: how often
-//     the whole table is compared, and how soon new verdicts are applied
-//   - desired_table.go: what becomes of real servers that are down or have no verdict yet after a start, and how long
-//     removed ones may finish their connections (removal_grace)
-//   - apply_pool_rules.go: calls package pool for the weights
-//   - adjusted_weights.go: weights that differ on this director alone; suspend.go: for real servers that die between
-//     two checks (package liveness finds them); manual_zeros.go: for those that were drained with ipvsadm
-//   - reconcile.go: changes the kernel's table, and the timeouts of connections; repairs what other programs changed
-//   - created_services.go: the record of the virtual services that ipvsd made, so that it never deletes others
-//   - record_events.go: log lines and journal entries about real servers, virtual services, reloads, the start and
-//     the stop, and what caused them (those about directors and addresses: package member)
-//   - log_kernel_steps.go: the log lines about changes of the kernel's table, and their summary if there are many
-//   - when_to_notify.go: which changes run hooks and send mail, what a hook is told, and which director runs it
-//   - compare_health_with_other_directors.go: how long a server that is down only here stays in service; directors
-//     with other hash tables or other lists of servers, and after which time that counts (rollout compares files)
-//   - operator_requests.go: the warnings and notes that an operator gets after drain, disable, enable and `ipvsd
-//     real` (package override finds the servers and stores the request)
-//   - withdraw.go: `ipvsd withdraw` and `announce`, and when they are refused; ecmp_groups.go: whether this director
-//     can serve the addresses that all directors have (holders = "all")
-//   - apply_discovered_servers.go: lists from package discovery; the warning when most of a list vanishes
-//   - director_as_real_server.go: weights on a standby that is a web server, too
-//   - check_via_vip.go: whether the kernel forwards a check with path = "vip" to the right server
-//   - client_failures.go: the texts about clients that fail although the checks pass; address_conflicts.go: about
-//     other machines that answer for a VIP (package served finds both)
-//   - plan_preview.go: the steps in `ipvsd plan`, and the connections that each one cuts (cmd/ipvsd: totals)
-//   - collect_status.go: the data for `ipvsd status`, when this director is ready, and after which delay a check is
-//     overdue
+// Package decide alone sets the weights. Each part of the loop (facts, reconciler, recorder, notifier, sharing) has
+// its own state, gets its inputs as arguments and returns its results. docs/architecture.md says where to find what.
 package director
 
 import (
@@ -141,6 +114,10 @@ type Options struct {
 	// other machines answer for its VIPs. It needs CAP_NET_RAW.
 	WatchNetwork bool
 
+	// OnSuspension, if not nil, is called before a real server gets weight 0 because it accepts no connections,
+	// and before that ends, with its new weight.
+	OnSuspension func(p table.Pair, suspended bool, weight uint32)
+
 	OnStuck      func(stuck bool)                    // called when a loop gets stuck, and when all respond again; may be nil
 	OwnAddresses func() (map[netip.Addr]bool, error) // of this machine; nil: the kernel's
 }
@@ -162,6 +139,7 @@ type Director struct {
 	overrides  *override.Manager    // operators' requests, which take precedence over the checks
 	replicator *override.Replicator // nil: a single director
 
+	problems *clusterProblems // nil: a single director
 	liveness *liveness.Watcher
 	hooks    *notify.Hooks
 	mailer   *notify.Mailer
@@ -202,9 +180,6 @@ func New(cfg *config.Config, opts Options) *Director {
 	d.mailer = notify.NewMailer(opts.Log, d.isResponsible)
 	d.webhook = notify.NewWebhook(opts.Log, d.isResponsible)
 	d.webhook.Set(cfg.Webhook, running{cfg: cfg}.directorName()) // the role may change before the loop runs
-	if opts.Cluster != nil {
-		d.replicator = override.NewReplicator(opts.Cluster, d.overrides, d.mergeOverrides, opts.Log)
-	}
 	v := &view{
 		running: running{}.with(cfg), refused: refused, kernel: status.Kernel{Drifts: map[string]uint64{}},
 		config: status.Config{File: cfg.File, Hash: cfg.Hash, Loaded: d.started, Error: opts.FileError, Reloads: map[string]uint64{"ok": 0, "refused": 0}},
@@ -214,6 +189,11 @@ func New(cfg *config.Config, opts Options) *Director {
 	d.stuck.Store(new([]string))
 	d.clientFailures.Store(new(clientFailures))
 	d.addressConflicts.Store(new(addressConflicts))
+	if opts.Cluster != nil {
+		d.problems = &clusterProblems{request: opts.Cluster.Request, own: d.ownProblems}
+		opts.Cluster.HandleRequests(msgProblems, d.problems.answer)
+		d.replicator = override.NewReplicator(opts.Cluster, d.overrides, d.mergeOverrides, opts.Log)
+	}
 	return d
 }
 
@@ -326,7 +306,7 @@ func (d *Director) Run(ctx context.Context) error {
 		var c command
 		select {
 		case <-ctx.Done():
-			if d.opts.Cluster != nil && l.reconciler.dependsOnRole(l.run.cfg, d.opts.Cluster.Roles()) {
+			if d.opts.Cluster != nil && l.dependsOnRole() {
 				// The VIPs may just have moved to another director.
 				last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 				_ = l.round(last, true) // its errors are logged
@@ -334,7 +314,7 @@ func (d *Director) Run(ctx context.Context) error {
 			}
 			return l.stop(ctx)
 		case <-groupsChanged:
-			if !l.reconciler.dependsOnRole(l.run.cfg, d.opts.Cluster.Roles()) {
+			if !l.dependsOnRole() {
 				continue
 			}
 		case <-firewallChanged:
@@ -387,17 +367,24 @@ func (d *Director) Run(ctx context.Context) error {
 	}
 }
 
-// allChecks returns what the checker has to check: the real servers and the
+// allChecks returns what the checker has to check: the real servers, also those that leave, and the
 // [[cluster.track]] conditions.
-func (run running) allChecks() []checker.Watch {
-	out := make([]checker.Watch, 0, len(run.watches))
+func (run running) allChecks(leaving leavers) []checker.Watch {
+	out := make([]checker.Watch, 0, len(run.watches)+len(leaving))
+	add := func(id checker.ID, r config.Real) {
+		out = append(out, checker.Watch{ID: id, Spec: r.Check, Addr: r.Addr.Addr(), Rise: r.Rise, Fall: r.Fall})
+		for _, c := range r.Further {
+			out = append(out, checker.Watch{ID: id, Spec: &c.Spec, Rise: c.Rise, Fall: c.Fall})
+		}
+	}
 	for _, v := range run.cfg.Virtuals {
 		for _, r := range v.Reals {
-			id := run.watches[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
-			out = append(out, checker.Watch{ID: id, Spec: r.Check, Addr: r.Addr.Addr(), Rise: r.Rise, Fall: r.Fall})
-			for _, c := range r.Further {
-				out = append(out, checker.Watch{ID: id, Spec: &c.Spec, Rise: c.Rise, Fall: c.Fall})
-			}
+			add(run.watches[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}], r)
+		}
+	}
+	for pair, r := range leaving {
+		if r.Check != nil {
+			add(config.CheckID(pair), r)
 		}
 	}
 	return append(out, member.TrackWatches(run.cfg)...)

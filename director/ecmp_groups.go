@@ -30,11 +30,11 @@ func (s *sharing) use(cfg *config.Config) {
 
 // publish informs the cluster if something has changed. drained has the real servers
 // whose drain is over here, but perhaps not on other directors.
-func (s *sharing) publish(run running, f findings, drained []table.Pair) {
+func (s *sharing) publish(run running, f *facts, drained []table.Pair) {
 	if s.cluster == nil || len(s.groups) == 0 {
 		return
 	}
-	now := cluster.Serving{Problems: servingProblems(run.cfg, s.groups, f.verdict), Isolated: isolated(run, f)}
+	now := cluster.Serving{Problems: servingProblems(run.cfg, s.groups, f.Verdict), Isolated: isolated(run, f)}
 	if o := s.directors[run.directorName()]; o.Wish == override.Withdraw {
 		now.Withdrawn = withdrawalText(o)
 	}
@@ -51,10 +51,10 @@ func (s *sharing) publish(run running, f findings, drained []table.Pair) {
 // isolated reports whether no real server is up, and none that has just failed
 // answers in any way. Then the network of this director is at fault rather than the
 // real servers.
-func isolated(run running, f findings) bool {
+func isolated(run running, f *facts) bool {
 	for pair, id := range run.watches {
-		status, _ := f.check(id)
-		if f.verdict(pair) == checker.Up || !status.Last.NoAnswer && time.Since(status.Since) < settleTime {
+		status, _ := f.checks.Status(id)
+		if f.Verdict(pair) == checker.Up || !status.Last.NoAnswer && time.Since(status.Since) < settleTime {
 			return false
 		}
 	}

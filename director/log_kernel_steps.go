@@ -1,16 +1,17 @@
 package director
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -23,7 +24,7 @@ const maxLoggedSteps = 200
 const repairs = "repair: "
 
 // recordApplied logs the changes of other programs and the steps, and keeps them for the journal.
-func (rec *recorder) recordApplied(f findings, a applied) {
+func (rec *recorder) recordApplied(f *facts, a applied) {
 	maps.DeleteFunc(rec.drifted, func(_ table.Pair, at time.Time) bool { return a.began.Sub(at) >= driftLogInterval })
 	repaired := map[table.Pair]string{}
 	for _, d := range a.drift {
@@ -48,12 +49,13 @@ func (rec *recorder) recordApplied(f findings, a applied) {
 		}
 		rec.recordStep(f, a, &a.steps[i], reason)
 	}
+	rec.before = nil
 }
 
 // isMinor reports whether a step is one of many similar weight changes: because of
 // the first verdicts of many real servers, or within a slow start, where only the
 // first and the last step are logged at info level.
-func (rec *recorder) isMinor(f findings, a applied, s table.Step) bool {
+func (rec *recorder) isMinor(f *facts, a applied, s table.Step) bool {
 	if s.Op != table.EditReal {
 		return false
 	}
@@ -61,55 +63,27 @@ func (rec *recorder) isMinor(f findings, a applied, s table.Step) bool {
 		return s.Real.Weight > 0
 	}
 	pair := s.Pair()
-	return a.before[pair.Service].Reals[pair.Real].Weight > 0 &&
-		assignment(f.want.Decisions, rec.run.virtuals[pair.Service], pair.Real).Rising
+	return a.before[pair.Service].Reals[pair.Real].Weight > 0 && f.Last.Reason(pair).Rising
 }
 
-func (rec *recorder) stepReason(f findings, a applied, s table.Step) string {
+// stepReason returns why a step was needed.
+func (rec *recorder) stepReason(f *facts, a applied, s table.Step) string {
 	pair := s.Pair()
-	if _, ok := rec.run.cfg.CheckServices[pair.Service]; ok && s.Op != table.DeleteReal {
-		return "used by a health check with path vip"
-	}
 	_, held := a.before[pair.Service].Reals[pair.Real]
-	if s.Ordered && rec.run.watches[pair] != "" && (held || s.Op == table.DeleteReal) {
+	moved := s.Ordered && (held || s.Op == table.DeleteReal)
+	r := f.Last.Reason(pair)
+	switch {
+	case !pair.Real.IsValid():
+		return f.Last.Of(pair.Service).WhyEntry
+	case moved && rec.run.watches[pair] != "":
 		return "all directors need the same hash table"
+	case r.Rule > decide.Pooled:
+		return r.Why
+	case f.Verdict(pair) == checker.Unknown:
+		return "no verdict yet"
 	}
-	if v, ok := rec.run.virtuals[pair.Service]; ok && s.Op == table.EditService && s.Service.Flags != v.Service.Flags {
-		return "the clients of a suspended real server need another one"
-	}
-	switch s.Op {
-	case table.AddService, table.EditService:
-		return "in the configuration"
-	case table.DeleteService:
-		return "removed from the configuration"
-	}
-	if c, ok := f.causes[pair]; ok {
-		return c.String()
-	}
-	if why, ok := f.adjusted[pair.Service][pair.Real]; ok {
-		return why
-	}
-	if id, ok := rec.run.watches[pair]; ok {
-		status, _ := f.check(id)
-		if status.State == checker.Unknown {
-			return "no verdict yet"
-		}
-		why := fmt.Sprintf("%s: %s", status.State, status.Last.Reason)
-		if sh := assignment(f.want.Decisions, rec.run.virtuals[pair.Service], pair.Real); sh.Why != "" {
-			why += "; " + sh.Why
-		}
-		return why
-	}
-	if v, ok := rec.run.virtuals[pair.Service]; ok && v.Fallback != nil && v.Fallback.Addr == pair.Real {
-		if s.Op == table.AddReal {
-			return "fallback: " + cmp.Or(f.want.Decisions[pair.Service].Why, "no real server is up")
-		}
-		return "fallback: a real server is up"
-	}
-	if s.Op == table.EditReal || s.Ordered {
-		return "removed from the configuration, finishing its connections"
-	}
-	return "not in the configuration"
+	status, _ := f.checks.Status(rec.run.watches[pair])
+	return strings.TrimSuffix(fmt.Sprintf("%s: %s; %s", f.Verdict(pair), status.Last.Reason, r.Why), "; ")
 }
 
 func failureText(failed []table.Failure) string {

@@ -6,16 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/internal/liveness"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -42,8 +41,9 @@ type loop struct {
 	done         [][]table.Step // carried out since the loop last woke
 
 	overrides  *override.Manager
-	weights    *weights
-	zeros      *manualZeros
+	facts      *facts
+	leavers    leavers
+	others     otherDirectors
 	reconciler *reconciler
 	recorder   *recorder
 	notifier   *notifier
@@ -60,8 +60,8 @@ func newLoop(d *Director) *loop {
 		lists: d.opts.Discovery.Lists(), refused: first.refused, configStatus: first.config, kernelStatus: first.kernel,
 
 		overrides:  d.overrides,
-		weights:    newWeights(d.opts.Checks),
-		zeros:      &manualZeros{enabled: d.opts.KeepZeroWeights, kept: map[table.ServiceKey]map[netip.AddrPort]bool{}},
+		facts:      newFacts(d.opts.Checks),
+		leavers:    leavers{},
 		reconciler: newReconciler(d.opts.Kernel, d.opts.SNAT, d.opts.SysctlRoot, d.opts.Log),
 		recorder:   newRecorder(d.opts.Log, d.opts.Journal),
 		notifier:   newNotifier(d.hooks, d.mailer, d.webhook, d.isResponsible, d.opts.Version),
@@ -85,25 +85,6 @@ func (l *loop) use(run running) {
 	l.sharing.use(run.cfg)
 }
 
-// findings are what the loop has found out and decided so far. They are the input of the parts that
-// report, which only read them.
-type findings struct {
-	verdict  func(table.Pair) checker.State
-	percents percents
-	want     DesiredState
-	effects  override.Effects
-	causes   map[table.Pair]override.Cause
-	adjusted adjustments
-	check    func(checker.ID) (checker.Status, bool)
-}
-
-func (l *loop) findings() findings {
-	return findings{
-		verdict: l.weights.verdictIn(l.run), percents: l.weights.percents, want: l.weights.want,
-		effects: l.overrides.Effects(), causes: l.overrides.Causes(), adjusted: l.reconciler.adjusted, check: l.opts.Checks.Status,
-	}
-}
-
 // start adopts the real servers in the kernel and starts the health checks. It
 // does so even if ctx has ended, because a clean stop right after the start
 // needs to know which virtual services are ours.
@@ -123,7 +104,7 @@ func (l *loop) start(ctx context.Context, started time.Time) error {
 		l.use(l.run.with(changed))
 	}
 	l.updateOverrides()
-	l.adopt(have, running{})
+	l.adopt(have)
 	l.configureParts()
 	return nil
 }
@@ -131,7 +112,7 @@ func (l *loop) start(ctx context.Context, started time.Time) error {
 // configureParts passes the running configuration to the checker, the address
 // keeper and the other parts.
 func (l *loop) configureParts() {
-	l.opts.Checks.Set(l.run.allChecks()) // first, so that the next round already has verdicts
+	l.opts.Checks.Set(l.run.allChecks(l.leavers)) // first, so that the next round already has verdicts
 	l.liveness.Set(liveness.Input{Config: l.run.cfg, IDs: l.run.watches, States: l.opts.Checks.States()})
 	l.keepSettings()
 	loadFTPModule(l.run.cfg, &l.disk.module, l.opts.Log)
@@ -143,8 +124,8 @@ func (l *loop) configureParts() {
 }
 
 // adopt keeps the weights that the kernel has for the real servers that are new in the configuration.
-func (l *loop) adopt(have table.Have, before running) {
-	if n := l.weights.adopt(have.State, before, l.run); n > 0 {
+func (l *loop) adopt(have table.Have) {
+	if n := l.facts.Configure(l.run.watches, have.State); n > 0 {
 		l.opts.Log.Info("adopted real servers from the kernel, their weights stay until the first verdict", "reals", n)
 	}
 }
@@ -179,16 +160,16 @@ func (l *loop) replaceConfig(cfg *config.Config) {
 	if !sameReals(before.cfg, l.run.cfg) {
 		for pair, id := range before.watches {
 			if l.run.watches[pair] == "" {
-				l.weights.forget(pair, id)
 				l.notifier.forget(id)
-				l.recorder.add(l.zeros.end(before, "it left the configuration", pair)...)
+				l.recorder.add(l.facts.endManualZeros(before, "it left the configuration", pair)...)
 			}
 		}
 		have, err := l.opts.Kernel.Read(context.Background())
 		if err != nil {
 			l.opts.Log.Warn("reading the kernel's table for a new configuration failed, no real servers adopted", "err", err)
 		}
-		l.adopt(have, before)
+		l.adopt(have)
+		l.leavers.add(before, l.run)
 	}
 	l.configureParts()
 }
@@ -199,28 +180,12 @@ func (l *loop) round(ctx context.Context, full bool) (err error) {
 	if full && l.overrides.Config() != l.run.cfg {
 		l.replaceConfig(l.overrides.Base())
 	}
-	states := l.opts.Checks.States()
-	before := l.weights.updateVerdicts(l.run, states)
-	news := slices.SortedFunc(maps.Keys(before), table.Pair.Compare)
-	l.recorder.recordVerdicts(l.findings(), news, before)
-	l.recorder.add(l.zeros.end(l.run, "it has a new verdict", news...)...)
-	news = append(news, l.weights.updatePercents(l.run)...)
-
-	l.health.Publish(l.run.cfg, states, len(news) > 0)
-	differing, events := l.weights.compareDirectors(l.run, l.health.CompareDirectors(states), time.Now())
-	l.recorder.add(events...)
-
-	if len(before) > 0 {
-		l.liveness.Set(liveness.Input{Config: l.run.cfg, IDs: l.run.watches, States: states})
-	}
-	unresponsive, events := l.weights.updateUnresponsive(l.run, l.liveness.Failures())
-	l.recorder.add(events...)
-
+	news, changed := l.updateFacts()
 	// Reading a virtual service alone costs twice as much as reading it with all others.
 	if full = full || len(news) > max(maxLoggedSteps, len(l.run.cfg.Virtuals)/2); full {
 		err = l.programAll(ctx)
-	} else {
-		err = l.programServices(ctx, slices.Concat(differing, unresponsive, news))
+	} else if len(changed) > 0 {
+		err = l.programServices(ctx, changed)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -233,9 +198,57 @@ func (l *loop) round(ctx context.Context, full bool) (err error) {
 		l.publish()
 	}
 
-	l.sharing.publish(l.run, l.findings(), l.drained)
-	l.recorder.add(l.notifier.notifyChanges(l.findings(), news, full)...)
+	l.sharing.publish(l.run, l.facts, l.drained)
+	l.recorder.add(l.notifier.notifyChanges(l.facts, news, full)...)
 	return err
+}
+
+// updateFacts returns the real servers whose checks have a new result, and all virtual services with a new fact.
+func (l *loop) updateFacts() (news []table.Pair, changed map[table.ServiceKey]bool) {
+	states := l.opts.Checks.States()
+	before := l.facts.updateVerdicts(states)
+	l.leavers.updateVerdicts(l.facts, states)
+	l.facts.updateRefusing(l.run)
+	news = slices.SortedFunc(maps.Keys(before), table.Pair.Compare)
+	l.recorder.recordVerdicts(l.facts, news, before)
+	l.recorder.add(l.facts.endManualZeros(l.run, "it has a new verdict", news...)...)
+	news = append(news, l.facts.updatePercents()...)
+
+	l.health.Publish(l.run.cfg, states, len(news) > 0)
+	comparison := l.health.CompareDirectors(states)
+	downHere, events := l.facts.updateDownHere(l.run, comparison, time.Now())
+	l.recorder.add(events...)
+	l.recorder.add(l.others.update(comparison, time.Now())...)
+
+	if len(before) > 0 {
+		l.liveness.Set(liveness.Input{Config: l.run.cfg, IDs: l.run.watches, States: states})
+	}
+	unresponsive, events := l.facts.updateUnresponsive(l.run, l.liveness.Failures())
+	l.recorder.add(events...)
+
+	changed = map[table.ServiceKey]bool{}
+	for _, pair := range slices.Concat(news, downHere, unresponsive) {
+		changed[pair.Service] = true
+	}
+	return news, changed
+}
+
+// decide replaces the last decision about the virtual services in only, or about all if only is nil. It returns their table.
+func (l *loop) decide(have table.Have, only map[table.ServiceKey]bool) table.State {
+	l.findManualZeros(have.State)
+	l.facts.Ours = l.reconciler.owned.owned
+	before := l.facts.Last
+	d := decide.Table(l.run.cfg, &l.facts.Facts, have, time.Now(), only)
+	l.facts.Last = d
+	if only != nil {
+		l.facts.Last = maps.Clone(before)
+		maps.Copy(l.facts.Last, d)
+	}
+	l.recorder.recordDecision(before, d)
+	if l.opts.OnSuspension != nil {
+		reportSuspensions(l.opts.OnSuspension, before, l.facts.Last)
+	}
+	return d.Table()
 }
 
 // programAll compares the whole table with the desired one and applies the difference.
@@ -243,24 +256,22 @@ func (l *loop) programAll(ctx context.Context) error {
 	l.keepSettings()
 	l.overrides.Save()
 	l.updateOverrides()
-	snatErr := l.reconciler.applySNAT(snat.Rules(l.run.cfg)) // before a new virtual service forwards connections
-	have, readErr := l.reconciler.readAll(ctx)
-	want, events := l.weights.decideAll(l.run, l.overrides.Effects(), have.State)
-	l.recorder.add(events...)
-	if readErr == nil {
-		have, readErr = l.reconciler.withCounters(ctx, have.State, want.State, l.overrides.IsDraining)
+	if l.opts.Cluster != nil {
+		l.facts.Roles = l.opts.Cluster.Roles()
+		l.facts.Own, _ = l.opts.OwnAddresses() // none before the network is up
 	}
+	snatErr := l.reconciler.applySNAT(snat.Rules(l.run.cfg)) // before a new virtual service forwards connections
+	have, readErr := l.reconciler.readAll(ctx, l.run, l.mayFinish)
+	want := l.decide(have, nil)
 	err := readErr
 	if readErr == nil {
-		l.drained = l.overrides.CheckDrains(have, want.State, l.opts.Cluster, time.Now())
-		if l.opts.Cluster != nil {
-			own, _ := l.opts.OwnAddresses() // none before the network is up
-			l.reconciler.setRoles(l.opts.Cluster.Roles(), own)
-		}
-		l.findManualZeros(have.State)
+		l.drained = l.overrides.CheckDrains(have, want, l.opts.Cluster, time.Now())
 		var a applied
-		a, err = l.reconciler.reconcileAll(ctx, l.target(want), have)
+		a, err = l.reconciler.reconcileAll(ctx, l.run, have.State, want)
 		l.recordApplied(a, have)
+		if l.leavers.follow(l.run.cfg, l.facts) {
+			l.opts.Checks.Set(l.run.allChecks(l.leavers))
+		}
 	}
 	l.health.SetHashTables(l.reconciler.hashTables)
 
@@ -281,19 +292,20 @@ func (l *loop) programAll(ctx context.Context) error {
 	return err
 }
 
-// programServices is like programAll for the virtual services of the given real servers. It leaves the kernel
-// alone if their desired state is as it was.
-func (l *loop) programServices(ctx context.Context, reals []table.Pair) error {
-	want, events := l.weights.decideServices(l.run, l.overrides.Effects(), reals)
-	l.recorder.add(events...)
-	if len(want.State) == 0 {
-		return nil
-	}
-	have, err := l.reconciler.readServices(ctx, want.State)
+// mayFinish reports whether a real server in the kernel may be finishing its connections.
+func (l *loop) mayFinish(p table.Pair) bool {
+	_, overridden := l.facts.Overrides[p]
+	unconfigured := l.run.watches[p] == "" && !l.run.cfg.Director.IsCheckMark(p.Service)
+	return overridden || unconfigured
+}
+
+// programServices is like programAll for some virtual services.
+func (l *loop) programServices(ctx context.Context, keys map[table.ServiceKey]bool) error {
+	have, err := l.reconciler.readServices(ctx, keys)
+	want := l.decide(have, keys)
 	if err == nil {
-		l.findManualZeros(have.State)
 		var a applied
-		a, err = l.reconciler.reconcileServices(ctx, l.target(want), have)
+		a, err = l.reconciler.reconcileServices(ctx, l.run, have.State, want)
 		l.recordApplied(a, have)
 	}
 	if err != nil && !endsLoop(ctx, err) {
@@ -302,8 +314,37 @@ func (l *loop) programServices(ctx context.Context, reals []table.Pair) error {
 	return err
 }
 
-func (l *loop) target(want DesiredState) target {
-	return target{l.run, want, l.overrides.Effects(), l.zeros.kept}
+// findManualZeros must run before the reconciler sees have, or it would repair these weights.
+func (l *loop) findManualZeros(have table.State) {
+	if !l.opts.KeepZeroWeights {
+		return
+	}
+	for _, e := range l.facts.findManualZeros(l.run, l.reconciler.programmed, have) {
+		l.reconciler.accept(e.Pair, have[e.Pair.Service].Reals[e.Pair.Real].Weight)
+		l.recorder.add(e)
+	}
+}
+
+// endManualZeros ends the weights of 0 that other programs gave to real servers, also those that no round has seen yet.
+func (l *loop) endManualZeros(why string, selected func(table.Pair) bool) {
+	if !l.opts.KeepZeroWeights {
+		return
+	}
+	if have, err := l.opts.Kernel.ReadState(context.Background()); err == nil { // otherwise the next round reports the error
+		l.findManualZeros(have)
+	}
+	for _, pair := range slices.SortedFunc(maps.Keys(l.facts.ManualZeros), table.Pair.Compare) {
+		if selected(pair) {
+			l.recorder.add(l.facts.endManualZeros(l.run, why, pair)...)
+		}
+	}
+}
+
+// dependsOnRole reports whether the weights may depend on the state of the groups. If they don't, a takeover
+// causes no full round, which takes long for a large table.
+func (l *loop) dependsOnRole() bool {
+	now := decide.Facts{Roles: l.opts.Cluster.Roles(), Own: l.facts.Own}
+	return l.facts.DependsOnRoles(l.run.cfg) || now.DependsOnRoles(l.run.cfg)
 }
 
 // endsLoop reports whether no further round follows one that ended with err.
@@ -317,7 +358,7 @@ func (l *loop) recordApplied(a applied, have table.Have) {
 		l.kernelStatus.Drifts[string(d.Kind)]++
 	}
 	l.done = append(l.done, a.steps)
-	l.recorder.recordApplied(l.findings(), a)
+	l.recorder.recordApplied(l.facts, a)
 	l.recorder.add(l.overrides.Expired(a.steps, have, l.opts.Cluster, time.Now())...)
 }
 
@@ -331,7 +372,7 @@ func (l *loop) flushEvents() {
 	if !l.recorder.ready && l.snapshot.Load().isReady(l.opts.Checks) {
 		l.recorder.recordReady()
 	}
-	l.recorder.flush(l.findings())
+	l.recorder.flush(l.facts)
 }
 
 // markProgrammed closes programmedOnce after the table was programmed for the
@@ -352,13 +393,16 @@ func (l *loop) markProgrammed() {
 
 // nextDelay returns the time until the next full round.
 func (l *loop) nextDelay() time.Duration {
-	if l.reconciler.retained > 0 || l.weights.waitsForOthers() {
+	if len(l.leavers) > 0 || l.facts.waitsForOthers() {
 		return leavingInterval
 	}
-	if pause := l.overrides.NextCheck(time.Now()); pause > 0 {
-		return pause
+	pause := cmp.Or(l.overrides.NextCheck(time.Now()), resyncInterval)
+	for _, s := range l.facts.Last {
+		if !s.Next.IsZero() {
+			pause = min(pause, max(time.Until(s.Next), time.Millisecond))
+		}
 	}
-	return l.weights.sooner(resyncInterval)
+	return pause
 }
 
 // stop removes our virtual services if clean_stop is set, unless ctx ended for a
@@ -381,7 +425,7 @@ func (l *loop) stop(ctx context.Context) (err error) {
 	}
 	l.opts.Log.Info("clean stop", "steps", len(a.steps), "failed", len(failed))
 	for i := range a.steps {
-		l.recorder.recordStep(l.findings(), a, &a.steps[i], "clean stop")
+		l.recorder.recordStep(l.facts, a, &a.steps[i], "clean stop")
 	}
 	if err := l.reconciler.applySNAT(nil); err != nil {
 		return fmt.Errorf("clean stop: %v", err)
@@ -399,7 +443,8 @@ func (l *loop) stop(ctx context.Context) (err error) {
 }
 
 func (l *loop) updateOverrides() {
-	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.weights.verdictIn(l.run)(p).String() })...)
+	l.recorder.add(l.overrides.Update(time.Now(), func(p table.Pair) string { return l.facts.Verdict(p).String() })...)
+	l.facts.Overrides = overridesOf(l.overrides.Effects(), l.overrides.Causes())
 	l.kernelStatus.Draining = l.overrides.Draining()
 	l.recorder.add(l.sharing.updateDirectors(l.overrides.Directors())...)
 }

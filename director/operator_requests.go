@@ -46,7 +46,7 @@ func (d *Director) carryOut(ctx context.Context, wish override.Action, add func(
 			a.Error = problem.Error()
 		}
 		for _, p := range pairs {
-			if l.weights.want.serves(l.run.virtuals[p.Service]) && !slices.Contains(served, p.Service) {
+			if l.facts.Last.Of(p.Service).Up() && !slices.Contains(served, p.Service) {
 				served = append(served, p.Service)
 			}
 		}
@@ -80,9 +80,9 @@ func (l *loop) fillResponse(a *override.Response, wish override.Action, served [
 	for _, key := range served {
 		v := l.run.virtuals[key]
 		switch {
-		case l.weights.want.serves(v) || wish == override.Enable || wish == override.AddReal:
+		case l.facts.Last.Of(key).Up() || wish == override.Enable || wish == override.AddReal:
 			continue
-		case v.Fallback != nil:
+		case l.facts.Last.Of(key).Fallback:
 			a.Warnings = append(a.Warnings, fmt.Sprintf("%s has no other real server that is up: new clients go to the fallback %s", v.Name, v.Fallback.Addr))
 		default:
 			a.Warnings = append(a.Warnings, fmt.Sprintf("%s has no other real server that is up, and no fallback: new clients are refused", v.Name))

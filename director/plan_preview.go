@@ -1,11 +1,17 @@
 package director
 
 import (
+	"bytes"
 	"cmp"
+	"context"
+	"encoding/gob"
+	"fmt"
 	"maps"
+	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -23,37 +29,75 @@ type Planned struct {
 // of the running director, or nil if none runs. owned are the virtual services
 // that ipvsd created.
 func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides override.Effects, owned map[table.ServiceKey]bool) []Planned {
-	adopted := map[table.Pair]table.Real{}
-	inFile := map[table.Pair]bool{}
-	mine := map[table.ServiceKey]bool{}
-	maps.Copy(mine, owned)
+	f := &decide.Facts{Verdicts: verdicts.byID(), Overrides: overridesOf(overrides, nil), Ours: owned}
+	if verdicts != nil { // the running director has set the last weights
+		f.Configure(running{}.with(cfg).watches, have.State)
+		have.State = table.RecallWeights(have.State, decide.Table(cfg, f, have, time.Now(), nil).Table())
+	}
+	steps, _ := preview(cfg, have, f)
+	return steps
+}
+
+// sentFacts is the result of Facts.
+type sentFacts struct {
+	Facts  decide.Facts
+	Hashed table.State // see table.RecordWeights
+}
+
+// Facts returns what the director knows now, for PreviewReload.
+func (d *Director) Facts(ctx context.Context) ([]byte, error) {
+	var encoded bytes.Buffer
+	var failed error
+	encode := func(l *loop) { failed = gob.NewEncoder(&encoded).Encode(sentFacts{l.facts.Facts, l.reconciler.hashed}) }
+	if err := d.do(ctx, encode, nil); err != nil {
+		return nil, err
+	}
+	return encoded.Bytes(), failed
+}
+
+// PreviewReload returns the steps that the director with these facts would carry out if it reloaded with cfg. overrides
+// are those that apply to cfg, if the caller can read them. standby reports that the director is a standby that sends all
+// packets to its own real server.
+func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides override.Effects) (_ []Planned, standby bool, _ error) {
+	var sent sentFacts
+	f := &sent.Facts
+	f.Verdicts, f.Overrides = map[checker.ID]checker.State{}, map[table.Pair]decide.Override{} // gob leaves out empty ones
+	if err := gob.NewDecoder(bytes.NewReader(facts)).Decode(&sent); err != nil {
+		return nil, false, fmt.Errorf("read the director's facts: %v", err)
+	}
+	maps.Copy(f.Overrides, overridesOf(overrides, nil))
+	f.ManualZeros = nil // a reload ends them
+	for key, e := range sent.Hashed {
+		e.Hashed = append([]table.Hashed{}, e.Hashed...) // gob makes nil of an empty list
+		sent.Hashed[key] = e
+	}
+	have.State = table.RecallWeights(have.State, sent.Hashed)
+	steps, d := preview(cfg, have, f)
+	return steps, len(d.With(decide.Standby)) > 0, nil
+}
+
+// preview changes f as a new configuration does, and returns the steps to the next decision.
+func preview(cfg *config.Config, have table.Have, f *decide.Facts) ([]Planned, decide.Decision) {
+	f.Configure(running{}.with(cfg).watches, have.State)
 	for _, v := range cfg.Virtuals {
-		key := v.Service.ServiceKey
-		mine[key] = true
-		for _, r := range v.Reals {
-			pair := table.Pair{Service: key, Real: r.Addr}
-			inFile[pair] = true
-			if held, ok := have.State[key].Reals[r.Addr]; ok && verdicts[pair] == checker.Unknown {
-				adopted[pair] = held
+		for _, r := range v.Reals { // what the checker does at once
+			id := config.CheckID(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr})
+			if !r.AnyCheck(func(s checker.Spec) bool { return s.Type != checker.On }) {
+				f.Verdicts[id] = checker.Up
+			}
+			if !r.AnyCheck(checker.Spec.RequestsWeight) {
+				delete(f.Percents, id)
 			}
 		}
 	}
-	ours := func(k table.ServiceKey) bool { return mine[k] }
-	want, retained := Retain(Desired(cfg, verdicts, adopted, overrides), have, ours, func(p table.Pair) bool {
-		return !inFile[p] && cfg.Director.RemovalGrace > 0 && !cfg.Director.IsCheckMark(p.Service)
-	})
-
+	d := decide.Table(cfg, f, have, time.Now(), nil)
 	var out []Planned
-	state := have.State
-	if verdicts != nil { // the running director has set the last weights
-		state = table.RecallWeights(state, want)
-	}
-	for _, s := range table.Plan(state, want, ours) {
+	for _, s := range table.Plan(have.State, d.Table(), func(k table.ServiceKey) bool { return f.Ours[k] }) {
 		p := Planned{Step: s}
 		switch active := have.Open(s.Pair()); {
 		case s.Op == table.DeleteReal && !s.Ordered:
 			p.Cuts = active
-		case s.Op == table.EditReal && retained[s.Pair()]:
+		case s.Op == table.EditReal && d.Reason(s.Pair()).Rule == decide.Leaving:
 			p.Finishing = active
 		case s.Op == table.DeleteService:
 			for addr := range have.State[s.Service.ServiceKey].Reals {
@@ -62,11 +106,11 @@ func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides o
 		}
 		out = append(out, p)
 	}
-	return out
+	return out, d
 }
 
 // FromStatus returns the verdicts on cfg's real servers and the effects of overrides,
-// from the status of a running director.
+// from the status of a running director. It is for directors that are too old to send their Facts.
 func FromStatus(s status.Status, cfg *config.Config) (Verdicts, override.Effects) {
 	reals := map[string]status.Real{}
 	for _, v := range s.Virtuals {

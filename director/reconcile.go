@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/locate"
-	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -27,16 +25,11 @@ type reconciler struct {
 	log        *slog.Logger
 
 	owned       *createdServices
-	programmed  table.State              // as last programmed, without the services in which a step failed
-	hashed      table.State              // see table.RecordWeights
-	lastWeights locate.LastWeights       // of all services with mh, for FindClient
-	leaving     map[table.Pair]time.Time // deadlines of the real servers that left the configuration
-	retained    int                      // number of real servers that the last round kept although the configuration lacks them
-	foreign     int                      // number of virtual services of other programs, as of the last full round
-	hashTables  uint64                   // as of the last full round; see table.SumHashed
-
-	colocation colocation // as of the last full round; a change of the groups causes one
-	adjusted   adjustments
+	programmed  table.State        // as last programmed, without the services in which a step failed
+	hashed      table.State        // see table.RecordWeights
+	lastWeights locate.LastWeights // of all services with mh, for FindClient
+	foreign     int                // number of virtual services of other programs, as of the last full round
+	hashTables  uint64             // as of the last full round; see table.SumHashed
 
 	snat    []snat.Rule // as last applied
 	hasSNAT bool        // the kernel may have rules of ours
@@ -45,17 +38,8 @@ type reconciler struct {
 func newReconciler(kernel table.Kernel, setSNAT func([]snat.Rule) (bool, error), sysctlRoot string, log *slog.Logger) *reconciler {
 	return &reconciler{
 		kernel: kernel, setSNAT: setSNAT, sysctlRoot: sysctlRoot, log: log, hasSNAT: snat.MayExist(sysctlRoot),
-		programmed: table.State{}, hashed: table.State{}, lastWeights: locate.LastWeights{}, leaving: map[table.Pair]time.Time{},
-		adjusted: adjustments{},
+		programmed: table.State{}, hashed: table.State{}, lastWeights: locate.LastWeights{},
 	}
-}
-
-// target is the input of the reconciler: a desired state, and what it was computed from.
-type target struct {
-	run       running
-	want      DesiredState
-	overrides override.Effects
-	zeros     map[table.ServiceKey]map[netip.AddrPort]bool // see manualZeros
 }
 
 // applied is what the reconciler has found and done.
@@ -66,53 +50,46 @@ type applied struct {
 	began, ended time.Time
 }
 
-// reconcileAll changes the whole table, which is have.
-func (rc *reconciler) reconcileAll(ctx context.Context, t target, have table.Have) (applied, error) {
-	clear(rc.adjusted)
-	want, retained := rc.prepare(t, have)
-	maps.DeleteFunc(rc.leaving, func(p table.Pair, _ time.Time) bool { return !retained[p] })
+// reconcileAll changes the whole table from have to want.
+func (rc *reconciler) reconcileAll(ctx context.Context, run running, have, want table.State) (applied, error) {
+	owned := keysOf(want)
+	maps.Copy(owned, rc.owned.owned)
+	rc.saveOwned(owned)
 	rc.foreign = 0
-	for key := range have.State {
-		if !rc.owned.has(key) {
+	for key := range have {
+		if !owned[key] {
 			rc.foreign++
 		}
 	}
 	shared := table.State{} // the sum must stay that of earlier versions
 	for key, e := range want {
-		if t.run.virtuals[key].HeldByAll {
+		if e.Hashed != nil && run.virtuals[key].HeldByAll {
 			shared[key] = e
 		}
 	}
-	rc.hashTables = table.SumHashed(table.RecallWeights(have.State, rc.hashed), shared)
+	rc.hashTables = table.SumHashed(table.RecallWeights(have, rc.hashed), shared)
 
 	before := rc.programmed
 	rc.programmed = want // apply removes the services in which a step fails
-	a, err := rc.apply(ctx, t.run.cfg, before, have.State, want)
+	a, err := rc.apply(ctx, run.cfg, before, have, want)
 	if err == nil {
-		err = rc.setTimeouts(ctx, t.run.cfg.IPVS.Timeouts())
+		err = rc.setTimeouts(ctx, run.cfg.IPVS.Timeouts())
 	}
-	if err == nil { // services that are neither in the configuration nor in the kernel are no longer ours
+	if err == nil && len(want) < len(owned) { // services that are neither in the configuration nor in the kernel are no longer ours
 		rc.saveOwned(keysOf(want))
 	}
 	return a, err
 }
 
-// reconcileServices changes only the virtual services in t, which the kernel has as in have.
-func (rc *reconciler) reconcileServices(ctx context.Context, t target, have table.Have) (applied, error) {
-	want, _ := rc.prepare(t, have)
-	return rc.apply(ctx, t.run.cfg, subset(rc.programmed, slices.Collect(maps.Keys(want))), have.State, want)
-}
-
-// prepare records the virtual services of t as ours. It returns them as the kernel of this director needs
-// them, and the real servers among them that stay although t lacks them.
-func (rc *reconciler) prepare(t target, have table.Have) (table.State, map[table.Pair]bool) {
-	owned := keysOf(t.want.State)
-	maps.Copy(owned, rc.owned.owned)
-	rc.saveOwned(owned)
-	want, retained := Retain(t.want, have, rc.owned.has, func(p table.Pair) bool { return rc.mayDrain(t.run, p) })
-	rc.retained = len(retained)
-	rc.adjust(t, want)
-	return want, retained
+// reconcileServices changes only the virtual services in want, which the kernel has as in have.
+func (rc *reconciler) reconcileServices(ctx context.Context, run running, have, want table.State) (applied, error) {
+	before := table.State{}
+	for key := range want {
+		if e, ok := rc.programmed[key]; ok {
+			before[key] = e
+		}
+	}
+	return rc.apply(ctx, run.cfg, before, have, want)
 }
 
 // apply carries out the steps from have to want.
@@ -235,40 +212,32 @@ func (rc *reconciler) setTimeouts(ctx context.Context, want table.Timeouts) erro
 	return nil
 }
 
-// readServices reads the virtual services in want from the kernel.
-func (rc *reconciler) readServices(ctx context.Context, want table.State) (table.Have, error) {
-	have, err := rc.kernel.Read(ctx, slices.Collect(maps.Keys(want))...)
+// readServices reads some virtual services from the kernel.
+func (rc *reconciler) readServices(ctx context.Context, keys map[table.ServiceKey]bool) (table.Have, error) {
+	have, err := rc.kernel.Read(ctx, slices.Collect(maps.Keys(keys))...)
 	return have, readError(err)
 }
 
-// readAll reads the whole table without counters.
-func (rc *reconciler) readAll(ctx context.Context) (table.Have, error) {
+// readAll reads the whole table. It has counters only for those of our virtual services with a real server that needs them.
+func (rc *reconciler) readAll(ctx context.Context, run running, needsCounters func(table.Pair) bool) (table.Have, error) {
 	state, err := rc.kernel.ReadState(ctx)
-	return table.Have{State: state}, readError(err)
-}
-
-// withCounters reads the counters of the services with a real server that is unwanted or drains. Only such real servers
-// may have connections to finish.
-func (rc *reconciler) withCounters(ctx context.Context, state, want table.State, drains func(table.Pair) bool) (table.Have, error) {
-	var keys []table.ServiceKey
+	keys := map[table.ServiceKey]bool{}
 	for key, held := range state {
-		if _, ok := want[key]; !ok && !rc.owned.has(key) {
-			continue // not created by ipvsd
+		if _, configured := run.virtuals[key]; !configured && !rc.owned.has(key) {
+			continue
 		}
 		for addr := range held.Reals {
-			_, wanted := want[key].Reals[addr]
-			if !wanted || drains(table.Pair{Service: key, Real: addr}) {
-				keys = append(keys, key)
-				break
+			if needsCounters(table.Pair{Service: key, Real: addr}) {
+				keys[key] = true
 			}
 		}
 	}
-	if keys == nil {
-		return table.Have{State: state}, nil
+	if len(keys) == 0 {
+		return table.Have{State: state}, readError(err)
 	}
-	have, err := rc.kernel.Read(ctx, keys...)
+	have, err := rc.readServices(ctx, keys)
 	have.State = state
-	return have, readError(err)
+	return have, err
 }
 
 func readError(err error) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -27,8 +28,10 @@ type recorder struct {
 
 	events  []*event.Event
 	steps   []appliedStep
-	drifted map[table.Pair]time.Time // when each drift was last recorded, so that repeated changes don't fill the journal
-	ready   bool                     // the ready event was recorded
+	drifted map[table.Pair]time.Time  // when each drift was last recorded, so that repeated changes don't fill the journal
+	before  decide.Decision           // the one before the last, until its steps are recorded
+	crowded map[table.ServiceKey]bool // virtual services with more real servers than buckets
+	ready   bool                      // the ready event was recorded
 }
 
 func newRecorder(log *slog.Logger, journal *event.Journal) *recorder {
@@ -36,7 +39,10 @@ func newRecorder(log *slog.Logger, journal *event.Journal) *recorder {
 }
 
 // use sets the configuration whose names the events have.
-func (rec *recorder) use(run running) { rec.run = run }
+func (rec *recorder) use(run running) {
+	rec.run = run
+	rec.recordCrowded()
+}
 
 // driftLogInterval is the minimum time between two journal entries for the same
 // drift.
@@ -46,6 +52,7 @@ type appliedStep struct {
 	*table.Step
 	reason        string
 	before, after int64     // weight; -1: not in the table
+	rose          bool      // it ends a slow start
 	minor         bool      // one of many similar steps, which get no entry of their own
 	at            time.Time // when it was applied
 }
@@ -93,7 +100,7 @@ func (rec *recorder) add(events ...event.Event) {
 }
 
 // recordStep keeps one of the steps in a for the journal.
-func (rec *recorder) recordStep(f findings, a applied, s *table.Step, reason string) {
+func (rec *recorder) recordStep(f *facts, a applied, s *table.Step, reason string) {
 	t := appliedStep{Step: s, reason: reason, before: -1, after: -1, at: a.ended}
 	pair := s.Pair()
 	if held, ok := a.before[pair.Service].Reals[pair.Real]; ok {
@@ -102,8 +109,9 @@ func (rec *recorder) recordStep(f findings, a applied, s *table.Step, reason str
 	if s.Op == table.AddReal || s.Op == table.EditReal {
 		t.after = int64(s.Real.Weight)
 	}
-	_, byAgent := f.percents[rec.run.watches[pair]]
+	_, byAgent := f.Percents[rec.run.watches[pair]]
 	t.minor = rec.isMinor(f, a, *s) || strings.HasPrefix(reason, repairs) || byAgent && t.before > 0 && t.after > 0
+	t.rose = rec.before.Reason(pair).Rising && !f.Last.Reason(pair).Rising && t.after > t.before
 	rec.steps = append(rec.steps, t)
 }
 
@@ -117,7 +125,7 @@ func (rec *recorder) recordReady() {
 
 // flush writes the collected events to the journal, each with the steps
 // that it explains.
-func (rec *recorder) flush(f findings) {
+func (rec *recorder) flush(f *facts) {
 	if len(rec.events)+len(rec.steps) == 0 {
 		return
 	}
@@ -187,7 +195,7 @@ func addStep(e *event.Event, t appliedStep) {
 
 // recordOtherSteps records events for the steps that no event explains, such as
 // a weight that a pool rule changed, or a retry.
-func (rec *recorder) recordOtherSteps(f findings, rest []appliedStep, own map[table.Pair]*event.Event) {
+func (rec *recorder) recordOtherSteps(f *facts, rest []appliedStep, own map[table.Pair]*event.Event) {
 	if len(rest) > maxLoggedSteps {
 		e := event.Event{Kind: event.Kernel, Text: "the kernel's table was updated: " + table.Count(len(rest), "step")}
 		for _, t := range rest {
@@ -216,19 +224,17 @@ func (rec *recorder) recordOtherSteps(f findings, rest []appliedStep, own map[ta
 // weightCause returns why a weight changed without a new verdict on the real
 // server: because of a pool rule, or because another real server of the virtual
 // service changed.
-func (rec *recorder) weightCause(f findings, t appliedStep, own map[table.Pair]*event.Event) string {
+func (rec *recorder) weightCause(f *facts, t appliedStep, own map[table.Pair]*event.Event) string {
 	pair := t.Pair()
-	v := rec.run.virtuals[pair.Service]
-	sh := assignment(f.want.Decisions, v, pair.Real)
-	switch {
+	switch r := f.Last.Reason(pair); {
 	case t.Ordered:
 		return t.reason
-	case v.Pool.SlowStart > 0 && !sh.Rising && t.before > 0 && t.after > t.before:
+	case t.rose:
 		return "its slow start has ended"
-	case sh.Why != "":
-		return sh.Why
+	case r.Why != "" && rec.run.watches[pair] != "":
+		return r.Why
 	}
-	for _, r := range v.Reals {
+	for _, r := range rec.run.virtuals[pair.Service].Reals {
 		other := own[table.Pair{Service: pair.Service, Real: r.Addr}]
 		if other != nil && r.Addr != pair.Real && (other.Kind == event.Verdict || other.Kind == event.Operator) {
 			return fmt.Sprintf("%s is %s", r.Addr, other.After)
@@ -238,13 +244,13 @@ func (rec *recorder) weightCause(f findings, t appliedStep, own map[table.Pair]*
 }
 
 // complete returns the journal entry of an event whose steps are known.
-func (rec *recorder) complete(f findings, e *event.Event) event.Event {
+func (rec *recorder) complete(f *facts, e *event.Event) event.Event {
 	if c := e.Weight; c != nil && c.Before == c.After {
 		e.Weight = nil
 	} else if c != nil {
 		e.Text += "; " + weightText(*c)
-		if sh := assignment(f.want.Decisions, rec.run.virtuals[e.Pair.Service], e.Pair.Real); sh.Why != "" && !strings.Contains(e.Text, sh.Why) {
-			e.Text += " (" + sh.Why + ")"
+		if r := f.Last.Reason(e.Pair); r.Rule == decide.Pooled && !strings.Contains(e.Text, r.Why) {
+			e.Text += " (" + r.Why + ")"
 		}
 	}
 	switch {
@@ -312,11 +318,11 @@ func (rec *recorder) recordRejectedReload(err error, why string) {
 	})
 }
 
-func (rec *recorder) recordVerdicts(f findings, news []table.Pair, before Verdicts) {
+func (rec *recorder) recordVerdicts(f *facts, news []table.Pair, before Verdicts) {
 	if len(news) > maxLoggedSteps {
 		var sum [checker.Down + 1]int
 		for _, pair := range news {
-			sum[f.verdict(pair)]++
+			sum[f.Verdict(pair)]++
 		}
 		rec.add(event.Event{
 			Level: slog.LevelInfo, Message: "real servers have new verdicts", Attrs: []any{"count", len(news)},
@@ -327,11 +333,11 @@ func (rec *recorder) recordVerdicts(f findings, news []table.Pair, before Verdic
 		return
 	}
 	for _, pair := range news {
-		state := f.verdict(pair)
+		state := f.Verdict(pair)
 		if state == checker.Up && rec.startsMany() {
 			continue
 		}
-		status, _ := f.check(rec.run.watches[pair])
+		status, _ := f.checks.Status(rec.run.watches[pair])
 		now := state.String()
 		if state == checker.Up && status.State == checker.Unknown { // see updateVerdicts
 			now = "in service unchecked"

@@ -3,11 +3,10 @@ package director
 import (
 	"log/slog"
 	"maps"
-	"net/netip"
 	"slices"
 
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/internal/liveness"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -19,20 +18,20 @@ func (d *Director) Unresponsive(p table.Pair) bool {
 }
 
 // updateUnresponsive stores which real servers accept no connections. It returns those that have changed.
-func (w *weights) updateUnresponsive(run running, now map[table.Pair]liveness.Failure) (changed []table.Pair, events []event.Event) {
-	before := w.unresponsive
-	w.unresponsive = now
+func (f *facts) updateUnresponsive(run running, now map[table.Pair]liveness.Failure) (changed []table.Pair, events []event.Event) {
+	before := f.Unresponsive
+	f.Unresponsive = now
 	for _, pair := range slices.SortedFunc(maps.Keys(now), table.Pair.Compare) {
-		f := now[pair]
-		if before[pair] == f || run.watches[pair] == "" {
+		failure := now[pair]
+		if before[pair] == failure || run.watches[pair] == "" {
 			continue
 		}
 		changed = append(changed, pair)
 		if _, known := before[pair]; !known {
 			events = append(events, event.Event{
-				Kind: event.Weight, Pair: pair, Time: f.Since, After: "unresponsive", Cause: f.Reason,
+				Kind: event.Weight, Pair: pair, Time: failure.Since, After: "unresponsive", Cause: failure.Reason,
 				Level: slog.LevelWarn, Message: "real server accepts no connections",
-				Text: run.describe(pair) + " accepts no connections, noticed between two checks: " + f.Reason,
+				Text: run.describe(pair) + " accepts no connections, noticed between two checks: " + failure.Reason,
 			})
 		}
 	}
@@ -41,7 +40,7 @@ func (w *weights) updateUnresponsive(run running, now map[table.Pair]liveness.Fa
 			continue
 		}
 		what := "accepts connections again"
-		if status, _ := w.checks.Status(run.watches[pair]); status.Last.OK && status.Last.Start.After(before[pair].Since) {
+		if status, _ := f.checks.Status(run.watches[pair]); status.Last.OK && status.Last.Start.After(before[pair].Since) {
 			what = "passes its health check"
 		} else if run.cfg.Director.OnlyChecks {
 			what = "is no longer watched between two checks"
@@ -54,20 +53,11 @@ func (w *weights) updateUnresponsive(run running, now map[table.Pair]liveness.Fa
 	return changed, events
 }
 
-// suspend is like colocation.adjust, for real servers that accept no connections, with the reason for each. They stay in the
-// table, because the kernel would end the connections of one that is removed. The last ones that serve keep their weights.
-func suspend(v config.Virtual, e table.Entry, reasons map[netip.AddrPort]string) (table.Entry, map[netip.AddrPort]string) {
-	if len(reasons) == 0 {
-		return e, nil
+// reportSuspensions calls report for each real server whose suspension begins or ends with a decision.
+func reportSuspensions(report func(p table.Pair, suspended bool, weight uint32), before, now decide.Decision) {
+	for _, p := range slices.Concat(before.With(decide.Suspended), now.With(decide.Suspended)) {
+		if was, is := before.Reason(p).Rule, now.Reason(p).Rule; was != is {
+			report(p, is == decide.Suspended, now.Of(p.Service).Entry.Reals[p.Real].Weight)
+		}
 	}
-	e, why := withhold(e, "", func(a netip.AddrPort) bool { return reasons[a] != "" })
-	for a := range why {
-		why[a] = "suspended, it accepts no connections: " + reasons[a]
-	}
-	// Without their fallback flag, sh and mh would refuse the clients of these real servers. With quiescent = false,
-	// the file asks for another real server.
-	if len(why) > 0 && !v.Quiescent && v.Service.RefusesClients() && v.Service.Scheduler != "dh" {
-		e.Service.Flags |= table.Sched1
-	}
-	return e, why
 }

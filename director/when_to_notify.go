@@ -20,8 +20,7 @@ import (
 )
 
 // notifier runs hooks, sends mail and calls the webhook about changes of state, each change once.
-// The state of a real server is its verdict; a virtual service is up while a
-// configured real server has weight.
+// The state of a real server is its verdict; that of a virtual service is decide.Service.Up.
 type notifier struct {
 	hooks         *notify.Hooks
 	mailer        *notify.Mailer
@@ -147,7 +146,7 @@ func (d *Director) NotifyRole(e cluster.RoleChange) {
 // notifyChanges sends new states to hooks and mail: those of the real servers
 // in news, and those of their virtual services, or of all if all is set. It returns
 // the changes of virtual services as events.
-func (nt *notifier) notifyChanges(f findings, news []table.Pair, all bool) (events []event.Event) {
+func (nt *notifier) notifyChanges(f *facts, news []table.Pair, all bool) (events []event.Event) {
 	seen := map[table.ServiceKey]bool{}
 	sums := map[table.ServiceKey]serviceSummary{}
 	var changes []notify.Change
@@ -214,14 +213,14 @@ func (nt *notifier) phase(known bool) config.Phase {
 // realNotice returns the change of a real server's verdict since the last
 // notification, if there is one. A first verdict is reported only if it is
 // down.
-func (nt *notifier) realNotice(f findings, pair table.Pair) (stateChange, bool) {
-	now, id := f.verdict(pair), nt.run.watches[pair]
+func (nt *notifier) realNotice(f *facts, pair table.Pair) (stateChange, bool) {
+	now, id := f.Verdict(pair), nt.run.watches[pair]
 	before, known := nt.sentReals[id]
 	if now == checker.Unknown || now == before {
 		return stateChange{}, false
 	}
 	nt.sentReals[id] = now
-	status, _ := f.check(id)
+	status, _ := f.checks.Status(id)
 	n := stateChange{
 		virtual: nt.run.virtuals[pair.Service], real: pair.Real, up: now == checker.Up, phase: nt.phase(known),
 		reason: status.Last.Reason, since: status.Since,
@@ -230,12 +229,13 @@ func (nt *notifier) realNotice(f findings, pair table.Pair) (stateChange, bool) 
 }
 
 // virtualNotice is like realNotice for a virtual service.
-func (nt *notifier) virtualNotice(f findings, v config.Virtual) (stateChange, bool) {
+func (nt *notifier) virtualNotice(f *facts, v config.Virtual) (stateChange, bool) {
 	key := v.Service.ServiceKey
-	if _, ok := f.want.State[key]; !ok || f.want.Waiting[key] {
+	s := f.Last.Of(key)
+	if !s.Wanted || s.Waiting {
 		return stateChange{}, false
 	}
-	up := f.want.serves(v)
+	up := s.Up()
 	before, known := nt.sentVirtuals[key]
 	if known && up == before {
 		return stateChange{}, false
@@ -243,28 +243,9 @@ func (nt *notifier) virtualNotice(f findings, v config.Virtual) (stateChange, bo
 	nt.sentVirtuals[key] = up
 	n := stateChange{virtual: v, up: up, phase: nt.phase(known), reason: "a real server is active", since: time.Now()}
 	if !up {
-		n.reason = outageReason(f, v)
+		n.reason = s.Why
 	}
 	return n, known || !up
-}
-
-func outageReason(f findings, v config.Virtual) string {
-	held := 0
-	for _, r := range v.Reals {
-		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-		if f.verdict(pair) == checker.Up && f.effects[pair] != 0 {
-			held++
-		}
-	}
-	switch d := f.want.Decisions[v.Service.ServiceKey]; {
-	case len(v.Reals) == 0:
-		return "it has no real server"
-	case held > 0:
-		return fmt.Sprintf("no real server is active; %d that are up are held back by an operator", held)
-	case d.Fallback:
-		return d.Why
-	}
-	return "no real server is up"
 }
 
 // serviceSummary is the current state of a virtual service.
@@ -274,20 +255,20 @@ type serviceSummary struct {
 	fallback string // address of the fallback if it serves
 }
 
-func summary(f findings, v config.Virtual) serviceSummary {
+func summary(f *facts, v config.Virtual) serviceSummary {
 	s := serviceSummary{all: len(v.Reals)}
-	entry := f.want.State[v.Service.ServiceKey]
+	d := f.Last.Of(v.Service.ServiceKey)
 	var names []string
 	for _, r := range v.Reals {
-		if f.verdict(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}) == checker.Up {
+		if f.Verdict(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}) == checker.Up {
 			s.up++
 		}
-		if entry.Reals[r.Addr].Weight > 0 {
+		if d.Entry.Reals[r.Addr].Weight > 0 {
 			names = append(names, r.Addr.String())
 		}
 	}
-	if f := v.Fallback; f != nil && entry.Reals[f.Addr].Weight > 0 && len(names) == 0 {
-		s.fallback = f.Addr.String()
+	if d.Fallback {
+		s.fallback = v.Fallback.Addr.String()
 	}
 	s.serving = fmt.Sprintf("%d of %d real servers are up; ", s.up, s.all)
 	switch {
@@ -300,8 +281,8 @@ func summary(f findings, v config.Virtual) serviceSummary {
 	default:
 		s.serving += config.JoinNames(names) + " serve"
 	}
-	if open := f.want.Decisions[v.Service.ServiceKey].FailOpen; open != "" {
-		s.serving += "; " + open
+	if d.FailOpen != "" {
+		s.serving += "; " + d.FailOpen
 	}
 	return s
 }

@@ -96,6 +96,7 @@ func (p *directorProcess) createDirector() (err error) {
 	cfg, excuse := p.cfg, p.keeper.Excuse
 	if p.cf != nil { // the rules of nftables and the filters may be those of another director on this machine
 		cfg, parts.Kernel, parts.SNAT, parts.Firewall, parts.KeepZeroWeights = withoutMail(cfg), p.cf.reporter, nil, nil, true
+		parts.OnSuspension = p.cf.reporter.Suspension
 	} else if cfg.Cluster != nil {
 		if p.member, err = member.NewMember(p.cfg, &p.kernel, p.journal, p.log); err != nil {
 			return err
@@ -111,9 +112,6 @@ func (p *directorProcess) createDirector() (err error) {
 	p.checks = checker.New(checker.Options{Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuses})
 	parts.Checks, parts.Prober = p.checks, p.checks
 	p.director = director.New(cfg, parts)
-	if p.cf != nil {
-		p.cf.reporter.Unresponsive = p.director.Unresponsive
-	}
 	if p.member != nil {
 		p.member.OnRoleChange = p.director.NotifyRole
 	}
@@ -154,7 +152,7 @@ func (p *directorProcess) listen() (err error) {
 	p.reloader = reload.New(reloads)
 	commands := api.Commands{
 		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
-		FindClient: d.FindClient,
+		FindClient: d.FindClient, Facts: d.Facts,
 		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
 			return probe(ctx, d.Config(), &p.kernel, request, w)
 		},

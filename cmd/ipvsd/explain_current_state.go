@@ -131,7 +131,7 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 	switch {
 	case v.Fallback:
 		text += "; its fallback has the traffic"
-	case serving == 0:
+	case serving == 0 && !v.Serving:
 		text += "; clients are refused"
 	}
 	if v.FailOpen != "" {

@@ -98,7 +98,7 @@ func (s *explainer) everything() {
 		}
 		for _, a := range s.status.Addresses {
 			if a.Conflict != "" {
-				s.quote([]string{conflictCure}, "Now, at %s, another machine answers for %s, too: %s.", s.clock(s.now), a.Address, a.Conflict)
+				s.quote([]string{status.ConflictCure}, "Now, at %s, another machine answers for %s, too: %s.", s.clock(s.now), a.Address, a.Conflict)
 			}
 		}
 	}

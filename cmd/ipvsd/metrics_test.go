@@ -32,6 +32,8 @@ var contractMetrics = map[string]struct{ kind, labels string }{
 	"ipvsd_real_server_packets_in_total":     {"counter", "virtual,real"},
 	"ipvsd_real_server_packets_out_total":    {"counter", "virtual,real"},
 	"ipvsd_virtual_up":                       {"gauge", "virtual"},
+	"ipvsd_virtual_serving":                  {"gauge", "virtual"},
+	"ipvsd_problems":                         {"gauge", "code,director,severity"},
 	"ipvsd_virtual_fallback":                 {"gauge", "virtual"},
 	"ipvsd_checks_total":                     {"counter", "virtual,real,result"},
 	"ipvsd_check_duration_seconds":           {"histogram", "virtual"},
@@ -58,6 +60,7 @@ func fullStatus() status.Status {
 		Groups: []cluster.GroupStatus{{Name: "web", State: "active"}},
 		Sync:   cluster.Sync{Enabled: true, Running: true, Known: &cluster.SyncShare{Share: 0.5}},
 	}
+	st.Complete(statusNow)
 	return st
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -71,8 +70,13 @@ func (r *pluginReport) add(st status.Status, err error) {
 		note(pluginUnknown, err.Error())
 	default:
 		r.statuses = append(r.statuses, st)
-		note(pluginCritical, clientsAffected(&st)...)
-		note(pluginWarning, slices.Concat(problems(&st), lostRedundancy(&st))...)
+		for _, p := range distinctProblems(&st) {
+			if p.Severity == status.Critical {
+				note(pluginCritical, p.Text)
+			} else {
+				note(pluginWarning, p.Text)
+			}
+		}
 		summary := role(&st)
 		if !onlyAddresses(&st) {
 			services, servers := tally(&st)
@@ -93,7 +97,6 @@ func (r *pluginReport) write(w io.Writer) pluginState {
 	const most = 3
 	var parts []string
 	for _, text := range r.texts[state][:min(most, len(r.texts[state]))] {
-		text, _, _ = strings.Cut(text, cureMark)
 		parts = append(parts, terminal.Clean(text))
 	}
 	line := terminal.Cut(strings.ReplaceAll(strings.Join(parts, "; "), "|", "/"), pluginWidth) // | begins the performance data
@@ -105,77 +108,6 @@ func (r *pluginReport) write(w io.Writer) pluginState {
 	}
 	fmt.Fprintf(w, "IPVSD %s - %s\n", [...]string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}[state], line)
 	return state
-}
-
-// clientsAffected returns the problems that clients notice. What is wrong only on a standby is none of them.
-func clientsAffected(st *status.Status) (list []string) {
-	if st.Cluster != nil {
-		for _, g := range st.Cluster.Groups {
-			if g.Holder == "" {
-				list = append(list, "no director holds the group "+g.Name)
-			}
-		}
-	}
-	for _, a := range st.Addresses {
-		if a.State == status.AddressMissing {
-			list = append(list, strings.TrimSuffix(fmt.Sprintf("address %s is missing: %s", a.Address, a.Error), ": "))
-		} else if a.Conflict != "" {
-			list = append(list, fmt.Sprintf("another machine answers for %s: %s", a.Address, a.Conflict))
-		}
-	}
-	if !st.Active && holderSeesMore(st.Cluster) {
-		return list
-	}
-	for i := range st.Virtuals {
-		switch v := &st.Virtuals[i]; {
-		case serviceState(v) == status.StateDown:
-			list = append(list, v.Name+": no real server is up")
-		case serviceState(v) == status.StateFallback:
-			list = append(list, v.Name+": the fallback has the traffic")
-		case v.ClientsFail != nil:
-			list = append(list, v.Name+": clients fail: "+v.ClientsFail.Reason)
-		}
-	}
-	if st.Active && st.Kernel.Error != "" {
-		list = append(list, "kernel: "+st.Kernel.Error)
-	}
-	if st.Active && st.Doctor != nil && st.Doctor.Error != "" {
-		list = append(list, "doctor: "+st.Doctor.Error)
-	}
-	return list
-}
-
-// holderSeesMore reports whether more real servers pass their checks on an active director than on this one.
-func holderSeesMore(c *cluster.Status) bool {
-	if c == nil {
-		return false
-	}
-	self := slices.IndexFunc(c.Members, func(m cluster.Member) bool { return m.Self && m.Reals != nil })
-	return self >= 0 && slices.ContainsFunc(c.Members, func(m cluster.Member) bool {
-		return len(m.Active) > 0 && m.Reals != nil && m.Reals.Up > c.Members[self].Reals.Up
-	})
-}
-
-// lostRedundancy returns what would spoil a failover or a restart, and is not among the problems of `ipvsd status`.
-func lostRedundancy(st *status.Status) (list []string) {
-	if c := st.Cluster; c != nil {
-		for _, m := range c.Members {
-			if m.State == "left" {
-				list = append(list, "director "+m.Name+" is stopped")
-			} else if why := cmp.Or(m.Faults, strings.Join(differences(&m), ", ")); why != "" {
-				list = append(list, "director "+m.Name+": "+why)
-			}
-		}
-		for _, g := range c.Groups {
-			if g.State == "fault" {
-				list = append(list, fmt.Sprintf("this director can't take over the group %s: %s", g.Name, g.Reason))
-			}
-		}
-	}
-	if st.Config.Error != "" {
-		list = append(list, st.Config.File+" has errors")
-	}
-	return list
 }
 
 // performanceData returns the sums of all directors. The labels don't depend on the file, because some graphing
@@ -194,7 +126,7 @@ func performanceData(statuses []status.Status) string {
 		count(&holding, st.Active)
 		for _, v := range st.Virtuals {
 			virtuals++
-			count(&serving, serviceState(&v) == status.StateUp || serviceState(&v) == status.StateUnchecked)
+			count(&serving, v.Serving && !v.Fallback)
 			total += v.Counters.Connections
 			for _, r := range v.Reals {
 				count(&reals, r.State != status.StateFallback)

@@ -48,25 +48,25 @@ func TestNagios(t *testing.T) {
 		"OK - standby, 1 service":                                    {standby},
 		"OK - active, 1 service: 1 up, 2 servers: 1 up, 1 drained |": {server(0, status.StateDrained, "")},
 
-		"WARNING - web: 192.168.0.101:80 is down: a/b=1 c |": {server(0, status.StateDown, "a|b=1\nc")},
-		"WARNING - web: 192.168.0.101:80 is down: xxx":       {server(0, status.StateDown, strings.Repeat("x", 5000))},
-		"WARNING - director lb2 is dead |":                   {func(st *status.Status) { st.Cluster.Members[1].State = "dead" }},
-		"WARNING - director lb2 is stopped |":                {func(st *status.Status) { st.Cluster.Members[1].State = "left" }},
-		"WARNING - director lb2: its file differs |":         {func(st *status.Status) { st.Cluster.Members[1].Skew = true }},
-		"WARNING - this director can't take over":            {standby, func(st *status.Status) { st.Cluster.Groups[0].State = "fault" }},
-		"WARNING - sync: not running |":                      {func(st *status.Status) { st.Cluster.Sync.Enabled = true }},
-		"WARNING - /etc/ipvsd/ipvsd.toml has errors |":       {func(st *status.Status) { st.Config.Error = "line 1" }},
-		"WARNING - kernel: no memory |":                      {standby, kernel},
-		"WARNING - web: no real server is up;":               {standby, down1, down2},
+		"WARNING - web: 192.168.0.101:80 is down: a/b=1 c |":   {server(0, status.StateDown, "a|b=1\nc")},
+		"WARNING - web: 192.168.0.101:80 is down: xxx":         {server(0, status.StateDown, strings.Repeat("x", 5000))},
+		"WARNING - director lb2 is dead |":                     {func(st *status.Status) { st.Cluster.Members[1].State = "dead" }},
+		"WARNING - director lb2 is stopped |":                  {func(st *status.Status) { st.Cluster.Members[1].State = "left" }},
+		"WARNING - director lb2: its file differs |":           {func(st *status.Status) { st.Cluster.Members[1].Skew = true }},
+		"WARNING - this director can't take over":              {standby, func(st *status.Status) { st.Cluster.Groups[0].State = "fault" }},
+		"WARNING - sync: not running |":                        {func(st *status.Status) { st.Cluster.Sync.Enabled = true }},
+		"WARNING - the file has errors: line 1 |": {func(st *status.Status) { st.Config.Error = "line 1" }},
+		"WARNING - kernel: no memory |":                        {standby, kernel},
+		"WARNING - web: no real server is up;":                 {standby, down1, down2},
 
 		"CRITICAL - web: no real server is up |": {down1, down2},
 		"CRITICAL - web: no real server is up | virt": {standby, down1, down2, func(st *status.Status) {
 			st.Cluster.Members[1].Reals.Up = 0
 		}},
-		"CRITICAL - web: the fallback has the traffic":  {down1, server(1, status.StateFallback, "")},
-		"CRITICAL - kernel: no memory |":                {down1, kernel},
-		"CRITICAL - no director holds the group":        {standby, func(st *status.Status) { st.Cluster.Groups[0].Holder = "" }},
-		"CRITICAL - address 192.168.0.105 is missing |": {func(st *status.Status) { st.Addresses[0].State = status.AddressMissing }},
+		"CRITICAL - web: too few real servers are up, the fallback has the traffic": {down1, server(1, status.StateFallback, "")},
+		"CRITICAL - kernel: no memory |":                                            {down1, kernel},
+		"CRITICAL - group default: no director holds it":                            {standby, func(st *status.Status) { st.Cluster.Groups[0].Holder = "" }},
+		"CRITICAL - address 192.168.0.105 is missing |":                             {func(st *status.Status) { st.Addresses[0].State = status.AddressMissing }},
 		"CRITICAL - web: clients fail: no answer |": {func(st *status.Status) {
 			st.Virtuals[0].ClientsFail = &status.ClientFailure{Reason: "no answer"}
 		}},
@@ -77,6 +77,7 @@ func TestNagios(t *testing.T) {
 		}
 		var r pluginReport
 		var out bytes.Buffer
+		st.Complete(statusNow)
 		r.add(st, nil)
 		state, line := r.write(&out), out.String()
 		if !strings.HasPrefix(line, "IPVSD "+want) || strings.Count(line, "\n") != 1 || strings.Count(line, "|") != 1 || len(line) > 1024 {
@@ -116,7 +117,9 @@ func TestNagiosWithoutStatus(t *testing.T) {
 func TestNagiosPerformanceData(t *testing.T) {
 	const script = `printf "%s %s%s %s, ", $_->label, $_->value, $_->uom, $_->max
 		for Monitoring::Plugin::Performance->parse_perfstring(shift)`
-	data := performanceData([]status.Status{pairStatus()})
+	st := pairStatus()
+	st.Complete(statusNow)
+	data := performanceData([]status.Status{st})
 	out, err := exec.Command("perl", "-MMonitoring::Plugin::Performance", "-e", script, data).CombinedOutput()
 	want := "virtuals_up 1 1, reals_up 2 2, reals_down 0 2, directors_alive 2 2, active 1 1, " +
 		"active_connections 23 , inactive_connections 78 , connections 5000c , "

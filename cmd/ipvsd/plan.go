@@ -79,6 +79,7 @@ type machineNow struct {
 	have     table.Have
 	timeouts table.Timeouts
 	status   *status.Status // nil: no director is running
+	facts    []byte         // see director.Director.Facts; nil: the director doesn't send them
 }
 
 func readMachineNow(ctx context.Context, kernel *ipvs.Table, socket string) (now machineNow, err error) {
@@ -91,6 +92,7 @@ func readMachineNow(ctx context.Context, kernel *ipvs.Table, socket string) (now
 	st, err := api.NewClient(socket).Status(ctx)
 	if err == nil {
 		now.status = &st
+		_ = api.NewClient(socket).Post(ctx, "/v1/facts", struct{}{}, &now.facts) // earlier releases have only the status
 	} else if !errors.Is(err, api.ErrNoDaemon) {
 		return now, err
 	}
@@ -185,23 +187,26 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 	if err != nil {
 		return plan{}, fmt.Errorf("read the director's state: %v", err)
 	}
-	var verdicts director.Verdicts
-	var st status.Status
-	if now.status != nil {
-		st = *now.status
-		verdicts, holds = director.FromStatus(st, cfg)
-	}
 	p := plan{Steps: []planStep{}, changed: cfg != file}
-	for _, s := range director.Preview(cfg, now.have, verdicts, holds, state.owned) {
+	var steps []director.Planned
+	switch {
+	case now.facts != nil:
+		if steps, p.standby, err = director.PreviewReload(cfg, now.have, now.facts, holds); err != nil {
+			return plan{}, err
+		}
+	case now.status != nil:
+		verdicts, holds := director.FromStatus(*now.status, cfg)
+		steps = director.Preview(cfg, now.have, verdicts, holds, state.owned)
+	default:
+		steps = director.Preview(cfg, now.have, nil, holds, state.owned)
+	}
+	for _, s := range steps {
 		step := planStep{Step: s.String(), Service: s.Service.ServiceKey.String(), Cuts: s.Cuts, Finishing: s.Finishing}
 		if s.Real.Addr.IsValid() {
 			step.Real = s.Real.Addr.String()
 		}
 		p.Steps = append(p.Steps, step)
 	}
-	p.standby = slices.ContainsFunc(st.Virtuals, func(v status.Virtual) bool {
-		return slices.ContainsFunc(v.Reals, func(r status.Real) bool { return r.WeightReason == director.ReasonStandby })
-	})
 	if want := cfg.IPVS.Timeouts().Or(now.timeouts); want != now.timeouts && now.timeouts != (table.Timeouts{}) {
 		p.Steps = append(p.Steps, planStep{Step: want.String()})
 	}

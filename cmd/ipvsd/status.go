@@ -41,10 +41,10 @@ of addresses, and when each phase of the last failover to this director ended, i
 milliseconds since the last message from the failed one. An address with the state
 elsewhere is on another director, as expected.
 
-Exit status: 0 all is up, 1 no director is running, 2 something is down: a virtual
-service, a real server, an address, another director, the connection
-synchronization; or clients fail, no director holds a group, or the kernel's table
-is not as wanted.
+The problems at the end are those of all directors; those of another one begin
+with its name. Exit status: 0 there is none, or only a stopped director; 1 no
+director is running; 2 there is one: something is down, clients fail, a reload was
+refused, or the files of the directors differ.
 
 --nagios prints one line with performance data for Nagios, Icinga and Checkmk, and
 has their exit statuses: 0 OK, 1 WARNING (redundancy is gone), 2 CRITICAL (clients
@@ -116,7 +116,7 @@ func (e *env) status(ctx context.Context, ask statusFunc, asJSON bool, arranged 
 		o.arranged = arranged
 		err = renderStatus(e.stdout, st, o)
 	}
-	if err == nil && len(problems(&st)) > 0 {
+	if err == nil && st.Failed() {
 		err = &exitError{code: 2}
 	}
 	return err

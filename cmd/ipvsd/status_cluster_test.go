@@ -97,7 +97,7 @@ func clusterStates() map[string]clusterState {
 		"cluster-standby":   {clusterOf("loadb2"), 0},
 		"cluster-peer-dead": {dead, 2},
 		"cluster-nobody":    {nobody, 2},
-		"cluster-groups":    {groups, 0},
+		"cluster-groups":    {groups, 2},
 		"cluster-long":      {long, 0},
 	}
 }
@@ -115,7 +115,7 @@ func TestClusterProblems(t *testing.T) {
 		{"absent", func(c *cluster.Status) { c.Members[1].State, c.Members[1].Name = "absent", "" }, "director 192.168.0.104:7946 is absent"},
 		{"suspect", func(c *cluster.Status) { c.Members[1].State = "suspect" }, ""},
 		{"left", func(c *cluster.Status) { c.Members[1].State = "left" }, ""},
-		{"skew", func(c *cluster.Status) { c.Members[1].Skew = true }, ""},
+		{"skew", func(c *cluster.Status) { c.Members[1].Skew = true }, "director loadb2: its file differs"},
 		{"nobody", func(c *cluster.Status) { c.Groups[0].Holder, c.Groups[0].Reason = "", "" }, "group web: no director holds it"},
 		{"sync off", func(c *cluster.Status) { c.Sync = cluster.Sync{} }, ""},
 		{"sync not running", func(c *cluster.Status) { c.Sync.Running = false }, "sync: not running"},
@@ -126,7 +126,12 @@ func TestClusterProblems(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			st := clusterOf("loadb2")
 			tc.do(st.Cluster)
-			if got := strings.Join(problems(&st), "\n"); got != tc.want {
+			st.Complete(statusNow)
+			got := ""
+			if st.Failed() {
+				got = st.Problems[0].Text
+			}
+			if got != tc.want || len(st.Problems) > 1 {
 				t.Errorf("problems %q, want %q", got, tc.want)
 			}
 		})

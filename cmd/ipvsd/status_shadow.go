@@ -91,14 +91,3 @@ func lasted(seconds float64) string {
 	}
 	return span(time.Duration(seconds) * time.Second)
 }
-
-func shadowProblems(s *status.Shadow) []string {
-	switch {
-	case s == nil:
-	case s.Error != "":
-		return []string{"shadow: the kernel's table can't be read: " + s.Error}
-	case s.Differing > 0:
-		return []string{"shadow: " + table.Count(s.Differing, "difference") + " from the kernel's table"}
-	}
-	return nil
-}

@@ -85,7 +85,7 @@ func rankOf(r *status.Real) rank {
 // serviceRank returns the rank of a virtual service. One that no real server serves is worse
 // than one that lacks only some of them.
 func serviceRank(v *status.Virtual) rank {
-	all := rank{severity: 10 * max(severity(serviceState(v))-1, 0), name: v.Name}
+	all := rank{severity: 10 * max(severity(v.State())-1, 0), name: v.Name}
 	for i := range v.Reals {
 		r := rankOf(&v.Reals[i])
 		all.severity, all.active = max(all.severity, r.severity), all.active+r.active

@@ -62,7 +62,7 @@ func (r *renderer) virtualRow(v *status.Virtual) []cell {
 			up++
 		}
 	}
-	state := cell{text: serviceState(v), style: stateStyle(serviceState(v))}
+	state := cell{text: v.State(), style: stateStyle(v.State())}
 	if state.text == status.StateUp && (up < all || v.FailOpen != "") {
 		state.style = terminal.Yellow
 	}

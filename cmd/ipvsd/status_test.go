@@ -208,6 +208,10 @@ func states() map[string]struct {
 	for name, c := range clusterStates() {
 		out[name] = c
 	}
+	for name, s := range out {
+		s.status.Complete(statusNow)
+		out[name] = s
+	}
 	return out
 }
 
@@ -291,7 +295,7 @@ func TestStatusExit(t *testing.T) {
 			code = exit.code
 		}
 		if code != state.code {
-			t.Errorf("%s: exit status %d, want %d; problems %q", name, code, state.code, problems(&state.status))
+			t.Errorf("%s: exit status %d, want %d; problems %v", name, code, state.code, state.status.Problems)
 		}
 		if strings.Contains(out.String(), "\x1b") {
 			t.Errorf("%s: colour, but no terminal", name)

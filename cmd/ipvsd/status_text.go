@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -240,156 +239,44 @@ func (r *renderer) list(title string, entries []cell) {
 	}
 }
 
-// cureMark separates a problem from its cure, which begins a new line.
-const cureMark = "\n\t"
-
-const conflictCure = "clients may bypass this director; if that is a real server, run \"ipvsd realserver setup\" there, " +
-	"otherwise remove the address there"
-
-// problems prints the problems that cause exit status 2.
+// problems prints the problems. The cure for a kind stands once.
 func (r *renderer) problems(st *status.Status) {
 	var list []cell
-	for _, p := range problems(st) {
-		var lines []string
-		for _, part := range strings.SplitN(p, cureMark, 2) {
-			lines = append(lines, terminal.Wrap(terminal.Clean(part), r.opts.width-4)...)
+	cures := map[string]bool{}
+	for _, p := range distinctProblems(st) {
+		lines := terminal.Wrap(terminal.Clean(p.Text), r.opts.width-4)
+		if p.Cure != "" && !cures[p.Cure] {
+			cures[p.Cure] = true
+			lines = append(lines, terminal.Wrap(terminal.Clean(p.Cure), r.opts.width-4)...)
 		}
 		list = append(list, cell{text: strings.Join(lines, "\n    "), style: terminal.Red})
 	}
 	r.list("Problems:", list)
 }
 
-// problems returns everything that is wrong: a virtual service without a real server or whose
-// clients fail, a real server that is not up, a missing address, a difference between the kernel
-// and the desired state, a group without a holder, a missing director. A real server that an
-// operator took out of service is not a problem.
-func problems(st *status.Status) []string {
-	var list []string
-	if st.Kernel.Error != "" {
-		list = append(list, "kernel: "+st.Kernel.Error)
-	}
-	if st.Kernel.ReadError != "" && st.Kernel.ReadError != st.Kernel.Error {
-		list = append(list, "kernel: "+st.Kernel.ReadError)
-	}
-	for _, loop := range st.Stuck {
-		list = append(list, "the event loop of the "+loop+" is stuck")
-	}
-	if st.DiskError != "" {
-		list = append(list, "the state directory is out of date: "+st.DiskError)
-	}
-	list = append(list, clusterProblems(st.Cluster)...)
-	list = append(list, shadowProblems(st.Shadow)...)
-	if d := st.Doctor; d != nil && d.Error != "" {
-		list = append(list, "doctor: "+d.Error+cureMark+strings.ReplaceAll(d.Cure, "\n", "; "))
-	}
-	for _, a := range st.Addresses {
-		if a.Conflict != "" {
-			list = append(list, fmt.Sprintf("address %s: another machine answers for it, too: %s", a.Address, a.Conflict+cureMark+conflictCure))
+// distinctProblems returns each problem once. The text of one that only other directors have begins with their names.
+func distinctProblems(st *status.Status) (list []status.Problem) {
+	directors := map[[2]string][]string{}
+	for _, p := range st.Problems {
+		key := [2]string{p.Severity, p.Text}
+		if directors[key] == nil {
+			list = append(list, p)
 		}
-		if a.State == status.AddressMissing || a.Error != "" {
-			list = append(list, strings.TrimSuffix(fmt.Sprintf("address %s is %s: %s", a.Address, a.State, a.Error), ": "))
-		}
+		directors[key] = append(directors[key], p.Director)
 	}
-	for i := range st.Virtuals {
-		v := &st.Virtuals[i]
-		if f := v.ClientsFail; f != nil {
-			list = append(list, fmt.Sprintf("%s: clients fail: %s", v.Name, f.Reason+cureMark+f.Cure))
-		}
-		if v.FailOpen != "" {
-			list = append(list, v.Name+": "+v.FailOpen)
-		}
-		list = append(list, discoveryProblems(v)...)
-		switch serviceState(v) {
-		case status.StateFallback:
-			list = append(list, v.Name+": too few real servers are up, the fallback has the traffic")
-		case status.StateDown:
-			list = append(list, v.Name+": no real server is up")
-		}
-		for _, real := range v.Reals {
-			if real.Damped {
-				list = append(list, fmt.Sprintf("%s: %s is %s", v.Name, real.Address, real.WeightReason))
-			}
-			switch real.State {
-			case status.StateDown:
-				text := fmt.Sprintf("%s: %s is down: %s", v.Name, real.Address, real.Reason)
-				if len(real.UpOn) > 0 {
-					text = fmt.Sprintf("%s: %s is down only here: %s; %s", v.Name, real.Address, real.Reason, real.WeightReason)
-				}
-				list = append(list, text)
-			case status.StateUnknown:
-				list = append(list, fmt.Sprintf("%s: %s has no check result yet", v.Name, real.Address))
-			}
+	for i, p := range list {
+		if st.Cluster != nil && p.Director != st.Cluster.Name {
+			list[i].Text = "on " + strings.Join(directors[[2]string{p.Severity, p.Text}], " and ") + ": " + p.Text
 		}
 	}
 	return list
-}
-
-// discoveryProblems returns what is wrong with the source in [virtual.discover].
-func discoveryProblems(v *status.Virtual) []string {
-	d := v.Discovery
-	if d == nil {
-		return nil
-	}
-	var list []string
-	if d.Error != "" {
-		list = append(list, fmt.Sprintf("%s: %s: %s; still in use: %s", v.Name, d.Source, d.Error, table.Count(d.Servers, "real server")))
-	}
-	if d.Held > 0 {
-		list = append(list, fmt.Sprintf("%s: %d of %d real servers vanished from %s at once; they stay for a minute", v.Name, d.Held, d.Servers, d.Source))
-	}
-	for _, reason := range d.Refused {
-		list = append(list, fmt.Sprintf("%s: %s: %s", v.Name, d.Source, reason))
-	}
-	return list
-}
-
-// clusterProblems returns the problems with groups, directors and connection synchronization.
-func clusterProblems(c *cluster.Status) []string {
-	if c == nil {
-		return nil
-	}
-	var list []string
-	for i := range c.Groups {
-		if g := &c.Groups[i]; g.Holder == "" {
-			list = append(list, strings.TrimSuffix(fmt.Sprintf("group %s: no director holds it: %s", g.Name, g.Reason), ": "))
-		}
-	}
-	for i := range c.Members {
-		if m := &c.Members[i]; severity(m.State) == sevFailed {
-			list = append(list, strings.TrimSuffix(fmt.Sprintf("director %s is %s: %s", cmp.Or(m.Name, m.Address), m.State, m.Error), ": "))
-		}
-	}
-	if s := c.Sync; s.Error != "" || s.Enabled && !s.Running {
-		list = append(list, "sync: "+cmp.Or(s.Error, "not running"))
-	}
-	for _, p := range c.Problems {
-		list = append(list, "cluster: "+p)
-	}
-	return list
-}
-
-// serviceState returns the state of a virtual service, in the words for real servers: up if a
-// real server is up, and unchecked if only unchecked ones get the traffic.
-func serviceState(v *status.Virtual) string {
-	has := func(match func(status.Real) bool) bool { return slices.ContainsFunc(v.Reals, match) }
-	switch {
-	case v.Up && !v.Fallback:
-		return status.StateUp
-	case !v.Up && has(func(r status.Real) bool { return r.State == status.StateUnchecked && r.InKernel && r.Weight > 0 }):
-		return status.StateUnchecked
-	case v.Fallback:
-		return status.StateFallback
-	case has(func(r status.Real) bool { return r.State == status.StateUnknown }):
-		return status.StateUnknown
-	}
-	return status.StateDown
 }
 
 // tally counts the virtual services and the real servers by state.
 func tally(st *status.Status) (virtuals, reals string) {
 	services, servers := map[string]int{}, map[string]int{}
 	for i := range st.Virtuals {
-		services[serviceState(&st.Virtuals[i])]++
+		services[st.Virtuals[i].State()]++
 		for _, real := range st.Virtuals[i].Reals {
 			servers[real.State]++
 		}

@@ -176,13 +176,13 @@ groups:
   - name: ipvsd-services
     rules:
       - alert: IpvsdVirtualServiceDown
-        expr: '(ipvsd_virtual_up == 0 unless ipvsd_virtual_fallback == 1) and on (job, instance) ipvsd_cluster_active == 1'
+        expr: '(ipvsd_virtual_serving == 0 or (ipvsd_virtual_up == 0 unless ipvsd_virtual_fallback == 1)) and on (job, instance) ipvsd_cluster_active == 1'
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: '{{ $labels.virtual }} is down'
-          description: 'No real server of {{ $labels.virtual }} is up on the active director {{ $labels.instance }}, and no fallback has the traffic: clients get no answer.'
+          description: 'No real server of {{ $labels.virtual }} serves on the active director {{ $labels.instance }}, and no fallback has the traffic: clients get no answer.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdvirtualservicedown
 
       - alert: IpvsdClientsFail

@@ -120,6 +120,14 @@ tests:
       - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 4m30s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
+  # IpvsdVirtualServiceDown: the checks pass, but all agents ask for weight 0
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_cluster_active{job="ipvsd-web",instance="lb1"}', values: '1x10'}
+      - {series: 'ipvsd_virtual_up{job="ipvsd-web",instance="lb1",virtual="web"}', values: '1x10'}
+      - {series: 'ipvsd_virtual_serving{job="ipvsd-web",instance="lb1",virtual="web"}', values: '0x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing"}', eval_time: 2m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdVirtualServiceDown",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
   # IpvsdClientsFail: for one scrape, then for long
   - interval: 15s
     input_series:

@@ -53,6 +53,9 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // no director listens on the control socket.
 func (c *Client) Status(ctx context.Context) (st status.Status, err error) {
 	err = c.ask(ctx, http.MethodGet, "/v1/status", nil, &st)
+	if err == nil {
+		st.Complete(time.Now())
+	}
 	return st, err
 }
 

@@ -75,7 +75,7 @@ var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 // testStatus is a director with one real server up, one down, a fallback, a
 // fwmark service and a name that needs escaping.
 func testStatus() status.Status {
-	return status.Status{
+	st := status.Status{
 		Version: "1.2.3", PID: 4711, Started: testTime, Active: true, Ready: true,
 		Config: status.Config{
 			File: "/etc/ipvsd/ipvsd.toml", Loaded: testTime,
@@ -118,6 +118,8 @@ func testStatus() status.Status {
 			{Address: "192.168.0.106", State: status.AddressMissing, Error: "no interface"},
 		},
 	}
+	st.Complete(testTime)
+	return st
 }
 
 // bigStatus has virtuals × reals real servers.

@@ -125,6 +125,10 @@ var virtualFamilies = []family[status.Virtual]{
 		},
 	},
 	{
+		"ipvsd_virtual_serving", gauge, "1 while the virtual service can take a new client, with a real server or the fallback.", nil,
+		func(v *status.Virtual) uint64 { return boolValue(v.Serving) },
+	},
+	{
 		"ipvsd_virtual_fallback", gauge, "1 while the fallback gets the virtual service's traffic.", kernelRead,
 		func(v *status.Virtual) uint64 { return boolValue(v.Fallback) },
 	},

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/ipvsd/ipvsd/director/status"
@@ -8,6 +10,7 @@ import (
 
 func (e *exposition) status(st *status.Status) {
 	e.director(st)
+	e.problems(st)
 	e.cluster(st.Cluster)
 	e.addresses(st)
 	e.shadow(st.Shadow)
@@ -36,6 +39,18 @@ func (e *exposition) director(st *status.Status) {
 		"real_changed", "real_missing", "real_unexpected", "service_changed", "service_missing")
 	if st.Kernel.ReadError == "" {
 		e.single("ipvsd_kernel_foreign_services", gauge, "Virtual services in the kernel that other programs created. ipvsd does not change them.", uint64(max(st.Kernel.Foreign, 0)))
+	}
+}
+
+func (e *exposition) problems(st *status.Status) {
+	counts := map[string]uint64{}
+	for _, p := range slices.Concat(st.Problems, st.Notices) {
+		counts[formatLabel("code", p.Code)+","+formatLabel("director", p.Director)+","+formatLabel("severity", p.Severity)]++
+	}
+	const name = "ipvsd_problems"
+	e.family(name, gauge, "Number of problems of a kind that a director of the cluster has. No value if it has none.")
+	for _, labels := range slices.Sorted(maps.Keys(counts)) {
+		e.sample(name, counts[labels], labels)
 	}
 }
 

@@ -35,6 +35,9 @@ type Commands struct {
 	// FindClient searches the kernel's connections for a client, for at most the given time.
 	FindClient func(context.Context, netip.AddrPort, time.Duration) (status.Client, error)
 
+	// Facts returns what `ipvsd plan` needs to know of the director.
+	Facts func(context.Context) ([]byte, error)
+
 	// Without a cluster, these are nil.
 	ApplyAll func(context.Context, rollout.Request) (reload.Result, error)
 	Failover func(ctx context.Context, group, to string) (status.FailoverResult, error)
@@ -65,6 +68,13 @@ func (c Commands) Register(mux *http.ServeMux) {
 	mux.Handle("POST /v1/confirm", handleReload(c.Confirm))
 	mux.Handle("POST /v1/rollback", handleReload(c.Rollback))
 	mux.HandleFunc("POST /v1/probe", c.serveProbe)
+	if c.Facts != nil {
+		mux.Handle("POST /v1/facts", handleJSON(func(ctx context.Context, _ struct{}) ([]byte, error) {
+			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+			defer cancel()
+			return c.Facts(ctx)
+		}))
+	}
 	if c.FindClient != nil {
 		mux.HandleFunc("POST /v1/client", c.serveFindClient)
 	}

@@ -10,7 +10,7 @@
 //     the others; metrics_format.go: writes them without a registry, which would cost 123 MB for 10,000 real servers
 //   - client.go: how long the commands wait for the director, and what they say if they can't reach it; dashboard.go:
 //     which files the page may load
-//   - dashboard: problems.js decides what counts as a problem, such as a certificate that ends soon, and writes the
+//   - dashboard: problems.js shows the problems that package status finds, and writes the
 //     headline; journal.js shows and searches past events; services.js shows, sorts and opens the virtual services;
 //     drains.js shows the servers that finish their connections, cluster.js the directors and addresses, sparkline.js
 //     the charts; stream.js decides when the page is out of date; model.js names the states, searches, and sorts the
@@ -151,6 +151,7 @@ func snapshot(ctx context.Context, src Source) status.Status {
 	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
 	st := src.Status(ctx)
+	st.Complete(time.Now())
 	st.Virtuals, st.Addresses = nonNil(st.Virtuals), nonNil(st.Addresses)
 	for i := range st.Virtuals {
 		st.Virtuals[i].Reals = nonNil(st.Virtuals[i].Reals)

@@ -112,6 +112,8 @@ func (c *Config) change(v *Virtual, changes []RealChange) []Refusal {
 			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is the fallback of %s; a real server must be another one", addr, v.Name)})
 		case c.syncs() && table.FamilyOf(addr.Addr()) != v.Service.Family:
 			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is not %s as %s, and %s", addr.Addr(), v.Service.Family, v.Name, otherFamilySynced)})
+		case len(v.checks) == 0: // a program has made it, not the loader
+			refused = append(refused, Refusal{ch, fmt.Sprintf("%s has no check for new real servers", v.Name)})
 		case percent:
 			refused = append(refused, Refusal{ch, fmt.Sprintf("the weights of %s are percentages, which add up to 100%%; write %s into the file", v.Name, addr)})
 		default:

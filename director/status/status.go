@@ -22,6 +22,9 @@ type Status struct {
 	Virtuals  []Virtual `json:"virtuals"`
 	Addresses []Address `json:"addresses"`
 
+	Problems []Problem `json:"problems"`          // what is wrong on this director, and then on the others
+	Notices  []Problem `json:"notices,omitempty"` // problems with the severity info, which change no exit status
+
 	Stuck     []string `json:"stuck,omitempty"`      // event loops that have not responded for 10 s: director, checker, addresses
 	DiskError string   `json:"disk_error,omitempty"` // why the state directory is out of date
 
@@ -90,6 +93,8 @@ type Virtual struct {
 	Scheduler string  `json:"scheduler"`           // name of the IPVS scheduler
 	SNAT      string  `json:"snat,omitempty"`      // source address that real servers see instead of the client's; "true": the director's
 	Up        bool    `json:"up"`                  // whether at least one real server is up
+	Serving   bool    `json:"serving"`             // whether it can take a new client, with a real server or the fallback
+	Reason    string  `json:"reason,omitempty"`    // why no real server takes new clients
 	Fallback  bool    `json:"fallback"`            // whether the fallback gets the traffic
 	FailOpen  string  `json:"fail_open,omitempty"` // how many failing real servers fail_open keeps in service, as text
 	Counters  Traffic `json:"counters"`

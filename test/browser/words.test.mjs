@@ -1,7 +1,8 @@
-// What the page says of a status, without a director: its own modules, run in
-// the page.
+// What the page says of a status, with the problems that a director finds in it: its own
+// modules, run in the page.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { Director, launch, Visit } from "./browser.mjs";
 
@@ -110,11 +111,11 @@ const cases = [
 
 for (const [name, st, text, sub, wrong] of cases) {
   test(`it says: ${name}`, async () => {
-    const got = await visit.page.evaluate(async ([st, at]) => {
+    const got = await visit.page.evaluate(async (st) => {
       const { headline, problems } = await import("/dashboard/problems.js");
-      const list = problems(st, Date.parse(at));
+      const list = problems(st);
       return { ...headline(st, list), list: list.map((t) => [t.level, t.where, t.what, t.why].join("|")) };
-    }, [st, at]);
+    }, JSON.parse(execFileSync(process.env.DIRECTOR, ["-diagnose", at], { input: JSON.stringify(st) })));
     assert.equal(got.text, text);
     assert.equal(got.sub, sub);
     assert.equal(got.list.length, wrong.length, got.list.join("\n"));

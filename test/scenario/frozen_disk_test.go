@@ -106,7 +106,7 @@ func TestStuckLoop(t *testing.T) {
 	one, two := c.lbs[0], c.lbs[1]
 	pipe := filepath.Join(one.dir, "pipe")
 	one.host.Run("mkfifo", pipe)
-	one.host.Run("mount", "--bind", pipe, "/proc/sys/net/ipv4/vs/expire_quiescent_template")
+	one.host.Run("mount", "--bind", pipe, "/proc/sys/net/ipv4/vs/expire_nodest_conn")
 	load := c.client.Load("http://192.168.0.105/")
 	lab.Within(t, 16*time.Second, "loadb2 takes over", two.hasVIP)
 	if stuck := one.status().Stuck; !slices.Equal(stuck, []string{"director"}) {

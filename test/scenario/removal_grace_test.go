@@ -53,3 +53,39 @@ func TestRemovalGraceForUDP(t *testing.T) {
 		})
 	}
 }
+
+// TestLeavingServerFails switches off a real server that finishes a UDP flow. The flow moves after the next checks,
+// and not only after removal_grace.
+func TestLeavingServerFails(t *testing.T) {
+	long(t)
+	file := func(reals ...string) string {
+		return "[[virtual]]\nname = \"dns\"\naddress = \"192.168.0.105:53\"\nprotocol = \"udp\"\n" +
+			"check = { type = \"ping\", interval = \"1s\", timeout = \"500ms\" }\nreal = [{ " + strings.Join(reals, " }, { ") + " }]\n"
+	}
+	for name, remove := range map[string]func(*farm){
+		"reload":      func(f *farm) { f.reload(file(rs2)) },
+		"real remove": func(f *farm) { f.try("real", "remove", "dns", "192.168.0.101", "--socket", f.socket()) },
+		"drain":       func(f *farm) { f.try("drain", "192.168.0.101", "--socket", f.socket()) },
+		"restart":     func(f *farm) { f.proc.Kill(); f.start(file(rs2)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, 2)
+			f.setup("dr", vip4)
+			for _, h := range f.nodes {
+				h.Echo("udp", vip4+":53", h.Name)
+			}
+			f.start(file(rs1))
+			client := newFlow(t, f.client, vip4+":53")
+			lab.Eventually(t, "web1 answers", func() bool { return client.ask() == "web1" })
+			f.reload(file(rs1, rs2))
+			f.awaitState("dns", "192.168.0.102:53", "up")
+			remove(f)
+			time.Sleep(5 * time.Second)
+			if got := client.ask(); got != "web1" {
+				t.Fatalf("while web1 leaves, the flow is answered by %q", got)
+			}
+			f.nodes[0].Cut()
+			lab.Within(t, 5*time.Second, "the flow moves to web2", func() bool { return client.ask() == "web2" })
+		})
+	}
+}

@@ -49,7 +49,7 @@ class Problem {
 
 function renderSummary() {
   const st = model.status;
-  const list = problems(st, now());
+  const list = problems(st);
   const head = headline(st, list);
   setAttr(at("summary"), "data-level", head.level);
   setText(at("headline"), head.text);

@@ -145,7 +145,7 @@ export function tally(v) {
 // is healthy).
 export function standing(v, t = tally(v)) {
   if (v.fallback) return { word: "fallback", icon: "fallback", level: "bad", rank: 3 };
-  if (t.all > 0 && t.up === 0 && t.unknown === 0 && !stillServes(v)) return { word: "no active server", icon: "down", level: "bad", rank: 4 };
+  if (!v.serving && t.unknown === 0) return { word: "no active server", icon: "down", level: "bad", rank: 4 };
   if (v.clients_fail) return { word: "clients fail", icon: "warn", level: "bad", rank: 2 };
   if (t.down > 0) return { word: t.down + " down", icon: "warn", level: "bad", rank: 2 };
   if (v.fail_open) return { word: "fail open", icon: "warn", level: "warn", rank: 2 };
@@ -153,9 +153,6 @@ export function standing(v, t = tally(v)) {
   if (t.held > 0) return { word: t.held + " held back", icon: "draining", level: "held", rank: 1 };
   return { word: "up", icon: "up", level: "ok", rank: 0 };
 }
-
-// stillServes reports whether any real server gets traffic.
-function stillServes(v) { return v.reals.some((r) => r.weight > 0); }
 
 export const STATES = {
   up: ["up", "ok"],

@@ -8,6 +8,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/status"
 )
 
 func main() {
@@ -31,7 +33,11 @@ func main() {
 func run() error {
 	listen := flag.String("listen", "127.0.0.1:0", "address of the HTTP port")
 	scene := flag.String("scene", "pair", "pair, night, hostile, or VIRTUALSxREALS")
+	diagnose := flag.String("diagnose", "", "only add the problems at this time to the status on standard input")
 	flag.Parse()
+	if *diagnose != "" {
+		return addProblems(*diagnose)
+	}
 	dir, err := os.MkdirTemp("", "ipvsd-browser-")
 	if err != nil {
 		return err
@@ -64,6 +70,19 @@ func run() error {
 		}
 	}
 	return nil
+}
+
+func addProblems(at string) error {
+	now, err := time.Parse(time.RFC3339, at)
+	if err != nil {
+		return err
+	}
+	var st status.Status
+	if err := json.NewDecoder(os.Stdin).Decode(&st); err != nil {
+		return err
+	}
+	st.Complete(now)
+	return json.NewEncoder(os.Stdout).Encode(st)
 }
 
 // obey carries out what is asked for, until there is no more:

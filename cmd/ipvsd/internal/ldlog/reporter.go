@@ -24,9 +24,6 @@ type Reporter struct {
 	table.Kernel
 	Mailer *notify.Mailer // the caller runs it
 
-	// Unresponsive is Director.Unresponsive. Weight 0 for such a real server is reported only when its checks have failed, too.
-	Unresponsive func(table.Pair) bool
-
 	log     *Log
 	version string
 	settled chan struct{}
@@ -45,8 +42,8 @@ type realServer struct {
 	isNew  bool   // it was not in the kernel's table, and has had no line yet
 	reason string // of its last check
 
-	fall, failures int  // checks in a row: until it is down, and so far
-	suspended      bool // it has weight 0 without a verdict, and no line says so
+	suspended bool // see Suspension
+	unlogged  bool // it has weight 0 because it was suspended, and no line says so
 }
 
 // NewReporter returns a Reporter for the changes that are made through it. Use must be called first.
@@ -79,7 +76,6 @@ func (r *Reporter) Use(ctx context.Context, cfg *config.Config, phase config.Pha
 				s = &realServer{Pair: pair, isNew: !present && real.Check.Type != checker.Off}
 			}
 			s.weight, r.reals[config.CheckID(pair)] = real.Weight, s
-			s.fall = real.Fall
 			if s.isNew {
 				r.awaited++
 			}
@@ -175,13 +171,26 @@ func (r *Reporter) realChanged(step table.Step) {
 	case real == nil: // it will be deleted next
 	case deleted:
 		r.outOfService(real, false)
-	case weight > 0 && real.suspended:
-		real.suspended = false
-	case weight == 0 && step.Op == table.EditReal && real.failures < real.fall && r.Unresponsive(pair):
-		real.suspended = true
+	case real.suspended || real.unlogged:
+		real.unlogged = real.suspended
 	case weight > 0 || real.weight == 0:
 		r.inService(real, step)
 	case step.Op == table.EditReal && r.virtuals[pair.Service].Quiescent:
+		r.outOfService(real, true)
+	}
+}
+
+// Suspension is director.Options.OnSuspension. ldirectord has no suspension, so such a weight of 0 is reported
+// only when another rule keeps it.
+func (r *Reporter) Suspension(pair table.Pair, suspended bool, weight uint32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	real := r.reals[config.CheckID(pair)]
+	if real == nil {
+		return
+	}
+	real.suspended = suspended
+	if real.unlogged && weight == 0 && r.virtuals[pair.Service].Quiescent {
 		r.outOfService(real, true)
 	}
 }
@@ -195,7 +204,7 @@ func (r *Reporter) inService(real *realServer, step table.Step) {
 }
 
 func (r *Reporter) outOfService(real *realServer, quiescent bool) {
-	real.suspended = false
+	real.unlogged = false
 	text := "Deleted real server: " + pairName(real.Pair)
 	if quiescent {
 		text = "Quiescent real server: " + pairName(real.Pair) + " (Weight set to 0)"
@@ -253,12 +262,8 @@ func (r *Reporter) Observe(id checker.ID, result checker.Result) {
 		return
 	}
 	real.reason = result.Reason
-	if real.failures++; result.OK {
-		real.failures = 0
-	}
-	quiescent := r.virtuals[real.Service].Quiescent
-	if real.isNew && !result.OK || real.suspended && real.failures >= real.fall && quiescent {
-		r.outOfService(real, quiescent) // the table doesn't change, but monitoring needs the log line
+	if real.isNew && !result.OK {
+		r.outOfService(real, r.virtuals[real.Service].Quiescent) // the table doesn't change, but monitoring needs the log line
 	}
 	m, ok := r.cfg.Ldirectord.Monitors[real.Pair]
 	if !ok {

@@ -36,6 +36,7 @@ type Director struct {
 func (d *Director) Status(ctx context.Context) status.Status {
 	s := d.Director.Status(ctx)
 	s.Active, s.Shadow = false, new(d.Report())
+	s.Diagnose(time.Now())
 	return s
 }
 

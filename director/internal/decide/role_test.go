@@ -1,4 +1,4 @@
-package director
+package decide
 
 import (
 	"fmt"
@@ -61,15 +61,16 @@ func TestColocation(t *testing.T) {
 			if tc.balancing {
 				g.Balancing = []netip.Addr{other}
 			}
-			c := newColocation([]cluster.GroupRole{g}, map[netip.Addr]bool{this: true})
+			in := input{Facts: &Facts{Roles: []cluster.GroupRole{g}, Own: map[netip.Addr]bool{this: true}}}
 			if tc.drained {
-				c.overrides = override.Effects{table.Pair{Service: key, Real: netip.AddrPortFrom(this, 80)}: override.Quiesce}
+				in.Overrides = map[table.Pair]Override{{Service: key, Real: netip.AddrPortFrom(this, 80)}: {Effect: override.Quiesce}}
 			}
-			got, why := c.adjust(v, e)
+			got := &Service{Entry: e}
+			in.applyRole(got, &v)
 			var weights, reasons []string
 			for i, r := range v.Reals {
-				weights = append(weights, fmt.Sprint(got.Reals[r.Addr].Weight))
-				if why[r.Addr] != "" {
+				weights = append(weights, fmt.Sprint(got.Entry.Reals[r.Addr].Weight))
+				if got.Of(r.Addr).Why != "" {
 					reasons = append(reasons, fmt.Sprint(i+1))
 				}
 			}

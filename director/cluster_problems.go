@@ -1,0 +1,162 @@
+package director
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// msgProblems begins a request for another director's problems. One byte follows, the number of a page, and the
+// answer is a problemPage in JSON. Earlier releases don't answer.
+const msgProblems = 'p'
+
+const (
+	maxProblemPages = 16
+	problemPageSize = gossip.MaxPayload - 100
+
+	problemsFresh   = time.Second            // until a director is asked again
+	problemsRetry   = 10 * time.Second       // the same after it didn't answer; older answers are not shown
+	problemsWait    = 200 * time.Millisecond // of a status for the answers
+	problemsTimeout = time.Second
+)
+
+type problemPage struct {
+	Problems []status.Problem `json:"problems"`
+	More     int              `json:"more"` // number of problems after this page
+}
+
+// clusterProblems exchanges problems with the other directors. It asks them only when somebody wants a status.
+type clusterProblems struct {
+	request func(ctx context.Context, director string, question []byte) ([]byte, error)
+	own     func() []status.Problem
+	pages   []problemPage // as of the last request for the first one; only for answer
+
+	directors sync.Map // name -> *otherProblems
+}
+
+type otherProblems struct {
+	task worker.Task
+
+	mu    sync.Mutex
+	list  problemPage // Problems is nil if the director didn't answer
+	asked time.Time
+}
+
+// addTo adds the problems of the other directors that are alive.
+func (c *clusterProblems) addTo(s *status.Status) {
+	for _, m := range s.Cluster.Members {
+		if m.Self || m.State != gossip.Alive.String() {
+			continue
+		}
+		entry, _ := c.directors.LoadOrStore(m.Name, &otherProblems{})
+		other := entry.(*otherProblems)
+		if _, due := other.get(); due {
+			_ = other.task.Do(problemsWait, func() error { other.update(c.ask, m.Name); return nil })
+		}
+		list, _ := other.get()
+		s.AddProblems(m.Name, list.Problems, list.More)
+	}
+}
+
+// get returns the last answer unless it is old, and whether it is time to ask again.
+func (o *otherProblems) get() (list problemPage, due bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	age := time.Since(o.asked)
+	if age >= problemsRetry {
+		return problemPage{}, true
+	}
+	return o.list, o.list.Problems != nil && age >= problemsFresh
+}
+
+func (o *otherProblems) update(ask func(string) (problemPage, error), director string) {
+	if _, due := o.get(); !due {
+		return // another status has just asked
+	}
+	list, _ := ask(director) // the status says that the problems are unknown
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list, o.asked = list, time.Now()
+}
+
+func (c *clusterProblems) ask(director string) (problemPage, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), problemsTimeout)
+	defer cancel()
+	all := problemPage{Problems: []status.Problem{}}
+	for n := range byte(maxProblemPages) {
+		answer, err := c.request(ctx, director, []byte{msgProblems, n})
+		var page problemPage
+		if err := errors.Join(err, json.Unmarshal(answer, &page)); err != nil {
+			return problemPage{}, err
+		}
+		for _, p := range page.Problems {
+			p.Director = director
+			all.Problems = append(all.Problems, p)
+		}
+		if all.More = page.More; all.More == 0 {
+			break
+		}
+	}
+	return all, nil
+}
+
+func (c *clusterProblems) answer(_ context.Context, request []byte) []byte {
+	if len(request) < 2 {
+		return nil
+	}
+	n := int(request[1])
+	if n == 0 {
+		c.pages = paginate(c.own())
+	}
+	var page problemPage
+	if n < len(c.pages) {
+		page = c.pages[n]
+	}
+	answer, _ := json.Marshal(page) // plain values
+	return answer
+}
+
+// paginate returns the first pages of the problems, the critical ones first.
+func paginate(problems []status.Problem) (pages []problemPage) {
+	slices.SortStableFunc(problems, func(a, b status.Problem) int { return strings.Compare(a.Severity, b.Severity) })
+	used := problemPageSize
+	for i, p := range problems {
+		p, size := shortened(p)
+		if used += size + 1; used > problemPageSize {
+			if len(pages) == maxProblemPages {
+				break
+			}
+			pages, used = append(pages, problemPage{}), size
+		}
+		page := &pages[len(pages)-1]
+		page.Problems, page.More = append(page.Problems, p), len(problems)-i-1
+	}
+	return pages
+}
+
+// shortened returns a problem that fits on a page, and its size.
+func shortened(p status.Problem) (status.Problem, int) {
+	for limit := problemPageSize; ; limit = limit * 3 / 4 {
+		encoded, _ := json.Marshal(p) // plain values
+		if len(encoded) <= problemPageSize {
+			return p, len(encoded)
+		}
+		p.Reason, p.Director = "", ""
+		p.Text, p.Cure, p.Virtual = cut(p.Text, limit), cut(p.Cure, limit), cut(p.Virtual, limit)
+	}
+}
+
+func cut(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "…"
+}

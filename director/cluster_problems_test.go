@@ -1,0 +1,74 @@
+package director
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// onePeer passes each request to answer, or to nobody, like an earlier release.
+type onePeer struct {
+	answer func(context.Context, []byte) []byte
+}
+
+func (p onePeer) Request(ctx context.Context, _ string, request []byte) ([]byte, error) {
+	if p.answer != nil {
+		if answer := p.answer(ctx, request); len(answer) <= gossip.MaxPayload-17 {
+			return answer, nil
+		}
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func problemsVia(c *clusterProblems) status.Status {
+	s := status.Status{Cluster: &cluster.Status{Members: []cluster.Member{{Name: "lb2", State: "alive"}, {Name: "lb3", State: "dead"}}}}
+	c.addTo(&s)
+	return s
+}
+
+func TestProblemsOfOtherDirector(t *testing.T) {
+	for _, n := range []int{0, 20, 5000} {
+		var own []status.Problem
+		for i := range n {
+			own = append(own, status.Problem{Code: "real_down", Severity: status.Warning, Text: fmt.Sprint(i, " is down")})
+		}
+		own = append(own, status.Problem{Code: "clients_fail", Severity: status.Critical, Text: strings.Repeat("ä<", 5000)})
+		synctest.Test(t, func(t *testing.T) {
+			other := &clusterProblems{own: func() []status.Problem { return own }}
+			got := problemsVia(&clusterProblems{request: onePeer{other.answer}.Request}).Problems
+			if first := got[0]; first.Code != "clients_fail" || first.Director != "lb2" {
+				t.Errorf("the first problem is %+v", first)
+			}
+			last := got[len(got)-1]
+			if rest := fmt.Sprint(n+2-len(got), " more problems"); len(got) != n+1 && (n < 100 || last.Text != rest) {
+				t.Errorf("of %d problems, %d have arrived, and the last is %q", n+1, len(got), last.Text)
+			}
+		})
+	}
+}
+
+// An earlier release delays a status only a little, and seldom.
+func TestOtherDirectorIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, waited := &clusterProblems{request: onePeer{}.Request}, time.Duration(0)
+		for range 10 {
+			began := time.Now()
+			if s := problemsVia(c); s.Failed() || len(s.Notices) != 1 || s.Notices[0].Code != "problems_unknown" {
+				t.Errorf("problems %v, notices %v", s.Problems, s.Notices)
+			}
+			waited += time.Since(began)
+			time.Sleep(600 * time.Millisecond)
+		}
+		if waited > problemsWait {
+			t.Errorf("ten statuses waited %v", waited)
+		}
+	})
+}

@@ -1,0 +1,266 @@
+// Package decide computes the table that the kernel should have, with the reason for each weight. It is pure: it has no
+// clock, kernel or logger. The log, the journal, the status, hooks and `ipvsd plan` only show its result.
+//
+// The rules apply in this order, each to the result of those before:
+//
+//  1. Verdict. A real server that is up has its configured weight. One without a verdict keeps the weight that the
+//     kernel had, or has none. One that only this director sees down counts as up for a while.
+//  2. Pool. Damping, agents, slow start, tiers, min_up and the fallback, fail-open, hash buckets; see package pool.
+//     They treat a real server with an override as absent.
+//  3. Override. It gives weight 0, or removes the real server.
+//  4. Quiescent. Without it, a real server that is down is removed.
+//  5. Hash order. All directors give sh, mh and dh the same list of real servers.
+//  6. Leaving. A real server that left the configuration serves until another has its first verdict, and then
+//     finishes its connections at weight 0. It goes at once when its check fails.
+//  7. Manual zero. A weight of 0 that another program has set stays.
+//
+// This decides whether the virtual service serves. The last two rules concern this director alone, and never take
+// the last weight away:
+//
+//  8. Role. If directors are real servers, too, only one gives weight to the others.
+//  9. Suspension. A real server that accepts no connections has weight 0.
+package decide
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// Table decides about all virtual services of the configuration, and about those of ours that only the kernel has.
+// If only is not nil, it decides about these virtual services of the configuration alone. It modifies none of its arguments.
+func Table(cfg *config.Config, f *Facts, have table.Have, now time.Time, only map[table.ServiceKey]bool) Decision {
+	in := input{cfg, f, have, now}
+	d := Decision{}
+	for i := range cfg.Virtuals {
+		v := &cfg.Virtuals[i]
+		if key := v.Service.ServiceKey; only == nil || only[key] {
+			d[key] = in.virtual(v)
+		}
+	}
+	if only == nil {
+		in.addOthers(d)
+	}
+	return d
+}
+
+type input struct {
+	cfg *config.Config
+	*Facts
+	have table.Have
+	now  time.Time
+}
+
+func (in input) virtual(v *config.Virtual) *Service {
+	s := &Service{Wanted: true, WhyEntry: "in the configuration"}
+	servers := in.servers(v)
+	d := in.applyPool(s, v, servers) // rules 1 and 2
+	in.fillEntry(s, v, servers, d)   // 3 and 4
+	in.orderHashes(s, v, d)          // 5
+	in.keepLeaving(s, v)             // 6
+	in.keepManualZeros(s, v)         // 7
+	s.judge(v, servers, d)
+	in.applyRole(s, v)  // 8
+	in.suspend(s, v, d) // 9
+
+	if held := in.have.State[v.Service.ServiceKey].Reals; held != nil && maps.Equal(held, s.Entry.Reals) {
+		s.Entry.Reals = held // saves memory
+	}
+	return s
+}
+
+// Pool returns the result of the first two rules.
+func Pool(v *config.Virtual, f *Facts, now time.Time) pool.Decision {
+	in := input{Facts: f, now: now}
+	return in.applyPool(&Service{}, v, in.servers(v))
+}
+
+func (in input) servers(v *config.Virtual) []pool.Server {
+	servers := make([]pool.Server, len(v.Reals))
+	for i := range v.Reals {
+		r := &v.Reals[i]
+		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
+		id := in.id(pair)
+		s := pool.Server{Addr: r.Addr, Weight: r.Weight, Tier: r.Tier, State: in.Verdicts[id], Percent: in.Percent(id)}
+		s.KernelWeight, s.Adopted = in.Adopted[pair]
+		s.Overridden = in.Overrides[pair].Effect != 0
+		if d, ok := in.DownHere[pair]; ok && !d.Settled {
+			s.State = checker.Up
+		}
+		failure, unresponsive := in.Unresponsive[pair]
+		s.Unresponsive = unresponsive
+		s.RefusesConnections = failure.Refused || in.Refusing[pair]
+		servers[i] = s
+	}
+	return servers
+}
+
+func (in input) applyPool(s *Service, v *config.Virtual, servers []pool.Server) pool.Decision {
+	if v.Pool.Remembers() {
+		s.History, s.Events = pool.Update(v.Pool, servers, in.Last.Of(v.Service.ServiceKey).History, in.now)
+		s.Next = s.History.Next(v.Pool, in.now)
+	}
+	rules := pool.Rules{
+		Policy: v.Pool, Fallback: v.Fallback != nil, FineWeights: v.FineWeights(),
+		Scheduler: v.Service.Scheduler, Quiescent: v.Quiescent,
+	}
+	d := pool.Decide(rules, servers, s.History, in.now)
+	s.FailOpen = d.FailOpen
+	return d
+}
+
+// fillEntry puts the real servers and the fallback into the entry.
+func (in input) fillEntry(s *Service, v *config.Virtual, servers []pool.Server, d pool.Decision) {
+	s.Entry = table.Entry{Service: v.Service, Reals: make(map[netip.AddrPort]table.Real, len(v.Reals)+1)}
+	awaitsVerdict := v.AwaitsDiscovery()
+	for i := range v.Reals {
+		r, a := &v.Reals[i], d.Assignments[i]
+		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
+		stays := v.Quiescent || !a.Down
+		if o := in.Overrides[pair]; o.Effect != 0 {
+			canFinish := v.Quiescent || in.Verdict(pair) != checker.Down
+			stays = o.Effect == override.Quiesce && canFinish
+			s.set(r.Addr, &Reason{Rule: Overridden, Why: o.Why})
+		} else {
+			s.set(r.Addr, in.poolReason(pair, servers[i].State, a))
+		}
+		if a.Down && servers[i].State == checker.Unknown && r.Check.Type != checker.Off {
+			awaitsVerdict = true
+		}
+		if stays {
+			real := r.Real
+			real.Weight = a.Weight
+			s.Entry.Reals[r.Addr] = real
+		}
+	}
+	s.Waiting = awaitsVerdict && s.Entry.Live() == 0
+	if d.Fallback {
+		s.Entry.Reals[v.Fallback.Addr] = *v.Fallback
+	}
+}
+
+// poolReason returns the reason for a weight after the first two rules, or nil for the plain weight of a real server that is up.
+func (in input) poolReason(pair table.Pair, state checker.State, a pool.Assignment) *Reason {
+	if d, ok := in.DownHere[pair]; ok {
+		r := &Reason{Rule: Pooled, Why: d.String(), Passing: a.Passing, Damped: a.Damped, Rising: a.Rising, Until: a.Until}
+		if !d.Settled {
+			r.Passing, r.Until = true, d.Until
+		}
+		return r
+	}
+	switch {
+	case a.Why != "":
+		return &Reason{Rule: Pooled, Why: a.Why, Passing: a.Passing, Damped: a.Damped, Rising: a.Rising, Until: a.Until}
+	case state == checker.Unknown:
+		return noVerdict
+	case state == checker.Down:
+		return down
+	}
+	return nil
+}
+
+// These are shared, because thousands of real servers can have them at once.
+var (
+	noVerdict = &Reason{Rule: NoVerdict}
+	down      = &Reason{Rule: Down}
+)
+
+// orderHashes sets what the scheduler computes its hash table from, so that it is the same on
+// all directors that have the same file: the real servers by address, whether they are up
+// or not. For mh, they have the weights with which they serve. Without mh-fallback, those
+// that don't serve are left out, because the kernel would refuse the clients of their part.
+func (in input) orderHashes(s *Service, v *config.Virtual, d pool.Decision) {
+	// Without the right to change expire_nodest_conn, a new order could cut connections.
+	sameOrder := in.cfg.Cluster != nil && in.cfg.Sysctl.Manage && v.Service.Hashes()
+	if !v.HeldByAll && !sameOrder {
+		return
+	}
+	list := make([]table.Hashed, 0, len(v.Reals))
+	mh := v.Service.Scheduler == "mh"
+	for i, r := range v.Reals {
+		real, ok := s.Entry.Reals[r.Addr]
+		if mh && real.Weight == 0 && (v.HeldByAll || !v.Service.RefusesClients()) {
+			real.Weight = d.Assignments[i].Serving
+		}
+		if ok && (real.Weight > 0 || !mh) {
+			list = append(list, table.Hashed{Addr: r.Addr, Weight: real.Weight})
+		}
+	}
+	slices.SortFunc(list, func(a, b table.Hashed) int { return a.Addr.Compare(b.Addr) })
+	s.Entry.Hashed = list
+}
+
+// ManualZeroReason is why a real server has the rule ManualZero.
+const ManualZeroReason = `another program, such as ipvsadm, set weight 0; "ipvsd enable" ends it`
+
+func (in input) keepManualZeros(s *Service, v *config.Virtual) {
+	for pair := range in.ManualZeros {
+		if pair.Service == v.Service.ServiceKey && s.Entry.Reals[pair.Real].Weight > 0 {
+			s.zero(pair.Real, ManualZero, ManualZeroReason)
+		}
+	}
+}
+
+// judge decides whether the virtual service serves, and says why no real server does.
+func (s *Service) judge(v *config.Virtual, servers []pool.Server, d pool.Decision) {
+	s.Serving = s.Entry.Live() > 0
+	s.Fallback = d.Fallback && s.Entry.Reals[v.Fallback.Addr].Weight > 0
+	if d.Fallback && !s.Fallback {
+		s.set(v.Fallback.Addr, &Reason{Rule: Gone, Why: idleFallback})
+	}
+	if s.Up() {
+		return
+	}
+	up, held := 0, 0
+	for _, r := range servers {
+		if r.State == checker.Up && r.Overridden {
+			held++
+		} else if r.State == checker.Up {
+			up++
+		}
+	}
+	switch {
+	case len(servers) == 0:
+		s.Why = "it has no real server"
+	case held > 0:
+		s.Why = fmt.Sprintf("no real server is active; %d that are up are held back by an operator", held)
+	case d.Fallback && d.Up > 0:
+		s.Why = d.Why
+	case up > 0:
+		s.Why = "no real server is active; those that are up have weight 0"
+	default:
+		s.Why = "no real server is up"
+	}
+	if s.Fallback {
+		s.set(v.Fallback.Addr, &Reason{Rule: Fallback, Why: "fallback: " + s.Why})
+	}
+}
+
+// suspend leaves the real servers in the table, because the kernel would end the connections of one that is removed.
+func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
+	var suspended []netip.AddrPort
+	for i, a := range d.Assignments {
+		if a.Suspended {
+			suspended = append(suspended, v.Reals[i].Addr)
+		}
+	}
+	suspended = s.dispensable(suspended)
+	for _, addr := range suspended {
+		failure := in.Unresponsive[table.Pair{Service: v.Service.ServiceKey, Real: addr}]
+		s.zero(addr, Suspended, "suspended, it accepts no connections: "+failure.Reason)
+	}
+	// Without their fallback flag, sh and mh would refuse the clients of these real servers. With quiescent = false,
+	// the file asks for another real server.
+	if len(suspended) > 0 && !v.Quiescent && v.Service.RefusesClients() && v.Service.Scheduler != "dh" {
+		s.Entry.Service.Flags |= table.Sched1
+		s.WhyEntry = "the clients of a suspended real server need another one"
+	}
+}

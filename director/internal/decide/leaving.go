@@ -1,0 +1,149 @@
+package decide
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// Retain returns want with those real servers of held that it lacks but that clients still need. If the virtual
+// service waits for a first verdict, those with weight stay and replace the fallback. Of the others, those that
+// finish their connections stay at weight 0. Retain modifies neither entry.
+func Retain(want, held table.Entry, waiting bool, goes, finishes func(netip.AddrPort) bool) (_ table.Entry, retained []netip.AddrPort) {
+	reals := map[netip.AddrPort]table.Real{}
+	serving := false
+	for addr, real := range held.Reals {
+		if _, ok := want.Reals[addr]; ok || goes(addr) {
+			continue
+		}
+		if waiting && real.Weight > 0 {
+			reals[addr], serving = real, true
+		} else if finishes(addr) {
+			real.Weight = 0
+			reals[addr] = real
+		}
+	}
+	if len(reals) == 0 {
+		return want, nil
+	}
+	retained = slices.Collect(maps.Keys(reals))
+	for addr, real := range want.Reals {
+		if !serving || real.Weight == 0 { // in a service that waits, only the fallback has weight
+			reals[addr] = real
+		}
+	}
+	want.Reals = reals
+	if want.Hashed != nil && want.Service.Scheduler != "mh" { // those that stay keep their buckets
+		want.Hashed = make([]table.Hashed, 0, len(reals))
+		for _, addr := range want.Addrs() {
+			want.Hashed = append(want.Hashed, table.Hashed{Addr: addr, Weight: reals[addr].Weight})
+		}
+	}
+	return want, retained
+}
+
+// keepLeaving decides about the real servers that the kernel has, and the entry lacks.
+func (in input) keepLeaving(s *Service, v *config.Virtual) {
+	key := v.Service.ServiceKey
+	held := in.have.State[key]
+	var unconfigured []netip.AddrPort
+	for addr := range held.Reals {
+		_, wanted := s.Entry.Reals[addr]
+		_, hasReason := s.Reasons[addr] // as each configured real server that the entry lacks
+		if !wanted && !hasReason {
+			unconfigured = append(unconfigured, addr)
+		}
+	}
+	pair := func(addr netip.AddrPort) table.Pair { return table.Pair{Service: key, Real: addr} }
+	goes := func(addr netip.AddrPort) bool {
+		return s.Of(addr).Rule == Overridden || in.Verdict(pair(addr)) == checker.Down
+	}
+	finishes := func(addr netip.AddrPort) bool {
+		_, configured := s.Reasons[addr] // its health check has removed it
+		return !configured && in.have.Open(pair(addr)) > 0 && in.now.Before(in.deadline(pair(addr)))
+	}
+	s.Entry, _ = Retain(s.Entry, held, s.Waiting, goes, finishes)
+	for _, addr := range unconfigured {
+		s.set(addr, in.whyUnconfigured(s, v, pair(addr)))
+	}
+}
+
+// deadline returns until when a real server may finish its connections.
+func (in input) deadline(p table.Pair) time.Time {
+	if last := in.Last.Reason(p); last.Rule == Leaving {
+		return last.Until
+	}
+	return in.now.Add(in.cfg.Director.RemovalGrace)
+}
+
+const idleFallback = "fallback: a real server is up"
+
+// whyUnconfigured returns the reason for a real server that the kernel has, and the configuration lacks.
+func (in input) whyUnconfigured(s *Service, v *config.Virtual, p table.Pair) *Reason {
+	real, stays := s.Entry.Reals[p.Real]
+	fallback := v.Fallback != nil && v.Fallback.Addr == p.Real
+	switch {
+	case fallback && stays && real.Weight == 0:
+		return &Reason{Rule: Leaving, Why: idleFallback, Until: in.deadline(p)}
+	case fallback && !stays:
+		return &Reason{Rule: Gone, Why: idleFallback}
+	case real.Weight > 0:
+		return &Reason{Rule: StandIn, Why: "removed from the configuration, in service until another has its first verdict"}
+	case stays:
+		return &Reason{Rule: Leaving, Why: "removed from the configuration, finishing its connections", Until: in.deadline(p)}
+	case in.Verdict(p) == checker.Down:
+		return &Reason{Rule: Gone, Why: "removed from the configuration, and its health check fails"}
+	}
+	return &Reason{Rule: Gone, Why: "not in the configuration"}
+}
+
+// addOthers decides about the virtual services that carry health checks, and about those of ours that left the configuration.
+func (in input) addOthers(d Decision) {
+	for key, entry := range in.cfg.CheckServices {
+		d[key] = in.checkService(entry)
+	}
+	const removed = "removed from the configuration"
+	var oldChecks []table.Entry
+	for key, held := range in.have.State {
+		switch {
+		case d[key] != nil || !in.Ours[key]:
+		case in.cfg.Director.IsCheckMark(key):
+			oldChecks = append(oldChecks, held)
+			d[key] = &Service{WhyEntry: removed}
+		default:
+			s := &Service{Entry: table.Entry{Service: held.Service}, WhyEntry: removed}
+			in.keepLeaving(s, &config.Virtual{Service: held.Service})
+			s.Wanted = len(s.Entry.Reals) > 0
+			d[key] = s
+		}
+	}
+	if len(oldChecks) == 0 {
+		return
+	}
+	leaving := map[netip.Addr]bool{} // they are still checked
+	for _, p := range d.With(StandIn, Leaving) {
+		leaving[p.Real.Addr()] = true
+	}
+	for _, held := range oldChecks {
+		if slices.ContainsFunc(held.Addrs(), func(a netip.AddrPort) bool { return leaving[a.Addr()] }) {
+			d[held.Service.ServiceKey] = in.checkService(held)
+		}
+	}
+}
+
+func (in input) checkService(entry table.Entry) *Service {
+	const why = "used by a health check with path vip"
+	s := &Service{Wanted: true, Entry: entry, WhyEntry: why}
+	for addr := range in.have.State[entry.Service.ServiceKey].Reals {
+		s.set(addr, &Reason{Rule: Gone, Why: "not in the configuration"})
+	}
+	for addr := range entry.Reals {
+		s.set(addr, &Reason{Rule: Checking, Why: why})
+	}
+	return s
+}

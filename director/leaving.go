@@ -1,0 +1,72 @@
+package director
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// leavers are the real servers that left the configuration but not yet the kernel. They are still checked.
+type leavers map[table.Pair]config.Real
+
+// add keeps the checks of the real servers that are in before, but not in run.
+func (ls leavers) add(before, run running) {
+	for key, v := range before.virtuals {
+		for _, r := range v.Reals {
+			if pair := (table.Pair{Service: key, Real: r.Addr}); run.watches[pair] == "" {
+				ls[pair] = r
+			}
+		}
+	}
+	for pair := range ls {
+		if run.watches[pair] != "" {
+			delete(ls, pair)
+		}
+	}
+}
+
+// updateVerdicts stores their verdicts.
+func (ls leavers) updateVerdicts(f *facts, states map[checker.ID]checker.State) {
+	for pair := range ls {
+		id := config.CheckID(pair)
+		f.Verdicts[id] = cmp.Or(states[id], f.Verdicts[id])
+	}
+}
+
+// follow forgets those that are gone, and reports whether the checks have changed. One that left before this
+// process started gets the check of its virtual service.
+func (ls leavers) follow(cfg *config.Config, f *facts) (changed bool) {
+	staying := f.Last.With(decide.StandIn, decide.Leaving)
+	for pair := range ls {
+		if _, stays := slices.BinarySearchFunc(staying, pair, table.Pair.Compare); !stays {
+			delete(ls, pair)
+			delete(f.Verdicts, config.CheckID(pair))
+			changed = true
+		}
+	}
+	var unknown []config.RealChange
+	for _, pair := range staying {
+		if _, known := ls[pair]; !known {
+			ls[pair] = config.Real{} // the fallback stays without a check
+			unknown = append(unknown, config.RealChange{Service: pair.Service, Addr: pair.Real, Weight: 1})
+		}
+	}
+	if len(unknown) == 0 {
+		return changed
+	}
+	with, _ := cfg.WithReals(unknown)
+	for _, v := range with.Virtuals {
+		for _, r := range v.Reals {
+			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
+			if known, leaves := ls[pair]; leaves && known.Addr == (netip.AddrPort{}) {
+				ls[pair] = r
+			}
+		}
+	}
+	return true
+}

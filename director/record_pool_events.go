@@ -1,0 +1,64 @@
+package director
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
+	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// recordDecision records where damping and fail-open have begun or ended.
+func (rec *recorder) recordDecision(before, now decide.Decision) {
+	rec.before = before
+	events := map[table.ServiceKey][]pool.Event{}
+	for key, s := range now {
+		if len(s.Events) > 0 {
+			events[key] = s.Events
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(events), table.ServiceKey.Compare) {
+		for _, e := range events[key] {
+			rec.recordPoolEvent(table.Pair{Service: key, Real: e.Real}, e)
+		}
+	}
+}
+
+func (rec *recorder) recordPoolEvent(pair table.Pair, e pool.Event) {
+	about := event.Event{Pair: pair, Kind: event.Virtual, Cause: e.Why, Message: e.Text}
+	text, alarm := ": "+e.Text, slog.LevelError
+	if e.Real.IsValid() {
+		about.Kind = event.Weight
+		text, alarm = " "+strings.TrimPrefix(e.Text, "real server "), slog.LevelWarn
+	}
+	if e.Alarm {
+		about.Level = alarm
+	}
+	about.Text = fmt.Sprintf("%s%s: %s", rec.run.describe(pair), text, e.Why)
+	rec.add(about)
+}
+
+// recordCrowded warns once for each virtual service whose hash table has become too
+// small. The check of the file doesn't see discovered real servers.
+func (rec *recorder) recordCrowded() {
+	before := rec.crowded
+	rec.crowded = map[table.ServiceKey]bool{}
+	for _, v := range rec.run.cfg.Virtuals {
+		key, buckets := v.Service.ServiceKey, pool.Buckets(v.Service.Scheduler)
+		if buckets == 0 || len(v.Reals) <= buckets {
+			continue
+		}
+		if rec.crowded[key] = true; !before[key] {
+			why := fmt.Sprintf("the scheduler %s has only %d buckets for %d real servers", v.Service.Scheduler, buckets, len(v.Reals))
+			rec.add(event.Event{
+				Kind: event.Virtual, Pair: table.Pair{Service: key}, Level: slog.LevelWarn, Message: "some real servers get no clients",
+				Cause: why, Text: fmt.Sprintf("some real servers of %s get no clients: %s", v.Name, why),
+			})
+		}
+	}
+}

@@ -1,0 +1,290 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const (
+	staleTable        = 15 * time.Second // it is compared every 2 s
+	certificateNotice = 14 * 24 * time.Hour
+)
+
+// Director returns the name of the director that reports the status.
+func (s *Status) Director() string {
+	if s.Cluster != nil {
+		return s.Cluster.Name
+	}
+	name, _ := os.Hostname()
+	return name
+}
+
+// Complete adds what the status of an earlier release lacks.
+func (s *Status) Complete(now time.Time) {
+	if s.Problems != nil {
+		return
+	}
+	for i := range s.Virtuals {
+		v := &s.Virtuals[i]
+		v.Serving = v.has(func(r *Real) bool { return r.Weight > 0 && (r.State != StateDown || r.Passing) })
+		if s.Kernel.ReadError != "" {
+			v.Serving = v.Up
+		}
+	}
+	s.Diagnose(now)
+}
+
+// Diagnose sets Problems and Notices to those of this director, from the other fields.
+func (s *Status) Diagnose(now time.Time) {
+	s.Problems, s.Notices = []Problem{}, nil
+	d := diagnosis{s, s.Director(), now}
+	d.daemon()
+	if s.Cluster != nil {
+		d.cluster(s.Cluster)
+	}
+	d.shadowAndDoctor()
+	d.addresses()
+	for i := range s.Virtuals {
+		d.virtual(&s.Virtuals[i])
+	}
+}
+
+// AddProblems adds the problems of another director, of which it has left out some. nil means that they are not known.
+func (s *Status) AddProblems(director string, problems []Problem, leftOut int) {
+	d := diagnosis{Status: s, director: director}
+	s.Problems = append(s.Problems, problems...)
+	if leftOut > 0 {
+		d.add(Problem{Code: "more_problems"}, leftOut)
+	}
+	if problems == nil {
+		d.add(Problem{Code: "problems_unknown"}, director)
+	}
+}
+
+type diagnosis struct {
+	*Status
+	director string
+	now      time.Time
+}
+
+// add completes a problem from its row in the table. args are those of its text.
+func (d diagnosis) add(p Problem, args ...any) {
+	kind := kindOf(p.Code)
+	p.Director, p.Cure = d.director, cmp.Or(p.Cure, kind.Cure)
+	p.Text = strings.TrimSuffix(fmt.Sprintf(kind.Text, args...)+": "+p.Reason, ": ")
+	p.Severity = kind.Severity
+	if !d.Active {
+		p.Severity = cmp.Or(kind.Standby, kind.Severity)
+	}
+	if p.Severity == Critical && p.Virtual != "" && d.holderSeesMore() {
+		p.Severity = Warning
+	}
+	if p.Severity == Info {
+		d.Notices = append(d.Notices, p)
+	} else {
+		d.Problems = append(d.Problems, p)
+	}
+}
+
+// holderSeesMore reports whether this is a standby, and more real servers pass their checks on an active director.
+func (d diagnosis) holderSeesMore() bool {
+	if d.Active || d.Cluster == nil {
+		return false
+	}
+	members := d.Cluster.Members
+	self := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Self && m.Reals != nil })
+	return self >= 0 && slices.ContainsFunc(members, func(m cluster.Member) bool {
+		return len(m.Active) > 0 && m.Reals != nil && m.Reals.Up > members[self].Reals.Up
+	})
+}
+
+func (d diagnosis) daemon() {
+	k := &d.Kernel
+	if k.Error != "" {
+		d.add(Problem{Code: "kernel_differs", Reason: k.Error})
+	}
+	if k.ReadError != "" && k.ReadError != k.Error {
+		d.add(Problem{Code: "kernel_unreadable", Reason: k.ReadError})
+	}
+	for _, loop := range d.Stuck {
+		d.add(Problem{Code: "loop_stuck"}, loop)
+	}
+	explained := len(d.Problems) > 0
+	if !explained && !k.Synced.IsZero() && d.now.Sub(k.Synced) > staleTable {
+		d.add(Problem{Code: "table_stale", Since: k.Synced})
+	}
+	if d.DiskError != "" {
+		d.add(Problem{Code: "state_not_saved", Reason: d.DiskError})
+	}
+	if d.Config.Error != "" {
+		first, _, _ := strings.Cut(d.Config.Error, "\n")
+		d.add(Problem{Code: "file_refused", Reason: first})
+	}
+	if t := d.Config.Trial; t != nil {
+		d.add(Problem{Code: "on_trial", Reason: t.By + " applied it, and it ends at " + t.Deadline.Local().Format(time.TimeOnly)})
+	}
+}
+
+func (d diagnosis) cluster(c *cluster.Status) {
+	for _, g := range c.Groups {
+		if g.Holder == "" {
+			d.add(Problem{Code: "no_holder", Reason: g.Reason, Since: g.Since}, g.Name)
+		} else if g.State == "fault" {
+			d.add(Problem{Code: "cannot_take_over", Reason: g.Reason, Since: g.Since}, g.Name)
+		}
+	}
+	for i := range c.Members {
+		d.member(&c.Members[i])
+	}
+	if s := c.Sync; s.Error != "" || (s.Enabled && !s.Running) {
+		d.add(Problem{Code: "sync_fails", Reason: cmp.Or(s.Error, "not running")})
+	}
+	for _, text := range c.Problems {
+		d.add(Problem{Code: "cluster", Reason: text})
+	}
+}
+
+func (d diagnosis) member(m *cluster.Member) {
+	name := cmp.Or(m.Name, m.Address)
+	switch m.State {
+	case "left":
+		d.add(Problem{Code: "director_stopped", Since: m.Since}, name)
+		return
+	case "dead", "absent", "silent":
+		d.add(Problem{Code: "director_lost", Reason: m.Error, Since: m.Since}, name, m.State)
+		return
+	}
+	if m.Faults != "" {
+		d.add(Problem{Code: "director_degraded", Reason: m.Faults}, name)
+	}
+	if m.Skew {
+		d.add(Problem{Code: "files_differ"}, name)
+	}
+	if m.OtherHashTables {
+		d.add(Problem{Code: "hash_tables_differ"}, name)
+	}
+	if m.OtherRealServers {
+		d.add(Problem{Code: "lists_differ"}, name)
+	}
+}
+
+func (d diagnosis) shadowAndDoctor() {
+	if s := d.Shadow; s != nil && s.Error != "" {
+		d.add(Problem{Code: "shadow_unreadable", Reason: s.Error})
+	} else if s != nil && s.Differing > 0 {
+		d.add(Problem{Code: "shadow_differs"}, table.Count(s.Differing, "difference"))
+	}
+	if doctor := d.Doctor; doctor != nil && doctor.Error != "" {
+		d.add(Problem{Code: "doctor", Reason: doctor.Error, Cure: strings.ReplaceAll(doctor.Cure, "\n", "; ")})
+	} else if doctor != nil && doctor.Findings > 0 {
+		d.add(Problem{Code: "doctor_findings"}, table.Count(doctor.Findings, "finding"))
+	}
+}
+
+func (d diagnosis) addresses() {
+	for _, a := range d.Addresses {
+		if a.Conflict != "" {
+			d.add(Problem{Code: "address_conflict", Reason: a.Conflict}, a.Address)
+		}
+		if a.State == AddressMissing {
+			d.add(Problem{Code: "address_missing", Reason: a.Error, Since: a.Since}, a.Address)
+		} else if a.Error != "" {
+			d.add(Problem{Code: "address_error", Reason: a.Error}, a.Address, a.State)
+		}
+	}
+}
+
+func (d diagnosis) virtual(v *Virtual) {
+	add := func(p Problem, args ...any) {
+		p.Virtual = v.Name
+		d.add(p, append([]any{v.Name}, args...)...)
+	}
+	if f := v.ClientsFail; f != nil {
+		add(Problem{Code: "clients_fail", Reason: f.Reason, Cure: f.Cure, Since: f.Since})
+	}
+	if v.FailOpen != "" && v.Up {
+		add(Problem{Code: "fail_open", Reason: v.FailOpen})
+	} else if v.FailOpen != "" {
+		add(Problem{Code: "all_fail_open", Reason: v.FailOpen})
+	}
+	if s := v.Discovery; s != nil {
+		if s.Error != "" {
+			reason := s.Error + "; still in use: " + table.Count(s.Servers, "real server")
+			add(Problem{Code: "discovery_fails", Reason: reason, Since: s.Failed}, s.Source)
+		}
+		if s.Held > 0 {
+			add(Problem{Code: "discovery_vanished"}, s.Held, s.Servers, s.Source)
+		}
+		for _, reason := range s.Refused {
+			add(Problem{Code: "discovery_refused", Reason: reason}, s.Source)
+		}
+	}
+	switch v.State() {
+	case StateFallback:
+		add(Problem{Code: "on_fallback"})
+	case StateDown:
+		add(Problem{Code: "not_serving", Reason: cmp.Or(v.Reason, "no real server is up")})
+	}
+	for i := range v.Reals {
+		d.real(v, &v.Reals[i])
+	}
+}
+
+func (d diagnosis) real(v *Virtual, r *Real) {
+	add := func(code, reason string, args ...any) {
+		p := Problem{Code: code, Reason: reason, Virtual: v.Name, Real: r.Address, Since: r.Since}
+		d.add(p, append([]any{v.Name, r.Address}, args...)...)
+	}
+	switch {
+	case r.Damped:
+		add("real_flaps", "", r.WeightReason)
+	case r.State == StateDown && len(r.UpOn) > 0:
+		add("real_down_here", r.Reason+"; "+r.WeightReason)
+	case r.State == StateDown:
+		add("real_down", r.Reason)
+	case r.State == StateUnknown:
+		add("real_unknown", "")
+	}
+	if r.Check.Overdue && r.Hold == nil {
+		add("check_overdue", "")
+	}
+	if until := r.Check.CertUntil; until != nil && until.Sub(d.now) < certificateNotice {
+		verb := "expires soon"
+		if until.Before(d.now) {
+			verb = "has expired"
+		}
+		add("certificate_expires", "valid until "+until.Local().Format("2006-01-02 15:04"), verb)
+	}
+}
+
+// State returns the state of a virtual service, in the words for real servers. It is up or unchecked if real servers
+// take new clients, and unknown if none does and one has no verdict yet.
+func (v *Virtual) State() string {
+	switch {
+	case v.Fallback:
+		return StateFallback
+	case v.Serving && !v.Up && v.has(func(r *Real) bool { return r.State == StateUnchecked && r.Weight > 0 }):
+		return StateUnchecked
+	case v.Serving:
+		return StateUp
+	case v.has(func(r *Real) bool { return r.State == StateUnknown }):
+		return StateUnknown
+	}
+	return StateDown
+}
+
+func (v *Virtual) has(match func(*Real) bool) bool {
+	for i := range v.Reals {
+		if match(&v.Reals[i]) {
+			return true
+		}
+	}
+	return false
+}

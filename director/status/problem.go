@@ -1,0 +1,112 @@
+package status
+
+import (
+	"slices"
+	"time"
+)
+
+// Problem is something that is wrong on one director.
+type Problem struct {
+	Code     string    `json:"code"`              // kind of the problem, as one word; see problems.md
+	Severity string    `json:"severity"`          // critical: clients are affected; warning: redundancy is gone, or something needs repair; info
+	Director string    `json:"director"`          // name of the director that has the problem
+	Text     string    `json:"text"`              // what is wrong
+	Reason   string    `json:"reason,omitempty"`  // why, if that is known; the text ends with it
+	Cure     string    `json:"cure,omitempty"`    // what to do
+	Virtual  string    `json:"virtual,omitempty"` // name of the virtual service that it concerns
+	Real     string    `json:"real,omitempty"`    // address of the real server that it concerns
+	Since    time.Time `json:"since,omitzero"`    // when it began; absent: not known
+}
+
+// The values of Problem.Severity.
+const (
+	Critical = "critical"
+	Warning  = "warning"
+	Info     = "info"
+)
+
+// ProblemKind is a row in the table of problems.
+type ProblemKind struct {
+	Code     string
+	Severity string
+	Standby  string // the severity on a standby, if it is another one
+	Planned  bool   // an operator has asked for it, so `ipvsd status` still exits with 0
+	Text     string // for fmt.Sprintf
+	Cure     string
+}
+
+// ProblemKinds returns the table of problems.
+func ProblemKinds() []ProblemKind { return slices.Clone(problemKinds) }
+
+var problemKinds = []ProblemKind{
+	{Code: "kernel_differs", Severity: Critical, Standby: Warning, Text: "kernel", Cure: `run "ipvsd doctor"`},
+	{Code: "kernel_unreadable", Severity: Warning, Text: "kernel", Cure: `run "ipvsd doctor"`},
+	{Code: "loop_stuck", Severity: Warning, Text: "the event loop of the %s is stuck", Cure: "restart ipvsd"},
+	{Code: "table_stale", Severity: Warning, Text: "the kernel's table has not been checked recently", Cure: "restart ipvsd"},
+	{
+		Code: "state_not_saved", Severity: Warning, Text: "the state directory is out of date",
+		Cure: "repair its disk before you restart ipvsd",
+	},
+	{
+		Code: "file_refused", Severity: Warning, Text: "the file has errors",
+		Cure: `"ipvsd config check" shows them; until they are fixed, a reload is refused`,
+	},
+
+	{Code: "no_holder", Severity: Critical, Text: "group %s: no director holds it", Cure: `"ipvsd explain" says what they wait for`},
+	{Code: "director_lost", Severity: Warning, Text: "director %s is %s", Cure: "look at that machine, and at the network to it"},
+	{Code: "director_stopped", Severity: Warning, Planned: true, Text: "director %s is stopped", Cure: "start ipvsd there"},
+	{Code: "director_degraded", Severity: Warning, Text: "director %s", Cure: "repair what [[cluster.track]] watches there"},
+	{Code: "files_differ", Severity: Warning, Text: "director %s: its file differs", Cure: `"ipvsd apply --all" gives all the same file`},
+	{Code: "hash_tables_differ", Severity: Warning, Text: "director %s: its hash tables differ", Cure: `compare "ipvsadm -Sn" of both`},
+	{Code: "lists_differ", Severity: Warning, Text: "director %s: it discovered other real servers", Cure: "compare their sources"},
+	{Code: "cannot_take_over", Severity: Warning, Text: "this director can't take over the group %s", Cure: `run "ipvsd doctor"`},
+	{Code: "sync_fails", Severity: Warning, Text: "sync", Cure: `run "ipvsd doctor"; until then, a failover breaks connections`},
+	{Code: "cluster", Severity: Warning, Text: "cluster"},
+	{Code: "more_problems", Severity: Warning, Text: "%d more problems", Cure: `run "ipvsd status" there`},
+
+	{Code: "shadow_unreadable", Severity: Warning, Text: "shadow: the kernel's table can't be read", Cure: "run the shadow as root"},
+	{Code: "shadow_differs", Severity: Warning, Text: "shadow: %s from the kernel's table"},
+	{Code: "doctor", Severity: Critical, Standby: Warning, Text: "doctor"},
+
+	{
+		Code: "address_conflict", Severity: Critical, Text: "address %s: another machine answers for it, too",
+		Cure: ConflictCure,
+	},
+	{Code: "address_missing", Severity: Critical, Text: "address %s is missing", Cure: `run "ipvsd doctor"`},
+	{Code: "address_error", Severity: Warning, Text: "address %s is %s", Cure: `run "ipvsd doctor"`},
+
+	{Code: "not_serving", Severity: Critical, Text: "%s", Cure: `new clients are refused; "ipvsd explain" with its name says since when`},
+	{Code: "on_fallback", Severity: Critical, Text: "%s: too few real servers are up, the fallback has the traffic"},
+	{Code: "clients_fail", Severity: Critical, Text: "%s: clients fail"},
+	{Code: "all_fail_open", Severity: Critical, Text: "%s", Cure: "look for a common cause, such as overload"},
+	{Code: "fail_open", Severity: Warning, Text: "%s", Cure: "look for a common cause, such as overload"},
+	{Code: "discovery_fails", Severity: Warning, Text: "%s: %s", Cure: "repair the source"},
+	{Code: "discovery_vanished", Severity: Warning, Text: "%s: %d of %d real servers vanished from %s at once; they stay for a minute"},
+	{Code: "discovery_refused", Severity: Warning, Text: "%s: %s", Cure: "correct the entry in the source"},
+	{Code: "real_down", Severity: Warning, Text: "%s: %s is down", Cure: `"ipvsd probe" shows the answer to the check`},
+	{Code: "real_down_here", Severity: Warning, Text: "%s: %s is down only here", Cure: "look at the network from this director to it"},
+	{Code: "real_flaps", Severity: Warning, Text: "%s: %s is %s", Cure: `"ipvsd explain" with its address shows its failures`},
+	{Code: "real_unknown", Severity: Warning, Text: "%s: %s has no check result yet"},
+	{Code: "check_overdue", Severity: Warning, Text: "%s: %s: its check is overdue", Cure: `"ipvsd probe" shows where it hangs`},
+
+	{Code: "on_trial", Severity: Info, Text: "the running configuration isn't confirmed", Cure: `run "ipvsd confirm" or "ipvsd rollback"`},
+	{Code: "doctor_findings", Severity: Info, Text: "ipvsd doctor has %s", Cure: "run it on this machine for reasons and solutions"},
+	{Code: "certificate_expires", Severity: Info, Text: "%s: %s: its certificate %s", Cure: "renew it"},
+	{Code: "problems_unknown", Severity: Info, Text: "director %s doesn't report its problems", Cure: `run "ipvsd status" there`},
+}
+
+// ConflictCure is what to do if another machine answers for a VIP.
+const ConflictCure = `clients may bypass this director; if that is a real server, run "ipvsd realserver setup" there, ` +
+	"otherwise remove the address there"
+
+func kindOf(code string) ProblemKind {
+	if i := slices.IndexFunc(problemKinds, func(k ProblemKind) bool { return k.Code == code }); i >= 0 {
+		return problemKinds[i]
+	}
+	return ProblemKind{} // of a later version
+}
+
+// Failed reports whether there is a problem that no operator has asked for. `ipvsd status` then exits with 2.
+func (s *Status) Failed() bool {
+	return slices.ContainsFunc(s.Problems, func(p Problem) bool { return !kindOf(p.Code).Planned })
+}
