@@ -9,12 +9,12 @@ import (
 
 func TestArrange(t *testing.T) {
 	all := []status.Virtual{
-		{Name: "web", Service: "192.0.2.1:80/tcp", Up: true, Reals: []status.Real{
+		{Name: "web", Service: "192.0.2.1:80/tcp", Up: true, Serving: true, Reals: []status.Real{
 			{Address: "192.0.2.11:80", State: status.StateUp, Active: 5},
 			{Address: "192.0.2.12:80", State: status.StateDown, Reason: "Connection refused"},
 			{Address: "192.0.2.10:80", State: status.StateDraining, Active: 9},
 		}},
-		{Name: "Dns", Service: "192.0.2.1:53/udp", Up: true, Reals: []status.Real{
+		{Name: "Dns", Service: "192.0.2.1:53/udp", Up: true, Serving: true, Reals: []status.Real{
 			{Address: "192.0.2.13:53", State: status.StateUp, Active: 100},
 		}},
 		{Name: "mail", Service: "192.0.2.1:25/tcp", Comment: "the old one", Reals: []status.Real{

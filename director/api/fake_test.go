@@ -118,7 +118,8 @@ func testStatus() status.Status {
 			{Address: "192.168.0.106", State: status.AddressMissing, Error: "no interface"},
 		},
 	}
-	st.Complete(testTime)
+	st.Virtuals[0].Serving, st.Virtuals[1].Serving = true, true
+	st.Problems = []status.Problem{{Code: "real_down", Severity: status.Warning, Director: "lb1", Text: "web: 192.168.0.102:80 is down"}}
 	return st
 }
 
