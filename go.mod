@@ -13,6 +13,7 @@ require (
 	github.com/google/go-cmp v0.7.0 // test diffs
 	github.com/hashicorp/memberlist v0.7.0 // who exists; encrypted transport between directors
 	github.com/jackc/pgx/v5 v5.12.0 // pgsql checks: only pgconn and pgproto3; SCRAM
+	github.com/klauspost/compress v1.20.1 // gzip for large scrapes, in a fraction of the time of compress/gzip
 	github.com/miekg/dns v1.1.73 // dns checks; memberlist links it already
 	github.com/moby/ipvs v1.1.0 // virtual services; the kernel API that the field knows
 	github.com/prometheus/client_golang v1.25.0 // metrics registry, Go and process collectors

@@ -40,9 +40,12 @@ import (
 // Intervals between rounds of the loop when no event wakes it.
 const (
 	resyncInterval  = 2 * time.Second        // compares the whole table, so that drift is repaired within 5 s
+	largeInterval   = 4 * time.Second        // the same from largeTable real servers on, because reading them is half of the idle work
 	leavingInterval = 500 * time.Millisecond // while a removed real server finishes its connections
 	maxVerdictDelay = 50 * time.Millisecond  // until a round applies new verdicts
 )
+
+const largeTable = 500
 
 // Checks is the part of the checker that the director uses.
 type Checks interface {
@@ -339,6 +342,7 @@ func (d *Director) Run(ctx context.Context) error {
 		case <-d.liveness.Changed():
 			full = !time.Now().Before(next)
 		case <-timer.C:
+			full = !time.Now().Before(next) // otherwise it only looks at the tracked conditions
 		case <-l.health.Compare.C:
 			l.health.CompareReals(l.run.cfg, d.opts.Checks.States())
 			continue
@@ -363,7 +367,7 @@ func (d *Director) Run(ctx context.Context) error {
 		if due := time.Now().Add(l.nextDelay()); full || due.Before(next) {
 			next = due
 		}
-		timer.Reset(time.Until(next))
+		timer.Reset(min(time.Until(next), resyncInterval))
 	}
 }
 

@@ -396,7 +396,11 @@ func (l *loop) nextDelay() time.Duration {
 	if len(l.leavers) > 0 || l.facts.waitsForOthers() {
 		return leavingInterval
 	}
-	pause := cmp.Or(l.overrides.NextCheck(time.Now()), resyncInterval)
+	pause := resyncInterval
+	if len(l.run.watches) >= largeTable {
+		pause = largeInterval
+	}
+	pause = cmp.Or(l.overrides.NextCheck(time.Now()), pause)
 	for _, s := range l.facts.Last {
 		if !s.Next.IsZero() {
 			pause = min(pause, max(time.Until(s.Next), time.Millisecond))

@@ -104,6 +104,9 @@ func ClockText(t time.Time) string {
 // operator's request applies too, the stronger effect wins.
 func inEffect(cfg *config.Config, set Set, files maintenanceFiles, now time.Time) (out map[table.Pair]Cause, next time.Time) {
 	out = map[table.Pair]Cause{}
+	if set.Len()+len(files) == 0 {
+		return out, next
+	}
 	for _, v := range cfg.Virtuals {
 		for _, r := range v.Reals {
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	staleTable        = 15 * time.Second // it is compared every 2 s
+	staleTable        = 15 * time.Second // it is compared every 2 to 4 s
 	certificateNotice = 14 * 24 * time.Hour
 )
 
