@@ -40,7 +40,7 @@ func ProblemKinds() []ProblemKind { return slices.Clone(problemKinds) }
 
 var problemKinds = []ProblemKind{
 	{Code: "kernel_differs", Severity: Critical, Standby: Warning, Text: "kernel", Cure: `run "ipvsd doctor"`},
-	{Code: "kernel_unreadable", Severity: Warning, Text: "kernel", Cure: `run "ipvsd doctor"`},
+	{Code: "kernel_unreadable", Severity: Warning, Text: "the kernel's counters can't be read", Cure: `run "ipvsd doctor"`},
 	{Code: "loop_stuck", Severity: Warning, Text: "the event loop of the %s is stuck", Cure: "restart ipvsd"},
 	{Code: "table_stale", Severity: Warning, Text: "the kernel's table has not been checked recently", Cure: "restart ipvsd"},
 	{

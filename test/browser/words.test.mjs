@@ -54,30 +54,30 @@ const cases = [
   ],
   [
     "several are, of one reason", status([virtual("web", ["1", "2", "3", "4", "5", "6"].map((n) => real(n === "6" ? "up" : "down", { address: n })))]), "5 of 6 real servers are down.", "of web",
-    ["bad|web|5 of 6 are down: 1, 2, 3, 4 and 1 more|why"],
+    ["bad|web|5 real servers are down: 1, 2, 3, 4 and 1 more|why"],
   ],
   [
-    "no real server is active", status([up(), virtual("mail", [real("down")])]), "mail has no real server that is up.", "1 of 3 real servers is down",
-    ["bad|mail|no real server is active, 1 of 1 real server down|why"],
+    "no real server is active", status([up(), virtual("mail", [real("down")])]), "mail has no real server that serves.", "1 of 3 real servers is down",
+    [/^bad\|mail\|no real server is up\|new clients are refused/, "bad|mail|10.0.0.1:80 is down|why"],
   ],
   [
     "the fallback serves", status([virtual("mail", [real("down"), real("fallback", { weight: 1 })], { fallback: true }), virtual("dns", [real("down")])]),
-    "2 of 2 virtual services have no real server that is up.", "2 of 2 real servers are down",
-    ["bad|dns|no real server is active, 1 of 1 real server down|why", "bad|mail|its fallback is active, 1 of 1 real server down|why"],
+    "2 of 2 virtual services have no real server that serves.", "2 of 2 real servers are down",
+    [/^bad\|mail\|.*the fallback has the traffic/, /^bad\|dns\|no real server is up/, /^bad\|mail\|.* is down/, /^bad\|dns\|.* is down/],
   ],
   ["held back", status([virtual("web", [real("up"), real("drained")])]), "No real server is down.", "1 held back by an operator · 1 virtual service", []],
   [
-    "the last one drains and gets no new clients", status([virtual("web", [real("draining")])]), "web has no real server that is up.", "1 held back by an operator",
-    ["bad|web|no real server is active|its real servers are held back"],
+    "the last one drains and gets no new clients", status([virtual("web", [real("draining")], { reason: "held back" })]), "web has no real server that serves.", "1 held back by an operator",
+    [/^bad\|web\|held back\|new clients are refused/],
   ],
-  ["first checks", status([virtual("web", [real("unknown")])]), "The first checks are under way.", "1 not yet known · 1 virtual service", ["warn|web|1 real server without a first verdict: 10.0.0.1:80|"]],
+  ["first checks", status([virtual("web", [real("unknown")])]), "The first checks are under way.", "1 not yet known · 1 virtual service", ["warn|web|10.0.0.1:80 has no check result yet|"]],
   [
     "a refused file", status([up()], { config: { error: "line 3" } }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
-    ["warn|this director|the configuration file has errors; until they are fixed, a reload is refused|line 3"],
+    [/^warn\|this director\|the file has errors\|line 3; .*a reload is refused$/],
   ],
   [
     "the loop hangs", status([up()], { kernel: { programmed: true, synced: "2026-03-01T11:59:30Z" } }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
-    ["bad|this director|the kernel's table has not been checked recently|the director may hang, see /healthz"],
+    ["warn|this director|the kernel's table has not been checked recently|restart ipvsd"],
   ],
   [
     "a certificate ends", status([virtual("web", [real("up", { check: { cert_until: "2026-02-01T00:00:00Z" } })])]), "No real server is down.", "1 virtual service",
@@ -85,27 +85,40 @@ const cases = [
   ],
   [
     "an address is missing", status([up()], { addresses: [{ address: "192.0.2.1/24", state: "missing", error: "no interface", since: at }] }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
-    ["bad|192.0.2.1/24|clients don't reach this address|no interface"],
+    [/^bad\|this director\|address 192.0.2.1\/24 is missing\|no interface/],
   ],
   [
     "clients fail", status([{ ...up(), clients_fail: { since: at, reason: "no answers", cure: "set snat" } }]),
-    "Clients of web fail.", "1 virtual service", ["bad|web|clients fail: no answers|set snat"],
+    "Clients of web fail.", "1 virtual service", ["bad|web|clients fail|no answers; set snat"],
   ],
   [
     "another machine answers, and the doctor has an error",
     status([up()], { addresses: [{ address: "192.0.2.1/24", state: "added", conflict: "10.0.0.1" }], doctor: { error: "closed", cure: "open" } }),
     "No real server is down, but 2 things need attention.", "1 virtual service",
-    [/^bad\|192\.0\.2\.1\/24\|another machine answers for it, too: 10\.0\.0\.1\|/, "bad|this director|closed|open"],
+    ["bad|this director|doctor|closed; open", /^bad\|.*192\.0\.2\.1\/24: another machine answers for it, too\|10\.0\.0\.1; /],
   ],
   ["a standby", status([up()], { active: false, cluster: clusterOf({}) }), "All 2 real servers are up.", "1 virtual service", []],
   [
     "no director is active", status([up()], { active: false, cluster: clusterOf({ groups: [{ ...clusterOf({}).groups[0], holder: "", reason: "only 1 of 3 directors are connected" }] }), addresses: [{ address: "192.0.2.1/24", state: "missing", since: at }] }),
-    "No director holds the addresses.", "1 virtual service", ["bad|addresses|no director holds them|only 1 of 3 directors are connected"],
+    "No director holds the addresses.", "1 virtual service",
+    [/^bad\|.*\|group main: no director holds it\|only 1 of 3 directors are connected/, /^bad\|.*is missing/],
   ],
   [
     "a director is dead, another never came", status([up()], { cluster: clusterOf({ members: [{ name: "lb2", state: "dead", since: at, error: "no answer" }, { name: "", address: "192.0.2.5:7946", state: "absent" }, { name: "lb4", state: "left", since: at }] }) }),
-    "No real server is down, but 2 things need attention.", "1 virtual service",
-    ["bad|lb2|is dead|no answer", "warn|192.0.2.5:7946|was never seen|"],
+    "No real server is down, but 3 things need attention.", "1 virtual service",
+    [/^warn\|.*\|director lb2 is dead\|no answer/, /^warn\|.*\|director 192.0.2.5:7946 is absent/, /^warn\|.*\|director lb4 is stopped/],
+  ],
+  [
+    "the agents of all real servers ask for weight 0", status([virtual("web", [real("up", { weight: 0 })], { reason: "weight 0" })]),
+    "web has no real server that serves.", "", [/^bad\|web\|weight 0\|/],
+  ],
+  [
+    "clients fail on the other director",
+    status([{ ...up(), serving: true }], {
+      active: false, cluster: clusterOf({}),
+      problems: [{ code: "clients_fail", severity: "critical", director: "lb2", virtual: "web", text: "web: clients fail: why", reason: "why" }],
+    }),
+    "Clients of web fail.", "1 virtual service", ["bad|web on lb2|clients fail|why"],
   ],
 ];
 
