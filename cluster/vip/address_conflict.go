@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -37,6 +38,8 @@ type probe struct {
 	done bool // the check is finished, and at and err are set
 	at   time.Time
 	err  error // why the address must not be added; nil: no other machine has it
+
+	again bool // the check before it has refused the address
 }
 
 // probeResult has the answers to probes on one interface.
@@ -76,7 +79,7 @@ func (k *Keeper) checkConflict(kernel KernelState, s Step, link Link, now time.T
 			return p.err
 		}
 	}
-	t.probe = &probe{addr: s.Addr.Addr(), link: link}
+	t.probe = &probe{addr: s.Addr.Addr(), link: link, again: t.inConflict()}
 	l.newProbes = append(l.newProbes, t.probe)
 	return errAsking
 }
@@ -104,10 +107,12 @@ func (k *Keeper) startProbes(ctx context.Context, tasks *sync.WaitGroup) {
 	for _, probes := range interfaces {
 		tasks.Go(func() {
 			var addrs []netip.Addr
+			again := true
 			for _, p := range probes {
 				addrs = append(addrs, p.addr)
+				again = again && p.again
 			}
-			claims, err := k.sys.Probe(ctx, probes[0].link, addrs)
+			claims, err := k.sys.Probe(ctx, probes[0].link, addrs, again)
 			select {
 			case k.verdicts <- probeResult{probes, claims, err}:
 			case <-ctx.Done():
@@ -140,16 +145,44 @@ func (k *Keeper) applyProbeResult(v probeResult, now time.Time) {
 	k.loop.reconcileAt = now
 }
 
+// stillClaimed asks for one address after the other, within the ARP budget. It returns nil as soon as one has no answer.
+func stillClaimed(ctx context.Context, l Link, addrs []netip.Addr) (claims []Announcement) {
+	for _, a := range addrs {
+		answers, _ := queryNeighbors(ctx, l, []netip.Addr{a}, 1, AwaitTurn) // the full check that follows reports the error
+		if len(answers) == 0 {
+			return nil
+		}
+		claims = append(claims, answers...)
+	}
+	return claims
+}
+
+// budgetAddresses is for how many VIPs the ARP budget is promised.
+const budgetAddresses = 20
+
 // QueryNeighbors asks on an interface which machines have the addresses, and
 // returns each answer once. The sender address of the queries is unspecified,
-// so that they don't change any neighbor cache. It takes about 150 ms and needs
-// CAP_NET_RAW.
+// so that they don't change any neighbor cache. It needs CAP_NET_RAW.
+//
+// It keeps to the ARP budget, which takes up to 5 s. With more than 20 addresses it sends faster instead of taking longer.
 func QueryNeighbors(ctx context.Context, l Link, addrs []netip.Addr) (answers []Announcement, err error) {
+	rounds := min(max(routineLimit/max(len(addrs), 1), 1), len(probeTimes))
+	perTurn := int64(len(addrs)+budgetAddresses-1) / budgetAddresses
+	var sent atomic.Int64
+	return queryNeighbors(ctx, l, addrs, rounds, func(ctx context.Context) bool {
+		return sent.Add(1)%perTurn != 0 || AwaitTurn(ctx)
+	})
+}
+
+// queryNeighbors sends some rounds of probes and returns each answer once. Before each probe it calls await, unless that is nil.
+func queryNeighbors(
+	ctx context.Context, l Link, addrs []netip.Addr, rounds int, await func(context.Context) bool,
+) (answers []Announcement, err error) {
 	sockets := socketsFor([]WatchedInterface{{l, addrs}})
 	claims, errs := make([][]Announcement, len(sockets)), make([]error, len(sockets))
 	var tasks sync.WaitGroup
 	for i, s := range sockets {
-		tasks.Go(func() { claims[i], errs[i] = s.probe(ctx, l) })
+		tasks.Go(func() { claims[i], errs[i] = s.probe(ctx, l, rounds, await) })
 	}
 	tasks.Wait()
 	for _, c := range slices.Concat(claims...) {
@@ -160,10 +193,10 @@ func QueryNeighbors(ctx context.Context, l Link, addrs []netip.Addr) (answers []
 	return answers, cmp.Or(errs...)
 }
 
-// probe sends a probe for each address at each of probeTimes and returns the claims.
+// probe sends a probe for each address at the first of probeTimes and returns the claims.
 // The socket is open only meanwhile, so that the machine doesn't have to read the ARP
 // traffic of its network all the time.
-func (b *listenSocket) probe(ctx context.Context, l Link) (claims []Announcement, err error) {
+func (b *listenSocket) probe(ctx context.Context, l Link, rounds int, await func(context.Context) bool) (claims []Announcement, err error) {
 	fd, err := b.open()
 	if err != nil {
 		return nil, err
@@ -193,11 +226,14 @@ func (b *listenSocket) probe(ctx context.Context, l Link) (claims []Announcement
 	}
 	out := packetSender{fd: fd, open: true}
 	start := time.Now()
-	for _, t := range probeTimes {
+	for _, t := range probeTimes[:rounds] {
 		if err := listen(start.Add(t)); err != nil || ctx.Err() != nil {
 			return claims, err
 		}
 		for i, a := range b.addrs {
+			if await != nil && !await(ctx) {
+				return claims, nil
+			}
 			if err := out.query(l, a, netip.Addr{}); err != nil {
 				return claims, err
 			}

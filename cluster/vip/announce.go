@@ -31,6 +31,16 @@ const (
 type schedule struct {
 	next   time.Time
 	pauses []time.Duration // after the next announcements; the later ones are refresh apart
+	limit  int             // of the ARP budget for the next announcement; 0: it is exempt
+
+	notBefore time.Time // set while it waits for the budget; next keeps its place in the queue
+}
+
+func (s schedule) due() time.Time {
+	if s.notBefore.After(s.next) {
+		return s.notBefore
+	}
+	return s.next
 }
 
 // firstTries is how often Apply waits for the first announcement of an address to be sent.
@@ -55,7 +65,7 @@ func (k *Keeper) announce(now time.Time) {
 	}
 	var due []*track
 	for _, a := range l.order {
-		if t := l.tracks[a]; t.announces() && !t.schedule.next.After(now) {
+		if t := l.tracks[a]; t.announces() && !t.schedule.due().After(now) {
 			due = append(due, t)
 		}
 	}
@@ -63,12 +73,16 @@ func (k *Keeper) announce(now time.Time) {
 		return cmp.Or(cmp.Compare(min(a.status.Announced, 1), min(b.status.Announced, 1)), a.schedule.next.Compare(b.schedule.next))
 	})
 	for _, t := range due[:min(len(due), announceBatch-l.burstCount)] {
+		if wait := k.waitFor(t); wait > 0 {
+			t.schedule.notBefore = now.Add(wait)
+			continue
+		}
 		l.burstCount++
 		k.send(t, t.want.Addr.Addr(), time.Now()) // adding many addresses has taken time since now
 	}
 	l.announceAt = time.Time{}
 	for _, t := range l.tracks {
-		at := t.schedule.next
+		at := t.schedule.due()
 		if !at.After(now) {
 			at = l.burstAt.Add(pause)
 		}
@@ -76,6 +90,14 @@ func (k *Keeper) announce(now time.Time) {
 			l.announceAt = at
 		}
 	}
+}
+
+// waitFor returns for how long the next announcement must wait for the ARP budget. If that is 0, it has been counted.
+func (k *Keeper) waitFor(t *track) time.Duration {
+	if t.schedule.limit == 0 {
+		return 0
+	}
+	return k.budget.take(2, t.schedule.limit) // a request and a reply
 }
 
 // announceNew returns when each address has been announced once.
@@ -89,9 +111,10 @@ func (k *Keeper) announceNew() {
 
 func (k *Keeper) send(t *track, a netip.Addr, now time.Time) {
 	err := k.sys.Announce(t.link, a)
-	t.schedule.next = now.Add(refresh)
 	if p := t.schedule.pauses; len(p) > 0 {
-		t.schedule = schedule{now.Add(p[0]), p[1:]}
+		t.schedule = schedule{next: now.Add(p[0]), pauses: p[1:]}
+	} else {
+		t.schedule = schedule{next: now.Add(refresh), limit: routineLimit}
 	}
 	if err == nil {
 		if t.status.Announced == 0 {

@@ -41,8 +41,8 @@ func (k *Keeper) Apply(ctx context.Context, o Order) ([]Status, error) {
 	return statuses, nil
 }
 
-// AnnounceThese announces some of the held addresses again at once. With often,
-// the whole burst for a new address follows.
+// AnnounceThese announces some of the held addresses again, as soon as the ARP budget allows.
+// With often, it sends the whole burst for a new address at once.
 func (k *Keeper) AnnounceThese(addrs []netip.Addr, often bool) {
 	k.mu.Lock()
 	if k.pending.announceAgain == nil {
@@ -115,9 +115,11 @@ func (m requests) restart(tracks map[netip.Addr]*track, now time.Time) {
 		often, asked := m.announceAgain[a]
 		switch {
 		case often:
-			t.schedule = schedule{now, burstPauses}
+			t.schedule = schedule{next: now, pauses: burstPauses}
+		case asked && t.schedule.limit == 0: // the burst goes on
+			t.schedule.next = now
 		case asked:
-			t.schedule = schedule{next: now}
+			t.schedule = schedule{next: now, limit: repairLimit}
 		}
 	}
 }

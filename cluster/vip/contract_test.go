@@ -185,7 +185,7 @@ func contractProbe(t *testing.T, k system) {
 	}
 	for _, a := range []netip.Addr{v4, v6} {
 		began := time.Now()
-		got, err := k.Probe(t.Context(), link, []netip.Addr{a, a.Next()})
+		got, err := k.Probe(t.Context(), link, []netip.Addr{a, a.Next()}, false)
 		if want := (Announcement{link.Name, a, holder}); err != nil || len(slices.Compact(got)) != 1 || got[0] != want {
 			t.Errorf("Probe(%s) = %v, %v; want %v", a, got, err, want)
 		}
@@ -197,7 +197,7 @@ func contractProbe(t *testing.T, k system) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	began := time.Now()
-	if _, err := k.Probe(ctx, link, []netip.Addr{v4}); err != nil || time.Since(began) > 100*time.Millisecond {
+	if _, err := k.Probe(ctx, link, []netip.Addr{v4}, false); err != nil || time.Since(began) > 100*time.Millisecond {
 		t.Errorf("a cancelled Probe: %v after %s", err, time.Since(began))
 	}
 }

@@ -17,12 +17,13 @@ import (
 const (
 	examineRounds = 4
 	examineProbes = 8 // in each round
+	examineFirst  = 3 // of each kind, before these rounds: they find a machine with few packets, if none is lost
 	examinePause  = 15 * time.Millisecond
 	examineWait   = 50 * time.Millisecond
 )
 
 // Examine finds out whether an answer for addr from mac is that of a machine with this
-// address, or only that of a switch, which answers from its table. It takes about 0.3 s.
+// address, or only that of a switch, which answers from its table. It takes up to 0.5 s.
 //
 // ping says that the address answers an ICMP echo request. A firewall may prevent that, so
 // Examine then sends probes to mac, and as many to a MAC address that nobody has. A machine
@@ -33,13 +34,23 @@ func Examine(ctx context.Context, l Link, addr netip.Addr, mac [6]byte) (ping, m
 		return true, true, nil
 	}
 	b := &listenSocket{link: l.Index, name: l.Name, addrs: []netip.Addr{addr}}
-	direct, err := b.countAnswers(l, mac, mac)
-	if err != nil || direct == 0 || ctx.Err() != nil {
-		return false, false, err
+	lead, err := b.compareAnswers(l, mac, 1, examineFirst)
+	if err != nil || lead >= examineFirst || ctx.Err() != nil {
+		return false, lead >= examineFirst, err
+	}
+	lead, err = b.compareAnswers(l, mac, examineRounds, examineProbes)
+	return false, lead >= examineRounds*examineProbes/4, err
+}
+
+// compareAnswers returns how many more answers the probes to mac get than those to a MAC address that nobody has.
+func (b *listenSocket) compareAnswers(l Link, mac [6]byte, rounds, probes int) (int, error) {
+	direct, err := b.countAnswers(l, mac, mac, rounds, probes)
+	if err != nil || direct == 0 {
+		return 0, err
 	}
 	nobody := [6]byte{0x02, 'i', 'p', 'v', 's', 'd'} // locally administered
-	control, err := b.countAnswers(l, nobody, mac)
-	return false, direct-control >= examineRounds*examineProbes/4, err
+	control, err := b.countAnswers(l, nobody, mac, rounds, probes)
+	return direct - control, err
 }
 
 // A claim is a switch's only after switchVerdicts examinations, because packets may be lost.
@@ -59,7 +70,7 @@ func withoutSwitches(ctx context.Context, l Link, claims []Announcement) []Annou
 		return claims
 	}
 	for mac, addrs := range byMAC {
-		gone := true
+		gone := processBudget.await(ctx, routineLimit, routineLimit) // one machine in a second
 		for i := 0; i < switchVerdicts && gone; i++ {
 			_, machine, err := Examine(ctx, l, addrs[i*(len(addrs)-1)/(switchVerdicts-1)], mac) // the first to the last
 			gone = !machine && err == nil && ctx.Err() == nil
@@ -70,15 +81,15 @@ func withoutSwitches(ctx context.Context, l Link, claims []Announcement) []Annou
 }
 
 // countAnswers sends probes to one MAC address and counts the answers from another.
-func (b *listenSocket) countAnswers(l Link, to, from [6]byte) (n int, err error) {
+func (b *listenSocket) countAnswers(l Link, to, from [6]byte, rounds, probes int) (n int, err error) {
 	fd, err := b.open()
 	if err != nil {
 		return 0, err
 	}
 	defer func() { go unix.Close(fd) }() // that takes long, see packetSender
 	out := packetSender{fd: fd, open: true}
-	for range examineRounds {
-		for range examineProbes {
+	for range rounds {
+		for range probes {
 			if err := out.queryAt(l, b.addrs[0], netip.Addr{}, linkAddress(to)); err != nil {
 				return 0, err
 			}

@@ -173,7 +173,7 @@ func (k *fakeKernel) Route(routing) map[netip.Addr]error { return nil }
 func (k *fakeKernel) RetryNeighbors(Link) error          { return nil }
 func (k *fakeKernel) RemoveOrphans(*slog.Logger) error   { return nil }
 
-func (k *fakeKernel) Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announcement, error) {
+func (k *fakeKernel) Probe(ctx context.Context, l Link, addrs []netip.Addr, _ bool) ([]Announcement, error) {
 	k.mu.Lock()
 	k.probes = append(k.probes, probed{l, addrs, time.Now()})
 	k.mu.Unlock()

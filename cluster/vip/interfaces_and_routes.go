@@ -137,8 +137,13 @@ func explain(s Step, err error) error {
 	return err
 }
 
-func (k *linux) Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announcement, error) {
-	claims, err := QueryNeighbors(ctx, l, addrs)
+func (k *linux) Probe(ctx context.Context, l Link, addrs []netip.Addr, again bool) (claims []Announcement, err error) {
+	if again {
+		claims = stillClaimed(ctx, l, addrs)
+	}
+	if claims == nil {
+		claims, err = queryNeighbors(ctx, l, addrs, len(probeTimes), nil)
+	}
 	return withoutSwitches(ctx, l, claims), err
 }
 

@@ -37,7 +37,8 @@ type system interface {
 	RetryNeighbors(l Link) error
 	// Probe asks the neighbors on l for addresses. It returns the claims that
 	// arrived until probeWait after the last of probeTimes, or until ctx ends.
-	Probe(ctx context.Context, l Link, addrs []netip.Addr) ([]Announcement, error)
+	// again says that all were in use before: it keeps to the ARP budget while they are.
+	Probe(ctx context.Context, l Link, addrs []netip.Addr, again bool) ([]Announcement, error)
 	// Announce announces to the neighbors on l that addr is at l.MAC.
 	Announce(l Link, addr netip.Addr) error
 	// Watch calls wake once it is subscribed to events, and then whenever an
@@ -56,6 +57,7 @@ var (
 type Keeper struct {
 	log     *slog.Logger
 	sys     system
+	budget  *budget
 	wake    worker.Signal // there is a new request in pending
 	event   worker.Signal // an address or interface changed in the kernel
 	changed worker.Signal // the snapshot changed
@@ -89,6 +91,7 @@ func New(log *slog.Logger) *Keeper {
 	return &Keeper{
 		log:      log,
 		sys:      &linux{},
+		budget:   &processBudget,
 		wake:     worker.NewSignal(),
 		event:    worker.NewSignal(),
 		changed:  worker.NewSignal(),

@@ -439,7 +439,7 @@ func (k *Keeper) hold(t *track, link Link, added bool, now time.Time) {
 	// neighbors and the switch need the announcements again.
 	if added || t.status.State != Holding || t.link.Index != link.Index ||
 		t.link.MAC != link.MAC || (link.Carrier && !t.link.Carrier) {
-		t.schedule = schedule{now, burstPauses}
+		t.schedule = schedule{next: now, pauses: burstPauses}
 	}
 	t.link, t.heldAt = link, now
 	t.setState(Holding, now)

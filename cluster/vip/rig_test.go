@@ -40,7 +40,7 @@ func (s *syncBuffer) String() string {
 func newRig(t *testing.T, k *fakeKernel) *rig {
 	log := &syncBuffer{}
 	r := &rig{Keeper: New(slog.New(slog.NewTextHandler(log, nil))), kernel: k, log: log}
-	r.sys = k
+	r.sys, r.budget = k, new(budget)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- r.Run(ctx) }()

@@ -27,7 +27,7 @@ func Solicit(ctx context.Context, to netip.Addr, every time.Duration) error {
 	gateway, _ := netip.AddrFromSlice(routes[0].Gw)
 	var out packetSender
 	defer out.Close()
-	for l := linkOf(link.Attrs()); l.Ethernet && routes[0].Via == nil; {
+	for l := linkOf(link.Attrs()); l.Ethernet && routes[0].Via == nil && processBudget.await(ctx, 1, repairLimit); {
 		if err := out.query(l, cmp.Or(gateway, to).Unmap(), from.Unmap()); err != nil || !worker.Sleep(ctx, every) {
 			return err
 		}

@@ -10,6 +10,7 @@
 // this metric belongs to the host and is never removed.
 //   - claims.go: which of the marked addresses are this director's; observe.go: addresses that another program manages
 //   - announce.go: how often the neighbors are told where an address is, at first and later
+//   - budget.go: how many ARP packets may be sent in a second; holder_proof.go: signatures of holder frames
 //   - send_neighbor_packets.go: with which packets (ARP requests and replies); neighbor_packet_format.go: their bytes
 //   - address_conflict.go: asks, before it adds an address, whether another machine has it, for how long, and when
 //     again (for an address that is already here: cluster/core/address_answers.go)

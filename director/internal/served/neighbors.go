@@ -21,7 +21,7 @@ const (
 	askAgain     = 2 * time.Second        // while another machine answers
 	answerWait   = 500 * time.Millisecond // for more answers, after the first
 	readInterval = time.Minute            // for the interfaces, if nothing suggests a change
-	maxQuestions = 64                     // in one round, besides those that were answered before; more addresses take turns
+	maxQuestions = 10                     // in one round, besides those that were answered before; more addresses take turns
 	maxMachines  = 4                      // named for one address
 
 	answersToReport = 3 // during a failover, two directors have the address for a moment
@@ -141,12 +141,15 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end t
 	}
 	n.watcher.Watch(watched)
 	for _, ask := range questions {
+		if !vip.AwaitTurn(ctx) {
+			return
+		}
 		if ask() != nil { // the interface may have been created again
 			n.read = time.Time{}
 		}
 	}
 	var answers []vip.Announcement
-	wait, cancel := context.WithDeadline(ctx, end)
+	wait, cancel := context.WithTimeout(ctx, max(time.Until(end), answerWait))
 	defer cancel()
 	for len(questions) > 0 && wait.Err() == nil && len(answers) < 100*len(questions) {
 		select {
