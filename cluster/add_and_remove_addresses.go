@@ -25,6 +25,8 @@ type lease struct {
 	claimedAt time.Duration // when the core last received an announcement of another machine; 0: never
 	repaired  int           // the sum of Status.Repaired of the VIPs
 	silent    bool          // not announced: the group is being handed over, and the successor is about to announce the VIPs
+
+	defended map[netip.Addr]bool // the VIPs that were announced since claimedAt; nil: the core wants no defense
 }
 
 func newHeldGroups() heldGroups {

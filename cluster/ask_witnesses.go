@@ -33,7 +33,7 @@ type device struct {
 
 const (
 	witnessEvery = time.Second            // the usual time between two rounds of requests
-	witnessRetry = 100 * time.Millisecond // a request or its answer can get lost, so it is repeated
+	witnessRetry = 250 * time.Millisecond // a request or its answer can get lost, so it is repeated
 	witnessEarly = 100 * time.Millisecond // a round may begin this much earlier, if the loop is awake for an advert
 )
 
@@ -113,6 +113,8 @@ type witnesses struct {
 	at       time.Duration // when the next request is due
 	begun    time.Duration
 	answered map[witness]bool // the witnesses that have answered in this round; nil: it is over
+	allAt    time.Duration    // until then, the witnesses are asked one at a time
+	turn     int              // selects that one
 }
 
 func (w *witnesses) set(list []witness) {
@@ -120,6 +122,7 @@ func (w *witnesses) set(list []witness) {
 		return
 	}
 	w.list, w.at, w.answered = list, 0, nil
+	w.allAt = 0
 	var far []witness
 	for _, o := range list {
 		if !o.link.Ethernet {
@@ -131,10 +134,24 @@ func (w *witnesses) set(list []witness) {
 
 // pace sets the time between two rounds; 0 means witnessEvery.
 func (w *witnesses) pace(every, now time.Duration) {
-	w.every = cmp.Or(every, witnessEvery)
 	if every > 0 {
 		w.at = now
 	}
+	if every > 0 && every < w.every {
+		w.allAt = now
+	}
+	w.every = cmp.Or(every, witnessEvery)
+}
+
+// toAsk returns the witnesses without an answer: all of them once a second, otherwise one after the other.
+func (w *witnesses) toAsk(now time.Duration) []witness {
+	silent := slices.DeleteFunc(slices.Clone(w.list), func(o witness) bool { return w.answered[o] })
+	if now >= w.allAt {
+		w.allAt = now + witnessEvery - witnessEarly
+		return silent
+	}
+	w.turn++
+	return []witness{silent[w.turn%len(silent)]}
 }
 
 // askWitnesses repeats the requests without an answer. When the next round is due, it
@@ -159,10 +176,7 @@ func (l *loop) askWitnesses(now time.Duration) {
 		w.begun, w.answered = now, make(map[witness]bool)
 	}
 	w.at = min(now+witnessRetry, w.begun+w.every)
-	for _, o := range w.list {
-		if w.answered[o] {
-			continue
-		}
+	for _, o := range w.toAsk(now) {
 		if !o.link.Ethernet {
 			w.echoes.ask(o)
 			continue

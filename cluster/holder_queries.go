@@ -21,7 +21,7 @@ func (l *loop) probeTargets(group, face string) []probeTarget {
 // askHolder asks the process of another director whether it holds the VIPs of a group.
 func (l *loop) askHolder(a core.AskHolder) {
 	for _, q := range l.probeTargets(a.Group, a.Interface) {
-		err := l.holders.Send(vip.HolderFrame{Link: q.link.Index, MAC: a.MAC, Addr: q.addr})
+		err := l.holders.Ask(vip.HolderFrame{Link: q.link.Index, MAC: a.MAC, Addr: q.addr})
 		if err == nil && a.Probe {
 			err = l.holders.Probe(q.link, q.addr, a.MAC)
 		}
@@ -39,9 +39,10 @@ func (l *loop) handleHolderFrame(f vip.HolderFrame) {
 	if !ours || i < 0 || slices.Contains(l.network.own, f.MAC) {
 		return
 	}
-	face := l.network.probes[group][i].link.Name
+	link := l.network.probes[group][i].link
 	if f.Answer {
-		l.push(core.HolderAnswered{Group: group, Interface: face, MAC: f.MAC, Lifetime: f.Lifetime})
+		from, signed := l.holders.Verify(f, l.holderKeys())
+		l.push(core.HolderAnswered{Group: group, Interface: link.Name, MAC: from, Lifetime: f.Lifetime, Unsigned: !signed})
 		l.flush()
 		return
 	}
@@ -51,9 +52,20 @@ func (l *loop) handleHolderFrame(f vip.HolderFrame) {
 	} else if l.holding.leftovers[group] != nil { // after a restart
 		f.Lifetime = cmp.Or(l.opts.Core.Timers, core.Standard).Lifetime
 	}
-	if err := l.holders.Send(f); err != nil {
-		l.warnOnce(notAsked, "interface", face, "err", err)
+	if err := l.holders.Send(f.Signed(link.MAC, l.holderKeys()[0])); err != nil {
+		l.warnOnce(notAsked, "interface", link.Name, "err", err)
 	}
+}
+
+// holderKeys returns the cluster keys, the one that signs first. A cluster without a key signs with an empty one.
+func (l *loop) holderKeys() (keys [][]byte) {
+	for _, k := range l.Keyring().Keys() {
+		keys = append(keys, k[:])
+	}
+	if keys == nil {
+		return [][]byte{nil}
+	}
+	return keys
 }
 
 // examine finds out in the background whether a machine or only a switch answers for the

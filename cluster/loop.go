@@ -184,9 +184,9 @@ func (l *loop) carryOut(actions []core.Action) {
 		case core.Send:
 			l.send(a)
 		case core.Announce:
-			l.host.AnnounceThese(l.holding.addrs(a.Group), a.Kind == core.AfterConflict)
+			l.announce(a)
 		case core.Probe:
-			l.probes.probe(a.Group, a.Every, l.stepAt)
+			l.probes.probe(a, l.stepAt)
 		case core.AskHolder:
 			l.askHolder(a)
 		case core.Examine:

@@ -18,8 +18,9 @@ import (
 const (
 	lossGrace  = 400 * time.Millisecond // for a network manager to put things back, and for the others to report the same loss
 	lossHeard  = 300 * time.Millisecond // messages or answers that arrive again may be the first sign that the loss is over
-	lossProbe  = 50 * time.Millisecond  // between two ARP requests
-	lossAnswer = 6 * lossProbe          // how long an answer counts
+	lossProbe  = 250 * time.Millisecond // between two ARP requests
+	lossAnswer = 300 * time.Millisecond // how long an answer counts
+	lossWeigh  = 50 * time.Millisecond  // between two decisions
 )
 
 // lostNetwork is what this director knows about the own addresses and routes that it has lost.
@@ -30,6 +31,7 @@ type lostNetwork struct {
 	heard    map[string]time.Duration     // when each director's last message arrived during a loss
 	answered map[netip.Addr]time.Duration // when another machine last answered for an address during a loss
 	at       time.Duration                // when ARP requests are due
+	turn     int                          // selects the VIP that is asked for
 }
 
 // loss is the state of a group for which something is missing.
@@ -228,11 +230,10 @@ func (l *loop) weighLosses() time.Duration {
 		return never
 	}
 	now, status, timers := l.now(), l.core.Status(), cmp.Or(l.opts.Core.Timers, core.Standard)
-	ask := now >= n.at
-	if ask {
-		n.at = now + lossProbe
-	}
-	answers := func(a netip.Addr) bool { return n.answered[a] > max(now-lossAnswer, 0) }
+	answers := func(a netip.Addr, counts time.Duration) bool { return n.answered[a] > max(now-counts, 0) }
+	vipAnswer := (lossProbe + lossAnswer) * time.Duration(len(n.groups)) // the groups take turns, and one request may be lost
+	heirs := map[witness]bool{}
+	var others []probeTarget // a VIP of each group that another director may hold
 	for _, name := range sortedKeys(n.groups) {
 		s, vips := n.groups[name], l.network.probes[name]
 		v := lossView{holds: l.holding.leases[name] != nil, cutOff: true}
@@ -240,28 +241,42 @@ func (l *loop) weighLosses() time.Duration {
 			v.cutOff = v.cutOff && !p.Alive
 		}
 		v.intactPeer = slices.ContainsFunc(intactPeers(status, name), func(peer string) bool { return n.heard[peer] > s.since })
-		v.heirAnswers = slices.ContainsFunc(s.heirs, func(h witness) bool { return !h.link.Ethernet || answers(h.addr) })
-		v.vipAnswers = slices.ContainsFunc(vips, func(q probeTarget) bool { return answers(q.addr) })
+		v.heirAnswers = slices.ContainsFunc(s.heirs, func(h witness) bool { return !h.link.Ethernet || answers(h.addr, lossAnswer) })
+		v.vipAnswers = slices.ContainsFunc(vips, func(q probeTarget) bool { return answers(q.addr, vipAnswer) })
 		if was := s.faulty; s.update(v, now, timers) != was {
 			l.push(l.health(name))
 		}
-		if !ask || v.intactPeer {
+		othersHeard := !v.cutOff && now >= s.since+lossGrace
+		if v.intactPeer || othersHeard {
 			continue
 		}
-		// A request that can't be sent remains unanswered.
 		for _, h := range s.heirs {
 			if v.holds && h.link.Ethernet {
-				_ = l.host.Query(h.link, h.addr, netip.Addr{})
+				heirs[h] = true
 			}
 		}
-		for _, q := range vips {
-			if !v.holds && l.probes[name] == nil { // otherwise the core asks
-				_ = l.host.Query(q.link, q.addr, netip.Addr{})
-			}
+		if !v.holds && len(vips) > 0 {
+			others = append(others, vips[0])
 		}
 	}
+	if now >= n.at {
+		n.at = now + lossProbe
+		l.askDuringLoss(heirs, others)
+	}
 	l.flush()
-	return n.at
+	return min(n.at, now+lossWeigh)
+}
+
+// askDuringLoss asks for the heirs, and for one of the VIPs. A request that can't be sent remains unanswered.
+func (l *loop) askDuringLoss(heirs map[witness]bool, vips []probeTarget) {
+	for h := range heirs {
+		_ = l.host.Query(h.link, h.addr, netip.Addr{})
+	}
+	if len(vips) > 0 {
+		l.lost.turn++
+		q := vips[l.lost.turn%len(vips)]
+		_ = l.host.Query(q.link, q.addr, netip.Addr{})
+	}
 }
 
 // lossView is what a director with a loss knows about the others.

@@ -37,18 +37,26 @@ const maxUnanswered = 2
 // number of MAC addresses. Adverts also show that two directors hold a group.
 const claimPause = 100 * time.Millisecond
 
-// probe starts probing for the VIPs of a group, or stops it if every is 0.
-func (w neighborProbes) probe(group string, every, now time.Duration) {
-	p := w[group]
-	switch {
-	case every <= 0:
-		delete(w, group)
-	case p == nil:
-		w[group] = &probe{every: every, at: now, silent: make(map[netip.Addr]int)}
-	default:
-		p.at = min(p.at, now+every)
-		p.every = every
+// probe starts, pauses or stops the probes for the VIPs of a group.
+func (w neighborProbes) probe(a core.Probe, now time.Duration) {
+	if a.Every <= 0 && !a.Paused {
+		delete(w, a.Group)
+		return
 	}
+	p := w[a.Group]
+	if p == nil {
+		p = &probe{at: never, silent: make(map[netip.Addr]int)}
+		w[a.Group] = p
+	}
+	switch {
+	case a.Paused:
+		p.at = never
+	case p.at == never:
+		p.at = now
+	default:
+		p.at = min(p.at, now+a.Every)
+	}
+	p.every = a.Every
 }
 
 func (w neighborProbes) next() time.Duration {
@@ -108,8 +116,13 @@ func (l *loop) handleAnnouncement(c vip.Announcement) {
 	case l.holding.leases[group] != nil:
 		le, now := l.holding.leases[group], l.now()
 		if le.claimedAt == 0 || now >= le.claimedAt+claimPause {
-			le.claimedAt = now
+			le.claimedAt, le.defended = now, nil
 			l.push(core.Claimed{Group: group, MAC: c.MAC})
+			l.flush()
+		}
+		if le.defended != nil && !le.defended[c.Addr] {
+			le.defended[c.Addr] = true
+			l.host.AnnounceThese([]netip.Addr{c.Addr}, false)
 		}
 	case l.probes[group] != nil:
 		p := l.probes[group]
@@ -121,4 +134,13 @@ func (l *loop) handleAnnouncement(c vip.Announcement) {
 		l.push(core.Answered{Group: group, Interface: c.Interface, MAC: c.MAC, Partial: partial})
 	}
 	l.flush()
+}
+
+// announce announces the VIPs of a group again. For a defense, handleAnnouncement does so for those that are claimed.
+func (l *loop) announce(a core.Announce) {
+	if le := l.holding.leases[a.Group]; le != nil && a.Kind == core.Defend {
+		le.defended = make(map[netip.Addr]bool)
+		return
+	}
+	l.host.AnnounceThese(l.holding.addrs(a.Group), true)
 }

@@ -45,8 +45,9 @@ type Send struct {
 // Probe starts probing the network for the VIPs of a group, or stops it if
 // Every is 0.
 type Probe struct {
-	Group string
-	Every time.Duration
+	Group  string
+	Every  time.Duration
+	Paused bool // with Every 0: no probes are sent, but answers are still delivered
 }
 
 // AskHolder sends one holder query for the VIPs of a group: a question to the process of

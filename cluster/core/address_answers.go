@@ -9,10 +9,17 @@ type neighborProbe struct {
 	on     bool
 	faces  []probedInterface
 	proofs proofs
+
+	every       time.Duration // of the last Probe
+	openedAt    time.Duration // when the last turn began; 0: there was none
+	queriedAt   time.Duration // when the last holder query was sent
+	suspendedAt time.Duration // when a lasting obstacle was last seen
+	obstacle    condition
 }
 
 type probedInterface struct {
 	name    string
+	open    bool // it is probed until it answers
 	pending bool
 	silent  int // consecutive probes without an answer that counts
 	streak  int // consecutive answers before that
@@ -41,9 +48,25 @@ func (w *neighborProbe) configure(names []string) {
 }
 
 func (w *neighborProbe) begin() {
-	w.on, w.proofs = true, proofs{}
+	*w = neighborProbe{on: true, faces: w.faces}
 	for i := range w.faces {
 		w.faces[i] = probedInterface{name: w.faces[i].name}
+	}
+}
+
+func (w *neighborProbe) open(now time.Duration) {
+	w.openedAt = now
+	for i := range w.faces {
+		w.faces[i].open = true
+	}
+}
+
+// suspend ends the probes until the next turn. Their results would be old by then.
+func (w *neighborProbe) suspend(now time.Duration) {
+	w.forget()
+	w.suspendedAt = now
+	for i := range w.faces {
+		w.faces[i].open = false
 	}
 }
 
@@ -52,6 +75,11 @@ func (w *neighborProbe) forget() {
 	for i := range w.faces {
 		w.faces[i].pending, w.faces[i].silent = false, 0
 	}
+}
+
+// beginsTurn reports whether the next probe on an interface is the first of a turn. A broadcast is enough for that one.
+func (w *neighborProbe) beginsTurn(name string) bool {
+	return slices.ContainsFunc(w.faces, func(f probedInterface) bool { return f.name == name && f.open && !f.pending })
 }
 
 func (w *neighborProbe) asked(name string) {
@@ -78,11 +106,16 @@ func (g *group) unanswered() bool {
 	return true
 }
 
-// undecided reports whether it is not clear yet if the VIPs answer: too few probes
-// were sent, or too few remained unanswered.
+// missed reports whether the last n probes remained without an answer, on all interfaces.
+func (w *neighborProbe) missed(n int) bool {
+	return !slices.ContainsFunc(w.faces, func(f probedInterface) bool { return f.silent < n })
+}
+
+// undecided reports whether it is not clear yet if the VIPs answer: a turn has
+// begun, or too few probes remained unanswered.
 func (w *neighborProbe) undecided(needed int) bool {
 	return slices.ContainsFunc(w.faces, func(f probedInterface) bool {
-		return f.silent < needed && (f.silent > 0 || f.at == 0)
+		return f.silent < needed && (f.silent > 0 || f.open)
 	})
 }
 
@@ -101,9 +134,7 @@ func (w *neighborProbe) lastAnswered() (last probedInterface) {
 	return last
 }
 
-// answered handles an answer to a probe. The answer counts if it comes from the
-// holder, or from a silent director, which may have taken over. If no holder is known
-// and a director is silent, that of an unknown machine counts, too.
+// answered handles an answer to a probe.
 func (g *group) answered(in Answered) {
 	c, mac := g.c, in.MAC
 	// The kernel counts lifetimes in seconds, so the last VIP of a dead process may expire
@@ -114,19 +145,26 @@ func (g *group) answered(in Answered) {
 	if slices.Contains(c.cfg.MACs, mac) {
 		return
 	}
-	counts := g.lastHolder.name != "" && (slices.Contains(g.lastHolder.macs, mac) || len(g.lastHolder.macs) == 0)
-	if !counts {
-		counts = (g.lastHolder.name == "" || g.lastHolder.gone != "") && !c.complete()
-		if p := c.peerAt(mac); p != nil {
-			counts = !c.isCurrent(p)
-		}
-	}
-	if !counts {
+	if !g.mayHold(mac) {
 		g.foreign(mac)
 		return
 	}
 	g.probe.proofs.neighbor = true
 	g.probe.record(in.Interface, mac, c.now)
+}
+
+// mayHold reports whether an answer that is not authenticated counts: if it comes from the
+// holder, or from a silent director, which may have taken over. If no holder is known
+// and a director is silent, that of an unknown machine counts, too.
+func (g *group) mayHold(mac MAC) bool {
+	c, h := g.c, &g.lastHolder
+	if h.name != "" && (slices.Contains(h.macs, mac) || len(h.macs) == 0) {
+		return true
+	}
+	if p := c.peerAt(mac); p != nil {
+		return !c.isCurrent(p)
+	}
+	return !h.silent() && !c.complete()
 }
 
 // record records an answer that counts. A probe may get several, but extends the streak once.
@@ -143,6 +181,7 @@ func (w *neighborProbe) record(face string, mac MAC, now time.Duration) {
 				f.streak++
 			}
 			f.pending, f.silent, f.at, f.mac = false, 0, now, mac
+			f.open = false
 		}
 	}
 }

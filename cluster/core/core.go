@@ -31,6 +31,7 @@ type Core struct {
 	duplicateNameAt   time.Duration // when another director with our name was last reported
 	stallAt           time.Duration // time of the last stall; 0: none
 	witnessReplies    witnessHistory
+	turn              probeTurn
 	connectionsSynced bool
 	stopping          bool
 	leavesSent        int
@@ -143,6 +144,7 @@ func (c *Core) runGroups() {
 		}
 	}
 	c.askWitnesses()
+	c.paceProbes()
 }
 
 const maxTurns = 12 // more than there are states

@@ -14,7 +14,8 @@
 //   - config.go: the times of the profiles standard, fast and relaxed: after which silence a director is suspected and
 //     replaced; the waits after a start and after a fault; how many directors and groups there can be
 //   - other_directors.go: which directors count as alive, late or dead, also if their profiles differ
-//   - takeover.go: whether and when a standby takes over, how often it asks by ARP before, and which one is first
+//   - takeover.go: whether and when a standby takes over, and which one is first
+//   - probe_pace.go: when and how often it asks by ARP and by holder queries before
 //   - votes_for_takeover.go: quorum = "majority": how many directors must agree, and the pause after a failed vote
 //   - witness_answers.go: whether a witness must have answered, and for how long its answer counts; what
 //     happens to a director that sends but receives nothing

@@ -48,7 +48,6 @@ type claimBackoff struct {
 	n      int
 	double int // how often the time was doubled, at most 3
 	at     time.Duration
-	asking time.Duration // Every of the last Probe
 }
 
 const (

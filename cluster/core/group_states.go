@@ -269,7 +269,7 @@ func (g *group) to(s State, r Reason) bool {
 	case Voting, Releasing:
 	default:
 		if g.probe.on {
-			g.probe.on, g.claimBackoff.asking = false, 0
+			g.probe.on = false
 			c.do(Probe{Group: g.name})
 		}
 	}

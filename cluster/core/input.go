@@ -32,6 +32,7 @@ type HolderAnswered struct {
 	Group, Interface string
 	MAC              MAC
 	Lifetime         time.Duration // of the VIPs that it holds; 0: it doesn't hold them
+	Unsigned         bool          // it lacks a valid signature, or is no first answer to a recent query
 }
 
 // Examined is the result of an Examine. If both fields are false, only a switch answers.
@@ -48,8 +49,8 @@ type Claimed struct {
 	MAC   MAC
 }
 
-// Witnessed is the result of one round of requests to the witnesses, up to ten for
-// each. There is one round a second, or one each AskWitnesses.Every.
+// Witnessed is the result of one round of requests to the witnesses, with their
+// repetitions. There is one round a second, or one each AskWitnesses.Every.
 type Witnessed struct {
 	Begun    time.Duration // when the requests were sent
 	Answered int
@@ -122,8 +123,9 @@ func (in Reload) apply(c *Core)         { c.reload(in.Config) }
 
 func (in Asked) apply(c *Core) {
 	c.withGroup(ID(in.Group), func(g *group) {
+		first := g.probe.beginsTurn(in.Interface)
 		g.probe.asked(in.Interface)
-		g.askHolder(in.Interface)
+		g.askHolder(in.Interface, !first)
 	})
 }
 

@@ -59,6 +59,7 @@ const (
 	WitnessesSilent Flags = 4  // no witness answers
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
 	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder
+	SignsAnswers    Flags = 64 // it signs these answers with the cluster key
 )
 
 // Advert is the state that a director sends to the others.

@@ -47,6 +47,7 @@ type proofs struct {
 	since       time.Duration // when the answers began, or began again after a pause; 0: they have not
 	confirmedAt time.Duration // when a process last confirmed that it holds the VIPs, plus our stalls since then; 0: never
 	fence       time.Duration // of this process
+	confirmedBy MAC           // zero once it has answered that it no longer holds them
 	pingAt      time.Duration // when the VIP last answered a ping; 0: never
 	examineAt   time.Duration // when the next examination is due
 	noMachine   int           // consecutive examinations that found no machine
@@ -79,28 +80,67 @@ func (g *group) isVerified(p *peer) bool {
 	return at > 0 && p.heard < at+verifiedFor
 }
 
-// askHolder accompanies each probe. Some switches keep broadcasts from a port, so the
-// last holder is also asked directly.
-func (g *group) askHolder(face string) {
+// askHolder sends holder queries, on their own or with a probe. Some switches keep
+// broadcasts from a port, so the last holder is also asked directly; only directly while it confirms.
+func (g *group) askHolder(face string, probe bool) {
 	if !g.probe.on {
 		return
 	}
-	g.c.do(AskHolder{Group: g.name, Interface: face, MAC: everyone})
+	g.probe.queriedAt = g.c.now
+	if by := g.probe.proofs.confirmedBy; !slices.Contains(g.lastHolder.macs, by) || g.missedConfirmation() {
+		g.c.do(AskHolder{Group: g.name, Interface: face, MAC: everyone})
+	}
 	for _, mac := range g.lastHolder.macs {
-		g.c.do(AskHolder{Group: g.name, Interface: face, MAC: mac, Probe: true})
+		g.c.do(AskHolder{Group: g.name, Interface: face, MAC: mac, Probe: probe})
 	}
 }
 
 func (g *group) holderAnswered(in HolderAnswered) {
-	c := g.c
-	if p := c.peerAt(in.MAC); p != nil {
-		p.verified[g.id] = verification{answeredAt: c.now, due: c.now + verifyEvery}
+	c, p := g.c, &g.probe.proofs
+	from := c.peerAt(in.MAC)
+	if in.Unsigned && !g.acceptsUnsigned(from, in.MAC) {
+		// The director may have restarted with another key or an older release. Then the lack of
+		// confirmations doesn't show that it is dead, and only an examination does.
+		if from != nil && g.probe.on {
+			delete(from.verified, g.id)
+		}
+		return
 	}
-	if in.Lifetime > 0 && g.probe.on {
+	if from != nil {
+		from.verified[g.id] = verification{answeredAt: c.now, due: c.now + verifyEvery}
+	}
+	switch {
+	case !g.probe.on:
+	case in.Lifetime > 0:
+		if g.missedConfirmation() {
+			p.loss.add(c.now)
+		}
 		g.probe.record(in.Interface, in.MAC, c.now)
-		p := &g.probe.proofs
 		p.confirmedAt, p.fence, p.noMachine = c.now, in.Lifetime+fenceMargin, 0
+		p.confirmedBy = in.MAC
+		p.examineAt = 0 // if the confirmations end, an earlier examination says nothing
+	case in.MAC == p.confirmedBy:
+		p.confirmedBy = MAC{}
+		g.probe.open(c.now)
 	}
+}
+
+// acceptsUnsigned reports whether an answer without a signature counts: only that of a director
+// whose adverts have said that it can't sign, and only if its answer to a probe would count, too.
+func (g *group) acceptsUnsigned(from *peer, mac MAC) bool {
+	return from != nil && from.adv.Flags&(AnswersQueries|SignsAnswers) == AnswersQueries && g.mayHold(mac)
+}
+
+// missedConfirmation reports whether a holder query has remained unanswered since the last confirmation.
+func (g *group) missedConfirmation() bool {
+	at := g.probe.proofs.confirmedAt
+	return at > 0 && g.c.now > at+g.queryPace()*3/2
+}
+
+// confirmationOverdue returns when the holder queries have remained unanswered for too long.
+func (g *group) confirmationOverdue() time.Duration {
+	t := g.c.cfg.Timers
+	return g.probe.proofs.confirmedAt + (t.Suspect+t.Dead)/2
 }
 
 // lastSign returns when the process of a holder last showed that it runs, and how long
@@ -131,6 +171,9 @@ func (g *group) confirmed() bool {
 // keeps the probes from its kernel, which would answer them during a restart.
 func (g *group) reliesOnConfirmations() bool {
 	p, h := &g.probe.proofs, &g.lastHolder
+	if p.confirmedBy == (MAC{}) {
+		return false
+	}
 	return (g.c.now < p.loss.until || !p.neighbor) && p.confirmedAt > h.heard+h.dead && g.confirmed()
 }
 
@@ -165,18 +208,18 @@ func (g *group) disproved() bool {
 	return !old && p.noMachine >= switchVerdicts
 }
 
-// examine requests an examination of the ARP answers if no process confirms them.
+// examine requests an examination of an ARP answer that has just arrived, if no process confirms it.
 func (g *group) examine() {
 	c, p := g.c, &g.probe.proofs
 	at, _ := g.lastSign()
-	if !p.neighbor || g.unanswered() || !c.dueOrWake(max(at+examineAfter, p.examineAt)) {
+	f := g.probe.lastAnswered()
+	if !p.neighbor || f.at != c.now || c.now < max(at+examineAfter, p.examineAt) {
 		return
 	}
 	if _, old := g.possibleHolders(); old {
 		return
 	}
 	p.examineAt = c.now + examineEvery
-	f := g.probe.lastAnswered()
 	c.do(Examine{Group: g.name, Interface: f.name, MAC: f.mac})
 }
 

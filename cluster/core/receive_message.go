@@ -167,7 +167,7 @@ func (c *Core) state() *Advert {
 		Suspect:     toMs(t.Suspect),
 		Dead:        toMs(c.ownDead()),
 		Fence:       toMs(c.lifetime() + fenceMargin),
-		Flags:       AnswersQueries,
+		Flags:       AnswersQueries | SignsAnswers,
 		Directors:   uint8(c.cfg.Directors),
 		Reach:       uint8(c.witnessReplies.best()),
 		Witnesses:   uint8(c.cfg.Witnesses),

@@ -311,7 +311,7 @@ func (n *node) send(s Send) {
 	w.check.sent(n, s.Message)
 	m := s.Message
 	if n.old() && m.Advert != nil {
-		m.Advert.Flags &^= AnswersQueries
+		m.Advert.Flags &^= AnswersQueries | SignsAnswers
 	}
 	if w.plan.codec {
 		b, err := m.Encode()
@@ -384,7 +384,7 @@ func (n *node) witness(turn int) {
 	}
 	begun, got := n.kernelNow()-n.base, 0
 	for range w.plan.witnesses {
-		for range 10 { // each is asked up to ten times
+		for range 4 { // each is asked up to four times
 			if !w.gwDown[n.i] && !w.lost() && !w.lost() {
 				got++
 				break

@@ -18,7 +18,6 @@ func (g *group) elect() bool {
 	}
 	want, why := g.assess()
 	if g.state == Suspect && want == Suspect {
-		g.askPace()
 		g.examine()
 	}
 	if want != g.state {
@@ -66,7 +65,7 @@ func (g *group) assess() (State, Reason) {
 		return Standby, Reason{Code: Listening, Node: p.name}
 	}
 	if h.gone == "" {
-		if why, ok := g.addressSilent(silent); !ok {
+		if why, ok := g.addressSilent(silent); !ok && !g.lastingObstacle() {
 			return Suspect, why
 		}
 		if why, ok := g.witnessed(); !ok {
@@ -164,7 +163,11 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 	if p := c.peerAt(mac); p != nil {
 		who = p.name
 	}
-	if silent && at > h.heard+h.fence && g.probe.on && !c.dueOrWake(at+h.dead) {
+	silentSince := at
+	if !g.confirmed() {
+		silentSince = max(at, g.probe.openedAt) // no probes were sent in between
+	}
+	if silent && at > h.heard+h.fence && g.probe.on && !c.dueOrWake(silentSince+h.dead) {
 		// The holder's process is alive: nothing else renews its VIPs. A short
 		// time without answers proves as little as a short time without adverts.
 		return g.heldRemote(who), false
@@ -206,46 +209,10 @@ func (g *group) witnessed() (Reason, bool) {
 	return Reason{Code: NoWitness, Of: c.cfg.Witnesses}, false
 }
 
-// beginAsking starts probing the network. askWitnesses does the same for the
-// witnesses.
-func (g *group) beginAsking() {
-	g.suspectAt = g.c.now
-	g.phases.Suspected = g.c.now
-	g.silent = g.c.noWitness() && g.lastHolder.witnessesSilent && g.lastHolder.gone == ""
-	g.probe.begin()
-	g.claimBackoff.asking = 0
-	g.askPace()
-}
-
-// askPace sets the interval between probes: short until it is clear whether the
-// VIPs answer, longer after that, because the kernel of a dead process answers
-// for some seconds, and longer still when that must be over.
-func (g *group) askPace() {
-	c := g.c
-	every, long := c.cfg.Timers.Burst, c.cfg.Timers.IsolationTimeout
-	if g.lastHolder.gone == "" && g.lastHolder.name != "" {
-		long = g.lastHolder.fence
-	}
-	switch late := c.dueOrWake(g.suspectAt + long + fenceMargin); {
-	case g.probe.undecided(c.probesNeeded()):
-	case late:
-		every = max(3*every, ms(50))
-	default:
-		every *= 3
-	}
-	if every != g.claimBackoff.asking {
-		g.claimBackoff.asking = every
-		c.do(Probe{Group: g.name, Every: every})
-	}
-}
-
 // waitRank handles the Candidate state: the best director claims first, and
 // each following one waits one step longer.
 func (g *group) waitRank(why Reason) bool {
 	c := g.c
-	if g.probe.on {
-		g.askPace()
-	}
 	if n := g.rank(); n > 0 && !g.force && !g.adopt {
 		step := max(c.cfg.Timers.Interval/2, ms(30))
 		if g.lastHolder.name == "" {

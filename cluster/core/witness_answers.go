@@ -73,8 +73,7 @@ func (c *Core) ignores(a *Advert) (is bool) {
 // witnessFrom returns since when the answer of a witness shows that the holder is gone, and not this
 // director's own network: since its adverts stopped, or since its confirmations did.
 func (g *group) witnessFrom() time.Duration {
-	t, at := g.c.cfg.Timers, g.probe.proofs.confirmedAt
-	if overdue := at + (t.Suspect+t.Dead)/2; at > 0 && g.probe.on && g.c.dueOrWake(overdue) {
+	if overdue := g.confirmationOverdue(); g.probe.proofs.confirmedAt > 0 && g.probe.on && g.c.dueOrWake(overdue) {
 		return overdue
 	}
 	return g.suspectAt
@@ -83,6 +82,21 @@ func (g *group) witnessFrom() time.Duration {
 // reachesFewer reports whether fewer witnesses answer this director than p.
 func (c *Core) reachesFewer(p *peer) bool {
 	return c.needsWitness() && c.witnessReplies.known && c.witnessReplies.best() < int(p.adv.Reach) && c.cfg.Witnesses == int(p.adv.Witnesses)
+}
+
+// witnessPause is the longest pause between requests to witnesses that don't answer.
+const witnessPause = 250 * time.Millisecond
+
+// witnessBackoff returns the pause between requests that have been unanswered since from. It grows, because they may be ARP.
+func (c *Core) witnessBackoff(from time.Duration) time.Duration {
+	d := c.cfg.Timers.Burst
+	if c.loss.on {
+		from += quietAfter * d
+	}
+	for d < witnessPause && c.dueOrWake(from+d) {
+		d *= 4
+	}
+	return min(d, witnessPause)
 }
 
 // askWitnesses requests frequent rounds while a claim or the isolation check
@@ -99,8 +113,8 @@ func (c *Core) askWitnesses() {
 		}
 		if (g.state == Suspect || g.isolation.active) && !c.witnessReplies.since(from) {
 			d := c.cfg.Timers.Burst
-			if c.dueOrWake(from + reachMemory) {
-				d = c.cfg.Timers.Interval
+			if !g.state.Holds() || g.silent { // otherwise lost requests would make this director drop the VIPs
+				d = c.witnessBackoff(from)
 			}
 			if every == 0 || d < every {
 				every = d

@@ -27,6 +27,8 @@ type HolderFrame struct {
 	Addr     netip.Addr
 	Answer   bool
 	Lifetime time.Duration // in an answer: of the address; 0: the director doesn't hold it
+
+	proof holderProof // zero if the other director is of a release that doesn't sign
 }
 
 // holderType is the EtherType "Local Experimental 1" of IEEE 802. Other programs may use it,
@@ -36,7 +38,7 @@ const (
 	holderMagic = "ipvsd"
 )
 
-// holderFormat follows holderMagic, big endian. Later versions may append fields and add kinds.
+// holderFormat follows holderMagic, big endian, and holderProof may follow it. Later versions may append fields and add kinds.
 type holderFormat struct {
 	Kind    uint8
 	Addr    [16]byte // IPv4 as ::ffff:a.b.c.d
@@ -54,20 +56,27 @@ func (f HolderFrame) encode() []byte {
 		w.Kind = holderAnswer
 	}
 	b, _ := binary.Append([]byte(holderMagic), binary.BigEndian, w) // it fails only for types without a fixed size
+	if f.proof.Nonce != 0 {
+		b, _ = binary.Append(b, binary.BigEndian, f.proof)
+	}
 	return b
 }
 
 func decodeHolderFrame(b []byte) (f HolderFrame, ok bool) {
 	var w holderFormat
 	b, ok = bytes.CutPrefix(b, []byte(holderMagic))
-	_, err := binary.Decode(b, binary.BigEndian, &w)
+	n, err := binary.Decode(b, binary.BigEndian, &w)
+	_, _ = binary.Decode(b[n:], binary.BigEndian, &f.proof) // a frame that is too short has none
 	f.Addr, f.Answer, f.Lifetime = netip.AddrFrom16(w.Addr).Unmap(), w.Kind == holderAnswer, time.Duration(w.Seconds)*time.Second
 	return f, ok && err == nil && (f.Answer || w.Kind == holderQuery)
 }
 
-// HolderSocket sends and receives holder frames on all interfaces. Send and Probe don't
-// block, and must be called from one goroutine only.
-type HolderSocket struct{ out packetSender }
+// HolderSocket sends and receives holder frames on all interfaces. Its methods other than
+// Receive don't block, and must be called from one goroutine only.
+type HolderSocket struct {
+	out     packetSender
+	queries recentQueries
+}
 
 // Send sends a frame. One that doesn't fit into the buffer counts as lost on the network.
 func (s *HolderSocket) Send(f HolderFrame) error {

@@ -1,0 +1,79 @@
+package releases
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+func (d *director) hasVIP() bool {
+	return slices.Contains(d.Addrs("eth0"), netip.MustParsePrefix("192.0.2.10/32"))
+}
+
+// waits returns why the director doesn't take over.
+func (d *director) waits() string {
+	out, _ := d.Command(d.t.Context(), d.command("status", "--json")...).Output() // it exits with 2 if something is wrong
+	var st status.Status
+	if json.Unmarshal(out, &st) != nil || st.Cluster == nil {
+		return ""
+	}
+	return st.Cluster.Groups[0].Waits
+}
+
+// TestHolderFramesWithRelease has a cluster of this tree and the release whose holder frames have no signature. The standby
+// accepts the confirmations of the active director while its messages are lost, and takes over when it dies.
+func TestHolderFramesWithRelease(t *testing.T) {
+	for _, pair := range [][2]string{{"146d8e9", thisTree}, {thisTree, "146d8e9"}} {
+		t.Run(pair[0]+" is active", func(t *testing.T) {
+			net, key := lab.New(t), filepath.Join(t.TempDir(), "key")
+			if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			client := net.Host("client", "192.0.2.254/24")
+			start := func(i int) (*director, *lab.Proc) {
+				d := &director{Host: net.Host(fmt.Sprint("lb", i), fmt.Sprintf("192.0.2.%d/24", i)), t: t, dir: t.TempDir()}
+				d.Web(":80", d.Name)
+				return d, d.start(pair[i-1], fmt.Sprintf(`[cluster]
+name = "lb%d"
+listen = "192.0.2.%[1]d:7946"
+join = ["192.0.2.1:7946", "192.0.2.2:7946"]
+key_file = %q
+interface = "eth0"
+witnesses = ["192.0.2.254"]
+[[vip]]
+address = "192.0.2.10"
+`, i, key))
+			}
+			active, process := start(1)
+			lab.Eventually(t, "lb1 has the VIP", active.hasVIP)
+			standby, _ := start(2)
+			servedBy := func(want string) {
+				t.Helper()
+				if got, err := client.Get("http://192.0.2.10/", time.Second); !strings.Contains(got, want) {
+					t.Errorf("got %q, %v; want %s", got, err, want)
+				}
+			}
+
+			active.Run("iptables", "-I", "OUTPUT", "-d", "192.0.2.2", "-j", "DROP")
+			time.Sleep(6 * time.Second)
+			if why := standby.waits(); standby.hasVIP() || !strings.Contains(why, "it confirms") {
+				t.Fatalf("lb2 has the VIP: %v; it waits because: %s", standby.hasVIP(), why)
+			}
+			servedBy("lb1")
+			active.Cut()
+			process.Kill()
+			lab.Within(t, time.Second, "lb2 has the VIP", standby.hasVIP)
+			servedBy("lb2")
+		})
+	}
+}

@@ -1,0 +1,176 @@
+package scenario
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// arpLimit is the rate at which a switch with ARP inspection shuts a port.
+const arpLimit = 15
+
+// announcing is for how long a director announces a VIP that it has added.
+const announcing = 4 * time.Second
+
+// isNeighborPacket reports whether a frame is ARP, a neighbor solicitation or a neighbor advertisement.
+func isNeighborPacket(f []byte) bool {
+	switch binary.BigEndian.Uint16(f[12:]) {
+	case unix.ETH_P_ARP:
+		return true
+	case unix.ETH_P_IPV6:
+		return len(f) > 54 && f[20] == unix.IPPROTO_ICMPV6 && (f[54] == 135 || f[54] == 136)
+	}
+	return false
+}
+
+// withinBudget runs do, and counts the ARP and neighbor discovery packets that each host sends meanwhile, its kernel included.
+func withinBudget(t *testing.T, what string, hosts []*lab.Host, do func()) {
+	t.Helper()
+	var captures []*lab.Capture
+	for _, h := range hosts {
+		mac := h.MAC()
+		captures = append(captures, h.Capture(func(f []byte) bool { return slices.Equal(f[6:12], mac) && isNeighborPacket(f) }))
+	}
+	do()
+	for i, c := range captures {
+		frames, peak, first := c.Stop(), 0, 0
+		for last, f := range frames {
+			for f.Time.Sub(frames[first].Time) >= time.Second {
+				first++
+			}
+			peak = max(peak, last-first+1)
+		}
+		t.Logf("%s: %s sends at most %d in a second, %d in all", what, hosts[i].Name, peak, len(frames))
+		if peak >= arpLimit {
+			t.Errorf("%s: %s is over the limit", what, hosts[i].Name)
+		}
+	}
+}
+
+// twentyVIPs returns the first n of 20 addresses.
+func twentyVIPs(n int, ipv6 bool) (vips []string) {
+	for i := range n {
+		vips = append(vips, fmt.Sprintf(map[bool]string{false: "192.168.0.%d", true: "fd00::%d"}[ipv6], 200+i))
+	}
+	return vips
+}
+
+// TestARPBudgetOfOneDirector counts the packets of a single director with 20 VIPs.
+func TestARPBudgetOfOneDirector(t *testing.T) {
+	long(t)
+	f := newFarm(t, 2)
+	f.webs()
+	vips := twentyVIPs(20, false)
+	f.setup("dr", vips...)
+	file := func(n int) (text string) {
+		for _, a := range vips[:n] {
+			text += fmt.Sprintf("[[virtual]]\naddress = \"%s:80\"\n", a)
+			text += `real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]` + "\n"
+		}
+		return text
+	}
+	hosts := []*lab.Host{f.director}
+	other := f.net.Host("other", "192.168.0.2/24")
+	other.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
+	for _, a := range vips[1:] {
+		other.AddAddr("eth0", a+"/32")
+	}
+	f.start(file(1))
+	f.reload(file(20))
+	time.Sleep(announcing)
+	withinBudget(t, "another machine has the VIPs that a reload added", hosts, func() { time.Sleep(30 * time.Second) })
+
+	other.Cut()
+	lab.Within(t, 8*time.Second, "the director has all VIPs", func() bool { return len(f.director.Addrs("eth0")) >= 22 })
+	time.Sleep(announcing)
+	withinBudget(t, "quiet", hosts, func() { time.Sleep(80 * time.Second) })
+	withinBudget(t, "ipvsd doctor", hosts, func() { f.try("doctor", "-c", f.file()) })
+	withinBudget(t, "a real server dies", hosts, func() {
+		load := f.client.Load(urlOf(vips[0]), lab.Every(50*time.Millisecond))
+		time.Sleep(2 * time.Second)
+		f.nodes[0].Cut()
+		time.Sleep(8 * time.Second)
+		if r := load.Stop(); r.Outage.Open {
+			t.Errorf("clients are not served: %v", r)
+		}
+	})
+	withinBudget(t, "a real server answers for all VIPs", hosts, func() {
+		for _, key := range []string{"all", "eth0"} {
+			f.nodes[1].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
+		}
+		lab.Within(t, 30*time.Second, "the conflict is reported", func() bool { return hasConflict(f.status()) })
+		time.Sleep(20 * time.Second)
+	})
+}
+
+// inGroups returns the file of director i with the VIPs in one group, or each in its own.
+func (c *cluster) inGroups(i int, separate bool, vips []string) string {
+	file := c.withVIPs(i, "", vips...)
+	for n, a := range vips {
+		if separate {
+			file += fmt.Sprintf("[[group]]\nname = \"g%d\"\nvips = [%q]\n", n, a)
+		}
+	}
+	return file
+}
+
+func (l *lb) holdsAll(vips []string) bool {
+	return !slices.ContainsFunc(vips, func(a string) bool { return !l.holds(place{addr: a, ifname: "eth0"}) })
+}
+
+// TestARPBudgetOfCluster counts the packets of two directors with 20 VIPs in faults that move nothing. Then the active one dies.
+func TestARPBudgetOfCluster(t *testing.T) {
+	long(t)
+	for _, tt := range []struct {
+		name           string
+		separate, ipv6 bool
+	}{{"one group", false, false}, {"20 groups", true, false}, {"IPv6", false, true}} {
+		t.Run(tt.name, func(t *testing.T) {
+			r, vips := newRack(t), twentyVIPs(20, tt.ipv6)
+			one, two := r.lbs[0], r.lbs[1]
+			one.start(r.inGroups(0, tt.separate, vips))
+			lab.Eventually(t, "loadb1 holds the VIPs", func() bool { return one.holdsAll(vips) })
+			two.start(r.inGroups(1, tt.separate, vips))
+			time.Sleep(announcing + time.Second)
+			fault := func(what string, lasts time.Duration, begin, end func()) {
+				t.Helper()
+				withinBudget(t, what, []*lab.Host{one.host, two.host}, func() {
+					begin()
+					time.Sleep(lasts)
+					end()
+					time.Sleep(2 * time.Second)
+				})
+				if !one.holdsAll(vips) || strings.Contains(two.proc.Output(), "address changed") {
+					t.Fatalf("%s: the VIPs have moved", what)
+				}
+			}
+			nothing := func() {}
+			cutLink := func() { one.host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP") }
+			healLink := func() { one.host.Run("iptables", "-F") }
+			load := r.client.Load(urlOf(vips[19]), lab.Every(time.Second))
+			if !tt.separate && !tt.ipv6 {
+				fault("quiet", 70*time.Second, nothing, nothing)
+			}
+			fault("the cluster's link is cut", 8*time.Second, cutLink, healLink)
+			fault("the active process stands still", 600*time.Millisecond,
+				func() { one.proc.Signal(syscall.SIGSTOP) }, func() { one.proc.Signal(syscall.SIGCONT) })
+			fault("the standby receives nothing", 5*time.Second, func() { two.host.LossIn(100) }, func() { two.host.LossIn(0) })
+			fault("a machine announces a VIP", time.Second, func() { r.director.Announce(netip.MustParseAddr(vips[19])) }, nothing)
+			noneFailed(t, load.Stop())
+			fault("the witness dies", 5*time.Second, func() { r.client.Cut() }, func() { r.client.Heal() })
+
+			time.Sleep(3 * time.Second)
+			r.die()
+			lab.Within(t, 400*time.Millisecond, "loadb2 holds the VIPs", func() bool { return two.holdsAll(vips) })
+		})
+	}
+}
