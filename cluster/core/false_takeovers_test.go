@@ -115,9 +115,6 @@ func (w *world) margin(holder *node) time.Duration {
 				unanswered = n.core.probesNeeded() // while the probes pause, only the silence shows which runs come closer
 			}
 			left = max(g.lastHolder.heard+g.lastHolder.dead-now, time.Duration(n.core.probesNeeded()-unanswered)*w.plan.timers.Burst)
-			if _, answered := g.probe.answer(); g.probe.on && answered > 0 && g.probe.every == 0 {
-				left += w.plan.timers.Suspect // at least this long until the next probe
-			}
 		}
 	}
 	if holder.frozen { // it will not answer for a while
@@ -189,13 +186,7 @@ func takeoversPerHour(p plan, s strain, n int, enough float64) (rate float64, ex
 		runs[i].seed = rng.Uint64()
 	}
 	rate = float64(time.Hour / time.Second)
-	step := func(limit time.Duration) time.Duration {
-		if p.quorum != Majority && s.stall == 0 && limit <= p.timers.Dead-p.timers.Suspect {
-			return 2 * p.timers.Burst // one answer ends the probes, so hardly any run gets three of them further
-		}
-		return 3 * p.timers.Burst
-	}
-	for limit := deadAfterDelay; rate > enough; limit -= step(limit) {
+	for limit := deadAfterDelay; rate > enough; limit -= 3 * p.timers.Burst {
 		if limit < -ms(40) {
 			limit = moved + 1
 		}
