@@ -20,6 +20,7 @@ import (
 type Suite struct {
 	Prepare  func(dir string) error // makes what the lab is too slow to build; the folder is removed at the end
 	Separate bool                   // each test gets a lab of its own; several run side by side
+	Mem      map[string]string      // with Separate: Job.Mem for single tests, by their names
 }
 
 // Main runs the tests of a package in one lab and exits with their status. Call it from TestMain; m is the *testing.M.
@@ -78,12 +79,15 @@ func (s Suite) run() (int, error) {
 			return 2, err
 		}
 	}
+	if len(names) == 1 {
+		job.Mem = s.Mem[names[0]]
+	}
 	if len(names) < 2 {
 		job.Argv = args
 		job.Writable = outputFolders()
 		return Exec(ctx, job)
 	}
-	return runEach(ctx, job, args, names)
+	return s.runEach(ctx, job, args, names)
 }
 
 // separateTests lists the tests that can run in a lab each: none where they write a profile together, or where only
@@ -122,7 +126,7 @@ func outputFolders() (dirs []string) {
 
 // runEach runs each test in a lab of its own, as many at once as there are processors, and prints what it wrote when it has
 // ended.
-func runEach(ctx context.Context, job Job, args, names []string) (status int, err error) {
+func (s Suite) runEach(ctx context.Context, job Job, args, names []string) (status int, err error) {
 	var mu sync.Mutex // guards what follows, and the output
 	var wg sync.WaitGroup
 	free := make(chan struct{}, runtime.NumCPU())
@@ -136,11 +140,12 @@ func runEach(ctx context.Context, job Job, args, names []string) (status int, er
 			var out, problems bytes.Buffer
 			job := job
 			job.Argv = append(slices.Clone(args), "-test.run=^"+name+"$")
+			job.Mem = s.Mem[name]
 			job.Stdout, job.Stderr = &out, &problems
-			s, failed := Exec(ctx, job)
+			exit, failed := Exec(ctx, job)
 			mu.Lock()
 			defer mu.Unlock()
-			status = max(status, s)
+			status = max(status, exit)
 			os.Stdout.Write(withoutVerdict(out.Bytes()))
 			os.Stderr.Write(problems.Bytes())
 			if failed != nil {
