@@ -57,7 +57,7 @@ func (k *Keeper) Keep(cfg *config.Config, firewall bool) {
 
 	before := k.watched
 	k.watched = map[host.Sysctl]string{}
-	for _, s := range Required(cfg, kernel) {
+	for _, s := range required(cfg, kernel, cfg.Sysctl.Manage) {
 		o, err := set(k.root, s, cfg.Sysctl.Manage)
 		if was, ok := before[s.Key]; ok && o.text == textSet && s.Accepts(was) {
 			o.text = textRestored
@@ -76,7 +76,8 @@ func (k *Keeper) Keep(cfg *config.Config, firewall bool) {
 			k.watched[key] = k.get(key)
 		}
 	}
-	if kernel.Crowded { // its end makes other settings necessary
+	k.watched[conntrack] = k.get(conntrack) // another program may turn it on, and conn_reuse_mode depends on it
+	if kernel.Crowded {                     // its end makes other settings necessary
 		k.watched[conns.DropRate] = "1"
 	}
 	k.cfg, k.firewall, k.review = cfg, firewall, now

@@ -4,7 +4,6 @@
 package sysctl
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -27,17 +26,15 @@ type Setting struct {
 	Reason string
 }
 
-// Accepts reports whether a value serves the purpose of the setting. The modes
-// of conn_reuse_mode above 1 include mode 1.
+// Accepts reports whether a value serves the purpose of the setting.
 func (s Setting) Accepts(value string) bool {
-	if s.Key == connReuseMode && s.Value == "1" {
-		mode, _ := strconv.Atoi(value)
-		return mode > 0
+	if s.Key == connReuseMode {
+		return acceptsReuseMode(s, value)
 	}
 	return value == s.Value
 }
 
-const connReuseMode host.Sysctl = "net/ipv4/vs/conn_reuse_mode"
+const conntrack host.Sysctl = "net/ipv4/vs/conntrack"
 
 // KernelFeatures has the properties of this host that decide, with the
 // configuration, which sysctls are needed.
@@ -54,14 +51,17 @@ type KernelFeatures struct {
 // Required returns the settings that the configured features need, in the order
 // in which to set them. Those for connection synchronization must be set before
 // its daemons start. Sources: Documentation/networking/ipvs-sysctl.rst and
-// ip-sysctl.rst of the kernel; for conn_reuse_mode also the commits
-// f719e3754ee2 and 35dfb013149f, after which mode 1 no longer stalls with
-// conntrack. A configuration without virtual services needs none.
+// ip-sysctl.rst of the kernel. A configuration without virtual services needs none.
 func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
+	return required(cfg, kernel, false)
+}
+
+// required is Required; kept is whether a Keeper sets the values and watches them.
+func required(cfg *config.Config, kernel KernelFeatures, kept bool) []Setting {
 	if len(cfg.Virtuals) == 0 {
 		return nil
 	}
-	var nat4, nat6, persistent, snat bool
+	var nat4, nat6, direct, persistent, snat bool
 	var services, shared []table.Service // shared: all directors have their address
 	for _, v := range cfg.Virtuals {
 		services = append(services, v.Service)
@@ -77,6 +77,7 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 		for _, r := range reals {
 			nat4 = nat4 || r.Forward == table.NAT && r.Addr.Addr().Is4()
 			nat6 = nat6 || r.Forward == table.NAT && r.Addr.Addr().Is6()
+			direct = direct || r.Forward != table.NAT
 		}
 	}
 	var out []Setting
@@ -91,20 +92,16 @@ func Required(cfg *config.Config, kernel KernelFeatures) []Setting {
 		add("net/ipv6/conf/all/forwarding", "1", "nat: answers of real servers pass through the director")
 	}
 	if snat {
-		add("net/ipv4/vs/conntrack", "1", "snat: without it, nftables can't replace the source address of packets from IPVS")
+		add(conntrack, "1", "snat: without it, nftables can't replace the source address of packets from IPVS")
 	} else if kernel.FirewallNeedsConntrack {
-		add("net/ipv4/vs/conntrack", "1", "without it, the firewall drops the answers of real servers as invalid")
+		add(conntrack, "1", "without it, the firewall drops the answers of real servers as invalid")
 	}
 	add("net/ipv4/vs/expire_nodest_conn", "1", "clients of a removed real server reconnect at once and don't hang")
 	if persistent {
 		add("net/ipv4/vs/expire_quiescent_template", "1", "persistent clients leave a real server of weight 0")
 	}
-	fixed := cmp.Or(cmp.Compare(kernel.KernelMajor, 5), cmp.Compare(kernel.KernelMinor, 9)) >= 0
-	if !fixed && (kernel.Conntrack || snat || kernel.FirewallNeedsConntrack) {
-		add(connReuseMode, "0", "kernels before 5.9 delay reused client ports by a second with conntrack")
-	} else {
-		add(connReuseMode, "1", "a reused client port is scheduled again and not pinned to a quiescent real server")
-	}
+	kernel.Conntrack = kernel.Conntrack || snat || kernel.FirewallNeedsConntrack
+	out = append(out, portReuse(kernel, direct, kept))
 	for _, a := range kernel.Answers {
 		out = append(out, a.Settings()...)
 	}
@@ -153,15 +150,15 @@ func ReadHost(root string) KernelFeatures {
 	if unix.Uname(&uts) == nil {
 		h.KernelMajor, h.KernelMinor = parseRelease(unix.ByteSliceToString(uts.Release[:]))
 	}
-	is := func(key, value string) bool {
-		v, _ := host.Sysctl(key).Get(root)
+	is := func(key host.Sysctl, value string) bool {
+		v, _ := key.Get(root)
 		return v == value
 	}
-	h.Conntrack = is("net/ipv4/vs/conntrack", "1")
+	h.Conntrack = is(conntrack, "1")
 	h.Crowded = conns.ReadPressure(root) != conns.Normal
 	links, _ := os.ReadDir(root + "/net/ipv6/conf")
 	for _, link := range links {
-		name, dir := link.Name(), "net/ipv6/conf/"+link.Name()
+		name, dir := link.Name(), host.Sysctl("net/ipv6/conf/"+link.Name())
 		if name != "all" && name != "default" && name != "lo" && is(dir+"/accept_ra", "1") && is(dir+"/forwarding", "0") {
 			h.RouterAdverts = append(h.RouterAdverts, name)
 		}

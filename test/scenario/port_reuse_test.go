@@ -1,0 +1,110 @@
+package scenario
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// reusePorts makes the client a proxy that has only 100 ports, and returns its load. A repeated SYN counts as a failure.
+func (f *farm) reusePorts() *lab.Load {
+	f.client.SetSysctl("net.ipv4.ip_local_port_range", "40000 40099")
+	f.client.SetSysctl("net.ipv4.tcp_tw_reuse", "1")
+	return f.client.Load("http://192.168.0.105/", lab.Every(40*time.Millisecond), lab.Deadline(900*time.Millisecond))
+}
+
+// statefulFirewall makes the host track connections.
+func statefulFirewall(h *lab.Host) {
+	h.Run("iptables", "-A", "INPUT", "-m", "conntrack", "--ctstate", "ESTABLISHED", "-j", "ACCEPT")
+}
+
+// returnsToItsShare drains web1 until all ports belong to web2, and enables it again.
+func returnsToItsShare(t *testing.T, load *lab.Load, director *lab.Host, socket string) {
+	t.Helper()
+	for _, command := range []string{"drain", "enable"} {
+		if out, code := tryOn(t, director, command, "192.168.0.101", "--socket", socket); code != 0 {
+			t.Fatalf("%s: exit %d: %s", command, code, out)
+		}
+		time.Sleep(8 * time.Second)
+	}
+	if r := load.Between(time.Now().Add(-4*time.Second), time.Now()); r.Servers["web1"].Count < r.OK/3 {
+		t.Errorf("web1 is back, but lacks its share: %v", r)
+	}
+}
+
+const reusedService = "address = \"192.168.0.105:80\"\nscheduler = \"rr\"\n"
+
+// TestReusedPorts: a real server that returns gets its share of a client that reuses its ports, without a delay.
+func TestReusedPorts(t *testing.T) {
+	long(t)
+	for _, method := range []string{"dr", "tun", "nat"} {
+		t.Run(method, func(t *testing.T) {
+			f := newFarm(t, 2)
+			f.webs()
+			if method == "nat" {
+				f.behind()
+			} else {
+				f.setup(method, vip4)
+			}
+			statefulFirewall(f.director)
+			f.start(onBothNodes("web", reusedService+fmt.Sprintf("forward = %q", method)))
+			load := f.reusePorts()
+			returnsToItsShare(t, load, f.director, f.socket())
+			noneFailed(t, load.Stop())
+		})
+	}
+}
+
+// TestReusedPortsWithConntrack: another program, such as kube-proxy, turns net.ipv4.vs.conntrack on. Reused ports must not
+// wait. They get to a returning real server only with the cure in docs/connections.md.
+func TestReusedPortsWithConntrack(t *testing.T) {
+	long(t)
+	f, _ := drFarm(t, 2)
+	statefulFirewall(f.director)
+	f.start(onBothNodes("web", reusedService))
+	f.director.SetSysctl("net.ipv4.vs.conntrack", "1")
+	time.Sleep(3 * time.Second)
+	load := f.reusePorts()
+	time.Sleep(10 * time.Second)
+
+	f.director.Run("iptables", "-t", "raw", "-A", "PREROUTING", "-d", vip4, "-p", "tcp", "--dport", "80", "-j", "CT", "--notrack")
+	f.director.SetSysctl("net.ipv4.vs.conn_reuse_mode", "2")
+	returnsToItsShare(t, load, f.director, f.socket())
+	noneFailed(t, load.Stop())
+}
+
+// TestReusedPortsInCluster: the standby has old entries for all ports, many with the other real server. New connections
+// on these ports survive planned failovers, and synchronized ones the death of the active director.
+func TestReusedPortsInCluster(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	for _, l := range c.lbs {
+		statefulFirewall(l.host)
+	}
+	c.startServices(onBothNodes("web", reusedService) + onBothNodes("echo", echoService+"\nscheduler = \"rr\""))
+	load := c.reusePorts()
+	returnsToItsShare(t, load, c.lbs[0].host, c.lbs[0].socket())
+	reuseAll := func() []*lab.Hold {
+		for range 101 { // an odd number, so that ports change their real server
+			c.client.Hold("tcp", vip4+":7").Stop()
+			time.Sleep(30 * time.Millisecond)
+		}
+		time.Sleep(4 * time.Second)
+		return c.holdMany(20, vip4+":7")
+	}
+	for _, to := range []string{"loadb2", "loadb1", "loadb2"} {
+		held := reuseAll()
+		c.failoverAndWait(to)
+		time.Sleep(5 * time.Second)
+		noneBroken(t, "failover to "+to, held)
+	}
+	noneFailed(t, load.Stop())
+
+	held := reuseAll()
+	time.Sleep(4 * time.Second)
+	c.lbs[1].die()
+	time.Sleep(5 * time.Second)
+	noneBroken(t, "death", held)
+}
