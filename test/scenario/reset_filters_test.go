@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -55,6 +56,46 @@ func TestResetFiltersAreRepaired(t *testing.T) {
 	create(1, "other")
 	ready(one)
 	c.lateFailover("the address is on a new interface", two)
+}
+
+// TestStandbyAsRouter has a standby that is the gateway of the real servers. It blocks its own resets from the VIPs,
+// but forwards theirs.
+func TestStandbyAsRouter(t *testing.T) {
+	long(t)
+	c := newCluster(t, 2)
+	standby := c.lbs[1].host
+	for _, key := range []string{"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"} {
+		standby.SetSysctl(key, "1")
+	}
+	standby.SetSysctl("net.ipv6.conf.eth0.hop_limit", "100")
+	for _, h := range c.nodes {
+		h.AddAddr("lo", vip6+"/128")
+		h.Run("ip", "route", "add", "192.168.0.1/32", "via", "192.168.0.112")
+		h.Run("ip", "route", "add", "fd00::1/128", "via", "fd00::112")
+		for _, key := range []string{"ipv4.conf.all", "ipv4.conf.eth0", "ipv6.conf.eth0"} {
+			h.SetSysctl("net."+key+".accept_redirects", "0")
+		}
+	}
+	c.startServices(onBothNodes("closed4", `address = "192.168.0.105:9"`) + onBothNodes("closed6", `address = "[fd00::105]:9"`))
+	time.Sleep(10 * time.Second)
+	for _, vip := range []string{vip4, vip6} {
+		if _, err := c.client.Dial("tcp", target(vip, 9), 2*time.Second); !strings.Contains(fmt.Sprint(err), "refused") {
+			t.Errorf("%s: %v, want the real server's refusal", vip, err)
+		}
+	}
+	for _, vip := range []string{vip4, vip6} { // the standby answers as it does at the start of a takeover
+		standby.Run("ip", "route", "add", "local", vip, "dev", "lo")
+		c.client.Run("ip", "neigh", "replace", vip, "lladdr", standby.MAC().String(), "dev", "eth0")
+		_, _ = c.client.Dial("tcp", target(vip, 10), 500*time.Millisecond)
+	}
+	// A filter that was replaced would have let resets pass meanwhile.
+	list := standby.Run("tc", "-s", "filter", "show", "dev", "eth0", "egress")
+	if old := regexp.MustCompile(`installed ([5-9]|\d\d+) sec`).FindAllString(list, -1); len(old) != 2 {
+		t.Errorf("want two filters from the start:\n%s", list)
+	}
+	if dropped := regexp.MustCompile(`dropped [1-9]`).FindAllString(list, -1); len(dropped) != 2 {
+		t.Errorf("want that both filters drop the standby's own resets:\n%s", list)
+	}
 }
 
 // TestResetFiltersBesideOthers has a standby with the qdisc ingress, and one that is killed

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -57,19 +58,19 @@ func (l *Linux) BlockResets(addrs []netip.Addr) error {
 		if a.Flags&net.FlagLoopback != 0 || isPort || !addressed[a.Index] && !slices.Contains(named, a.Name) {
 			want = nil
 		}
-		if err := l.silence(a.Index, kinds[a.Index], want); err != nil {
+		if err := l.silence(a.Index, kinds[a.Index], resetFilters(a, want)); err != nil {
 			errs = append(errs, fmt.Errorf("suppress TCP resets on %s: %w", a.Name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// silence gives one interface the filters for addrs; qdisc is the kind that it has
-// in the place of clsact. If addrs is empty, it also deletes the qdisc clsact, if this
+// silence gives one interface these filters; qdisc is the kind that it has
+// in the place of clsact. If there are none, it also deletes the qdisc clsact, if this
 // process created it and no other program uses it.
-func (l *Linux) silence(link int, qdisc string, addrs []netip.Addr) error {
+func (l *Linux) silence(link int, qdisc string, want []*netlink.U32) error {
 	switch {
-	case qdisc == "" && len(addrs) == 0:
+	case qdisc == "" && len(want) == 0:
 		delete(l.made, link)
 		return nil
 	case qdisc == "":
@@ -83,15 +84,15 @@ func (l *Linux) silence(link int, qdisc string, addrs []netip.Addr) error {
 	case qdisc != "clsact":
 		// It would accept the filters, and apply them to incoming packets. Earlier versions left them there.
 		delete(l.made, link)
-		if err := setFilters(link, nil); err != nil || len(addrs) == 0 {
+		if err := setFilters(link, nil); err != nil || len(want) == 0 {
 			return err
 		}
 		return fmt.Errorf("it has the qdisc %s, which can't filter outgoing packets; use clsact for your filters instead", qdisc)
 	}
-	if err := setFilters(link, addrs); err != nil {
+	if err := setFilters(link, want); err != nil {
 		return err
 	}
-	if len(addrs) == 0 && l.made[link] && isEmpty(link, netlink.HANDLE_MIN_EGRESS) && isEmpty(link, netlink.HANDLE_MIN_INGRESS) {
+	if len(want) == 0 && l.made[link] && isEmpty(link, netlink.HANDLE_MIN_EGRESS) && isEmpty(link, netlink.HANDLE_MIN_INGRESS) {
 		_ = netlink.QdiscDel(clsact(link)) // the next director that needs it creates it again
 		delete(l.made, link)
 	}
@@ -100,15 +101,15 @@ func (l *Linux) silence(link int, qdisc string, addrs []netip.Addr) error {
 
 // setFilters adds the filters that are missing, and deletes ours for other addresses.
 // Those that are right stay, so no reset passes meanwhile.
-func setFilters(link int, addrs []netip.Addr) error {
+func setFilters(link int, want []*netlink.U32) error {
 	have, err := filters(link, netlink.HANDLE_MIN_EGRESS)
 	if err != nil {
 		return fmt.Errorf("list filters: %v", err)
 	}
-	missing := make(map[netip.Addr]bool, len(addrs))
+	missing := make(map[string]bool, len(want))
 	needed := map[uint16]bool{} // by priority
-	for _, a := range addrs {
-		missing[a], needed[filterFor(link, a).Priority] = true, true
+	for _, f := range want {
+		missing[matches(f)], needed[f.Priority] = true, true
 	}
 	surplus := map[netlink.FilterAttrs]bool{}
 	for _, f := range have {
@@ -117,8 +118,8 @@ func setFilters(link int, addrs []netip.Addr) error {
 			continue
 		}
 		at := filterAt(link, u.Priority, u.Protocol) // without a handle: all of this priority
-		if a := sourceOf(u.Sel); missing[a] {
-			delete(missing, a)
+		if m := matches(u); missing[m] {
+			delete(missing, m)
 			continue
 		}
 		if needed[u.Priority] {
@@ -131,17 +132,39 @@ func setFilters(link int, addrs []netip.Addr) error {
 			return fmt.Errorf("remove filters: %v", err)
 		}
 	}
-	for _, a := range addrs {
-		if !missing[a] {
+	for _, f := range want {
+		if !missing[matches(f)] {
 			continue
 		}
-		drop := &netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}
-		f := &netlink.U32{FilterAttrs: filterFor(link, a), Sel: resets(a), Actions: []netlink.Action{drop}}
 		if err := netlink.FilterAdd(f); err != nil {
-			return fmt.Errorf("add a filter for %s: %v", a, err)
+			return fmt.Errorf("add a filter: %v", err)
 		}
 	}
 	return nil
+}
+
+// resetFilters returns the filters of an interface for addrs. They match only the TTL with which this machine sends, so
+// the resets of real servers pass if it is their router.
+func resetFilters(link *netlink.LinkAttrs, addrs []netip.Addr) (list []*netlink.U32) {
+	if len(addrs) == 0 {
+		return nil
+	}
+	ttl4, ttl6 := readTTL("net/ipv4/ip_default_ttl"), readTTL(host.Sysctl("net/ipv6/conf/"+link.Name+"/hop_limit"))
+	drop := []netlink.Action{&netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}}
+	for _, a := range addrs {
+		at, ttl := filterAt(link.Index, preference4, unix.ETH_P_IP), ttl4
+		if a.Is6() {
+			at, ttl = filterAt(link.Index, preference6, unix.ETH_P_IPV6), ttl6
+		}
+		list = append(list, &netlink.U32{FilterAttrs: at, Sel: resets(a, ttl), Actions: drop})
+	}
+	return list
+}
+
+func readTTL(key host.Sysctl) uint32 {
+	text, _ := key.Get(host.ProcSys) // an interface without IPv6 has none, and sends no such packets
+	ttl, _ := strconv.ParseUint(text, 10, 8)
+	return uint32(ttl)
 }
 
 func clsact(link int) netlink.Qdisc {
@@ -155,13 +178,6 @@ func filterAt(link int, pref, proto uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{LinkIndex: link, Parent: netlink.HANDLE_MIN_EGRESS, Priority: pref, Protocol: proto}
 }
 
-func filterFor(link int, a netip.Addr) netlink.FilterAttrs {
-	if a.Is6() {
-		return filterAt(link, preference6, unix.ETH_P_IPV6)
-	}
-	return filterAt(link, preference4, unix.ETH_P_IP)
-}
-
 func filters(link int, parent uint32) ([]netlink.Filter, error) {
 	return host.Dump(func() ([]netlink.Filter, error) {
 		return netlink.FilterList(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: link}}, parent)
@@ -173,22 +189,16 @@ func isEmpty(link int, parent uint32) bool {
 	return err == nil && len(list) == 0
 }
 
-// sourceOf returns the address in a result of resets: the words that must match as a whole.
-func sourceOf(sel *netlink.TcU32Sel) netip.Addr {
-	var b []byte
-	for _, key := range sel.Keys {
-		if key.Mask == 0xffffffff {
-			b = binary.BigEndian.AppendUint32(b, key.Val)
-		}
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return a
+// matches returns a text that is equal for filters that match the same packets.
+func matches(f *netlink.U32) string {
+	isPadding := func(k netlink.TcU32Key) bool { return k.Mask == 0 } // package netlink adds such keys
+	return fmt.Sprint(slices.DeleteFunc(slices.Clone(f.Sel.Keys), isPadding))
 }
 
 // resets matches TCP segments with the RST bit (RFC 9293 section 3.1) from an
 // address. The kernel's own resets have no IP options before the TCP header.
 // Offsets are relative to the IP header; values are 32 bits in network order.
-func resets(a netip.Addr) *netlink.TcU32Sel {
+func resets(a netip.Addr, ttl uint32) *netlink.TcU32Sel {
 	const reset = 0x00040000 // in the 32-bit word with data offset, flags and window
 	sel := &netlink.TcU32Sel{Flags: netlink.TC_U32_TERMINAL}
 	match := func(off int32, mask, val uint32) {
@@ -197,12 +207,12 @@ func resets(a netip.Addr) *netlink.TcU32Sel {
 	if a.Is4() {
 		b := a.As4()
 		match(0, 0x0f000000, 0x05000000) // header length
-		match(8, 0x00ff0000, unix.IPPROTO_TCP<<16)
+		match(8, 0xffff0000, ttl<<24|unix.IPPROTO_TCP<<16)
 		match(12, 0xffffffff, binary.BigEndian.Uint32(b[:]))
 		match(20+12, reset, reset)
 	} else {
 		b := a.As16()
-		match(4, 0x0000ff00, unix.IPPROTO_TCP<<8) // next header
+		match(4, 0x0000ffff, unix.IPPROTO_TCP<<8|ttl) // next header, hop limit
 		for i := 0; i < 16; i += 4 {
 			match(int32(8+i), 0xffffffff, binary.BigEndian.Uint32(b[i:]))
 		}
