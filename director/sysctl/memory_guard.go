@@ -14,14 +14,17 @@ import (
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
-// The limits are shares of the memory that would be available without the connection table.
+// The limits are shares of the memory that the connection table could take, see conns.Memory.Share. The part between
+// floodLimit and hardLimit is for the clients that come after a flood, whose entries stay for up to tcp_timeout.
 const (
 	crowdedFrom  = 0.25
 	crowdedUntil = 0.2
-	fullFrom     = 0.75
+	floodLimit   = 0.75
+	hardLimit    = 0.9
 
-	calmInterval    = time.Second
-	crowdedInterval = 200 * time.Millisecond
+	calmInterval     = time.Second
+	crowdedInterval  = 200 * time.Millisecond
+	reopenedInterval = 20 * time.Millisecond // for a second after new connections were refused: the flood may go on
 )
 
 // MemoryGuard keeps a flood from filling the memory with connections, and never removes a connection. The kernel has no
@@ -41,28 +44,37 @@ type MemoryGuard struct {
 
 	// Only Run uses the fields below.
 	level  conns.Pressure
-	saved  map[host.Sysctl]string // the values from before the guard changed them
+	flood  floodDetector
+	saved  guardValues // from before the guard changed them; nil at the level Normal
 	logged map[string]time.Time
 }
 
 // Run works until ctx ends, restores the sysctls, and returns nil.
 func (g *MemoryGuard) Run(ctx context.Context) error {
 	g.adopt(host.ProcSys)
-	for pause := time.Duration(0); worker.Sleep(ctx, pause); {
+	for pause := time.Duration(0); worker.Sleep(ctx, pause); pause = g.interval() {
 		if cfg := g.Config(); len(cfg.Virtuals) == 0 || !cfg.Sysctl.Manage {
-			g.update(host.ProcSys, 0)
-		} else if share, err := g.measure(ctx); err == nil {
-			g.update(host.ProcSys, share)
+			g.update(host.ProcSys, usage{})
+		} else if u, err := g.measure(ctx); err == nil {
+			g.update(host.ProcSys, u)
 		} else if ctx.Err() == nil {
 			g.warn("can't measure the memory of the connection table", "err", err)
-			g.update(host.ProcSys, 0)
-		}
-		if pause = calmInterval; g.level != conns.Normal {
-			pause = crowdedInterval
+			g.update(host.ProcSys, usage{})
 		}
 	}
 	g.set(host.ProcSys, conns.Normal)
 	return nil
+}
+
+func (g *MemoryGuard) interval() time.Duration {
+	refused := g.refused.Load()
+	switch {
+	case g.level == conns.Normal:
+		return calmInterval
+	case g.level == conns.Crowded && refused != nil && time.Since(*refused) < time.Second:
+		return reopenedInterval
+	}
+	return crowdedInterval
 }
 
 // Excuse returns why a failed health check that began at this time says nothing about the real server, or "".
@@ -75,40 +87,56 @@ func (g *MemoryGuard) Excuse(began time.Time) string {
 
 // adopt takes over the level that a killed director has left.
 func (g *MemoryGuard) adopt(root string) {
-	g.saved, g.logged = map[host.Sysctl]string{}, map[string]time.Time{}
-	if g.Config().Sysctl.Manage {
-		if g.level = conns.ReadPressure(root); g.level != conns.Normal {
-			g.saved[conns.DropRate], g.saved[conns.DropPacket] = "10", "0" // the kernel's defaults
-		}
+	g.logged = map[string]time.Time{}
+	if cfg := g.Config(); cfg.Sysctl.Manage && conns.ReadPressure(root) != conns.Normal {
+		g.level = conns.Crowded // the first measurement says whether it is full
+		g.saved = loadSaved(cfg.Director.StateDir)
 	}
 }
 
-// measure returns the table's share of the memory, or an upper bound if that is too small to matter.
-func (g *MemoryGuard) measure(ctx context.Context) (float64, error) {
+// usage is the memory of the table.
+type usage struct {
+	bytes uint64
+	share float64
+}
+
+// measure returns the table's usage, or an upper bound if that is too small to matter.
+func (g *MemoryGuard) measure(ctx context.Context) (usage, error) {
 	memory, err := conns.ReadMemory("/proc")
 	if bound := memory.Share(memory.Kernel); err != nil || bound < crowdedUntil {
-		return bound, err
+		return usage{memory.Kernel, bound}, err
 	}
 	size, err := conns.ReadSize(ctx, g.Kernel)
-	return memory.Share(size.Entries * conns.EntryBytes), err
+	bytes := size.Entries * conns.EntryBytes
+	return usage{bytes, memory.Share(bytes)}, err
 }
 
-func (g *MemoryGuard) update(root string, share float64) {
-	was := g.level
-	switch {
-	case share >= fullFrom:
-		g.level = conns.Full
-		g.refused.Store(new(time.Now()))
-		g.warn("the connection table is full, new connections are refused", "memory", percent(share))
-	case share >= crowdedFrom || was != conns.Normal && share >= crowdedUntil:
-		g.level = conns.Crowded
-	default:
-		g.level = conns.Normal
+// decide returns the level that follows from a measurement.
+func (g *MemoryGuard) decide(u usage) conns.Pressure {
+	limit := hardLimit
+	if g.flood.observe(time.Now(), u) {
+		limit = floodLimit
 	}
+	switch {
+	case u.share >= limit:
+		g.refused.Store(new(time.Now()))
+		return conns.Full
+	case u.share >= crowdedFrom, g.level != conns.Normal && u.share >= crowdedUntil:
+		return conns.Crowded
+	}
+	return conns.Normal
+}
+
+func (g *MemoryGuard) update(root string, u usage) {
+	was := g.level
+	g.level = g.decide(u)
 	g.set(root, g.level)
+	if g.level == conns.Full {
+		g.warn("the connection table is full, new connections are refused", "memory", percent(u.share))
+	}
 	switch {
 	case was == conns.Normal && g.level != conns.Normal:
-		g.Log.Warn("the connection table is crowded, only a SYN makes a connection", "memory", percent(share))
+		g.Log.Warn("the connection table is crowded, only a SYN makes a connection", "memory", percent(u.share))
 		g.Changed()
 	case was != conns.Normal && g.level == conns.Normal:
 		g.Log.Info("the connection table is no longer crowded")
@@ -118,29 +146,37 @@ func (g *MemoryGuard) update(root string, share float64) {
 
 // set gives the sysctls their values for a level. It also repairs them.
 func (g *MemoryGuard) set(root string, level conns.Pressure) {
-	mode := "0"
+	want := g.saved
+	if level == conns.Normal {
+		g.saved = nil
+	} else {
+		if g.saved == nil {
+			g.save(root)
+		}
+		want = guardValues{sloppyTCP: "0", sloppySCTP: "0", conns.DropRate: "1", conns.DropPacket: "0"}
+	}
 	if level == conns.Full {
-		mode = "3"
+		want[conns.DropPacket] = "3"
 	}
-	// The kernel reads the rate when the mode is set.
-	for _, s := range []Setting{{conns.DropRate, "1", ""}, {conns.DropPacket, mode, ""}, {sloppyTCP, "0", ""}, {sloppySCTP, "0", ""}} {
-		saved, changed := g.saved[s.Key]
-		if level == conns.Normal && !changed {
-			continue
-		}
-		old, err := s.Key.Get(root)
-		if level == conns.Normal {
-			s.Value = saved
-			delete(g.saved, s.Key)
-		} else if err == nil && !changed && (old != s.Value || s.Key == conns.DropPacket) {
-			g.saved[s.Key] = old
-		}
-		if err == nil && old != s.Value {
-			if err := s.Key.Set(root, s.Value); err != nil {
-				g.warn("sysctl not set", "key", s.Key.String(), "err", err)
-			}
-		}
+	if err := want.set(root); err != nil {
+		g.warn("can't limit the connection table", "err", err)
 	}
+}
+
+// save remembers the present values, also for the next process.
+func (g *MemoryGuard) save(root string) {
+	dir := g.Config().Director.StateDir
+	values := readGuardValues(root)
+	if conns.ReadPressure(root) != conns.Normal { // they are those of another director on this machine
+		g.saved = loadSaved(dir)
+		return
+	}
+	g.saved = values
+	go func() { // the disk may hang
+		if err := values.store(dir); err != nil {
+			g.Log.Warn("sysctls not saved; after a crash they get the kernel's defaults", "err", err)
+		}
+	}()
 }
 
 // warn logs each message at most once a minute.

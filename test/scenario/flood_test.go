@@ -3,6 +3,7 @@ package scenario
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -18,6 +19,11 @@ import (
 )
 
 const megabyte = 1 << 20
+
+// smallMachines are the scenarios in which the table must become a large part of the memory.
+var smallMachines = map[string]string{
+	"TestFlood": "272M", "TestClientsAfterFlood": "256M", "TestFloodInContainer": "256M", "TestMemoryOfAnotherProgram": "384M",
+}
 
 func availableMemory(t *testing.T) int {
 	t.Helper()
@@ -45,8 +51,10 @@ func leaveMemory(t *testing.T, bytes int) (free func()) {
 		t.Fatal(err)
 	}
 	f, err := os.Create(filepath.Join(dir, "ballast"))
-	if err == nil {
-		err = unix.Fallocate(int(f.Fd()), 0, 0, int64(availableMemory(t)-bytes))
+	// MemAvailable is an estimate, and a few steps are needed to reach it.
+	for size, step := 0, 0; err == nil && availableMemory(t) > bytes; size += step {
+		step = max(availableMemory(t)-bytes, megabyte)
+		err = unix.Fallocate(int(f.Fd()), 0, int64(size), int64(step))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -121,23 +129,30 @@ func TestFlood(t *testing.T) {
 		}
 	}
 
-	flood(lab.SYN, packets)
-	if ratio := active.gauge("ipvsd_connection_table_memory_ratio"); ratio < 0.7 {
-		t.Errorf("after the SYNs, the table has only %.2f of the memory", ratio)
-	}
 	// So a standby is filled by an active director that has more memory.
+	active.host.Run("iptables", "-I", "INPUT", "-p", "udp", "--dport", "8848", "-j", "DROP")
 	sent := 0
 	c.client.FillTables(web, netip.MustParseAddrPort("192.168.0.101:80"), func() bool {
 		time.Sleep(time.Second)
 		least, sent = min(least, availableMemory(t)), sent+10_000
-		return sent >= packets/2
+		return sent >= packets*3/2
 	})
+	// Both directors have the same memory in the lab, so only one table at a time can be full.
+	emptyTable := func(l *lb) { l.host.Run("ipvsadm", "-D", "-t", web.String()); time.Sleep(3 * time.Second) }
+	emptyTable(standby)
+	active.host.Run("iptables", "-D", "INPUT", "1")
+
+	flood(lab.SYN, packets)
+	if ratio := active.gauge("ipvsd_connection_table_memory_ratio"); ratio < 0.7 {
+		t.Errorf("after the SYNs, the table has only %.2f of the memory", ratio)
+	}
 	t.Logf("at least %d of %d MB were available", least/megabyte, room/megabyte)
 	if least < room/20 {
 		t.Error("the table took the memory")
 	}
 
 	active.proc.Kill() // the next one must not leave the kernel refusing
+	emptyTable(active)
 	free()
 	active.start(file(0))
 	for _, l := range c.lbs {
@@ -156,9 +171,141 @@ func TestFlood(t *testing.T) {
 		t.Errorf("after the floods: %v", err)
 	}
 	noneBroken(t, "floods", held)
-	_ = idle.SetDeadline(time.Now().Add(time.Second))
-	fmt.Fprintln(idle, "still there")
-	if _, err := idle.Read(make([]byte, 1)); err != nil {
-		t.Errorf("the idle connection: %v", err)
+	stillThere(t, idle)
+}
+
+// stillThere checks connections to an echo server.
+func stillThere(t *testing.T, idle ...net.Conn) {
+	t.Helper()
+	for _, c := range idle {
+		_ = c.SetDeadline(time.Now().Add(time.Second))
+		fmt.Fprintln(c, "still there")
+		if _, err := c.Read(make([]byte, 100)); err != nil {
+			t.Errorf("an idle connection: %v", err)
+		}
+	}
+}
+
+// floodFarm is a single director with a web service and an echo service.
+func floodFarm(t *testing.T) *farm {
+	f, _ := drFarm(t, 2)
+	for _, h := range f.nodes {
+		h.Echo("tcp", ":7", h.Name)
+	}
+	f.write(onBothNodes("echo", echoService) + onBothNodes("web", `address = "192.168.0.105:80"`))
+	return f
+}
+
+// forge makes established entries for n clients that don't exist, 10,000 a second.
+func (f *farm) forge(first, n int) {
+	const portion = 1000
+	for i := first; i < first+n; i += portion {
+		for _, flags := range []byte{lab.SYN, lab.ACK} {
+			f.client.Flood(lab.Flood{
+				Via: f.director.MAC(), To: netip.MustParseAddrPort(vip4 + ":80"), Flags: flags, First: i, N: portion, Packets: portion,
+			})
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// fillTable floods the director until it refuses new connections, and returns the number of forged clients.
+func (f *farm) fillTable() (n int) {
+	f.t.Helper()
+	for room := availableMemory(f.t); f.director.Sysctl("net.ipv4.vs.drop_packet") != "3"; n += 2000 {
+		if availableMemory(f.t) < room/12 {
+			f.t.Fatalf("%d entries have taken the memory, and the director accepts more", n)
+		}
+		f.forge(n, 2000)
+	}
+	return n
+}
+
+// TestMemoryOfAnotherProgram: no memory is available, first with an empty table and then with that of a busy director.
+func TestMemoryOfAnotherProgram(t *testing.T) {
+	long(t)
+	f := floodFarm(t)
+	reserveMemory(t)
+	f.restart()
+	for _, entries := range []int{0, 240_000} {
+		f.forge(0, entries)
+		free := leaveMemory(t, 0)
+		load := f.client.Load("http://192.168.0.105/", lab.Every(200*time.Millisecond), lab.Deadline(900*time.Millisecond))
+		time.Sleep(12 * time.Second)
+		t.Logf("%d entries, %d kB available", entries, availableMemory(t)>>10)
+		noneFailed(t, load.Stop())
+		if entries == 0 && strings.Contains(f.proc.Output(), "the connection table is") {
+			t.Error("the log blames the table")
+		}
+		free()
+	}
+}
+
+// reserveMemory gives the kernel the reserve that it has with transparent huge pages. MemAvailable leaves it out.
+func reserveMemory(t *testing.T) {
+	t.Helper()
+	if err := os.WriteFile("/proc/sys/vm/min_free_kbytes", []byte("22528"), 0); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestClientsAfterFlood has a flood whose entries stay for 15 minutes. It goes on for a while after the table is full, and
+// the director is killed meanwhile. Two minutes after its end clients are served, and no connection was lost.
+func TestClientsAfterFlood(t *testing.T) {
+	long(t)
+	f := floodFarm(t)
+	f.director.SetSysctl("net.ipv4.vs.am_droprate", "20")
+	f.restart()
+	var idle []net.Conn
+	for range 50 {
+		c, err := f.client.Dial("tcp", vip4+":7", time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		idle = append(idle, c)
+	}
+	n := f.fillTable()
+	f.proc.Kill()
+	f.restart()
+	for end := time.Now().Add(80 * time.Second); time.Now().Before(end); n += 1000 {
+		f.forge(n, 1000)
+		time.Sleep(400 * time.Millisecond)
+	}
+	if f.director.Sysctl("net.ipv4.vs.drop_packet") != "3" {
+		t.Error("the flood goes on, and the director accepts new connections")
+	}
+
+	end := time.Now()
+	lab.Within(t, 2*time.Minute, "a client is served", func() bool {
+		_, err := f.client.Get("http://192.168.0.105/", time.Second)
+		return err == nil
+	})
+	t.Logf("served %v after the flood", time.Since(end).Round(time.Second))
+	load := f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond), lab.Deadline(900*time.Millisecond))
+	time.Sleep(70 * time.Second)
+	noneFailed(t, load.Stop())
+	stillThere(t, idle...)
+
+	f.proc.Kill()
+	f.director.Run(os.Getenv(binaryVar), "clean", "--state-dir", filepath.Join(f.dir, "state"), "--socket", f.socket())
+	if got := f.director.Sysctl("net.ipv4.vs.am_droprate"); got != "20" {
+		t.Errorf("am_droprate is %s, want the operator's 20", got)
+	}
+}
+
+// TestFloodInContainer gives the director a /proc/meminfo as lxcfs does. It shows neither the table nor the host's memory.
+func TestFloodInContainer(t *testing.T) {
+	long(t)
+	f := floodFarm(t)
+	meminfo := filepath.Join(f.dir, "meminfo")
+	if err := os.WriteFile(meminfo, []byte("MemTotal: 65536 kB\nMemAvailable: 40000 kB\nSUnreclaim: 0 kB\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	f.director.Run("mount", "--bind", meminfo, "/proc/meminfo")
+	f.restart()
+	room := availableMemory(t)
+	if n := f.fillTable(); n*320 < room/2 {
+		t.Errorf("clients are refused after %d entries, with %d of %d MB available", n, availableMemory(t)/megabyte, room/megabyte)
 	}
 }

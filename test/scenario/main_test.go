@@ -22,7 +22,9 @@ const binaryVar = "IPVSD_BINARY"
 // kinds of messages and records that this version doesn't know.
 const laterSuffix = "-later"
 
-func TestMain(m *testing.M) { lab.Suite{Prepare: buildBinary, Separate: true}.Main(m) }
+func TestMain(m *testing.M) {
+	lab.Suite{Prepare: buildBinary, Separate: true, Mem: smallMachines}.Main(m)
+}
 
 // buildBinary builds ipvsd outside of the lab, where the Go tool is quick,
 // unless the environment names a binary.

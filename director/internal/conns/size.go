@@ -32,20 +32,29 @@ func ReadSize(ctx context.Context, kernel table.Kernel) (s Size, err error) {
 		return Size{}, err
 	}
 	defer f.Close()
-	text := bufio.NewReader(f)
-	var version string
-	if _, err := fmt.Fscanf(text, "IP Virtual Server version %s (size=%d)", &version, &s.Buckets); err != nil {
+	s, persistent, err := parseSize(f)
+	if err != nil {
 		return Size{}, fmt.Errorf("read the size of the connection table from %s: %v", f.Name(), err)
 	}
-	persistent := false
-	if s.Entries, persistent, err = sumConnections(text); err != nil || !persistent {
-		return s, err
+	if !persistent {
+		return s, nil
 	}
 	have, err := kernel.Read(ctx) // only netlink has the templates; it needs 600 bytes for each real server
 	for _, c := range have.Reals {
 		s.Entries += uint64(c.Persistent)
 	}
 	return s, err
+}
+
+// parseSize parses /proc/net/ip_vs, and reports whether a virtual service is persistent.
+func parseSize(file io.Reader) (s Size, persistent bool, err error) {
+	text := bufio.NewReader(file)
+	var version string
+	if _, err := fmt.Fscanf(text, "IP Virtual Server version %s (size=%d)", &version, &s.Buckets); err != nil {
+		return Size{}, false, err
+	}
+	s.Entries, persistent, err = sumConnections(text)
+	return s, persistent, err
 }
 
 // sumConnections adds the last two columns of /proc/net/ip_vs, and reports whether a virtual service is persistent:
@@ -70,35 +79,6 @@ func sumConnections(text io.Reader) (sum uint64, persistent bool, err error) {
 
 // EntryBytes is the memory of one entry on a 64-bit machine.
 const EntryBytes = 320
-
-// Memory is the machine's memory in bytes, from /proc/meminfo.
-type Memory struct {
-	Available uint64 // free, or in caches that the kernel can drop
-	Kernel    uint64 // the kernel's objects that it can't drop; the entries are among them
-}
-
-// ReadMemory reads it below proc, which is /proc.
-func ReadMemory(proc string) (m Memory, err error) {
-	text, err := os.ReadFile(proc + "/meminfo")
-	if err != nil {
-		return m, err
-	}
-	for key, to := range map[string]*uint64{"MemAvailable:": &m.Available, "SUnreclaim:": &m.Kernel} {
-		_, rest, _ := strings.Cut(string(text), key)
-		number, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
-		kB, err := strconv.ParseUint(number, 10, 54)
-		if err != nil {
-			return m, fmt.Errorf("%s/meminfo lacks %s", proc, key)
-		}
-		*to = kB << 10
-	}
-	return m, nil
-}
-
-// Share returns which part a table of so many bytes takes of the memory that would be available without it.
-func (m Memory) Share(bytes uint64) float64 {
-	return float64(bytes) / float64(max(bytes+m.Available, 1))
-}
 
 // Pressure is what the director does to keep the table from taking all memory.
 type Pressure int

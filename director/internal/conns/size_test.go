@@ -25,3 +25,20 @@ func TestSumConnections(t *testing.T) {
 		}
 	}
 }
+
+func FuzzParseSize(f *testing.F) {
+	f.Add("IP Virtual Server version 1.2.1 (size=4096)\nTCP  C0A80069:0050 rr persistent 9 FFFFFFFF\n  -> C0A80065:0050 Route 1 3 20\n")
+	f.Add("IP Virtual Server version 1.2.1 (size=0)\n-> 1\n-> -1 99999999999999999999\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		s, persistent, err := parseSize(strings.NewReader(text))
+		if err != nil {
+			return
+		}
+		if most := uint64(strings.Count(text, "->")) << 33; s.Entries > most || s.Chain() > float64(s.Entries) {
+			t.Errorf("%+v, with chains of %v", s, s.Chain())
+		}
+		if persistent && !strings.Contains(text, "persistent") {
+			t.Error("it counts as persistent")
+		}
+	})
+}
