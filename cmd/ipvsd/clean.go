@@ -16,7 +16,9 @@ import (
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/snat"
+	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newCleanCommand(e *env) *cobra.Command {
@@ -44,7 +46,8 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 	}
 	// A killed director leaves its addresses with their routes and rules.
 	log := slog.New(slog.NewTextHandler(e.stdout, nil))
-	return errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir))
+	return errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir),
+		sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
 }
 
 func (e *env) cleanTable(ctx context.Context, stateDir string) error {
