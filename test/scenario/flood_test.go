@@ -20,9 +20,10 @@ import (
 
 const megabyte = 1 << 20
 
-// smallMachines are the scenarios in which the table must become a large part of the memory.
+// smallMachines are the scenarios that fill the memory.
 var smallMachines = map[string]string{
 	"TestFlood": "272M", "TestClientsAfterFlood": "256M", "TestFloodInContainer": "256M", "TestMemoryOfAnotherProgram": "384M",
+	"TestSoak": "1G",
 }
 
 func availableMemory(t *testing.T) int {
@@ -225,7 +226,7 @@ func (f *farm) fillTable() (n int) {
 func TestMemoryOfAnotherProgram(t *testing.T) {
 	long(t)
 	f := floodFarm(t)
-	reserveMemory(t)
+	reserveMemory(t, 22*megabyte) // as with transparent huge pages
 	f.restart()
 	for _, entries := range []int{0, 240_000} {
 		f.forge(0, entries)
@@ -241,10 +242,10 @@ func TestMemoryOfAnotherProgram(t *testing.T) {
 	}
 }
 
-// reserveMemory gives the kernel the reserve that it has with transparent huge pages. MemAvailable leaves it out.
-func reserveMemory(t *testing.T) {
+// reserveMemory gives the kernel a reserve. MemAvailable leaves out one and a half times as much.
+func reserveMemory(t *testing.T, bytes int) {
 	t.Helper()
-	if err := os.WriteFile("/proc/sys/vm/min_free_kbytes", []byte("22528"), 0); err != nil {
+	if err := os.WriteFile("/proc/sys/vm/min_free_kbytes", []byte(strconv.Itoa(bytes>>10)), 0); err != nil {
 		t.Fatal(err)
 	}
 }

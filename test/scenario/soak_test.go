@@ -43,6 +43,7 @@ type soak struct {
 	cut     atomic.Bool // a director may be unreachable for the others
 	usage   map[string]float64
 	history []string
+	disks   map[*lb]disk // under the state directories
 
 	dhclients map[*lb]*lab.Proc
 	mu        sync.Mutex
@@ -138,6 +139,10 @@ var smallFaults = []fault{
 		_, _ = l.host.Try("dd", "if=/dev/zero", "of="+l.state()+"/fill", "bs=4k")
 		return func() { l.host.Run("rm", l.state()+"/fill") }
 	}},
+	{"frozen disk", func(s *soak, _ *rand.Rand, l *lb) func() {
+		s.disks[l].freeze()
+		return s.disks[l].thaw
+	}},
 	{"kernel table wiped", func(_ *soak, _ *rand.Rand, l *lb) func() {
 		l.host.Run("ipvsadm", "-C")
 		return func() {}
@@ -200,7 +205,8 @@ func (s *soak) file(l *lb) string {
 	for _, a := range soakReals {
 		reals = append(reals, fmt.Sprintf("address = %q", a))
 	}
-	return text + "[[vip]]\naddress = \"" + vip4 + "/24\"\ninterface = \"eth0\"\n" + quick(`scheduler = "rr"`, reals...)
+	return text + "[[vip]]\naddress = \"" + vip4 + "/24\"\ninterface = \"eth0\"\n" + quick(`scheduler = "rr"`, reals...) +
+		sshService + "real = [{ " + strings.Join(reals, " }, { ") + " }]\n"
 }
 
 // TestSoak hurts a cluster under traffic in random ways, one after the other and
@@ -212,7 +218,7 @@ func TestSoak(t *testing.T) {
 	end := time.Now().Add(time.Duration(*soakMinutes) * time.Minute)
 	for seed := *soakSeed; time.Now().Before(end); seed++ {
 		s.history = nil
-		s.round(rand.New(rand.NewPCG(seed, 0)))
+		s.round(seed)
 		if t.Failed() {
 			t.Fatalf("round with seed %d failed; `make soak MINUTES=1 SEED=%d DIRECTORS=%d` begins with it. What happened:\n%s",
 				seed, seed, len(s.lbs), strings.Join(s.history, "\n"))
@@ -224,12 +230,12 @@ func newSoak(t *testing.T) *soak {
 	f, webs := drFarm(t, 4)
 	f.nodes[2].DelAddr("eth0", "192.168.0.103/24") // the address of the farm's own director
 	f.nodes[2].AddAddr("eth0", soakReals[2]+"/24")
-	s := &soak{trial: newTrial(clusterOf(f, *soakDirectors)), webs: webs, usage: map[string]float64{}}
+	s := &soak{trial: newTrial(clusterOf(f, *soakDirectors)), webs: webs, usage: map[string]float64{}, disks: map[*lb]disk{}}
 	for _, l := range s.lbs {
-		if err := os.MkdirAll(l.state(), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		l.host.Run("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", l.state())
+		s.disks[l] = newDisk(t, l.host, l.state())
+	}
+	for _, h := range f.nodes {
+		h.Echo("tcp", ":22", h.Name)
 	}
 	s.startDHCP()
 	s.startWith(func(i int) string { return s.file(s.lbs[i]) })
@@ -242,15 +248,25 @@ func newSoak(t *testing.T) *soak {
 }
 
 // round hurts the cluster, heals it, and waits until all is well.
-func (s *soak) round(r *rand.Rand) {
+func (s *soak) round(seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 0))
 	began, used := time.Now(), s.processorTimes()
 	stop, healing := make(chan struct{}), make(chan struct{})
 	twoHolders, asked := make(chan time.Duration), make(chan int)
 	go func() { twoHolders <- s.watchHolders(stop) }()
 	go func() { asked <- s.watchStatus(healing) }()
 
-	hidden := r.IntN(8) == 0
-	if hidden {
+	harmless := seed%harmlessEvery == 0
+	hidden := r.IntN(8) == 0 && !harmless
+	switch {
+	case harmless:
+		f := harmlessFaults[seed/harmlessEvery%uint64(len(harmlessFaults))]
+		s.history = append(s.history, fmt.Sprintf("%8.3f s  %s", 0.0, f.name))
+		time.Sleep(11 * time.Second) // for the requests and failed checks of the last round
+		f.run(s, r)
+		close(healing)
+		<-asked
+	case hidden:
 		f := hiddenFaults[r.IntN(len(hiddenFaults))]
 		s.history = append(s.history, fmt.Sprintf("%8.3f s  %s", 0.0, f.name))
 		heal := f.hurt(s, r)
@@ -260,7 +276,7 @@ func (s *soak) round(r *rand.Rand) {
 			s.t.Errorf("clients didn't fail for %v, so the status was never asked", soakGreen)
 		}
 		heal()
-	} else {
+	default:
 		s.hurtAndHeal(r, began)
 		close(healing)
 		<-asked

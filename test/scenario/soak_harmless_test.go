@@ -1,0 +1,94 @@
+package scenario
+
+import (
+	"math/rand/v2"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// harmlessFaults would not hurt the clients of a director that does nothing. They have each fifth round to themselves,
+// so that no other fault excuses a failed request.
+var harmlessFaults = []struct {
+	name string
+	run  func(s *soak, r *rand.Rand)
+}{
+	{"the real servers limit the connections of each address", (*soak).limitSources},
+	{"another program takes all memory", (*soak).takeMemory},
+	{"the active director's disk hangs during a drain and a failure", (*soak).freezeDisk},
+}
+
+const harmlessEvery = 5
+
+// sshService has the default interval, since `ufw limit` would not allow the checks of the web service.
+const sshService = `
+[[virtual]]
+name = "ssh"
+address = "192.168.0.105:22"
+check = { type = "connect", interval = "10s", timeout = "5s" }
+`
+
+func (s *soak) limitSources(r *rand.Rand) {
+	var counters []func() int
+	for _, h := range s.nodes {
+		h.Run("iptables", "-A", "INPUT", "-s", s.client.Addr("4").String(), "-j", "ACCEPT") // it stands for many clients
+		counters = append(counters, ufwLimit(s.t, h, 22))
+		defer h.Run("sh", "-ec", "for c in iptables ip6tables; do $c -F; $c -X; done")
+	}
+	var sessions []net.Conn
+	for range 16 {
+		c, err := s.client.Dial("tcp", vip4+":22", 900*time.Millisecond)
+		if err != nil {
+			s.t.Errorf("a new session: %v", err)
+			continue
+		}
+		defer c.Close()
+		sessions = append(sessions, c)
+		time.Sleep(time.Duration(1000+r.IntN(2000)) * time.Millisecond)
+	}
+	stillThere(s.t, sessions...)
+	for i, rejected := range counters {
+		if n := rejected(); n > 0 {
+			s.t.Errorf("%s has rejected %d packets of the directors", s.nodes[i].Name, n)
+		}
+	}
+}
+
+// takeMemory hits all directors, because the lab has one kernel.
+func (s *soak) takeMemory(*rand.Rand) {
+	reserveMemory(s.t, 66*megabyte) // as with transparent huge pages on a machine with a few GB
+	defer leaveMemory(s.t, 0)()
+	s.noneFailsFor(12 * time.Second)
+}
+
+func (s *soak) freezeDisk(r *rand.Rand) {
+	l := s.holders()[0]
+	order := slices.DeleteFunc(r.Perm(len(s.webs)), func(i int) bool { return soakReals[i] == s.drained })
+	failing := s.webs[order[0]]
+	s.disks[l].freeze()
+	defer s.disks[l].thaw()
+	began := time.Now()
+	if s.drained != "" {
+		s.operate(began, l, s.drained) // enables it
+	}
+	s.operate(began, l, soakReals[order[1]])
+	failing.Page(testPage, 500, "")
+	defer failing.Page(testPage, 200, testBody+"\n")
+	time.Sleep(3 * time.Second)
+	report := s.noneFailsFor(15 * time.Second)
+	for _, i := range order[:2] {
+		if name := s.webs[i].Name; report.Servers[name].Count > 0 {
+			s.t.Errorf("%s is drained or has failed, but serves: %v", name, report)
+		}
+	}
+}
+
+func (s *soak) noneFailsFor(d time.Duration) lab.Report {
+	from := time.Now()
+	time.Sleep(d + 2*time.Second) // for the last requests to end
+	report := s.load.Between(from, from.Add(d))
+	noneFailed(s.t, report)
+	return report
+}
