@@ -151,6 +151,9 @@ func (c *ldirectordCall) run(ctx context.Context) int {
 		return c.status(daemon, stale)
 	case c.action == "stop":
 		c.checkSyntax(false) // only prints: after a failed stop, Pacemaker would fence the node
+		if stale {
+			c.cleanUpAfterKill()
+		}
 		return c.exit(c.stop(ctx, daemon))
 	}
 	settings, status := c.checkSyntax(false)
@@ -257,23 +260,33 @@ func (c *ldirectordCall) prepareFor(ctx context.Context, daemon instance.Process
 		return c.exit(reloadBySignal(ctx, socketOfDaemon(ctx, c.Socket(), daemon.PID), daemon.Signal))
 	case err != nil:
 		return c.exit(err)
-	case daemon.PID != 0 && !daemon.IsOriginal():
-		_, err = c.end(daemon, syscall.SIGUSR2)
-		return c.exit(err)
+	case daemon.PID == 0:
+		instance.KillWorkers(daemon, serviceIDs(cfg))
+		return 0
 	}
-	return c.exit(c.killOriginal(daemon, cfg))
+	return c.exit(c.endForRestart(daemon, serviceIDs(cfg)))
 }
 
-// killOriginal ends the original daemon, if there is one, and its workers. After any other signal it would remove its
-// virtual services.
-func (c *ldirectordCall) killOriginal(daemon instance.Process, cfg *config.Config) error {
-	var services []string
+func serviceIDs(cfg *config.Config) (services []string) {
 	for _, v := range cfg.Virtuals {
 		services = append(services, ldlog.ServiceID(v.Service.ServiceKey))
 	}
-	if daemon.PID == 0 {
-		instance.KillWorkers(daemon, services)
-		return nil
+	return services
+}
+
+// cleanUpAfterKill removes the pid files of a killed daemon, and ends its workers, which a start no longer looks for then.
+func (c *ldirectordCall) cleanUpAfterKill() {
+	if cfg, _, err := (ldirectord.Loader{}).Load(c.Path); err == nil {
+		instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
+	}
+	c.RemoveStalePIDFiles()
+}
+
+// endForRestart ends a daemon so that its table stays. The original is killed, with its workers and those for services.
+func (c *ldirectordCall) endForRestart(daemon instance.Process, services []string) error {
+	if !daemon.IsOriginal() {
+		_, err := c.end(daemon, syscall.SIGUSR2)
+		return err
 	}
 	if err := daemon.Signal(syscall.SIGSTOP); err != nil { // it would replace its workers
 		return err
@@ -288,10 +301,10 @@ func (c *ldirectordCall) end(daemon instance.Process, sig syscall.Signal) (kille
 	if err := cmp.Or(daemon.Signal(sig), daemon.Signal(syscall.SIGCONT)); err != nil {
 		return false, err
 	}
-	if killed = !c.AwaitEnd(daemon, stopLimit); killed {
+	if killed = !daemon.AwaitEnd(stopLimit); killed {
 		fmt.Fprintf(c.stderr, "ldirectord %s: killing pid %d, which has not ended within %v\n", c.action, daemon.PID, stopLimit)
 		instance.KillWorkers(daemon, nil)
-		if daemon.Signal(syscall.SIGKILL) != nil || !c.AwaitEnd(daemon, 500*time.Millisecond) {
+		if daemon.Signal(syscall.SIGKILL) != nil || !daemon.AwaitEnd(500*time.Millisecond) {
 			return true, fmt.Errorf("pid %d can't be killed", daemon.PID)
 		}
 	}

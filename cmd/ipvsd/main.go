@@ -24,7 +24,8 @@
 //   - director_process.go: the parts of the daemon, and the order in which they start and stop
 //   - late_address.go: how a director waits at boot for its own address
 //   - ldirectord.go: the actions of that command; ldirectord_daemon.go: how its daemon detaches; ldirectord_file.go:
-//     what a director does besides for an ldirectord.cf; ldirectord_execute.go: execute=
+//     what a director does besides for an ldirectord.cf; ldirectord_execute.go: execute=;
+//     ldirectord_package.go: what the scripts of the packages need
 //   - find_directors.go: which director a command means if instances of ldirectord run; no_director.go: advice if none does
 //   - notify_systemd.go: what systemd shows about the daemon, and its watchdog; limit_memory.go: how much memory it takes
 package main
@@ -167,6 +168,7 @@ func newRootCommand(e *env) *cobra.Command {
 		newDemoCommand(e),
 		newLabProcessCommand(),
 		newReloadProcessCommand(),
+		newDaemonsCommand(e),
 		newVersionCommand(e),
 	)
 	setUsageErrors(root)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,9 +24,47 @@ func (i Instance) PIDFile() string { return pidFile(i.Name) }
 // readPID returns the number in a pid file, or 0. An empty file counts as a missing one.
 func readPID(path string) (pid int, exists bool) {
 	f, _ := host.ReadFile(path, host.ReadOptions{Limit: 4096}) // an unreadable file names no process
-	line, _, _ := strings.Cut(string(f.Data), "\n")
-	pid, _ = strconv.Atoi(strings.TrimSpace(line))
-	return pid, len(f.Data) > 0
+	return parsePID(string(f.Data)), len(f.Data) > 0
+}
+
+// parsePID returns no negative number, which kill(2) takes for many processes.
+func parsePID(text string) int {
+	line, _, _ := strings.Cut(text, "\n")
+	pid, err := strconv.ParseUint(strings.TrimSpace(line), 10, 31)
+	if err != nil {
+		return 0
+	}
+	return int(pid)
+}
+
+func pidFiles() []string {
+	paths, _ := filepath.Glob(pidFile("*")) // the pattern is valid
+	return paths
+}
+
+func isStale(path string) bool {
+	pid, exists := readPID(path)
+	return exists && !readProcess(pid).isVerified()
+}
+
+// RemoveStalePIDFiles removes the pid files of the instance that name no daemon.
+func (i Instance) RemoveStalePIDFiles() {
+	for _, name := range i.names() {
+		if isStale(pidFile(name)) {
+			_ = os.Remove(pidFile(name)) // if it stays, it is still a stale one
+		}
+	}
+}
+
+// MarkStalePIDFiles replaces the number in all pid files that name no daemon. They stay stale, and can't mislead a
+// program that believes any process with that number.
+func MarkStalePIDFiles() (err error) {
+	for _, path := range pidFiles() {
+		if isStale(path) {
+			err = errors.Join(err, host.WriteFile(path, []byte("stale\n"), 0o644))
+		}
+	}
+	return err
 }
 
 // WritePIDFiles writes the pid file under each name of the instance, except where it names another running daemon.
@@ -44,8 +83,7 @@ func (i Instance) WritePIDFiles(pid int) error {
 
 // RemovePIDFiles removes all pid files that name the process.
 func RemovePIDFiles(pid int) {
-	paths, _ := filepath.Glob(pidFile("*")) // the pattern is valid
-	for _, path := range paths {
+	for _, path := range pidFiles() {
 		if p, _ := readPID(path); p == pid {
 			_ = os.Remove(path) // if it stays, it is a stale one
 		}
@@ -81,10 +119,16 @@ func (i Instance) Lock() (*os.File, error) {
 	return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 }
 
-// lockHolder returns the process that has the lock, or 0. That process itself must not call it, because closing the
+// holdsLock reports whether the process has the lock of any instance. Only root can open these files.
+func (p Process) holdsLock() bool {
+	paths, _ := filepath.Glob(runDir + "/*.lock") // the pattern is valid
+	return slices.ContainsFunc(paths, func(path string) bool { return lockHolder(path) == p.PID })
+}
+
+// lockHolder returns the process that has a lock, or 0. That process itself must not call it, because closing the
 // file releases the lock.
-func (i Instance) lockHolder() int {
-	f, err := os.Open(i.lockFile())
+func lockHolder(path string) int {
+	f, err := os.Open(path)
 	if err != nil {
 		return 0
 	}

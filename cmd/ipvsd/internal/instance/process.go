@@ -14,15 +14,25 @@ import (
 // Process is a process of this machine. The zero Process is none.
 type Process struct {
 	PID  int
-	args []string // none if it has ended
+	args []string // none if it has ended, or isn't root's
 }
 
 func readProcess(pid int) Process {
 	p := Process{PID: pid}
-	if line := strings.TrimRight(p.read("cmdline"), "\x00 "); line != "" {
-		p.args = strings.Split(line, "\x00")
+	if args := parseCommandLine(p.read("cmdline")); statusField(p.read("status"), "Uid") == rootIDs {
+		p.args = args
 	}
 	return p
+}
+
+// rootIDs are the real, effective, saved and file system user ID of root's processes.
+const rootIDs = "0\t0\t0\t0"
+
+func parseCommandLine(text string) []string {
+	if text = strings.TrimRight(text, "\x00 "); text == "" {
+		return nil
+	}
+	return strings.Split(text, "\x00")
 }
 
 func (p Process) path(name string) string { return "/proc/" + strconv.Itoa(p.PID) + "/" + name }
@@ -32,10 +42,11 @@ func (p Process) read(name string) string {
 	return string(data)
 }
 
-// status returns the first value of a field of /proc/PID/status.
-func (p Process) status(field string) string {
-	_, rest, _ := strings.Cut(p.read("status"), "\n"+field+":\t")
-	return rest[:max(strings.IndexAny(rest, "\t\n"), 0)]
+// statusField returns a field of the text of /proc/PID/status.
+func statusField(status, field string) string {
+	_, rest, _ := strings.Cut(status, "\n"+field+":\t")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
 }
 
 // IsOriginal reports whether the process runs the Perl program.
@@ -62,13 +73,38 @@ func (p Process) command() (file, action string) {
 	return "", ""
 }
 
-// isDaemon reports whether a process that a pid file names is a daemon. Its number may have been reused, for example
-// by an editor of ldirectord.cf or by `ldirectord status`.
+// isDaemon reports whether the command line is that of a daemon. The number in a pid file may have been reused, for
+// example by an editor of ldirectord.cf or by `ldirectord status`.
 func (p Process) isDaemon() bool {
 	if _, action := p.command(); action != "" {
 		return p.PID != os.Getpid() && strings.HasSuffix(action, "start")
 	}
 	return len(p.args) > 0 && strings.Contains(filepath.Base(p.args[0]), Program)
+}
+
+// isVerified reports whether the process is a daemon by more than its command line. Every user can give any command
+// line, name and environment to a process of root, by starting a set-user-ID program.
+func (p Process) isVerified() bool {
+	if !p.isDaemon() {
+		return false
+	}
+	if os.Geteuid() != 0 {
+		return true // this process sees neither locks nor executables, and can't do anything to a daemon
+	}
+	return p.holdsLock() || p.runsPerl() || p.runsThisProgram()
+}
+
+func (p Process) runsPerl() bool {
+	executable, _ := os.Readlink(p.path("exe")) // the process may have ended
+	return strings.HasPrefix(filepath.Base(executable), "perl")
+}
+
+func (p Process) runsThisProgram() bool { return SameFile(p.path("exe"), "/proc/self/exe") }
+
+// isNamedLikeTheProgram reports whether the name of the process begins with "ldirectord", and it uses the same IPVS
+// table as this process.
+func (p Process) isNamedLikeTheProgram() bool {
+	return strings.HasPrefix(p.read("comm"), Program) && SameFile(p.path("ns/net"), "/proc/self/ns/net")
 }
 
 // reads reports whether the command line names the file of the instance.
@@ -84,11 +120,11 @@ func (p Process) reads(i Instance) bool {
 
 // Find returns the daemon of the instance. If there is none, stale reports whether it has left a pid file.
 func (i Instance) Find() (daemon Process, stale bool) {
-	if pid := i.lockHolder(); pid != 0 {
+	if pid := lockHolder(i.lockFile()); pid != 0 {
 		return readProcess(pid), false
 	}
 	pid, stale := readPID(i.PIDFile())
-	if p := readProcess(pid); p.isDaemon() {
+	if p := readProcess(pid); p.isVerified() {
 		// The daemon of the default file has two pid files, and another file may have one of these names.
 		if file, action := p.command(); action == "" || nameOf(file) == i.Name || !i.Found || p.reads(i) {
 			return p, false
@@ -96,17 +132,16 @@ func (i Instance) Find() (daemon Process, stale bool) {
 		stale = false
 	}
 	// The original has no lock. Its pid file may have another name, and it deletes it after an error in the file.
-	for _, p := range namedLikeTheProgram() {
-		if p.IsOriginal() && p.isDaemon() && p.reads(i) {
+	for _, p := range originals() {
+		if p.isDaemon() && p.reads(i) {
 			return p, false
 		}
 	}
 	return Process{}, stale
 }
 
-// namedLikeTheProgram returns root's processes whose name begins with "ldirectord" and that use the same IPVS table
-// as this process.
-func namedLikeTheProgram() (list []Process) {
+// originals returns the processes of the Perl program: daemons, workers and commands.
+func originals() (list []Process) {
 	proc, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -115,9 +150,7 @@ func namedLikeTheProgram() (list []Process) {
 	names, _ := proc.Readdirnames(0) // after an error, those that were read
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
-		p := Process{PID: pid}
-		if err == nil && strings.HasPrefix(p.read("comm"), Program) && p.status("Uid") == "0" &&
-			SameFile(p.path("ns/net"), "/proc/self/ns/net") {
+		if p := (Process{PID: pid}); err == nil && p.isNamedLikeTheProgram() && p.runsPerl() {
 			list = append(list, readProcess(pid))
 		}
 	}
@@ -133,9 +166,9 @@ func (p Process) Signal(sig syscall.Signal) error {
 }
 
 // AwaitEnd reports whether the daemon has ended within the limit.
-func (i Instance) AwaitEnd(daemon Process, limit time.Duration) bool {
+func (p Process) AwaitEnd(limit time.Duration) bool {
 	deadline := time.Now().Add(limit)
-	for readProcess(daemon.PID).args != nil || i.lockHolder() == daemon.PID {
+	for readProcess(p.PID).args != nil || p.holdsLock() {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -148,12 +181,12 @@ func (i Instance) AwaitEnd(daemon Process, limit time.Duration) bool {
 // a killed daemon and continue to change the table. services are named as in their titles, such as
 // "tcp:192.0.2.10:80". The workers of parent end, too, whatever their services are.
 func KillWorkers(parent Process, services []string) {
-	for _, p := range namedLikeTheProgram() {
+	for _, p := range originals() {
 		title := strings.Fields(strings.Join(p.args, " "))
 		if len(title) < 2 || title[0] != Program || !strings.Contains(title[1], ":") {
 			continue
 		}
-		if slices.Contains(services, title[1]) || parent.PID != 0 && p.status("PPid") == strconv.Itoa(parent.PID) {
+		if slices.Contains(services, title[1]) || parent.PID != 0 && statusField(p.read("status"), "PPid") == strconv.Itoa(parent.PID) {
 			_ = p.Signal(syscall.SIGKILL) // only root gets this far
 		}
 	}

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+)
+
+// newDaemonsCommand returns the hidden commands by which the scripts of the packages find and end daemons of ldirectord.
+func newDaemonsCommand(e *env) *cobra.Command {
+	c := &cobra.Command{Use: "ldirectord-daemons", Hidden: true}
+	c.AddCommand(&cobra.Command{
+		Use:  "list DIRECTORY",
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return listDaemons(args[0]) },
+	}, &cobra.Command{
+		Use:  "end PID...",
+		RunE: func(_ *cobra.Command, pids []string) error { return e.endDaemons(pids) },
+	}, &cobra.Command{
+		Use:  "mark-stale",
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return instance.MarkStalePIDFiles() },
+	})
+	return c
+}
+
+// listDaemons writes a file PID.FIELD for each field of each daemon.
+func listDaemons(dir string) (err error) {
+	for _, d := range instance.Daemons() {
+		for field, value := range map[string]string{
+			"version": d.Version, "file": d.File, "path": d.Path, "directory": d.Directory, "cgroup": d.Cgroup,
+			"environment": strings.Join(d.Environment, "\x00"),
+		} {
+			err = errors.Join(err, os.WriteFile(filepath.Join(dir, strconv.Itoa(d.PID)+"."+field), []byte(value), 0o600))
+		}
+	}
+	return err
+}
+
+// endDaemons ends those of the processes that still are daemons. Their tables stay.
+func (e *env) endDaemons(pids []string) (err error) {
+	c := &ldirectordCall{env: e, ldirectordArgs: ldirectordArgs{action: "restart"}}
+	for _, d := range instance.Daemons() {
+		if slices.Contains(pids, strconv.Itoa(d.PID)) {
+			err = errors.Join(err, c.endForRestart(d.Process, nil))
+		}
+	}
+	return err
+}
