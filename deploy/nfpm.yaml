@@ -25,6 +25,7 @@ contents:
   - { src: realserver/ipvsd-realserver.service, dst: /usr/lib/systemd/system/ipvsd-realserver.service, file_info: { mode: 0644 } }
   - { src: deploy/modules.conf, dst: /usr/lib/modules-load.d/ipvsd.conf, file_info: { mode: 0644 } }
   - { src: deploy/modprobe.conf, dst: /usr/lib/modprobe.d/00-ipvsd.conf, file_info: { mode: 0644 } }
+  - { src: deploy/needrestart.conf, dst: /etc/needrestart/conf.d/ipvsd.conf, type: config, file_info: { mode: 0644 } }
   - { dst: /etc/ipvsd, type: dir, file_info: { mode: 0755 } }
   - { dst: /etc/ipvsd/conf.d, type: dir, file_info: { mode: 0755 } }
   - { dst: /etc/ipvsd/discover, type: dir, file_info: { mode: 0755 } }

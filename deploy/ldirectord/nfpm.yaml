@@ -24,6 +24,7 @@ contents:
   - { src: deploy/ldirectord/ldirectord.service, dst: /usr/lib/systemd/system/ldirectord.service, file_info: { mode: 0644 } }
   - { src: deploy/ldirectord/install.conf, dst: /usr/lib/systemd/system/ldirectord.service.d/install.conf, file_info: { mode: 0644 } }
   - { src: deploy/ldirectord/daemons, dst: /usr/lib/ipvsd/ldirectord-daemons, file_info: { mode: 0755 } }
+  - { src: deploy/ldirectord/needrestart.conf, dst: /etc/needrestart/conf.d/ipvsd-ldirectord.conf, type: config, file_info: { mode: 0644 } }
   # postinst copies these to /etc.
   - { src: deploy/ldirectord/etc/init.d/ldirectord, dst: /usr/share/ipvsd-ldirectord/etc/init.d/ldirectord, file_info: { mode: 0755 } }
   - { src: deploy/ldirectord/etc/default/ldirectord, dst: /usr/share/ipvsd-ldirectord/etc/default/ldirectord, file_info: { mode: 0644 } }
