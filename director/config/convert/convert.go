@@ -161,6 +161,9 @@ type Result struct {
 	Doc     *emit.Document
 	Notes   []Note // sorted by file and line, see Sort
 	Secrets []Secret
+
+	// CheckUsers are the users as whom keepalived runs the programs of checks; "" is its default user.
+	CheckUsers []string
 }
 
 // TOML returns the output as text.

@@ -18,7 +18,9 @@
 package keepalived
 
 import (
+	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
@@ -56,8 +58,27 @@ func Convert(files []convert.File, opts convert.Options) convert.Result {
 	for _, f := range files {
 		src.read(f)
 	}
-	im.root(im.tree(src.out))
-	return convert.Result{Doc: &im.doc, Notes: convert.Sort(im.Notes, im.files)}
+	root := im.tree(src.out)
+	users := checkUsers(root)
+	im.root(root)
+	return convert.Result{Doc: &im.doc, Notes: convert.Sort(im.Notes, im.files), CheckUsers: users}
+}
+
+// checkUsers returns the user of each MISC_CHECK.
+func checkUsers(root *node) (users []string) {
+	var byDefault string
+	for _, global := range root.all("global_defs") {
+		byDefault = cmp.Or(global.last("script_user").arg(0), byDefault)
+	}
+	for _, virtual := range root.all("virtual_server") {
+		for _, real := range virtual.all("real_server") {
+			for _, check := range real.all("MISC_CHECK") {
+				users = append(users, cmp.Or(check.last("user").arg(0), byDefault))
+			}
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
 }
 
 // root handles the top-level blocks. It converts the virtual servers first,
