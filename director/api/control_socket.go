@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // control is the control socket: HTTP over a Unix socket that root and the
@@ -29,7 +31,7 @@ type control struct {
 // contains its process ID. A stale socket is replaced. The socket has its own request
 // slots, so that a busy HTTP port doesn't lock out the operator.
 func listenControl(path string, p *handlers) (*control, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := makeDirectory(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("control socket: %v", err)
 	}
 	lock, err := lockFile(path + ".lock")
@@ -38,6 +40,8 @@ func listenControl(path string, p *handlers) (*control, error) {
 		return nil, alreadyRunning(path)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("control socket: %v; run the director as root, or choose another path with --socket", err)
+	case errors.Is(err, syscall.ELOOP):
+		return nil, fmt.Errorf("control socket: %s.lock is a symbolic link; remove it, or choose another path with --socket", path)
 	case err != nil:
 		return nil, fmt.Errorf("control socket: %v", err)
 	}
@@ -63,10 +67,31 @@ func listenControl(path string, p *handlers) (*control, error) {
 	return c, nil
 }
 
+// makeDirectory creates the directory of the socket. Root refuses one that another user can replace by a link.
+func makeDirectory(dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		if err := makeDirectory(filepath.Dir(dir)); err != nil {
+			return err
+		}
+		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	above := host.WritersOf(filepath.Dir(dir))
+	if os.Geteuid() == 0 && len(above) > 0 && len(host.WritersOf(dir)) > 0 {
+		return fmt.Errorf("another user can replace %s, because %s; choose a path in /run with --socket", dir, above[0])
+	}
+	return nil
+}
+
 // lockFile takes an exclusive lock, which the kernel releases when the process
 // ends.
 func lockFile(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -116,15 +141,29 @@ func listenUnix(path string) (net.Listener, error) {
 }
 
 // shareWithGroup sets the mode of the socket. It also sets the group if the
-// group exists and the process runs as root.
+// group exists and the process runs as root. It uses a descriptor, because the
+// owner of the directory can put a link at the path.
 func shareWithGroup(path string) error {
+	f, err := os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var info unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &info); err != nil {
+		return err
+	}
+	if info.Mode&unix.S_IFMT != unix.S_IFSOCK || info.Nlink != 1 {
+		return fmt.Errorf("another program has replaced %s", path)
+	}
+	opened := fmt.Sprintf("/proc/self/fd/%d", f.Fd())
 	if g, err := user.LookupGroup(Group); err == nil && os.Geteuid() == 0 {
 		gid, _ := strconv.Atoi(g.Gid) // on Linux, it is a number
-		if err := os.Chown(path, 0, gid); err != nil {
+		if err := os.Chown(opened, 0, gid); err != nil {
 			return err
 		}
 	}
-	return os.Chmod(path, 0o660)
+	return os.Chmod(opened, 0o660)
 }
 
 // alreadyRunning returns an error that names the process that listens at path.
