@@ -48,6 +48,7 @@ func accountOf(u *user.User) account {
 type author struct {
 	account
 	writers host.Writers
+	network bool // the process needs the director's capabilities, whoever the author is
 }
 
 // authorOf returns the only writer, or else nobody with the groups that all writers are in.
@@ -74,7 +75,7 @@ func authorOf(writers host.Writers) *author {
 			common = account{"nobody", nobody, nobody, shared}
 		}
 	}
-	return &author{common, writers}
+	return &author{account: common, writers: writers}
 }
 
 // onlyMember returns the user of a private group, or nil. Many systems give each person one, and the umask 002.
@@ -169,8 +170,8 @@ func runAs(a account, f func()) error {
 	return <-done
 }
 
-// become gives up root's rights for good, and takes those of the author, if there is one. With the
-// director's user, the process keeps the director's capabilities, but no program inherits them.
+// become gives up root's rights for good, and takes those of the author, if there is one. With the director's
+// user or with network, the process keeps the director's capabilities, but no program inherits them.
 func (a *author) become() error {
 	if a == nil {
 		return nil
@@ -178,7 +179,7 @@ func (a *author) become() error {
 	header, caps := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, new([2]unix.CapUserData)
 	var keep uint32
 	steps := []func() error{func() error { return unix.Capget(&header, &caps[0]) }}
-	if a.isDirector() {
+	if a.isDirector() || a.network {
 		keep = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW
 		steps = append(steps,
 			func() error { return onAllThreads(unix.SYS_PRCTL, unix.PR_SET_KEEPCAPS, 1) },
@@ -224,6 +225,7 @@ func forgetCaller() {
 	for _, v := range os.Environ() {
 		switch name, _, _ := strings.Cut(v, "="); name {
 		case "PATH", "LANG", "TZ", "TERM", "COLUMNS", "NO_COLOR", "SSL_CERT_FILE", "SSL_CERT_DIR":
+		case "NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID": // for a shadow in a unit; no program gets them
 		default:
 			_ = os.Unsetenv(name) // never fails on Linux
 		}

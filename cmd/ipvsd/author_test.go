@@ -87,6 +87,8 @@ func TestProbeRunsCommandsAsTheirAuthor(t *testing.T) {
 		{"chgrp 4002 web.toml; chmod 664 web.toml", "65534 65534 4002"},
 		{"chown 4001:4002 web.toml; chmod 664 web.toml", "65534 65534"},
 		{`sed -i 's|"/bin/sh", "-c", ||' web.toml; chown 4001 bin/check`, "4001 65534"},
+		{"chown 4001 bin/check", "4001 65534"},
+		{`sed -i '/^check/{s/-c", "/-c", "exec sh /; s/check"/check now"/}' web.toml; chown 4001 bin/check`, "4001 65534"},
 		{"chmod 666 web.toml", "65534 65534"},
 		{inD + "chown 4001 d", "4001 65534"},
 		{inD + "chown -h 4001 web.toml", "4001 65534"},
@@ -158,7 +160,9 @@ func TestCommandsQuoteNoFileOfRoot(t *testing.T) {
 	}
 	f := newFolder(t)
 	f.must(`ln -s secret link; echo "include $PWD/secret" >f; chown -h 4001 link f`)
-	for _, command := range []string{"apply --socket none --all link", "config import --from keepalived f"} {
+	for _, command := range []string{
+		"apply --socket none --all link", "config import --from keepalived f", "director --shadow --socket sock -c f",
+	} {
 		if out, _ := f.sh("ipvsd " + command); strings.Contains(out, secretText) || !strings.Contains(out, "permission denied") {
 			t.Errorf("ipvsd %s:\n%s", command, out)
 		}

@@ -107,13 +107,20 @@ func (f configFile) rights(director config.Rights) config.Rights {
 }
 
 // load gives up root's rights for those of the author, and then validates the file.
-func (f configFile) load() (*config.Config, []config.Warning, error) {
+func (f configFile) load() (*config.Config, []config.Warning, error) { return f.loadWith(f.parse) }
+
+// loadWith is like load, with another parser.
+func (f configFile) loadWith(parse func() (*config.Config, []config.Warning, error)) (*config.Config, []config.Warning, error) {
 	if f.err != nil {
 		return nil, nil, config.Unreadable(f.path, f.err)
 	}
 	if err := f.author.become(); err != nil {
 		return nil, nil, err
 	}
+	return parse()
+}
+
+func (f configFile) parse() (*config.Config, []config.Warning, error) {
 	switch {
 	case ldirectord.IsFile(f.path, f.text):
 		return ldirectord.Loader{StateDir: instanceStateDir(f.path), OtherMachine: f.otherMachine}.LoadText(f.path, f.text)

@@ -222,6 +222,12 @@ func (c *ldirectordCall) checkSyntax(resolve bool) (settings *config.Ldirectord,
 	return settings, c.exit(err)
 }
 
+// load keeps root's rights, as the daemon does.
+func (c *ldirectordCall) load() (*config.Config, error) {
+	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
+	return cfg, err
+}
+
 // status says "running" for a running daemon whatever its file is, so that a typing error or a failure of DNS
 // causes no failover.
 func (c *ldirectordCall) status(daemon instance.Process, stale bool) int {
@@ -248,7 +254,7 @@ func (c *ldirectordCall) status(daemon instance.Process, stale bool) int {
 // prepareFor makes sure that a daemon can use the file. Then it signals the running one to reload, or ends it so that
 // its table stays.
 func (c *ldirectordCall) prepareFor(ctx context.Context, daemon instance.Process) (status int) {
-	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
+	cfg, err := c.load()
 	reload := strings.HasSuffix(c.action, "reload")
 	if err == nil && !c.debug {
 		err = ldlog.CheckFiles(cfg)
@@ -276,7 +282,7 @@ func serviceIDs(cfg *config.Config) (services []string) {
 
 // cleanUpAfterKill removes the pid files of a killed daemon, and ends its workers, which a start no longer looks for then.
 func (c *ldirectordCall) cleanUpAfterKill() {
-	if cfg, _, err := (ldirectord.Loader{}).Load(c.Path); err == nil {
+	if cfg, err := c.load(); err == nil {
 		instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
 	}
 	c.RemoveStalePIDFiles()
@@ -327,7 +333,7 @@ func (c *ldirectordCall) stop(ctx context.Context, daemon instance.Process) erro
 
 // removeServices does what a killed daemon has not done.
 func (c *ldirectordCall) removeServices(ctx context.Context) error {
-	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
+	cfg, err := c.load()
 	if err != nil {
 		return err
 	}

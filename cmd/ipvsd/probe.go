@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +16,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newProbeCommand(e *env) *cobra.Command {
@@ -81,28 +78,8 @@ func (e *env) prepareProbe(cfg *config.Config, virtual string) error {
 	if err != nil {
 		return err
 	}
-	specs := map[checker.Spec]bool{}
-	var writers host.Writers
-	for _, r := range v.Reals {
-		for _, c := range r.Checks() {
-			s := c.Spec
-			specs[checker.Spec{
-				Command: s.Command, PasswordFile: s.PasswordFile, SecretFile: s.SecretFile, ClientCert: s.ClientCert, ClientKey: s.ClientKey,
-				Password: s.Password, Secret: s.Secret,
-			}] = true
-		}
-	}
-	for s := range specs {
-		program, _, _ := strings.Cut(s.Command, "\x00")
-		writers = append(writers, host.WritersOf(program)...)
-		for _, secret := range []string{s.PasswordFile, s.SecretFile, s.ClientKey} {
-			// Who writes a secret learns nothing by that, unless its directory lets the owner replace it.
-			file, _ := filepath.EvalSymlinks(secret)
-			fixed := len(host.WritersOf(filepath.Dir(file))) == 0
-			writers = append(writers, slices.DeleteFunc(host.WritersOf(secret), func(w host.Writer) bool { return fixed && w.Path == file })...)
-		}
-	}
-	if len(writers) > 0 && os.Geteuid() == 0 {
+	specs := filesOfChecks(v)
+	if writers := writersOfChecks(specs); len(writers) > 0 && os.Geteuid() == 0 {
 		a := authorOf(writers)
 		if err := a.become(); err != nil {
 			return err

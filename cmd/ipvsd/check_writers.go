@@ -1,0 +1,62 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// filesOfChecks returns the checks of virtual services, with only the fields about programs and secrets.
+func filesOfChecks(virtuals ...config.Virtual) map[checker.Spec]bool {
+	specs := map[checker.Spec]bool{}
+	for _, v := range virtuals {
+		for _, s := range v.CheckSpecs() {
+			specs[checker.Spec{
+				Command: s.Command, PasswordFile: s.PasswordFile, SecretFile: s.SecretFile, ClientCert: s.ClientCert, ClientKey: s.ClientKey,
+				Password: s.Password, Secret: s.Secret,
+			}] = true
+		}
+	}
+	return specs
+}
+
+// writersOfChecks returns who can change a program of the checks, or put a link in the place of a secret.
+func writersOfChecks(specs map[checker.Spec]bool) (writers host.Writers) {
+	for s := range specs {
+		writers = append(writers, writersOfCommand(s.Command)...)
+		for _, secret := range []string{s.PasswordFile, s.SecretFile, s.ClientKey} {
+			// Who writes a secret learns nothing by that, unless its directory lets the owner replace it.
+			file, _ := filepath.EvalSymlinks(secret)
+			fixed := len(host.WritersOf(filepath.Dir(file))) == 0
+			writers = append(writers, slices.DeleteFunc(host.WritersOf(secret), func(w host.Writer) bool { return fixed && w.Path == file })...)
+		}
+	}
+	return writers
+}
+
+// writersOfCommand returns who can change the program, or a path in its arguments: it may be a shell or an interpreter.
+func writersOfCommand(command string) host.Writers {
+	program, args, _ := strings.Cut(command, "\x00")
+	if path, err := exec.LookPath(program); err == nil {
+		program = path
+	}
+	writers := host.WritersOf(program)
+	words := strings.FieldsFunc(args, func(r rune) bool { return strings.ContainsRune("\x00 \t\n\"'`;&|()", r) })
+	for _, path := range slices.Concat(strings.Split(args, "\x00"), words) {
+		if !filepath.IsAbs(path) {
+			continue
+		}
+		found := host.WritersOf(path)
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // such as a flag in /tmp, which is no script
+			found = found.Except(host.Writers{{Kind: host.Anyone}})
+		}
+		writers = append(writers, found...)
+	}
+	return writers
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// loaders matches all that reads a file that a user may name, or opens the files that a configuration names.
+var loaders = regexp.MustCompile(`^(config\.(Load|LoadFor|Reload|ParseFile|ParseText)|.*\.LoadText|ldirectord\.Loader|host\.ReadFile)$`)
+
+// mayLoad are the functions that may use one of loaders, each with the reason. A command uses readConfig and configFile.load.
+var mayLoad = map[string]string{
+	"author.go readAsAuthor": "it reads with the rights of the author",
+	"config.go parse":        "configFile.loadWith has given up root's rights",
+	"shadow_file.go parse":   "configFile.loadWith has given up root's rights",
+
+	"init.go writeFarm":      "the text is its own",
+	"import.go writeSecrets": "it compares a file with the text that it would write",
+
+	// A daemon that root starts stays root, see docs/security.md.
+	"director.go runDirector":           "daemon",
+	"config.go isLdirectordFile":        "daemon",
+	"late_address.go awaitOwnAddress":   "daemon",
+	"ldirectord_file.go load":           "daemon",
+	"ldirectord_file.go readBesideFile": "daemon",
+	"ldirectord.go checkSyntax":         "the file of a daemon",
+	"ldirectord.go load":                "the file of a daemon",
+}
+
+// TestOneWayToLoad fails for a command that loads a file without giving up root's rights first.
+func TestOneWayToLoad(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	used := map[string]bool{}
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			place := name
+			if f, ok := decl.(*ast.FuncDecl); ok {
+				place += " " + f.Name.Name
+			}
+			for node := range ast.Preorder(decl) {
+				if s, ok := node.(*ast.SelectorExpr); ok && loaders.MatchString(types.ExprString(s)) {
+					used[place] = true
+					if mayLoad[place] == "" {
+						t.Errorf("%s uses %s; use readConfig and load, which give up root's rights", place, types.ExprString(s))
+					}
+				}
+			}
+		}
+	}
+	for place := range mayLoad {
+		if !used[place] {
+			t.Errorf("%s loads no file; remove it from mayLoad", place)
+		}
+	}
+}
