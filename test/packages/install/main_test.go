@@ -15,9 +15,13 @@ import (
 // stickyCommit is the last release whose /etc/ipvsd the group ipvsd could write to.
 const stickyCommit = "261810f"
 
+// pidFileCommit is the last release whose ipvsd-ldirectord believed any process that a pid file named.
+const pidFileCommit = "146d8e9"
+
 // The versions of the packages, and the folder that holds them.
 const (
-	sticky    = "0.0.0" // of stickyCommit; the others are of this tree
+	sticky    = "0.0.0"   // of stickyCommit
+	credulous = "0.0.0.1" // of pidFileCommit; the others are of this tree
 	older     = "0.0.1"
 	newer     = "0.0.2"
 	folderVar = "IPVSD_PACKAGES"
@@ -35,13 +39,16 @@ func TestMain(m *testing.M) {
 
 // buildPackages builds them outside of the lab, where the Go tool is quick.
 func buildPackages(dir string) error {
-	old := filepath.Join(dir, stickyCommit)
-	defer os.RemoveAll(old)
-	const unpack = `mkdir "$2" && git -C ../../.. archive "$1" | tar -xC "$2"`
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", unpack, "bash", stickyCommit, old).CombinedOutput(); err != nil {
-		return fmt.Errorf("the upgrade test needs commit %s; get it with git fetch --unshallow: %v\n%s", stickyCommit, err, out)
+	trees := map[string]string{older: "../../..", newer: "../../.."}
+	for v, commit := range map[string]string{sticky: stickyCommit, credulous: pidFileCommit} {
+		trees[v] = filepath.Join(dir, commit)
+		defer os.RemoveAll(trees[v])
+		const unpack = `mkdir "$2" && git -C ../../.. archive "$1" | tar -xC "$2"`
+		if out, err := exec.Command("bash", "-o", "pipefail", "-c", unpack, "bash", commit, trees[v]).CombinedOutput(); err != nil {
+			return fmt.Errorf("the upgrade test needs commit %s; get it with git fetch --unshallow: %v\n%s", commit, err, out)
+		}
 	}
-	for v, tree := range map[string]string{sticky: old, older: "../../..", newer: "../../.."} {
+	for v, tree := range trees {
 		cmd := exec.Command(tree+"/deploy/package", dir, runtime.GOARCH)
 		cmd.Env = append(os.Environ(), "GO=go", "VERSION="+v, "LDFLAGS=-s -w -X main.version="+v)
 		if out, err := cmd.CombinedOutput(); err != nil {

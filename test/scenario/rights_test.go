@@ -1,0 +1,195 @@
+package scenario
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// TestLdirectordStalePIDFile: a process that has only the number and the command line of a killed daemon is none.
+func TestLdirectordStalePIDFile(t *testing.T) {
+	long(t)
+	f := newLdFarm(t)
+	f.put(defaultCF, cfHead+cfWeb)
+	const asNobody = "exec setpriv --reuid=65534 --regid=65534 --clear-groups "
+	for _, script := range []string{
+		asNobody + `perl -e 'sleep 999' ldirectord start`,
+		asNobody + `bash -c 'exec -a ldirectord sleep 999'`,
+		`exec setpriv --ruid=65534 perl -e 'sleep 999' ldirectord start`,
+		`exec -a ldirectord sleep 999`, // as a set-user-ID program that a user has started
+	} {
+		other := f.director.Start("bash", "-c", script)
+		lab.Eventually(t, "it has its command line", func() bool {
+			return !strings.Contains(f.read(fmt.Sprintf("/proc/%d/cmdline", other.PID())), "exec")
+		})
+		time.Sleep(time.Second)
+		for _, action := range []string{"stop", "start"} {
+			f.put("/run/ldirectord.ldirectord.pid", fmt.Sprintln(other.PID()))
+			f.want(1, "ldirectord status", "stale pid file")
+			f.want(0, "ldirectord "+action)
+		}
+		if _, err := f.client.Get("http://"+vip4+"/", time.Second); err != nil || !other.Running() {
+			t.Fatalf("%s: a client: %v; the process runs: %t", script, err, other.Running())
+		}
+		pid := f.pid("ldirectord")
+		f.kill(pid, syscall.SIGKILL)
+		lab.Eventually(t, "the daemon has ended", func() bool { return hasEnded(pid) })
+		f.want(0, "ldirectord stop")
+		if files := f.pidFiles(); len(files) > 0 {
+			t.Fatalf("stop has left the pid files %v", files)
+		}
+		f.director.Run("ipvsadm", "-C")
+	}
+
+	// Other users still find the daemon, and root does so if its lock file was removed.
+	f.want(0, "ldirectord start")
+	f.director.Run("sh", "-ec", `install "$0" /run/ldirectord; rm /run/ipvsd-ldirectord/*.lock
+		`+asNobody+"/run/ldirectord status", os.Getenv(binaryVar))
+	f.want(0, "ldirectord status", "is running")
+}
+
+// shadowUsers is a farm that serves clients without ipvsd. Its director has the users ipvsd, mon and bob. /run/check is
+// a program of root, and /run/mon/check one of mon; both write their user ID and capabilities to /run/out/ran.
+type shadowUsers struct{ *farm }
+
+func newShadowUsers(t *testing.T) shadowUsers {
+	long(t)
+	farm, _ := drFarm(t, 2)
+	f := shadowUsers{farm}
+	f.director.Own("/etc")
+	f.director.Private("/run")
+	f.director.AddAddr("eth0", vip4+"/32")
+	f.sh(`sed -i '/^\(ipvsd\|mon\|bob\|keepalived_script\):/d' /etc/passwd /etc/group
+		id=4000; for name in ipvsd mon bob; do id=$((id+1)); echo $name:x:$id:$id::/:/bin/false >>/etc/passwd; echo $name:x:$id: >>/etc/group; done
+		install -d -m 777 /run/out; install -d -o mon /run/mon; install -d -o ipvsd /run/ipvsd
+		printf '#!/bin/sh\numask 0; echo $(id -u) $(grep ^CapPrm /proc/self/status | tr -dc 1-9) >>/run/out/ran\n' >/run/check
+		chmod 755 /run/check; install -o mon /run/check /run/mon/check; install -o bob /run/check /run/bob
+		ipvsadm -A -t ` + vip4 + `:80 -s rr; ipvsadm -a -t ` + vip4 + `:80 -r 192.168.0.101 -g`)
+	return f
+}
+
+func (f shadowUsers) sh(script string) string {
+	f.t.Helper()
+	return strings.TrimSpace(f.director.Run("sh", "-ec", "umask 022; "+script))
+}
+
+func (f shadowUsers) put(path, text string) {
+	f.t.Helper()
+	f.director.Run("sh", "-c", `umask 022; printf %s "$1" >"$0"`, path, text)
+}
+
+// users returns who has run a check since the last call. Only root may have had capabilities.
+func (f shadowUsers) users() string {
+	f.t.Helper()
+	time.Sleep(5 * time.Second)
+	return f.sh("touch /run/out/ran; sed 's/^0 .*/0/' /run/out/ran | sort -u; rm /run/out/ran")
+}
+
+func checkTOML(command string) string {
+	return "[director]\nautoreload = true\n[[virtual]]\naddress = \"" + vip4 + ":80\"\nscheduler = \"rr\"\n" +
+		"check = { type = \"external\", interval = \"2s\", timeout = \"2s\", command = [" + command + "] }\n" +
+		"real = [{ address = \"192.168.0.101\" }]\n"
+}
+
+func checkKeepalived(global, check string) string {
+	return "global_defs {\n" + global + "\n}\nvirtual_server " + vip4 + " 80 {\ndelay_loop 2\nlb_algo rr\nlb_kind DR\nprotocol TCP\n" +
+		"real_server 192.168.0.101 80 {\nMISC_CHECK {\n" + check + "\n}\n}\n}\n"
+}
+
+// TestShadowGivesUpRoot: no program runs as root that another user can change or choose, or that keepalived runs as
+// another user. The shadow still reads the kernel's table.
+func TestShadowGivesUpRoot(t *testing.T) {
+	f := newShadowUsers(t)
+	load := f.client.Load("http://"+vip4+"/", lab.Every(time.Second))
+	const root, ipvsd, mon, nobody = "0", "4001", "4002", "65534"
+	const own = "misc_path /run/check"
+	f.put("/run/list.json", `[{"targets": ["192.168.0.101:80"]}]`)
+	discovered := strings.Replace(checkTOML(`"/run/mon/check"`), `real = [{ address = "192.168.0.101" }]`, `discover = { file = "/run/list.json" }`, 1)
+	f.put("/run/mon/included.conf", checkKeepalived("", own))
+	for _, c := range []struct{ name, text, script, want string }{
+		{"roots.toml", checkTOML(`"/run/check", "/tmp/flag"`), "", root},
+		{"ipvsds.toml", checkTOML(`"/run/check"`), "chown ipvsd /run/ipvsds.toml", ipvsd},
+		{"mons.toml", checkTOML(`"/run/check"`), "chown mon /run/mons.toml", mon},
+		{"program.toml", checkTOML(`"/run/mon/check"`), "", mon},
+		{"two.toml", checkTOML(`"/bin/sh", "-c", "/run/mon/check && /run/bob"`), "", nobody},
+		{"discovered.toml", discovered, "", mon},
+		{"program.cf", "checkinterval=2\nvirtual=" + vip4 + ":80\n\treal=192.168.0.101:80 gate\n\tscheduler=rr\n\tchecktype=external\n" +
+			"\tcheckcommand=/run/mon/check\n", "", mon},
+		{"roots.conf", checkKeepalived("", own), "", root},
+		{"user.conf", checkKeepalived("script_user bob", own+"\nuser mon"), "chmod 600 /run/user.conf", mon},
+		{"script_user.conf", checkKeepalived("script_user mon", own), "", mon},
+		{"arguments.conf", checkKeepalived("", `misc_path "/run/mon/check 192.168.0.101"`), "", mon},
+		{"include.conf", "global_defs {\n}\ninclude /run/mon/included.conf\n", "", mon},
+		{"default.conf", checkKeepalived("", own), "echo keepalived_script:x:4004:4004::/:/bin/false >>/etc/passwd", "4004"},
+	} {
+		f.put("/run/"+c.name, c.text)
+		f.sh(c.script)
+		f.shadow("/run/" + c.name)
+		got, s := f.users(), f.status().Shadow
+		if got != c.want || s.Error != "" || s.Differing != 0 {
+			t.Errorf("%s: the checks ran as %q, want %s; %+v", c.name, got, c.want, s)
+		}
+		f.end(syscall.SIGTERM)
+		f.sh("rm -f /run/out/ran")
+	}
+	noneFailed(t, load.Stop())
+
+	f.put("/run/unknown.conf", checkKeepalived("script_user eve", own))
+	if out, code := f.try("director", "--shadow", "-c", "/run/unknown.conf", "--socket", f.socket()); code != 1 || !strings.Contains(out, `"eve"`) {
+		t.Errorf("an unknown user: exit %d\n%s", code, out)
+	}
+}
+
+// TestShadowReloadGivesNoRights: a reload brings no program of a user whose rights the shadow doesn't have.
+func TestShadowReloadGivesNoRights(t *testing.T) {
+	f := newShadowUsers(t)
+	const file = "/run/shadow.toml"
+	for _, c := range []struct{ first, before, between, second, refusal, want string }{
+		{first: `"/bin/true"`, before: "chown ipvsd " + file, second: `"/run/check"`, want: "4001"},
+		{first: `"/bin/true"`, second: `"/run/check"`, want: "0"},
+		{first: `"/bin/true"`, between: "chown ipvsd " + file, second: `"/run/check"`, refusal: "belongs to the user ipvsd"},
+		{first: `"/bin/true"`, second: `"/run/mon/check"`, refusal: "belongs to the user mon"},
+		{first: `"/bin/true", "/run/mon/check"`, second: `"/run/bob"`, refusal: "belongs to the user bob"},
+		{first: `"/bin/true", "/run/mon/check"`, between: "chmod 600 " + file, second: `"/run/check"`, refusal: "who can't read it"},
+	} {
+		f.put(file, checkTOML(c.first))
+		f.sh(c.before)
+		f.shadow(file)
+		f.sh(c.between)
+		f.put(file, checkTOML(c.second))
+		f.eventually("the shadow has read the file", func(s status.Status) bool { return s.Config.Reloads["ok"]+s.Config.Reloads["refused"] > 0 })
+		got, refusal := f.users(), f.status().Config.Error
+		if got != c.want || !strings.Contains(refusal, c.refusal) {
+			t.Errorf("%+v: the checks ran as %q; error %q", c, got, refusal)
+		}
+		f.end(syscall.SIGTERM)
+		f.sh("rm -f /run/out/ran " + file)
+	}
+}
+
+// TestSocketInDirectoryOfAnother: root follows no link that the owner of the directory has put there.
+func TestSocketInDirectoryOfAnother(t *testing.T) {
+	f := newShadowUsers(t)
+	f.put("/run/own.toml", checkTOML(`"/bin/true"`))
+	f.sh("mkdir /etc/closed; cd /run/ipvsd; ln -s /etc/closed/file a.sock.lock; ln -s /etc/closed link; chown -h ipvsd *")
+	for _, command := range [][]string{{"director"}, {"director", "--shadow"}} {
+		for socket, want := range map[string]string{"a.sock": "is a symbolic link", "link/a.sock": "can replace", "link/new/a.sock": "can replace"} {
+			argv := append([]string{"timeout", "10", os.Getenv(binaryVar)}, append(command, "-c", "/run/own.toml", "--socket", "/run/ipvsd/"+socket)...)
+			out, _ := f.director.Try(argv...)
+			if made := f.sh("ls /etc/closed"); made != "" || !strings.Contains(out, want) {
+				t.Fatalf("%v with %s has made %q:\n%s", command, socket, made, out)
+			}
+		}
+	}
+	f.director.Start(os.Getenv(binaryVar), "director", "--shadow", "-c", "/run/own.toml", "--socket", "/run/ipvsd/b.sock")
+	lab.Eventually(t, "the shadow answers", func() bool { _, code := f.try("status", "--socket", "/run/ipvsd/b.sock"); return code != 1 })
+	if got := f.sh("stat -c '%U:%G %a' /run/ipvsd/b.sock"); got != "root:ipvsd 660" {
+		t.Errorf("the socket: %s", got)
+	}
+}
