@@ -37,8 +37,12 @@ func TestMain(m *testing.M) {
 	lab.Suite{Prepare: buildPackages}.Main(m)
 }
 
-// buildPackages builds them outside of the lab, where the Go tool is quick.
+// buildPackages builds them outside of the lab, where the Go tool is quick, unless the environment names their folder.
 func buildPackages(dir string) error {
+	// dpkg must not write to the disk of the machine that runs the tests, so namespaces of this kernel won't do.
+	if err := os.Setenv("IPVSD_LAB_WAY", "uml"); err != nil || os.Getenv(folderVar) != "" {
+		return err
+	}
 	trees := map[string]string{older: "../../..", newer: "../../.."}
 	for v, commit := range map[string]string{sticky: stickyCommit, credulous: pidFileCommit} {
 		trees[v] = filepath.Join(dir, commit)
@@ -61,9 +65,7 @@ func buildPackages(dir string) error {
 	if out, err := exec.Command("bash", "testdata/go-install.sh", dir, newer).CombinedOutput(); err != nil {
 		return fmt.Errorf("go install: %v\n%s", err, out)
 	}
-	os.Setenv(folderVar, dir)
-	// dpkg must not write to the disk of the machine that runs the tests, so namespaces of this kernel won't do.
-	return os.Setenv("IPVSD_LAB_WAY", "uml")
+	return os.Setenv(folderVar, dir)
 }
 
 func deb(version string) string {
