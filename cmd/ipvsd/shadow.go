@@ -152,4 +152,3 @@ func reloadShadow(ctx context.Context, d *shadow.Director, file *shadowFile) err
 		}
 	}
 }
-

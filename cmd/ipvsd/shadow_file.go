@@ -68,7 +68,9 @@ func (s *shadowFile) refuseOthers(writers host.Writers) error {
 }
 
 // parse also returns who can decide what the checks run or read.
-func (s *shadowFile) parse(ctx context.Context, text []byte) (cfg *config.Config, writers host.Writers, warnings []config.Warning, err error) {
+func (s *shadowFile) parse(ctx context.Context, text []byte) (
+	cfg *config.Config, writers host.Writers, warnings []config.Warning, err error,
+) {
 	switch file := (convert.File{Name: s.path, Data: text}); {
 	case ldirectord.IsFile(s.path, text):
 		cfg, warnings, err = ldirectord.Loader{Listen: "127.0.0.1:9117"}.LoadText(s.path, text)
