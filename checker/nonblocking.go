@@ -109,9 +109,9 @@ func (s *schedule) connect(f *asyncRun) (err error) {
 		return err
 	}
 	if err = d.prepare(f.fd, addr.Is6()); err == nil {
-		err = unix.Connect(f.fd, sockaddr(addr, f.job.target.Port(), zone))
+		err = startConnect(f.fd, sockaddr(addr, f.job.target.Port(), zone))
 	}
-	if err == nil || err == unix.EINPROGRESS { // only now: an unconnected socket reports EPOLLHUP
+	if err == nil { // only now: an unconnected socket reports EPOLLHUP
 		err = unix.EpollCtl(s.reactor.epoll, unix.EPOLL_CTL_ADD, f.fd, &unix.EpollEvent{
 			Fd:     int32(f.fd),
 			Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET&0xffffffff,

@@ -223,6 +223,15 @@ func (s *schedule) scheduleFirst(fresh []*sharedCheck) {
 	}
 }
 
+// Period returns the time between two runs of a check. With the default interval it is a little longer, so that 30 s never
+// have a fourth run. That is the time in which `ufw limit` counts connections, and a ban there ends only with three.
+func Period(interval time.Duration) time.Duration {
+	if interval == DefaultInterval {
+		return interval + 50*time.Millisecond
+	}
+	return interval
+}
+
 // reschedule schedules the next run of j. The first run starts early, to get a verdict
 // soon. From the second run on, j has a random phase, so that checks that first ran
 // together are spread over the interval.
@@ -234,7 +243,7 @@ func (s *schedule) reschedule(j *sharedCheck, now time.Duration) {
 		grain := min(max((j.spec.Interval/20).Truncate(tick), tick), 10*tick)
 		j.at = (now + rand.N(j.spec.Interval)).Truncate(grain) + grain
 	} else {
-		j.at += j.spec.Interval
+		j.at += Period(j.spec.Interval)
 		if j.at <= now { // the timer fired late: skip missed runs, keep the phase
 			j.at += (now-j.at)/j.spec.Interval*j.spec.Interval + j.spec.Interval
 		}

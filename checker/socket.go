@@ -124,7 +124,12 @@ func (d *dialer) dial(ctx context.Context, target netip.AddrPort) (net.Conn, err
 		addr = addr.WithZone(strconv.Itoa(int(zone)))
 	}
 	with := &net.Dialer{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) (err error) {
-		closed := c.Control(func(fd uintptr) { err = d.prepare(int(fd), addr.Is6()) })
+		closed := c.Control(func(fd uintptr) {
+			err = d.prepare(int(fd), addr.Is6())
+			if err == nil && d.protocol == unix.IPPROTO_TCP { // package net then waits for the result
+				err = startConnect(int(fd), sockaddr(addr, target.Port(), zone))
+			}
+		})
 		return cmp.Or(closed, err)
 	}}
 	network := "tcp"
@@ -136,6 +141,18 @@ func (d *dialer) dial(ctx context.Context, target netip.AddrPort) (net.Conn, err
 		return nil, socketError(call.Err)
 	}
 	return conn, err
+}
+
+// startConnect sends the SYN. If an ICMP error arrives during the system call, as from a container, TCP only notes it and
+// repeats the SYN. A firewall that has banned the director would count both, and keep the ban.
+func startConnect(fd int, to unix.Sockaddr) error {
+	if err := unix.Connect(fd, to); err != unix.EINPROGRESS {
+		return err
+	}
+	if code, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR); code != 0 {
+		return syscall.Errno(code)
+	}
+	return nil
 }
 
 // prepare sets the options of a socket before it connects.
