@@ -1,13 +1,17 @@
 package served
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
@@ -21,6 +25,8 @@ const (
 	// stops copying packets into it; those in the buffer are then a sample.
 	socketBuffer = 256 << 10
 	maxPackets   = 1024 // read from one socket in one round
+
+	sampleTime = 150 * time.Millisecond // in each round of a busy director
 )
 
 // segment is a TCP packet that opens or resets a connection.
@@ -168,22 +174,36 @@ func listen(kind int, protocol uint16, program []unix.SockFilter, buffer int) (i
 	return fd, nil
 }
 
-// receive returns the arrivals since its last call. The first call opens the sockets.
-func (w *Watcher) receive() (arrivals, error) {
+// arrivals returns those since its last call. The sockets make each packet dearer, so a busy director opens them only for a
+// sample. That is for the next call: its handshakes are over by then.
+func (w *Watcher) arrivals(ctx context.Context, now time.Time) (arrivals, error) {
+	sample, sampled := w.sample, w.meter.Busy()
+	w.sample = nil
+	totals, _ := os.ReadFile(TotalsFile) // without them, the sockets stay open
+	w.meter.Update(totals, now)
+	list, partial, err := w.receive()
+	if err == nil && w.meter.Busy() {
+		worker.Sleep(ctx, sampleTime)
+		w.sample, _, err = w.receive()
+		w.closeSockets()
+	}
+	return sortArrivals(append(sample, list...), partial || sampled), err
+}
+
+// receive returns the segments since its last call, and whether there were more. The first call opens the sockets.
+func (w *Watcher) receive() (list []segment, partial bool, _ error) {
 	for _, protocol := range []uint16{unix.ETH_P_IP, unix.ETH_P_IPV6}[len(w.sockets):] {
 		fd, err := Listen(protocol, filter(protocol), socketBuffer)
 		if err != nil {
-			return arrivals{}, fmt.Errorf("open a packet socket, which needs CAP_NET_RAW: %w", err)
+			return nil, false, fmt.Errorf("open a packet socket, which needs CAP_NET_RAW: %w", err)
 		}
 		w.sockets = append(w.sockets, fd)
 	}
-	var list []segment
 	var buf [snapLength]byte
-	partial := false
 	for _, fd := range w.sockets {
 		stats, err := unix.GetsockoptTpacketStats(fd, unix.SOL_PACKET, unix.PACKET_STATISTICS) // since the last call
 		if err != nil {
-			return arrivals{}, fmt.Errorf("read a packet socket: %w", err)
+			return nil, false, fmt.Errorf("read a packet socket: %w", err)
 		}
 		partial = partial || stats.Drops > 0
 		for range min(stats.Packets-stats.Drops, maxPackets) {
@@ -196,13 +216,18 @@ func (w *Watcher) receive() (arrivals, error) {
 			}
 		}
 	}
-	return sortArrivals(list, partial), nil
+	return list, partial, nil
 }
 
 // Close closes the sockets. The next round opens them again.
 func (w *Watcher) Close() {
+	w.closeSockets()
+	*w = Watcher{Kernel: w.Kernel}
+}
+
+func (w *Watcher) closeSockets() {
 	for _, fd := range w.sockets {
 		go unix.Close(fd) // the kernel takes up to 100 ms for it
 	}
-	*w = Watcher{Kernel: w.Kernel}
+	w.sockets = nil
 }

@@ -59,6 +59,8 @@ type Watcher struct {
 	Kernel table.Kernel
 
 	sockets []int     // nil: not open
+	sample  []segment // received while the sockets were last open, if they are closed between two rounds
+	meter   Meter
 	last    time.Time // of the last round
 	busy    bool      // the last round had something to examine
 	judge   judge
@@ -80,7 +82,7 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 	r, began := round{now: time.Now()}, w.last
 	w.last = r.now
 	var errPackets, err error
-	r.arrivals, errPackets = w.receive()
+	r.arrivals, errPackets = w.arrivals(ctx, r.now)
 	tcp := len(r.arrivals.clients) > 0 || w.judge.hasWork()
 	w.busy = tcp || len(udp) > 0
 	switch {
