@@ -267,14 +267,12 @@ func TestHealthyServersAreLeftAlone(t *testing.T) {
 	}
 }
 
-// TestReturnBetweenChecks has real servers that their checks took out, with the default interval.
-func TestReturnBetweenChecks(t *testing.T) {
+// TestReturnAfterVerdict has real servers that their checks took out, with the default interval.
+func TestReturnAfterVerdict(t *testing.T) {
 	long(t)
 	f, webs := drFarm(t, 2)
-	file := func(rise int) string {
-		return pairFile(fmt.Sprintf("scheduler = \"rr\"\ncheck = { type = \"http\", request = %q, rise = %d }", testPage, rise), false)
-	}
-	f.start(file(1))
+	f.start(pairFile(fmt.Sprintf("scheduler = \"rr\"\ncheck = { type = \"http\", request = %q }", testPage), false))
+	f.client.Load("http://"+vip4, lab.Every(time.Second))
 	for _, c := range []struct {
 		name       string
 		fail, mend func()
@@ -287,16 +285,7 @@ func TestReturnBetweenChecks(t *testing.T) {
 		f.awaitState("web", web1+":80", status.StateDown)
 		time.Sleep(6500 * time.Millisecond) // a silent server's next check hangs now
 		c.mend()
-		lab.Within(t, time.Second, c.name+": the server has its weight again", func() bool { return allServe(f) })
-	}
-
-	f.reload(file(3))
-	webs[0].Close()
-	f.awaitState("web", web1+":80", status.StateDown)
-	webs[0].Reopen()
-	time.Sleep(10 * time.Second)
-	if r := real(f.status(), "web", web1+":80"); r.State != status.StateDown || r.Check.Streak != 2 {
-		t.Errorf("with rise = 3, want 2 good checks after one interval: %+v", r)
+		lab.Within(t, defaultInterval, c.name+": the server has its weight again", func() bool { return allServe(f) })
 	}
 }
 
@@ -392,7 +381,7 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	f, _ := drFarm(t, 2)
 	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
 	f.client.Run("iptables", "-A", "OUTPUT", "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "DROP")
-	f.nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "tcp", "--syn") // only counts
+	f.nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "icmp") // only counts
 	f.director.LossIn(20)
 	f.director.LossOut(20)
 	defer sendSYNs(t, f.client, 1024, 50*time.Millisecond, true)()
@@ -408,8 +397,8 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	}
 	var attempts int
 	_, _ = fmt.Sscan(f.nodes[0].Run("iptables", "-nvxL", "INPUT", "1"), &attempts)
-	t.Logf("in %v, web1 got %d of the director's attempts to connect", time.Since(began), attempts)
-	if attempts < int(time.Since(began).Seconds()/2) { // the checks alone make one in 10 s
+	t.Logf("in %v, web1 got %d of the director's pings", time.Since(began), attempts)
+	if attempts < int(time.Since(began).Seconds()/2) {
 		t.Error("the director has hardly suspected web1")
 	}
 	f.nodes[0].Cut()

@@ -18,23 +18,57 @@ type load struct {
 	sum        counts // of the read in progress
 	settled    int32  // so many active connections are known to be no reason for a suspicion
 	unanswered int32  // new connections since the last sign of life
+
+	// A server is brisk if many connections in a row have ended without a suspicion.
+	streak  int32
+	doubted bool  // there was a suspicion since the last sign of life
+	misled  uint8 // so often, a brisk server has stalled and answered all the same
 }
+
+const (
+	briskStreak = 5 // four times as long for each time that it has misled
+	mostMisled  = 3
+	stalledFrom = 2 // unanswered connections
+)
+
+func (l *load) brisk() bool { return l.streak >= briskStreak<<(2*l.misled) }
+
+// stalled reports whether the connections of a brisk server have stopped ending. Long connections don't look like that.
+func (l *load) stalled() bool { return l.brisk() && l.unanswered >= stalledFrom }
 
 // update takes the next counts. It reports whether a connection has been open for two reads, while the server gave no sign
 // of life. Connections that end are such a sign, if they are at least half as many as the new ones.
 func (l *load) update(now counts) (suspicious bool) {
 	more, ended := now.active-l.active, now.inactive-l.inactive
 	alive := more < 0 || ended > 0 && ended >= more
-	suspicious = !alive && l.active > l.settled
-	l.counts, l.settled, l.unanswered = now, min(l.settled, now.active), l.unanswered+more
+	goesOn := l.doubted && l.brisk() && more > 0
+	suspicious = !alive && (l.active > l.settled || goesOn)
+	l.counts = now
+	l.settled = min(l.settled, now.active)
+	l.unanswered += more
 	if alive {
+		if l.doubted {
+			l.streak = 0
+		}
+		l.streak = min(l.streak+max(ended, 0), briskStreak<<(2*mostMisled))
 		l.unanswered = 0
+		l.doubted = false
 	}
+	l.doubted = l.doubted || suspicious
 	return suspicious
 }
 
+// refuse notes that the server has refused a client. The counts show that as a connection that has ended.
+func (l *load) refuse() {
+	l.unanswered += stalledFrom
+	l.doubted = true
+}
+
 // settle accepts the present connections.
-func (l *load) settle() { l.settled, l.unanswered = l.active, 0 }
+func (l *load) settle() { l.settled = l.active }
+
+// forget also drops what the connections so far say about the server.
+func (l *load) forget() { *l = load{counts: l.counts, settled: l.active, misled: l.misled} }
 
 // parseCounts returns the real servers of the virtual services that can have TCP connections, from the text of /proc/net/ip_vs:
 //

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -20,27 +21,44 @@ import (
 type farm struct {
 	*Watcher
 
-	mu                   sync.Mutex
-	answer               func() checker.Result // the zero Result: none
-	delay                time.Duration
-	lastCheck            checker.Result
-	handshakes, rechecks int
+	mu              sync.Mutex
+	answer          func() checker.Result // the zero Result: none
+	delay           time.Duration
+	lastCheck       checker.Result
+	noEchoes        bool // otherwise the machines answer pings unless they are silent
+	syns, solicited []time.Time
+	rechecks        int
 }
 
-func (f *farm) Handshake(ctx context.Context, _ netip.Addr, _ netip.AddrPort, timeout time.Duration) checker.Result {
-	f.mu.Lock()
-	f.handshakes++
-	r, delay := f.answer(), f.delay
-	f.mu.Unlock()
-	if r == (checker.Result{}) {
-		delay = timeout
+func (f *farm) SendSYN(ctx context.Context, _ netip.Addr, _ netip.AddrPort, waits []time.Duration) checker.Result {
+	f.do(func() { f.syns = append(f.syns, time.Now()) })
+	var left time.Duration
+	for _, wait := range waits {
+		left += wait
 	}
-	r.Start, r.Duration = time.Now(), delay
-	select {
-	case <-time.After(delay):
-	case <-ctx.Done():
+	for _, wait := range waits {
+		if r, delay := f.next(); r != silent && delay < left {
+			worker.Sleep(ctx, delay)
+			r.Duration = delay
+			return r
+		}
+		worker.Sleep(ctx, wait)
+		left -= wait
 	}
-	return r
+	return checker.Result{NoAnswer: true, Reason: fmt.Sprintf("no answer to %d attempts", len(waits))}
+}
+
+func (f *farm) SendEcho(ctx context.Context, _, _ netip.Addr, timeout time.Duration) checker.Result {
+	if r, delay := f.next(); r != silent && delay < timeout && !f.noEchoes {
+		return accepts
+	}
+	worker.Sleep(ctx, timeout)
+	return silent
+}
+
+func (f *farm) next() (r checker.Result, delay time.Duration) {
+	f.do(func() { r, delay = f.answer(), f.delay })
+	return r, delay
 }
 
 func (f *farm) Recheck(context.Context, checker.ID) { f.do(func() { f.rechecks++ }) }
@@ -55,9 +73,11 @@ func (f *farm) suspects(all *servers, _ time.Time) (list []*server, _ time.Durat
 	return list, shortPause
 }
 
-func (*farm) watchResets(bool, bool)              {}
-func (*farm) solicit(context.Context, netip.Addr) {}
-func (*farm) close()                              {}
+func (f *farm) solicit(context.Context, netip.Addr) {
+	f.do(func() { f.solicited = append(f.solicited, time.Now()) })
+}
+func (*farm) nextHop(to netip.Addr) netip.Addr { return to }
+func (*farm) close()                           {}
 
 func (f *farm) do(change func()) {
 	f.mu.Lock()
@@ -97,8 +117,8 @@ func runFarm(t *testing.T, n int, check checker.Spec, verdict checker.State, fir
 	return f
 }
 
-func checkOf(port uint16) checker.Spec {
-	return checker.Spec{Type: checker.HTTP, Target: netip.AddrPortFrom(netip.Addr{}, port)}
+func checkOf(port uint16, interval time.Duration) checker.Spec {
+	return checker.Spec{Type: checker.HTTP, Interval: interval, Target: netip.AddrPortFrom(netip.Addr{}, port)}
 }
 
 // want waits, and compares the reason of the failure; "" means none.
@@ -125,17 +145,29 @@ func (f *farm) never(t *testing.T, during time.Duration) {
 	}
 }
 
+// mostWithin returns the largest number of times in a window, with both of its ends.
+func mostWithin(times []time.Time, window time.Duration) (most int) {
+	first := 0
+	for last, at := range times {
+		for at.Sub(times[first]) > window {
+			first++
+		}
+		most = max(most, last-first+1)
+	}
+	return most
+}
+
 func TestFailureAndReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runFarm(t, 1, checkOf(80), checker.Up, accepts)
+		f := runFarm(t, 1, checkOf(80, time.Hour), checker.Up, accepts)
 		f.never(t, time.Second)
 		f.answers(silent)
 		f.want(t, 500*time.Millisecond, "")
-		f.want(t, 100*time.Millisecond, "no answer to 24 attempts")
+		f.want(t, 400*time.Millisecond, "no answer to 24 attempts")
 		f.answers(refuses)
-		f.want(t, 300*time.Millisecond, "connection refused")
+		f.want(t, 600*time.Millisecond, "connection refused")
 		f.answers(accepts)
-		f.want(t, 300*time.Millisecond, "")
+		f.want(t, 600*time.Millisecond, "")
 		f.want(t, 2*time.Second, "")
 		f.do(func() {
 			if f.rechecks > 0 {
@@ -145,21 +177,38 @@ func TestFailureAndReturn(t *testing.T) {
 	})
 }
 
+func TestReturnOfServerThatIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := runFarm(t, 1, checkOf(80, time.Minute), checker.Down, refuses)
+		f.want(t, time.Second, "connection refused")
+		f.answers(accepts)
+		f.want(t, 2*time.Second, "")
+		time.Sleep(time.Hour)
+		f.do(func() {
+			if f.rechecks != 1 {
+				t.Errorf("%d additional checks, want 1", f.rechecks)
+			}
+		})
+	})
+}
+
 func TestOnlyServersThatHaveAnsweredCanFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runFarm(t, 1, checkOf(8080), checker.Up, refuses)
+		f := runFarm(t, 1, checkOf(8080, time.Second), checker.Up, refuses)
 		f.never(t, 5*time.Minute)
 		f.answers(accepts)
 		f.never(t, 2*time.Minute)
 		f.answers(refuses)
-		f.want(t, 100*time.Millisecond, "connection refused")
+		f.want(t, ownWindow, "connection refused")
 	})
 }
 
 func TestPassedCheckEndsFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runFarm(t, 1, checkOf(80), checker.Up, refuses)
+		f := runFarm(t, 1, checkOf(8080, time.Second), checker.Up, accepts)
 		f.do(func() { f.lastCheck = checker.Result{OK: true, Start: time.Now()} })
+		time.Sleep(longPause + 10*time.Millisecond) // for the first answer
+		f.answers(refuses)
 		f.want(t, 5*time.Second, "connection refused")
 		f.do(func() { f.lastCheck.Start = time.Now() })
 		f.want(t, 300*time.Millisecond, "")
@@ -171,7 +220,7 @@ func TestPassedCheckEndsFailure(t *testing.T) {
 func TestNoFailure(t *testing.T) {
 	t.Run("an hour with 20 % loss in each direction", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			f := runFarm(t, 1, checkOf(80), checker.Up, accepts)
+			f := runFarm(t, 1, checkOf(80, time.Second), checker.Up, accepts)
 			random := rand.New(rand.NewPCG(1, 2))
 			f.do(func() { f.answer = func() checker.Result { return checker.Result{OK: random.Float64() < 0.8*0.8} } })
 			f.never(t, time.Hour)
@@ -179,7 +228,7 @@ func TestNoFailure(t *testing.T) {
 	})
 	t.Run("no file descriptor", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			runFarm(t, 1, checkOf(80), checker.Up, checker.Result{Void: true}).never(t, time.Minute)
+			runFarm(t, 1, checkOf(80, time.Second), checker.Up, checker.Result{Void: true}).never(t, time.Minute)
 		})
 	})
 	t.Run("check type on", func(t *testing.T) {
@@ -194,37 +243,61 @@ func TestNoFailure(t *testing.T) {
 
 func TestDistantServerFailsOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runFarm(t, 1, checkOf(80), checker.Up, accepts)
+		f := runFarm(t, 1, checkOf(80, checker.DefaultInterval), checker.Up, accepts)
 		f.do(func() { f.delay = 700 * time.Millisecond })
-		f.want(t, 2*time.Second, "")
+		f.want(t, 2*time.Second, "no answer")
+		f.do(func() { f.lastCheck = checker.Result{OK: true, Start: time.Now(), Duration: f.delay} })
+		f.want(t, time.Second, "")
 		<-f.Changed()
-		f.never(t, time.Minute)
+		f.never(t, 5*time.Minute)
 	})
 }
 
-func TestRatesAreLimited(t *testing.T) {
-	for _, tt := range []struct {
-		name                 string
-		servers              int
-		check                checker.Spec
-		verdict              checker.State
-		handshakes, rechecks [2]int // in 10 s: least and most
-	}{
-		{"many suspects", 1000, checkOf(80), checker.Up, [2]int{190, 220}, [2]int{0, 0}},
-		{"many are down", 1000, checkOf(80), checker.Down, [2]int{570, 660}, [2]int{380, 660}},
-		{"one is down", 1, checkOf(80), checker.Down, [2]int{40, 240}, [2]int{12, 15}},
-		{"its check logs in", 1, checker.Spec{Type: checker.IMAP, Login: "u", Target: checkOf(80).Target}, checker.Down, [2]int{40, 240}, [2]int{1, 1}},
+func TestBudgetOfOneServer(t *testing.T) {
+	for interval, allowed := range map[time.Duration]int{
+		2 * time.Second: 4, 7 * time.Second: 0, 8 * time.Second: 1, checker.DefaultInterval: 2, 15 * time.Second: 2, time.Minute: 4,
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		for _, answer := range []checker.Result{accepts, refuses, silent} {
 			synctest.Test(t, func(t *testing.T) {
-				f := runFarm(t, tt.servers, tt.check, tt.verdict, accepts)
-				time.Sleep(10 * time.Second)
+				f := runFarm(t, 1, checkOf(80, interval), checker.Up, answer)
+				f.noEchoes = true
+				time.Sleep(5 * time.Minute)
 				f.do(func() {
-					if f.handshakes < tt.handshakes[0] || f.handshakes > tt.handshakes[1] || f.rechecks < tt.rechecks[0] || f.rechecks > tt.rechecks[1] {
-						t.Errorf("%d handshakes and %d checks, want %v and %v", f.handshakes, f.rechecks, tt.handshakes, tt.rechecks)
+					if most := mostWithin(f.syns, limitWindow); most > allowed || most == 0 && allowed > 0 {
+						t.Errorf("interval %s, answer %+v: %d SYNs in 30 s, want at most %d", interval, answer, most, allowed)
 					}
 				})
 			})
+		}
+	}
+}
+
+func TestRatesOfManyServers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := runFarm(t, 100, checkOf(80, time.Hour), checker.Up, silent)
+		f.want(t, 20*time.Second, "no answer")
+		f.do(func() {
+			if most := mostWithin(f.solicited, time.Second); most != 4 {
+				t.Errorf("%d solicitations in a second, want 4", most)
+			}
+			if most := mostWithin(f.syns, time.Second-1); most < 20 || most > 22 {
+				t.Errorf("%d SYNs in a second, want 20 and the follow-ups", most)
+			}
+			f.syns = nil
 		})
+		time.Sleep(10 * time.Second)
+		f.do(func() {
+			if most := mostWithin(f.syns, time.Second-1); most != 2 {
+				t.Errorf("%d follow-ups in a second, want 2", most)
+			}
+		})
+	})
+}
+
+func TestOneSolicitationForEachNextHop(t *testing.T) {
+	s := solicitations{last: map[netip.Addr]time.Duration{}}
+	router := netip.MustParseAddr("10.0.0.1")
+	if !s.allow(router, 0) || s.allow(router, solicitPause-1) || !s.allow(router.Next(), solicitPause-1) || !s.allow(router, solicitPause) {
+		t.Errorf("asked at %v", s.sent)
 	}
 }

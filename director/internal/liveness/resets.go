@@ -45,22 +45,39 @@ func (r *resets) watch(ipv4, ipv6 bool) (errs error) {
 	return errs
 }
 
+func (r *resets) close() { _ = r.watch(false, false) }
+
 // receive returns the senders of the resets since its last call.
 func (r *resets) receive() (from []netip.AddrPort) {
 	var buf [snapLength]byte
-	for protocol, fd := range r.sockets {
+	for _, fd := range r.sockets {
 		for range maxResets {
-			if _, err := unix.Read(fd, buf[:]); err != nil {
+			n, err := unix.Read(fd, buf[:])
+			if err != nil {
 				break
 			}
-			addr, header := netip.AddrFrom16([16]byte(buf[8:])), 40
-			if protocol == unix.ETH_P_IP {
-				addr, header = netip.AddrFrom4([4]byte(buf[12:])), 4*int(buf[0]&0xf)
+			if sender, ok := senderOf(buf[:n]); ok {
+				from = append(from, sender)
 			}
-			from = append(from, netip.AddrPortFrom(addr, binary.BigEndian.Uint16(buf[header:])))
 		}
 	}
 	return from
+}
+
+// senderOf returns the source of a TCP packet.
+func senderOf(b []byte) (_ netip.AddrPort, ok bool) {
+	var addr netip.Addr
+	header := 40
+	switch {
+	case len(b) >= 20 && b[0]>>4 == 4:
+		addr, header = netip.AddrFrom4([4]byte(b[12:])), 4*int(b[0]&0xf)
+	case len(b) >= 40 && b[0]>>4 == 6:
+		addr = netip.AddrFrom16([16]byte(b[8:]))
+	}
+	if !addr.IsValid() || len(b) < header+2 {
+		return netip.AddrPort{}, false
+	}
+	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(b[header:])), true
 }
 
 // resetFilter accepts the answer to a SYN for a closed port: RST and ACK, with the sequence number 0 (RFC 9293, 3.10.7.1).

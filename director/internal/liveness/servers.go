@@ -10,7 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// target is where handshakes go.
+// target is where SYNs go.
 type target struct {
 	from netip.Addr // the source of the health check; zero: the kernel chooses
 	to   netip.AddrPort
@@ -18,10 +18,9 @@ type target struct {
 
 // real is a real server of one virtual service.
 type real struct {
-	service    *table.ServiceKey // in the configuration, as is addr: there may be 100,000
-	addr       *netip.AddrPort
-	id         checker.ID
-	repeatable bool // its checks may run twice a second: they start no program, and no failed login locks an account
+	service *table.ServiceKey // in the configuration, as is addr: there may be 100,000
+	addr    *netip.AddrPort
+	id      checker.ID
 }
 
 func (r real) pair() table.Pair { return table.Pair{Service: *r.service, Real: *r.addr} }
@@ -32,20 +31,41 @@ type server struct {
 	reals  []real // none if it has left the configuration
 	load   load
 
-	// With direct routing, a healthy server may listen only on the VIP. So a failed handshake means something only if
+	// With direct routing, a healthy server may listen only on the VIP. So a failed SYN means something only if
 	// the server has answered one, or if a health check connects to the same port.
-	trusted bool
+	trusted, checked bool
 
-	suspected, looking bool
-	down               bool // by the verdict on one of its real servers
-	answered           bool // the latest handshake
-	failure            *Failure
-	roundTrip          time.Duration // the shortest one; 0: not known
+	suspected bool
+	down      bool // by the verdict on one of its real servers
+	mute      bool // it has just stopped answering pings
+	noPings   bool // it accepts connections without answering pings
+	rare      bool // all its checks have an interval above rareInterval
+	failure   *Failure
+	roundTrip time.Duration // the shortest one; 0: not known
+
+	checkRuns int     // the checks' connections to the port in the window of the limit
+	attempts  history // the watch's own
 
 	// These count from Watcher.began, which needs a third of the memory of a time.Time.
-	nextTry                   time.Duration // to get the first answer
-	lastAnswer                time.Duration
-	nextFollowUp, nextRecheck time.Duration
+	nextTry   time.Duration // to get the first answer, or of a server that has failed
+	nextPing  time.Duration
+	lookBegan time.Duration
+}
+
+// attemptsLeft returns how many SYNs the server may get now.
+func (s *server) attemptsLeft(now time.Duration) int {
+	return attemptsBeside(s.checkRuns) - s.attempts.count(now, ownWindow)
+}
+
+// addChecks notes the health checks of one of its real servers.
+func (s *server) addChecks(r config.Real) {
+	for _, c := range r.Checks() {
+		s.rare = s.rare && c.Spec.Interval > rareInterval
+		samePort := c.Spec.Connects() && !c.Spec.Datagrams() && c.Spec.Target.Port() == s.target.to.Port()
+		if samePort || c.Spec.Mark != 0 || c.Spec.Type == checker.External { // the last two may well connect to it
+			s.checkRuns += runsPerWindow(c.Spec.Interval)
+		}
+	}
 }
 
 // servers are the servers of a configuration.
@@ -57,7 +77,7 @@ type servers struct {
 }
 
 // newServers returns the servers of a configuration. Those in before keep their state.
-func newServers(in Input, before servers) servers {
+func newServers(in Input, before servers, now time.Duration) servers {
 	out := servers{cfg: in.Config, byAddr: map[netip.AddrPort][]*server{}}
 	known := make(map[target]*server, len(before.all))
 	for _, s := range before.all {
@@ -66,6 +86,11 @@ func newServers(in Input, before servers) servers {
 	if in.Config.Director.OnlyChecks {
 		return out
 	}
+	type sharedCheck struct {
+		*server
+		*checker.Spec
+	}
+	counted := map[sharedCheck]bool{}
 	for i := range in.Config.Virtuals {
 		v := &in.Config.Virtuals[i]
 		for j, r := range v.Reals {
@@ -75,15 +100,21 @@ func newServers(in Input, before servers) servers {
 			}
 			s := known[t]
 			if s == nil {
-				s = &server{target: t}
+				s = &server{target: t, attempts: history{now}} // the second run of a new check comes early
 				known[t] = s
 			}
 			if s.reals == nil {
 				out.all = append(out.all, s)
+				s.checkRuns = 0
+				s.checked, s.rare = false, true
+			}
+			if check := (sharedCheck{s, r.Check}); !counted[check] || len(r.Further) > 0 {
+				counted[check] = true
+				s.addChecks(r)
 			}
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-			costly := r.AnyCheck(func(c checker.Spec) bool { return c.Type == checker.External || c.Login != "" || c.PasswordFile != "" })
-			s.reals = append(s.reals, real{&v.Service.ServiceKey, &v.Reals[j].Addr, in.IDs[pair], !costly})
+			s.reals = append(s.reals, real{&v.Service.ServiceKey, &v.Reals[j].Addr, in.IDs[pair]})
+			s.checked = s.checked || checked
 			s.trusted = s.trusted || checked
 			if !slices.Contains(out.byAddr[r.Addr], s) {
 				out.byAddr[r.Addr] = append(out.byAddr[r.Addr], s)

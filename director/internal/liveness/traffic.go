@@ -10,14 +10,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster/vip"
-	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/internal/served"
 )
 
 // traffic finds the servers whose clients seem to fail. Tests replace it.
 type traffic interface {
 	suspects(_ *servers, now time.Time) (_ []*server, pause time.Duration) // until the next call
-	watchResets(ipv4, ipv6 bool)
+	nextHop(netip.Addr) netip.Addr
 	solicit(context.Context, netip.Addr) // may run in any goroutine
 	close()
 }
@@ -28,6 +27,11 @@ const (
 
 	readsPerPacket = 2               // see load.update
 	idleReadPause  = 2 * time.Second // connections also end without a packet
+
+	// From so many new connections a second on, a sample of the packets has resets of a dead server.
+	manyConnections = 1000
+	sampleTime      = 10 * time.Millisecond
+	samplePause     = 250 * time.Millisecond
 )
 
 // kernelTraffic is the traffic of IPVS.
@@ -41,38 +45,63 @@ type kernelTraffic struct {
 	lastRead, nextRead time.Time
 	readTimes          []time.Duration // of the latest reads; the shortest is the one without interruptions
 	resets             resets
+	meter              served.Meter
+	nextSample         time.Time
 }
 
 func (k *kernelTraffic) suspects(all *servers, now time.Time) (list []*server, pause time.Duration) {
-	if k.readsLeft < readsPerPacket && k.hasForwarded() {
+	if k.readsLeft < readsPerPacket && k.hasForwarded(now) {
 		k.readsLeft = readsPerPacket
 	}
+	listens := k.listens(now)
+	k.warn(k.resets.watch(listens && all.natIPv4, listens && all.natIPv6))
 	if k.readsLeft == 0 {
 		if now.Sub(k.lastRead) >= idleReadPause {
 			k.lowerCounts(all, now)
 		}
 		return nil, longPause
 	}
-	for _, from := range k.resets.receive() {
+	if !now.Before(k.nextRead) {
+		k.readsLeft--
+		list = k.readCounts(all, now)
+	}
+	for _, from := range k.receiveResets(all, now) {
 		for _, s := range slices.Concat(all.byAddr[from], all.byAddr[netip.AddrPortFrom(from.Addr(), 0)]) {
-			if !s.down { // otherwise it has refused one of the director's own connections
-				s.load.unanswered++
+			if !s.down && s.failure == nil { // otherwise it has refused one of the director's own connections
+				s.load.refuse()
 				list = append(list, s)
 			}
 		}
 	}
-	if !now.Before(k.nextRead) {
-		k.readsLeft--
-		list = append(list, k.readCounts(all, now)...)
-	}
 	return list, min(max(k.nextRead.Sub(now), shortPause), longPause)
+}
+
+// listens reports whether the sockets for resets stay open. They make each packet dearer. So on a busy director they do that
+// only while there are new connections, and too few of them for samples.
+func (k *kernelTraffic) listens(now time.Time) bool {
+	someConnect := now.Sub(k.meter.LastConnection) < time.Second
+	return !k.meter.Busy() || someConnect && k.meter.Connections < manyConnections
+}
+
+// receiveResets returns the senders of the resets since its last call, or of a sample.
+func (k *kernelTraffic) receiveResets(all *servers, now time.Time) []netip.AddrPort {
+	nat := all.natIPv4 || all.natIPv6
+	sampling := nat && k.meter.Busy() && k.meter.Connections >= manyConnections
+	if sampling && !now.Before(k.nextSample) {
+		k.nextSample = now.Add(samplePause)
+		k.warn(k.resets.watch(all.natIPv4, all.natIPv6))
+		defer k.resets.close()
+		time.Sleep(sampleTime)
+	}
+	return k.resets.receive()
 }
 
 // hasForwarded reports whether IPVS has had a packet since the last call. The totals of each processor don't lag like
 // those of netlink. They cost the same with any number of real servers, and stand still on a standby.
-func (k *kernelTraffic) hasForwarded() bool {
-	totals, err := k.totals.read("/proc/self/net/ip_vs_stats_percpu")
+func (k *kernelTraffic) hasForwarded(now time.Time) bool {
+	totals, err := k.totals.read(served.TotalsFile)
 	k.warn(err)
+	k.meter.Update(totals, now)
 	changed := !bytes.Equal(totals, k.lastTotals)
 	k.lastTotals = append(k.lastTotals[:0], totals...)
 	return changed
@@ -111,17 +140,10 @@ func (k *kernelTraffic) readCounts(all *servers, now time.Time) (list []*server)
 		s.load.sum = counts{}
 	}
 	k.readTimes = append(k.readTimes[max(len(k.readTimes)-3, 0):], time.Since(began))
-	k.nextRead = now.Add(pausePerRead * slices.Min(k.readTimes))
-	return list
-}
-
-func (k *kernelTraffic) watchResets(ipv4, ipv6 bool) { k.warn(k.resets.watch(ipv4, ipv6)) }
-
-// solicit keeps one lost ARP packet from silencing all handshakes of a confirmation. It begins when the first ones have failed.
-func (*kernelTraffic) solicit(ctx context.Context, to netip.Addr) {
-	if worker.Sleep(ctx, firstGap+handshakeGap) {
-		_ = vip.Solicit(ctx, to, 2*handshakeGap) // the handshakes decide
+	if len(k.readTimes) > 1 { // the first read is often interrupted, because the daemon is starting
+		k.nextRead = now.Add(pausePerRead * slices.Min(k.readTimes))
 	}
+	return list
 }
 
 func (k *kernelTraffic) warn(err error) {
@@ -134,7 +156,7 @@ func (k *kernelTraffic) warn(err error) {
 func (k *kernelTraffic) close() {
 	k.totals.close()
 	k.counts.close()
-	k.watchResets(false, false)
+	k.resets.close()
 }
 
 // procFile is a file that is read often. It stays open, so that the kernel keeps a buffer of the right size.

@@ -1,0 +1,100 @@
+package liveness
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+// lookAtSuspects begins with the servers that got the most connections since their last sign of life.
+func (w *Watcher) lookAtSuspects(ctx context.Context, now time.Duration) {
+	for len(w.suspects) > 0 && w.looks.count(now, time.Second) < looksPerSecond {
+		s := slices.MaxFunc(w.suspects, func(a, b *server) int { return cmp.Compare(a.load.unanswered, b.load.unanswered) })
+		w.suspects = slices.DeleteFunc(w.suspects, func(other *server) bool { return other == s })
+		s.suspected = false
+		if s.failure == nil && !slices.Contains(w.looking, s) {
+			w.lookAt(ctx, s, now)
+		}
+	}
+}
+
+// lookAt tries a server as far as its budget allows. Most suspicions are only long connections, so the last SYN is kept for
+// a server that has stalled or stopped answering pings.
+func (w *Watcher) lookAt(ctx context.Context, s *server, now time.Duration) {
+	look := func(probe func(probes, context.Context) answer, apply func(answer, time.Duration)) {
+		w.looks.add(now)
+		w.looking = append(w.looking, s)
+		s.lookBegan = now
+		w.start(ctx, s, probe, func(a answer, now time.Duration) {
+			w.looking = slices.DeleteFunc(w.looking, func(other *server) bool { return other == s })
+			apply(a, now)
+		})
+	}
+	left, stalled, mute := s.attemptsLeft(now), s.load.stalled(), s.mute
+	s.mute = false
+	s.load.settle()
+	switch {
+	case left <= 0:
+	case !s.trusted:
+		if now >= s.nextTry {
+			s.nextTry = now + trustPause
+			s.attempts.add(now)
+			look(probes.single, func(a answer, _ time.Duration) { s.note(a) })
+		}
+	case left > 1 || stalled || mute:
+		s.attempts.add(now)
+		s.load.forget()
+		look(probes.confirm, func(a answer, now time.Duration) {
+			if a.OK && left == 1 {
+				s.wasMisled(mute)
+			}
+			w.applyConfirmation(s, a, now)
+		})
+	case now >= s.nextPing:
+		look(probes.ping, func(a answer, now time.Duration) { w.applyPing(s, a, now) })
+	}
+}
+
+// note remembers a SYN that was accepted.
+func (s *server) note(a answer) {
+	if a.OK {
+		s.trusted = true
+		s.roundTrip = min(cmp.Or(s.roundTrip, a.Duration), a.Duration)
+	}
+}
+
+// wasMisled makes it less likely that the last SYN goes to this server again while it is healthy.
+func (s *server) wasMisled(byPings bool) {
+	if byPings {
+		s.noPings = true
+	} else {
+		s.load.misled = min(s.load.misled+1, mostMisled)
+	}
+}
+
+func (w *Watcher) applyConfirmation(s *server, a answer, now time.Duration) {
+	s.note(a)
+	onlyUs := a.NoAnswer && a.echoed && s.load.unanswered < stalledFrom // as behind a limit that drops what is over it
+	if a.OK || a.Void || onlyUs {
+		return
+	}
+	w.setFailure(s, &Failure{Refused: a.Refused, Reason: a.Reason, Since: w.began.Add(now)})
+	s.nextTry = now + s.followUpPause(0)
+	if s.rare {
+		s.attempts = nil
+	}
+}
+
+func (w *Watcher) applyPing(s *server, a answer, now time.Duration) {
+	switch {
+	case a.OK:
+		s.noPings = false
+		s.nextPing = now + pingPause
+	case a.Void || s.noPings:
+		s.nextPing = now + trustPause
+	case s.reals != nil:
+		s.mute = true
+		w.suspect(s)
+	}
+}

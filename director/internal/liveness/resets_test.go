@@ -1,0 +1,41 @@
+package liveness
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// FuzzReceive sends a packet after a good one: nothing of the first may show in the result for the second.
+func FuzzReceive(f *testing.F) {
+	good := []byte{0: 0x45, 12: 192, 0, 2, 1, 20: 0, 80, 39: 0}
+	f.Add(good)
+	f.Add(good[:21])
+	f.Add([]byte{0: 0x4f, 63: 0})
+	f.Add([]byte{0: 0x60, 8: 0xfd, 41: 80})
+	f.Add([]byte{})
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		f.Fatal(err)
+	}
+	r := resets{sockets: map[uint16]int{unix.ETH_P_IP: pair[0]}}
+	defer r.close()
+	defer unix.Close(pair[1])
+	f.Fuzz(func(t *testing.T, packet []byte) {
+		packet = packet[:min(len(packet), 1500)]
+		for _, b := range [][]byte{good, packet} {
+			if _, err := unix.Write(pair[1], b); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:80")}
+		if sender, ok := senderOf(packet); ok {
+			want = append(want, sender)
+		}
+		if got := r.receive(); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
