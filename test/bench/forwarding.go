@@ -53,7 +53,8 @@ func (w *wire) start(file string, argv ...string) *lab.Proc {
 
 func (w *wire) ipvsd(forward string) *lab.Proc {
 	return w.start(fmt.Sprintf("[director]\nstate_dir = %q\n[[virtual]]\naddress = %q\nscheduler = \"rr\"\nforward = %q\n"+
-		"check = { type = \"on\" }\nreal = [{ address = %q }]\n", w.dir, wireService, forward, wireReal),
+		"check = { type = \"external\", command = [\"/bin/true\"], interval = \"1m\" }\n"+ // with type on, nothing is watched
+		"real = [{ address = %q }]\n", w.dir, wireService, forward, wireReal),
 		w.b.ipvsd, "director", "--socket", w.dir+"/ipvsd.sock", "-c")
 }
 

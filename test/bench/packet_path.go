@@ -2,9 +2,13 @@ package main
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
+	"runtime"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -25,19 +29,36 @@ func benchPacketPath(b *bench) {
 		next += 4 * packets
 		return w.send(wireService, next-2*packets, 2*packets, 2*packets)
 	}
+	// steady sends some 20,000 packets a second, and returns their mean time.
+	steady := func(newClients int, lasts time.Duration) time.Duration {
+		var sum time.Duration
+		sent := 0
+		for began := time.Now(); time.Since(began) < lasts; sent += clients {
+			next += newClients
+			sum += w.floodAlone(lab.Flood{Via: w.director.MAC(), To: wireService, Flags: lab.ACK, First: next, N: clients, Packets: clients})
+			time.Sleep(10*time.Millisecond + rand.N(20*time.Millisecond))
+		}
+		return sum / time.Duration(sent)
+	}
 	nft := func(script string) { w.director.Run("nft", script) }
 
 	count("a packet, plain routing", w.send(wireReal, 0, clients, packets))
 	for _, forward := range []string{"dr", "nat"} {
 		p := w.ipvsd(forward)
 		time.Sleep(10 * time.Second)
-		count(forward+": a packet, with ipvsd and its two packet sockets", established())
+		count(forward+": a packet of a short burst, with ipvsd and its packet sockets", established())
 		syn := lab.Flood{Via: w.director.MAC(), To: wireService, Flags: lab.SYN, First: next, N: clients, Packets: packets}
-		count(forward+": a SYN of a known connection, the same", w.client.Flood(syn)/packets)
+		count(forward+": a SYN of a known connection, the same", w.floodAlone(syn)/packets)
+		steady(0, 6*time.Second) // until the daemon has noticed the load
+		count(forward+": a packet under high load, with ipvsd", steady(0, 9*time.Second))
+		steady(100, 2*time.Second)
+		count(forward+": the same if a tenth begin a connection", steady(100, 9*time.Second))
 		b.stop(p) // the table stays
 		w.director.Run("ip", "addr", "replace", wireService.Addr().String()+"/32", "dev", "eth0")
-		count(forward+": a packet, without ipvsd", established())
-		count(forward+": a SYN of a known connection, the same", w.client.Flood(syn)/packets)
+		count(forward+": a packet under high load, without ipvsd", steady(0, 3*time.Second))
+		count(forward+": the same if a tenth begin a connection", steady(100, 3*time.Second))
+		count(forward+": a packet of a short burst, without ipvsd", established())
+		count(forward+": a SYN of a known connection, the same", w.floodAlone(syn)/packets)
 
 		nft("add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in ct state established accept")
 		w.director.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // the packets have none
@@ -72,6 +93,15 @@ func benchPacketPath(b *bench) {
 	with := b.busyWithin(rounds * 2 * time.Second)
 	w.director.SetSysctl("net.ipv4.vs.run_estimation", "0")
 	count("a round of the estimator, 10,000 real servers", (with-b.busyWithin(rounds*2*time.Second))/rounds)
+}
+
+// floodAlone floods with real-time priority, so that the time has none of the daemon's own work in it.
+func (w *wire) floodAlone(f lab.Flood) time.Duration {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	w.b.stage.must(unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0))
+	defer func() { w.b.stage.must(unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_NORMAL}, 0)) }()
+	return w.client.Flood(f)
 }
 
 // busyWithin sleeps, and returns how long the processor was not idle meanwhile.
