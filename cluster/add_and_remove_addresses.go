@@ -2,16 +2,27 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 )
 
+// heldGroups carries out the core's decisions about VIPs, and reports the results to it.
 type heldGroups struct {
+	*env
+	ctx    context.Context
+	host   host
+	tasks  *sync.WaitGroup
+	limit  time.Duration         // see Options.changeLimit
+	wants  map[string][]vip.Want // by group, as in localNetwork
+	change change
+
 	leases    map[string]*lease       // by group
 	leftovers map[string][]netip.Addr // by group: VIPs left by an earlier process, neither adopted nor dropped yet
 	shared    []vip.Want              // the VIPs of shared groups
@@ -27,10 +38,6 @@ type lease struct {
 	silent    bool          // not announced: the group is being handed over, and the successor is about to announce the VIPs
 
 	defended map[netip.Addr]bool // the VIPs that were announced since claimedAt; nil: the core wants no defense
-}
-
-func newHeldGroups() heldGroups {
-	return heldGroups{leases: make(map[string]*lease), leftovers: make(map[string][]netip.Addr)}
 }
 
 // addrs returns the VIPs of a group that is held.
@@ -67,24 +74,33 @@ func addrsOf(wants []vip.Want) []netip.Addr {
 
 // adopt finds the VIPs that an earlier process left. It removes those that
 // belong to no group.
-func (l *loop) adopt(f vip.KernelState) {
+func (h *heldGroups) adopt(f vip.KernelState, groups []Group, shared []vip.Want) {
 	foreign := func(a netip.Addr) bool {
-		return !slices.ContainsFunc(f.Held, func(h vip.Held) bool { return h.Managed && h.Addr.Addr() == a })
+		return !slices.ContainsFunc(f.Held, func(held vip.Held) bool { return held.Managed && held.Addr.Addr() == a })
 	}
-	for _, g := range l.opts.Groups {
+	for _, g := range groups {
 		if left := slices.DeleteFunc(addrsOf(g.Addresses), foreign); len(left) > 0 {
-			l.holding.leftovers[g.Name] = left
-			l.push(core.AddressResult{Group: g.Name, Result: core.Leftover})
+			h.leftovers[g.Name] = left
+			h.push(core.AddressResult{Group: g.Name, Result: core.Leftover})
 		}
 	}
-	l.shared.adopt(f)
-	l.holding.shared = l.shared.wants()
-	if slices.ContainsFunc(f.Held, func(h vip.Held) bool { return h.Managed }) {
-		_, _ = l.apply(l.holding.order(), l.opts.changeLimit())
+	h.shared = shared
+	if slices.ContainsFunc(f.Held, func(held vip.Held) bool { return held.Managed }) {
+		_, _ = h.apply(h.order(), h.limit)
 	}
 }
 
-func (l *loop) removeAddresses(actions []core.Action) {
+// removeAll removes the VIPs of all groups.
+func (h *heldGroups) removeAll() {
+	clear(h.leases)
+	clear(h.leftovers)
+	h.shared = nil
+	if _, err := h.apply(h.order(), h.limit); err != nil {
+		h.log.Error("removing the addresses failed, the kernel removes them when their lifetime ends", "err", err)
+	}
+}
+
+func (h *heldGroups) removeAddresses(actions []core.Action) {
 	var gone []netip.Addr
 	handed := true // successors have all of them
 	for _, a := range actions {
@@ -93,89 +109,89 @@ func (l *loop) removeAddresses(actions []core.Action) {
 				t, ok := a.(core.Transition)
 				return ok && t.Group == d.Group && t.Reason.Code == core.SuccessorHas
 			})
-			gone = slices.Concat(gone, l.holding.addrs(d.Group), l.holding.leftovers[d.Group])
-			delete(l.holding.leases, d.Group)
-			delete(l.holding.leftovers, d.Group)
+			gone = slices.Concat(gone, h.addrs(d.Group), h.leftovers[d.Group])
+			delete(h.leases, d.Group)
+			delete(h.leftovers, d.Group)
 		}
 	}
 	if len(gone) == 0 {
 		return
 	}
-	o := l.holding.order()
+	o := h.order()
 	o.Drop = gone
 	if handed {
-		_, _ = l.apply(o, handedLimit)
-	} else if _, err := l.apply(o, kernelLimit); err != nil { // a longer silence would cost the other groups
-		l.log.Error("removing addresses failed", "addresses", gone, "err", err)
+		_, _ = h.apply(o, handedLimit)
+	} else if _, err := h.apply(o, kernelLimit); err != nil { // a longer silence would cost the other groups
+		h.log.Error("removing addresses failed", "addresses", gone, "err", err)
 	}
 }
 
 // addAddresses adds or renews the VIPs of all groups that the core holds, in
 // one batch. finishChange reports the result to the core.
-func (l *loop) addAddresses(actions []core.Action) {
+func (h *heldGroups) addAddresses(actions []core.Action) {
 	var granted []netip.Addr
 	var groups []string
-	busy := l.change.done != nil // with the same VIPs
+	busy := h.change.done != nil // with the same VIPs
 	for _, a := range actions {
-		h, ok := a.(core.Hold)
+		hold, ok := a.(core.Hold)
 		if !ok {
 			continue
 		}
-		le := l.holding.leases[h.Group]
+		le := h.leases[hold.Group]
 		if le == nil {
 			le = &lease{renewedAt: time.Now()}
-			l.holding.leases[h.Group] = le
-			delete(l.holding.leftovers, h.Group)
+			h.leases[hold.Group] = le
+			delete(h.leftovers, hold.Group)
 		}
-		busy = busy && slices.Contains(l.change.groups, h.Group) && le.lifetime == h.Lifetime &&
-			slices.Equal(le.wants, l.network.wants[h.Group])
-		le.wants, le.lifetime = l.network.wants[h.Group], h.Lifetime
+		busy = busy && slices.Contains(h.change.groups, hold.Group) && le.lifetime == hold.Lifetime &&
+			slices.Equal(le.wants, h.wants[hold.Group])
+		le.wants, le.lifetime = h.wants[hold.Group], hold.Lifetime
 		granted = append(granted, addrsOf(le.wants)...)
-		groups = append(groups, h.Group)
+		groups = append(groups, hold.Group)
 	}
 	if len(groups) == 0 {
 		return
 	}
-	o := l.holding.order()
+	o := h.order()
 	o.Granted = granted
 	if !busy {
-		l.startChange(o, groups...)
+		h.startChange(o, groups...)
 		return
 	}
-	l.extendChange(o)
+	h.extendChange(o)
 	for _, name := range groups {
-		l.reportSlow(name)
+		h.reportSlow(name)
 	}
 }
 
 // reportSlow handles a renewal that is due before the last change of a group's VIPs is finished.
-func (l *loop) reportSlow(group string) {
-	le := l.holding.leases[group]
-	limit, waited := l.opts.changeLimit(), time.Since(le.renewedAt)
+func (h *heldGroups) reportSlow(group string) {
+	le := h.leases[group]
+	limit, waited := h.limit, time.Since(le.renewedAt)
 	if le.up {
 		limit = le.lifetime * 3 / 4 // a handover needs the rest of the lifetime
 	}
 	if waited >= limit {
-		l.push(core.AddressResult{Group: group, Result: core.Failed, Text: tooSlow(limit).Error()})
+		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: tooSlow(limit).Error()})
 	} else if le.up && waited >= le.lifetime/4 {
-		l.warnOnce("renewing addresses is slow", "group", group)
+		h.warnOnce("renewing addresses is slow", "group", group)
 	}
 }
 
 // muteAnnouncements stops or resumes the announcements of a group's VIPs.
-func (l *loop) muteAnnouncements(group string, silent bool) {
-	le := l.holding.leases[group]
+func (h *heldGroups) muteAnnouncements(group string, silent bool) {
+	le := h.leases[group]
 	if le == nil || le.silent == silent {
 		return
 	}
 	le.silent = silent
-	l.startChange(l.holding.order())
+	h.startChange(h.order())
 }
 
 // report reports the result of a Hold to the core. It does not report
 // successful renewals.
-func (l *loop) report(group string, statuses []vip.Status) {
-	le := l.holding.leases[group]
+func (h *heldGroups) report(group string, statuses []vip.Status) {
+	le := h.leases[group]
 	le.renewedAt = time.Now()
 	var up, told time.Time
 	var err error
@@ -199,18 +215,18 @@ func (l *loop) report(group string, statuses []vip.Status) {
 		}
 	}
 	switch {
-	case l.ctx.Err() != nil:
+	case h.ctx.Err() != nil:
 	case len(le.wants) == 0:
-		l.push(core.AddressResult{Group: group, Result: core.Failed, Text: "no interface found for its addresses"})
+		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: "no interface found for its addresses"})
 	case err != nil:
-		l.push(core.AddressResult{Group: group, Result: core.Failed, Text: err.Error()})
+		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: err.Error()})
 	case !le.up:
 		le.up = true
-		in := core.AddressResult{Group: group, Result: core.Up, AddressUp: l.at(up), Announced: l.now()}
+		in := core.AddressResult{Group: group, Result: core.Up, AddressUp: h.at(up), Announced: h.now()}
 		if !told.IsZero() {
-			in.Announced = l.at(told)
+			in.Announced = h.at(told)
 		}
-		l.push(in)
+		h.push(in)
 	}
 }
 
@@ -222,65 +238,44 @@ func statusesByAddr(statuses []vip.Status) map[netip.Prefix]vip.Status {
 	return m
 }
 
-// checkAddresses checks whether a VIP that was up is gone and could not be
-// restored.
-func (l *loop) checkAddresses() {
-	l.dirty = true
-	statuses := l.host.Snapshot()
-	l.shared.setUp(statuses)
+// check reports the groups with a VIP that was up, is gone and could not be restored. It returns those with a VIP that
+// was restored.
+func (h *heldGroups) check(statuses []vip.Status) (restored []string) {
 	byAddr := statusesByAddr(statuses)
-	for _, name := range sortedKeys(l.holding.leases) {
-		le := l.holding.leases[name]
-		l.afterRepair(name, statuses)
+	for _, name := range sortedKeys(h.leases) {
+		le, repaired := h.leases[name], 0
+		for _, w := range le.wants {
+			repaired += byAddr[w.Addr].Repaired
+		}
+		if repaired > le.repaired && !le.silent {
+			restored = append(restored, name)
+		}
+		le.repaired = repaired
 		for _, w := range le.wants {
 			s := byAddr[w.Addr]
 			if le.up && (s.State == vip.Failed || s.State == vip.Expired || s.State == vip.Own) {
-				l.log.Error("virtual address lost", "group", name, "address", w.Addr, "state", s.State, "err", s.Err)
-				l.push(core.AddressResult{Group: name, Result: core.Lost, Text: s.Err})
+				h.log.Error("virtual address lost", "group", name, "address", w.Addr, "state", s.State, "err", s.Err)
+				h.push(core.AddressResult{Group: name, Result: core.Lost, Text: s.Err})
 				break
 			}
 		}
 	}
-	l.flush()
+	return restored
 }
 
-// afterRepair calls the hook of the active director again if a VIP of the group was restored. With the VIP, the kernel has
-// removed the routes that the hook may have added for it.
-func (l *loop) afterRepair(group string, statuses []vip.Status) {
-	le, repaired := l.holding.leases[group], 0
-	for _, s := range statuses {
-		if l.network.groups[s.Addr.Addr()] == group {
-			repaired += s.Repaired
-		}
-	}
-	before := le.repaired
-	if le.repaired = repaired; repaired <= before || le.silent || l.opts.OnRoleChange == nil {
-		return
-	}
-	e := RoleChange{
-		Group: group, From: Active, To: Active, Time: time.Now(), Holder: l.opts.Core.Name,
-		Reason: "another program removed an address, and it was restored",
-	}
-	for _, g := range l.core.Status().Groups {
-		if g.Name == group {
-			e.Term = g.Term
-		}
-	}
-	l.opts.OnRoleChange(e)
-}
-
-// relocateAddresses moves held VIPs if their interfaces have changed.
-func (l *loop) relocateAddresses() {
+// relocateAddresses sets the interfaces of the VIPs, and moves those that are held if theirs have changed.
+func (h *heldGroups) relocateAddresses(wants map[string][]vip.Want) {
+	h.wants = wants
 	moved := false
-	for name, le := range l.holding.leases {
-		if to := l.network.wants[name]; len(to) > 0 && !slices.Equal(to, le.wants) {
+	for name, le := range h.leases {
+		if to := h.wants[name]; len(to) > 0 && !slices.Equal(to, le.wants) {
 			le.wants, moved = to, true
 		}
 	}
 	if !moved {
 		return
 	}
-	o := l.holding.order()
+	o := h.order()
 	o.Granted = addrsOf(o.Wants)
-	l.startChange(o, sortedKeys(l.holding.leases)...)
+	h.startChange(o, sortedKeys(h.leases)...)
 }

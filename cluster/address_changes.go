@@ -34,23 +34,23 @@ type change struct {
 
 // startChange passes an order to the keeper, in place of an earlier one. Its result is
 // reported for these groups, and for those that waited for the earlier one.
-func (l *loop) startChange(o vip.Order, groups ...string) {
-	l.abandonChange()
-	ctx, cancel := context.WithCancel(l.ctx)
+func (h *heldGroups) startChange(o vip.Order, groups ...string) {
+	h.abandonChange()
+	ctx, cancel := context.WithCancel(h.ctx)
 	done := make(chan []vip.Status, 1)
-	groups = slices.Concat(groups, l.change.groups)
+	groups = slices.Concat(groups, h.change.groups)
 	slices.Sort(groups)
-	l.change = change{slices.Compact(groups), done, cancel}
-	l.tasks.Go(func() {
-		statuses, _ := l.host.Apply(ctx, o) // it fails only if the result is no longer needed
+	h.change = change{slices.Compact(groups), done, cancel}
+	h.tasks.Go(func() {
+		statuses, _ := h.host.Apply(ctx, o) // it fails only if the result is no longer needed
 		done <- statuses
 	})
 }
 
 // abandonChange stops waiting for the result of the order. It returns when the keeper has
 // received the order, so that it can't replace a later one.
-func (l *loop) abandonChange() {
-	if c := &l.change; c.done != nil {
+func (h *heldGroups) abandonChange() {
+	if c := &h.change; c.done != nil {
 		c.cancel()
 		<-c.done
 		c.done = nil
@@ -58,34 +58,33 @@ func (l *loop) abandonChange() {
 }
 
 // extendChange passes renewals to a keeper that is still busy with the last order.
-func (l *loop) extendChange(o vip.Order) {
-	ctx, cancel := context.WithCancel(l.ctx)
+func (h *heldGroups) extendChange(o vip.Order) {
+	ctx, cancel := context.WithCancel(h.ctx)
 	cancel()
-	_, _ = l.host.Apply(ctx, o) // it keeps the order, and doesn't wait
+	_, _ = h.host.Apply(ctx, o) // it keeps the order, and doesn't wait
 }
 
 // finishChange reports the result of the order to the core.
-func (l *loop) finishChange(statuses []vip.Status) {
-	c := l.change
+func (h *heldGroups) finishChange(statuses []vip.Status) {
+	c := h.change
 	c.cancel()
-	l.change = change{}
+	h.change = change{}
 	for _, name := range c.groups {
-		if l.holding.leases[name] != nil {
-			l.report(name, statuses)
+		if h.leases[name] != nil {
+			h.report(name, statuses)
 		}
 	}
-	l.flush()
 }
 
 // apply applies an order to the kernel and waits for limit at most. The only error is
 // that the kernel takes longer; the keeper continues to try.
-func (l *loop) apply(o vip.Order, limit time.Duration) ([]vip.Status, error) {
-	l.abandonChange()
-	ctx, cancel := context.WithCancel(l.ctx)
+func (h *heldGroups) apply(o vip.Order, limit time.Duration) ([]vip.Status, error) {
+	h.abandonChange()
+	ctx, cancel := context.WithCancel(h.ctx)
 	defer time.AfterFunc(limit, cancel).Reset(0) // a stopped timer would still wake the process at its time
-	s, err := l.host.Apply(ctx, o)
-	if len(l.change.groups) > 0 {
-		l.startChange(l.holding.order())
+	s, err := h.host.Apply(ctx, o)
+	if len(h.change.groups) > 0 {
+		h.startChange(h.order())
 	}
 	if err != nil {
 		err = tooSlow(limit)

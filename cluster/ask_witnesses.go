@@ -107,6 +107,8 @@ func source(f vip.KernelState, link vip.Link, to netip.Addr) (from netip.Addr) {
 
 // witnesses is the state of the rounds of requests to the witnesses.
 type witnesses struct {
+	*env
+	query    queryFunc
 	list     []witness
 	echoes   *icmpProber
 	every    time.Duration // between two rounds; less than witnessEvery: the core gets each answer at once
@@ -154,10 +156,9 @@ func (w *witnesses) toAsk(now time.Duration) []witness {
 	return []witness{silent[w.turn%len(silent)]}
 }
 
-// askWitnesses repeats the requests without an answer. When the next round is due, it
+// ask repeats the requests without an answer. When the next round is due, it
 // ends the current one and begins the next.
-func (l *loop) askWitnesses(now time.Duration) {
-	w := &l.witnesses
+func (w *witnesses) ask(now time.Duration) {
 	if len(w.list) == 0 {
 		w.at = never
 		return
@@ -171,7 +172,7 @@ func (l *loop) askWitnesses(now time.Duration) {
 	}
 	if w.answered == nil || now >= w.begun+w.every {
 		if w.answered != nil {
-			l.push(core.Witnessed{Begun: w.begun, Answered: len(w.answered)})
+			w.push(core.Witnessed{Begun: w.begun, Answered: len(w.answered)})
 		}
 		w.begun, w.answered = now, make(map[witness]bool)
 	}
@@ -181,8 +182,17 @@ func (l *loop) askWitnesses(now time.Duration) {
 			w.echoes.ask(o)
 			continue
 		}
-		if err := l.host.Query(o.link, o.addr, o.from); err != nil {
-			l.warnOnce(notProbed, "interface", o.link.Name, "err", err)
+		if err := w.query(o.link, o.addr, o.from); err != nil {
+			w.warnOnce(notProbed, "interface", o.link.Name, "err", err)
+		}
+	}
+}
+
+// announced handles an ARP packet or neighbor advertisement, which may be the answer of a witness.
+func (w *witnesses) announced(c vip.Announcement) {
+	for _, o := range w.list {
+		if o.addr == c.Addr && o.link.Ethernet && o.link.Name == c.Interface {
+			w.witnessed(o)
 		}
 	}
 }
@@ -190,8 +200,7 @@ func (l *loop) askWitnesses(now time.Duration) {
 // witnessed handles the answer of a witness. It reports the round to the core as soon
 // as all witnesses have answered, or after each answer if the core requested frequent
 // rounds.
-func (l *loop) witnessed(from witness) {
-	w := &l.witnesses
+func (w *witnesses) witnessed(from witness) {
 	if i := slices.IndexFunc(w.list, func(o witness) bool { return o.addr == from.addr && o.link == from.link }); i >= 0 {
 		from = w.list[i] // an echo reply comes with the address only
 	}
@@ -201,7 +210,7 @@ func (l *loop) witnessed(from witness) {
 	w.answered[from] = true
 	all := len(w.answered) == len(w.list)
 	if w.every < witnessEvery || all {
-		l.push(core.Witnessed{Begun: w.begun, Answered: len(w.answered)})
+		w.push(core.Witnessed{Begun: w.begun, Answered: len(w.answered)})
 	}
 	if all {
 		w.answered, w.at = nil, w.begun+w.every

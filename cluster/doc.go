@@ -3,7 +3,7 @@
 // decides which director holds an address; only groups with holders = "all", which every director holds so that
 // routers can spread the clients (ECMP), need no election.
 //
-// The goroutine of Node.Run owns the core, the held VIPs and the probes. Other goroutines pass it functions to call.
+// The goroutine of Node.Run owns the core and the parts that carry out its actions. Other goroutines pass it functions to call.
 // Only the removal of VIPs, and changes of those that all directors have, block it.
 // If only the context of Run ends, as for a restart,
 // the VIPs stay until their lifetime is over, and the next process adopts them.
@@ -19,7 +19,7 @@
 //   - add_and_remove_addresses.go: carries out the election's decisions, also after a restart; reports lost addresses
 //   - address_changes.go: how long the kernel may take for that, and when the loop waits for it
 //   - balancing_directors.go: which directors may balance packets, if directors are also real servers
-//   - watch_interfaces.go: how often interfaces and routes are read
+//   - watch_interfaces.go: how often interfaces and routes are read; lost_network.go: which own ones are missing
 //   - async_log.go: how many log lines wait in memory while the disk is slow
 //   - status.go: the directors and groups in `ipvsd status`, and when one is "silent"; options.go
 //   - ecmp_decision.go: when a director gives up the addresses that all have (holders = "all") or announces them again,

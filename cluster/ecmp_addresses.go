@@ -175,28 +175,36 @@ func (s *sharedAddresses) turn(now time.Duration, directors int, programmed bool
 	return gone, changed
 }
 
-// share decides which shared groups this director holds, changes the addresses
-// and reports to the other directors.
-func (l *loop) share() {
-	s := &l.shared
-	if len(s.groups)+len(l.holding.shared) == 0 {
+// sharing carries out the decisions of sharedAddresses.
+type sharing struct {
+	*env
+	sharedAddresses
+	holding   *heldGroups
+	history   *history
+	broadcast func([]byte) error
+}
+
+// share decides which shared groups this director holds, changes the addresses and reports to the other directors.
+// faults are those of the director.
+func (s *sharing) share(directors int, programmed bool, faults []core.Fault) {
+	if len(s.groups)+len(s.holding.shared) == 0 {
 		return
 	}
 	fault := ""
-	for _, f := range l.faults.given[""] {
-		if f.Weight == 0 || f.Weight == core.LastResort { // a [[cluster.track]] that makes the director ineligible
+	for _, f := range faults {
+		if f.Weight == 0 || f.Weight == core.LastResort { // it makes the director ineligible, or the last resort
 			fault = cmp.Or(fault, f.Text)
 		}
 	}
-	gone, changed := s.turn(l.now(), l.opts.Core.Directors, l.faults.own == nil, fault)
-	if changed || l.now() >= s.renewAt {
-		l.applyShared(gone, changed)
+	gone, changed := s.turn(s.now(), directors, programmed, fault)
+	if changed || s.now() >= s.renewAt {
+		s.applyShared(gone, changed)
 	}
 	for _, g := range s.groups {
-		l.updateState(g)
+		s.updateState(g)
 	}
-	if changed || l.now() >= s.reportAt {
-		l.reportShared()
+	if changed || s.now() >= s.reportAt {
+		s.reportShared()
 	}
 }
 
@@ -225,24 +233,23 @@ func (s *sharedAddresses) others(g *sharedGroup, now time.Duration) (out []share
 }
 
 // applyShared adds, renews and removes the addresses.
-func (l *loop) applyShared(gone []netip.Addr, changed bool) {
-	s := &l.shared
-	l.holding.shared = s.wants()
-	o := l.holding.order()
-	o.Drop, o.Granted = gone, append(o.Granted, addrsOf(l.holding.shared)...)
+func (s *sharing) applyShared(gone []netip.Addr, changed bool) {
+	s.holding.shared = s.wants()
+	o := s.holding.order()
+	o.Drop, o.Granted = gone, append(o.Granted, addrsOf(s.holding.shared)...)
 	limit := renewLimit
 	if changed {
 		limit = kernelLimit
 	}
-	s.renewAt = l.now() + sharedRenewal
-	statuses, err := l.apply(o, limit)
+	s.renewAt = s.now() + sharedRenewal
+	statuses, err := s.holding.apply(o, limit)
 	if err != nil {
-		s.renewAt = l.now() + time.Second
-		l.warnOnce("changing shared addresses is slow, trying again", "err", err)
+		s.renewAt = s.now() + time.Second
+		s.warnOnce("changing shared addresses is slow, trying again", "err", err)
 		return
 	}
 	if len(gone) > 0 {
-		s.removedAt = l.now()
+		s.removedAt = s.now()
 	}
 	s.setUp(statuses)
 }
@@ -267,37 +274,37 @@ func (s *sharedAddresses) setUp(statuses []vip.Status) {
 
 // updateState derives the state of a group as for the groups with one holder, and
 // reports a change.
-func (l *loop) updateState(g *sharedGroup) {
+func (s *sharing) updateState(g *sharedGroup) {
 	state := core.Standby
 	switch {
 	case g.Hold && g.failure != "":
 		state, g.Code, g.Reason = core.Faulty, string(core.AddressFailed), "addresses: "+g.failure
 	case g.up:
 		state = core.Active
-	case !g.known && !l.shared.stopping:
+	case !g.known && !s.stopping:
 		state = core.Init
 	}
-	if wait := l.shared.routersFollow(l.now()); l.shared.stopping && wait > 0 {
+	if wait := s.routersFollow(s.now()); s.stopping && wait > 0 {
 		g.Reason = fmt.Sprintf("stopping; forwards until %s what routers still send here", time.Now().Add(wait).Format(time.TimeOnly))
 	}
 	if state == g.state {
 		return
 	}
 	from := g.state
-	g.state, g.since = state, l.now()
-	l.history.changed, l.dirty = true, true
-	l.history.transitions[state.String()]++
-	l.log.Info("group changed state", "group", g.Name, "from", from, "to", state, "reason", g.Reason, "code", g.Code)
-	if was, is := roleOf(from), roleOf(state); was != is && l.opts.OnRoleChange != nil {
-		l.opts.OnRoleChange(RoleChange{Group: g.Name, From: was, To: is, Time: l.start.Add(g.since), Holder: l.sharedStatus(g).Holder, Reason: g.Reason})
+	g.state, g.since = state, s.now()
+	s.history.changed = true
+	s.history.transitions[state.String()]++
+	s.log.Info("group changed state", "group", g.Name, "from", from, "to", state, "reason", g.Reason, "code", g.Code)
+	if was, is := roleOf(from), roleOf(state); was != is {
+		s.history.onRoleChange(RoleChange{Group: g.Name, From: was, To: is, Time: s.start.Add(g.since), Holder: s.sharedStatus(g).Holder, Reason: g.Reason})
 	}
 }
 
 // acceptPackets accepts the packets for all shared addresses, whether this
 // director has them or not.
-func (l *loop) acceptPackets(addrs []netip.Addr) {
-	if err := l.host.AcceptPackets(addrs); err != nil {
-		l.warnOnce("packets that routers still send after a withdrawal will be lost", "err", err)
+func (s *sharing) acceptPackets(addrs []netip.Addr) {
+	if err := s.holding.host.AcceptPackets(addrs); err != nil {
+		s.warnOnce("packets that routers still send after a withdrawal will be lost", "err", err)
 	}
 }
 
@@ -328,5 +335,5 @@ func (n *Node) awaitRouters(ctx context.Context) {
 	var wait time.Duration
 	_ = n.do(ctx, func(l *loop) { wait = l.shared.routersFollow(l.now()) })
 	worker.Sleep(ctx, wait)
-	_ = n.do(ctx, func(l *loop) { l.acceptPackets(nil) })
+	_ = n.do(ctx, func(l *loop) { l.shared.acceptPackets(nil) })
 }

@@ -122,11 +122,10 @@ func (r *report) group(id core.GroupID) groupReport {
 }
 
 // reportShared sends the state of the shared groups to the other directors.
-func (l *loop) reportShared() {
-	s := &l.shared
-	s.reportAt, l.dirty = l.now()+reportEvery, true
-	if err := l.gossip.BroadcastReport(s.report().encode()); err != nil {
-		l.warnOnce(notSent, "err", err)
+func (s *sharing) reportShared() {
+	s.reportAt = s.now() + reportEvery
+	if err := s.broadcast(s.report().encode()); err != nil {
+		s.warnOnce(notSent, "err", err)
 	}
 }
 
@@ -148,15 +147,14 @@ func (s *sharedAddresses) report() *report {
 }
 
 // receivedReport stores a report of another director.
-func (l *loop) receivedReport(m gossip.Message) error {
+func (s *sharing) receivedReport(m gossip.Message) error {
 	r, err := decodeReport(m.Payload)
 	if err != nil {
 		return err
 	}
-	if l.shared.received(m.From, peerReport{r, m.Boot, l.at(m.At)}) {
-		l.history.changed = true
+	if s.received(m.From, peerReport{r, m.Boot, s.at(m.At)}) {
+		s.history.changed = true
 	}
-	l.dirty = true
 	return nil
 }
 

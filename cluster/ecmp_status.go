@@ -6,12 +6,12 @@ import (
 )
 
 // sharedHolders returns the directors that have a group's addresses, by name.
-func (l *loop) sharedHolders(g *sharedGroup) []string {
+func (s *sharing) sharedHolders(g *sharedGroup) []string {
 	out := []string{}
 	if g.up {
-		out = append(out, l.opts.Core.Name)
+		out = append(out, s.history.name)
 	}
-	for _, p := range l.shared.others(g, l.now()) {
+	for _, p := range s.others(g, s.now()) {
 		if p.Holds {
 			out = append(out, p.Name)
 		}
@@ -20,32 +20,32 @@ func (l *loop) sharedHolders(g *sharedGroup) []string {
 	return out
 }
 
-func (l *loop) publishShared(v *view) {
+func (s *sharing) publishShared(v *view) {
 	v.reports = make(map[string]*report)
-	for name, r := range l.shared.reports {
-		if l.now()-r.at <= reportLife {
+	for name, r := range s.reports {
+		if s.now()-r.at <= reportLife {
 			v.reports[name] = r.report
 		}
 	}
-	for _, g := range l.shared.groups {
-		v.shared = append(v.shared, l.sharedStatus(g))
+	for _, g := range s.groups {
+		v.shared = append(v.shared, s.sharedStatus(g))
 		role := GroupRole{VIPs: g.Addresses, State: g.state}
-		for _, p := range l.shared.others(g, l.now()) {
+		for _, p := range s.others(g, s.now()) {
 			if p.Holds {
-				role.Balancing = append(role.Balancing, l.peers[p.Name].Addr())
+				role.Balancing = append(role.Balancing, v.peers[p.Name].Addr())
 			}
 		}
 		v.sharedRoles = append(v.sharedRoles, role)
 	}
 }
 
-func (l *loop) sharedStatus(g *sharedGroup) GroupStatus {
+func (s *sharing) sharedStatus(g *sharedGroup) GroupStatus {
 	out := GroupStatus{
-		Name: g.Name, State: g.state.String(), Holders: l.sharedHolders(g), Reason: g.Reason, Code: g.Code, Since: l.start.Add(g.since),
+		Name: g.Name, State: g.state.String(), Holders: s.sharedHolders(g), Reason: g.Reason, Code: g.Code, Since: s.start.Add(g.since),
 	}
 	switch {
 	case g.up:
-		out.Holder = l.opts.Core.Name
+		out.Holder = s.history.name
 	case len(out.Holders) > 0:
 		out.Holder = out.Holders[0]
 	}

@@ -176,7 +176,7 @@ func (n *Node) Programmed() {
 	n.post(func(l *loop) {
 		if l.faults.own != nil {
 			l.faults.own = nil
-			l.acceptPackets(l.shared.addresses())
+			l.shared.acceptPackets(l.shared.addresses())
 			l.push(l.health(""))
 			l.flush()
 		}
@@ -250,11 +250,6 @@ func (n *Node) Failover(ctx context.Context, group, to string) (core.Answer, err
 	return result, nil
 }
 
-func (l *loop) answer(a core.Answer) {
-	l.log.Info("failover ended", "group", a.Group, "ok", a.OK, "reason", a.Reason.String(), "code", a.Reason.Code, "nobody_ms", ms(a.Downtime.Seconds()))
-	a.ID.(chan core.Answer) <- a // it has space for the answers of all groups
-}
-
 // Stop removes the VIPs of the shared groups, hands over all other groups, leaves
 // the cluster and removes the remaining VIPs. If ctx ends first, it removes the VIPs
 // at once. If there were shared ones, it returns RoutersFollow after their removal,
@@ -286,10 +281,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	defer cancel()
 	clear := n.do(last, func(l *loop) {
 		l.stopCore()
-		l.holding = newHeldGroups()
-		if _, failed := l.apply(l.holding.order(), limit); failed != nil {
-			l.log.Error("removing the addresses failed, the kernel removes them when their lifetime ends", "err", failed)
-		}
+		l.holding.removeAll()
 	})
 	n.gossip.Leave(last)
 	n.awaitRouters(context.WithoutCancel(ctx))
@@ -326,9 +318,10 @@ func (n *Node) Reload(o Options) error {
 		l.opts, l.dirty, l.history.changed = o, true, true
 		l.shared.setGroups(o.Shared)
 		if l.faults.own == nil {
-			l.acceptPackets(l.shared.addresses())
+			l.shared.acceptPackets(l.shared.addresses())
 		}
-		l.applyNetwork(l.survey())
+		l.holding.limit = o.changeLimit()
+		l.survey(nil, true)
 	})
 	return nil
 }

@@ -13,13 +13,16 @@ import (
 
 // history records past events for the log and the status.
 type history struct {
-	config      core.Config // the configuration that the core uses
+	*env
+	name         string // of this director
+	onTransition func(core.Transition)
+	onRoleChange func(RoleChange)
+
 	transitions map[string]uint64
 	holders     map[string]string   // the last known holder of each group, for Failover.From
 	claims      map[string]Failover // the last claim of each group: why, and from which holder
 	failovers   map[string]*Failover
 	notes       map[string]note
-	lastLogged  map[string]time.Duration // when each error was last logged
 	changed     bool
 }
 
@@ -35,26 +38,33 @@ const (
 	errorPause = time.Minute     // between two log lines with the same error
 )
 
-func newHistory() history {
-	return history{
+func newHistory(e *env, o Options) *history {
+	h := &history{
+		env: e, name: o.Core.Name, onTransition: o.OnTransition, onRoleChange: o.OnRoleChange,
 		transitions: make(map[string]uint64),
 		holders:     make(map[string]string),
 		claims:      make(map[string]Failover),
 		failovers:   make(map[string]*Failover),
 		notes:       make(map[string]note),
-		lastLogged:  make(map[string]time.Duration),
 	}
+	if h.onTransition == nil {
+		h.onTransition = func(core.Transition) {}
+	}
+	if h.onRoleChange == nil {
+		h.onRoleChange = func(RoleChange) {}
+	}
+	return h
 }
 
 // transition logs the new state of a group and calls the hooks.
-func (l *loop) transition(t core.Transition) {
-	l.history.changed = true
+func (h *history) transition(t core.Transition) {
+	h.changed = true
 	args := []any{"group", t.Group, "from", t.From, "to", t.To, "reason", t.Reason.String(), "code", t.Reason.Code, "term", t.Term}
 	if t.Holder != "" {
 		args = append(args, "holder", t.Holder)
 	}
 	if t.From == core.Active && t.To == core.Active {
-		f := l.failover(t)
+		f := h.failover(t)
 		args = append(args, "decided_ms", ms(f.Decided), "address_ms", ms(f.AddressUp), "announced_ms", ms(f.Announced))
 		if f.Suspected > 0 {
 			args = append(args, "suspected_ms", ms(f.Suspected), "permitted_ms", ms(f.permitted))
@@ -62,79 +72,71 @@ func (l *loop) transition(t core.Transition) {
 		if f.From != "" {
 			args = append(args, "former_holder", f.From)
 		}
-		l.log.Info("addresses up", args...)
+		h.log.Info("addresses up", args...)
 		return
 	}
-	l.muteAnnouncements(t.Group, t.To == core.Releasing)
-	if l.opts.OnTransition != nil {
-		l.opts.OnTransition(t)
-	}
-	l.history.transitions[t.To.String()]++
+	h.onTransition(t)
+	h.transitions[t.To.String()]++
 	if t.To == core.Active {
-		l.history.claims[t.Group] = Failover{From: l.history.holders[t.Group], Reason: t.Reason.String()}
+		h.claims[t.Group] = Failover{From: h.holders[t.Group], Reason: t.Reason.String()}
 	}
-	l.log.Info("group changed state", args...)
-	if from, to := roleOf(t.From), roleOf(t.To); t.From != 0 && from != to && l.opts.OnRoleChange != nil {
-		l.opts.OnRoleChange(RoleChange{
-			Group: t.Group, From: from, To: to, Time: l.start.Add(t.At), Term: t.Term, Holder: t.Holder, Reason: t.Reason.String(),
+	h.log.Info("group changed state", args...)
+	if from, to := roleOf(t.From), roleOf(t.To); t.From != 0 && from != to {
+		h.onRoleChange(RoleChange{
+			Group: t.Group, From: from, To: to, Time: h.start.Add(t.At), Term: t.Term, Holder: t.Holder, Reason: t.Reason.String(),
 		})
 	}
 }
 
-// conflictOver calls the hook of an active director again. The other holder's
-// hook ran, too, and may have changed something outside of the cluster, such as
-// the machine to which a cloud sends a public address.
-func (l *loop) conflictOver(c core.ConflictOver) {
-	if l.opts.OnRoleChange != nil {
-		l.opts.OnRoleChange(RoleChange{
-			Group: c.Group, From: Active, To: Active, Time: l.start.Add(c.At), Term: c.Term, Holder: l.opts.Core.Name, Reason: c.Reason.String(),
-		})
-	}
+// stillActive calls the hook of an active director again. Another holder's hook may have changed something outside of the
+// cluster, such as the machine to which a cloud sends a public address. Or the kernel has removed the hook's routes with a VIP.
+func (h *history) stillActive(group string, term uint32, reason string) {
+	h.onRoleChange(RoleChange{Group: group, From: Active, To: Active, Time: h.start.Add(h.now()), Term: term, Holder: h.name, Reason: reason})
 }
 
-func (l *loop) failover(t core.Transition) *Failover {
+func (h *history) failover(t core.Transition) *Failover {
 	p := t.Phases
 	zero := cmp.Or(p.LastHeard, p.Decided)
 	if p.Suspected == 0 {
 		zero = p.Decided // no holder became silent
 	}
 	after := func(at time.Duration) float64 { return max(at-zero, 0).Seconds() }
-	f := l.history.claims[t.Group]
-	f.At, f.Decided, f.AddressUp, f.Announced = l.start.Add(p.Decided), after(p.Decided), after(p.AddressUp), after(p.Announced)
+	f := h.claims[t.Group]
+	f.At, f.Decided, f.AddressUp, f.Announced = h.start.Add(p.Decided), after(p.Decided), after(p.AddressUp), after(p.Announced)
 	if p.Suspected > 0 {
 		f.Suspected, f.permitted = after(p.Suspected), after(p.Permitted)
 	}
-	l.history.failovers[t.Group] = &f
+	h.failovers[t.Group] = &f
 	return &f
 }
 
 // ms converts seconds to milliseconds, with one decimal.
 func ms(seconds float64) float64 { return math.Round(1e4*seconds) / 10 }
 
-func (l *loop) decision(d core.Decision) {
-	l.history.changed = true
-	log := l.log.Info
+func (h *history) decision(d core.Decision) {
+	h.changed = true
+	log := h.log.Info
 	if d.Alarm {
-		log = l.log.Warn
+		log = h.log.Warn
 	}
 	log("group waits", "group", d.Group, "state", d.State, "reason", d.Reason.String(), "code", d.Reason.Code)
 }
 
 // note keeps a note until its condition ends, and logs it once a minute at
 // most.
-func (l *loop) note(n core.Note) {
+func (h *history) note(n core.Note) {
 	key := fmt.Sprint(n.Group, " ", n.Reason.Code, " ", n.Reason.Node, " ", n.Reason.MAC)
-	old, again := l.history.notes[key]
-	l.history.changed = true
+	old, again := h.notes[key]
+	h.changed = true
 	if n.Over {
 		if again {
-			delete(l.history.notes, key)
-			l.log.Info("cluster note cleared", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
+			delete(h.notes, key)
+			h.log.Info("cluster note cleared", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
 		}
 		return
 	}
-	if len(l.history.notes) > maxNotes {
-		clear(l.history.notes)
+	if len(h.notes) > maxNotes {
+		clear(h.notes)
 	}
 	now := note{text: n.Reason.String(), at: n.At}
 	now.lasting = slices.Contains(lastingNotes, n.Reason.Code)
@@ -144,35 +146,39 @@ func (l *loop) note(n core.Note) {
 	if again && n.At-old.at < errorPause {
 		now.at = old.at
 	} else {
-		l.log.Warn("cluster note", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
+		h.log.Warn("cluster note", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
 	}
-	l.history.notes[key] = now
+	h.notes[key] = now
 }
 
 const maxNotes = 100
 
+// loss notes what this director has lost for a group; "": nothing any more.
+func (h *history) loss(group, text string) {
+	key := "loss " + group
+	old, was := h.notes[key]
+	h.changed = true
+	if text == "" {
+		delete(h.notes, key)
+		h.log.Info("own address and routes are back", "group", group, "after", (h.now() - old.at).Round(time.Millisecond))
+		return
+	}
+	if !was {
+		old.at = h.now()
+	}
+	h.notes[key] = note{text: group + ": " + text + ", so this director serves only if no other one can", at: old.at, lasting: true}
+	h.log.Warn("this director serves only if no other one can", "group", group, "reason", text)
+}
+
 var lastingNotes = []core.Code{core.Skew, core.DirectorCount, core.NotHeardBy, core.PacketLoss, core.LateConfirmations}
 
 // current forgets old notes and returns the texts of the others.
-func (s *history) current(now time.Duration) (texts []string) {
-	maps.DeleteFunc(s.notes, func(_ string, n note) bool { return !n.lasting && now > n.at+noteLife })
-	for _, key := range sortedKeys(s.notes) {
-		texts = append(texts, s.notes[key].text)
+func (h *history) current(now time.Duration) (texts []string) {
+	maps.DeleteFunc(h.notes, func(_ string, n note) bool { return !n.lasting && now > n.at+noteLife })
+	for _, key := range sortedKeys(h.notes) {
+		texts = append(texts, h.notes[key].text)
 	}
 	return texts
-}
-
-// warnOnce logs a warning, but the same one once a minute at most.
-func (l *loop) warnOnce(text string, args ...any) {
-	key, now, logged := text+fmt.Sprint(args...), l.now(), l.history.lastLogged
-	if last, known := logged[key]; known && now < last+errorPause {
-		return
-	}
-	if len(logged) > maxNotes {
-		clear(logged)
-	}
-	logged[key] = now
-	l.log.Warn(text, args...)
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

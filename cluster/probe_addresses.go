@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 )
 
@@ -13,8 +13,18 @@ const never = time.Duration(1<<63 - 1)
 
 const notProbed = "sending an ARP probe or neighbor solicitation failed"
 
-// neighborProbes has the probes that the core requested, by group.
-type neighborProbes map[string]*probe
+// queryFunc sends an ARP request or a neighbor solicitation, see vip.NeighborWatcher.Query.
+type queryFunc func(l vip.Link, addr, from netip.Addr) error
+
+// prober asks the neighbors and the processes of other directors who has the VIPs.
+type prober struct {
+	*env
+	query   queryFunc
+	holders *vip.HolderSocket // nil if a test replaces the host
+	keyring *gossip.Keyring
+	network *localNetwork     // only read
+	probes  map[string]*probe // that the core requested, by group
+}
 
 // probe sends ARP probes or neighbor solicitations for the VIPs of one group.
 type probe struct {
@@ -38,15 +48,15 @@ const maxUnanswered = 2
 const claimPause = 100 * time.Millisecond
 
 // probe starts, pauses or stops the probes for the VIPs of a group.
-func (w neighborProbes) probe(a core.Probe, now time.Duration) {
+func (w *prober) probe(a core.Probe, now time.Duration) {
 	if a.Every <= 0 && !a.Paused {
-		delete(w, a.Group)
+		delete(w.probes, a.Group)
 		return
 	}
-	p := w[a.Group]
+	p := w.probes[a.Group]
 	if p == nil {
 		p = &probe{at: never, silent: make(map[netip.Addr]int)}
-		w[a.Group] = p
+		w.probes[a.Group] = p
 	}
 	switch {
 	case a.Paused:
@@ -59,88 +69,74 @@ func (w neighborProbes) probe(a core.Probe, now time.Duration) {
 	p.every = a.Every
 }
 
-func (w neighborProbes) next() time.Duration {
+func (w *prober) next() time.Duration {
 	at := never
-	for _, p := range w {
+	for _, p := range w.probes {
 		at = min(at, p.at)
 	}
 	return at
 }
 
-// ask sends the probes that are due. The core has all earlier answers by then.
-func (l *loop) ask(now time.Duration) {
-	if l.probes.next() > now {
-		return
-	}
-	for _, c := range l.host.Pending() { // the answers to the last probes
-		l.handleAnnouncement(c)
-	}
-	for _, name := range sortedKeys(l.probes) {
-		p := l.probes[name]
+// ask sends the probes that are due. The core must have all earlier answers by then.
+func (w *prober) ask(now time.Duration) {
+	for _, name := range sortedKeys(w.probes) {
+		p := w.probes[name]
 		if now < p.at {
 			continue
 		}
 		p.at = max(p.at+p.every, now+p.every/2)
 		failed := make(map[string]bool)
-		for _, q := range l.network.probes[name] {
-			if err := l.host.Query(q.link, q.addr, netip.Addr{}); err != nil {
+		for _, q := range w.network.probes[name] {
+			if err := w.query(q.link, q.addr, netip.Addr{}); err != nil {
 				failed[q.link.Name] = true
-				l.warnOnce(notProbed, "interface", q.link.Name, "err", err)
+				w.warnOnce(notProbed, "interface", q.link.Name, "err", err)
 				continue
 			}
 			p.silent[q.addr]++
 		}
-		for _, face := range l.network.interfaces(name) {
+		for _, face := range w.network.interfaces(name) {
 			if !failed[face] { // a probe that was not sent cannot remain unanswered
-				l.push(core.Asked{Group: name, Interface: face})
+				w.push(core.Asked{Group: name, Interface: face})
 			}
 		}
 	}
 }
 
-// handleAnnouncement handles an ARP packet or neighbor advertisement of another
-// machine: the answer of a witness, or one that concerns a VIP.
-func (l *loop) handleAnnouncement(c vip.Announcement) {
-	if slices.Contains(l.network.own, c.MAC) {
-		return // this machine answers its own probe if it has two interfaces on one segment
+// answered handles the answer to a probe for a VIP of a group.
+func (w *prober) answered(group string, c vip.Announcement) {
+	p := w.probes[group]
+	if p == nil {
+		return
 	}
-	l.lost.announced(c.Addr, l.now())
-	for _, w := range l.witnesses.list {
-		if w.addr == c.Addr && w.link.Ethernet && w.link.Name == c.Interface {
-			l.witnessed(w)
-		}
+	p.silent[c.Addr], p.answered = 0, c.Addr
+	partial := false
+	for _, n := range p.silent {
+		partial = partial || n > maxUnanswered
 	}
-	group, ours := l.network.groups[c.Addr]
-	switch {
-	case !ours:
-	case l.holding.leases[group] != nil:
-		le, now := l.holding.leases[group], l.now()
-		if le.claimedAt == 0 || now >= le.claimedAt+claimPause {
-			le.claimedAt, le.defended = now, nil
-			l.push(core.Claimed{Group: group, MAC: c.MAC})
-			l.flush()
-		}
-		if le.defended != nil && !le.defended[c.Addr] {
-			le.defended[c.Addr] = true
-			l.host.AnnounceThese([]netip.Addr{c.Addr}, false)
-		}
-	case l.probes[group] != nil:
-		p := l.probes[group]
-		p.silent[c.Addr], p.answered = 0, c.Addr
-		partial := false
-		for _, n := range p.silent {
-			partial = partial || n > maxUnanswered
-		}
-		l.push(core.Answered{Group: group, Interface: c.Interface, MAC: c.MAC, Partial: partial})
-	}
-	l.flush()
+	w.push(core.Answered{Group: group, Interface: c.Interface, MAC: c.MAC, Partial: partial})
 }
 
-// announce announces the VIPs of a group again. For a defense, handleAnnouncement does so for those that are claimed.
-func (l *loop) announce(a core.Announce) {
-	if le := l.holding.leases[a.Group]; le != nil && a.Kind == core.Defend {
+// claimed handles another machine that announces a VIP of a held group.
+func (h *heldGroups) claimed(group string, c vip.Announcement) {
+	if le := h.leases[group]; le.claimedAt == 0 || h.now() >= le.claimedAt+claimPause {
+		le.claimedAt, le.defended = h.now(), nil
+		h.push(core.Claimed{Group: group, MAC: c.MAC})
+	}
+}
+
+// announce announces the VIPs of a group again. For a defense, defend does so for those that are claimed.
+func (h *heldGroups) announce(a core.Announce) {
+	if le := h.leases[a.Group]; le != nil && a.Kind == core.Defend {
 		le.defended = make(map[netip.Addr]bool)
 		return
 	}
-	l.host.AnnounceThese(l.holding.addrs(a.Group), true)
+	h.host.AnnounceThese(h.addrs(a.Group), true)
+}
+
+// defend announces a VIP that another machine claims, if the core wants that.
+func (h *heldGroups) defend(group string, a netip.Addr) {
+	if le := h.leases[group]; le != nil && le.defended != nil && !le.defended[a] {
+		le.defended[a] = true
+		h.host.AnnounceThese([]netip.Addr{a}, false)
+	}
 }

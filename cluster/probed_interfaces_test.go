@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"net/netip"
 	"reflect"
 	"strings"
@@ -71,16 +70,14 @@ func TestFindPlaces(t *testing.T) {
 // TestEqualGateways: the gateways of two interfaces are two witnesses, even if both
 // have the address fe80::1.
 func TestEqualGateways(t *testing.T) {
-	stopped, stop := context.WithCancel(t.Context())
-	stop()
-	l := &loop{Node: &Node{host: (&lan{}).host(1)}, stopped: stopped, witnesses: witnesses{every: witnessEvery, answered: make(map[witness]bool)}}
+	w := &witnesses{env: &env{}, every: witnessEvery, answered: make(map[witness]bool)}
 	gateway := netip.MustParseAddr("fe80::1")
 	for _, name := range []string{"eth0", "eth1"} {
-		l.witnesses.list = append(l.witnesses.list, witness{addr: gateway, link: vip.Link{Name: name, Ethernet: true}})
+		w.list = append(w.list, witness{addr: gateway, link: vip.Link{Name: name, Ethernet: true}})
 	}
 	for answers, name := range []string{"", "eth0", "eth0", "eth1"} {
-		l.handleAnnouncement(vip.Announcement{Interface: name, Addr: gateway})
-		if over := l.witnesses.answered == nil; over != (name == "eth1") {
+		w.announced(vip.Announcement{Interface: name, Addr: gateway})
+		if over := w.answered == nil; over != (name == "eth1") {
 			t.Errorf("after %d answers: the round is over: %v", answers, over)
 		}
 	}

@@ -156,7 +156,7 @@ func (v *view) setGroups(groups []Group) {
 }
 
 func (l *loop) publish(now time.Duration) {
-	old, status, notes := l.view.Load(), l.core.Status(), l.history.current(now)
+	old, status, notes := l.node.view.Load(), l.core.Status(), l.history.current(now)
 	if !l.history.changed && len(l.shared.groups)+len(l.shared.reports) == 0 &&
 		slices.Equal(notes, old.notes) && maps.Equal(l.peers, old.peers) && reflect.DeepEqual(status, old.core) {
 		return // most adverts change nothing
@@ -170,13 +170,13 @@ func (l *loop) publish(now time.Duration) {
 			l.history.holders[g.Name] = g.Holder
 		}
 	}
-	l.publishShared(v)
+	l.shared.publishShared(v)
 	v.setGroups(l.opts.Groups)
-	l.view.Store(v)
+	l.node.view.Store(v)
 	l.opts.OnChange()
 	if l.history.changed || !reflect.DeepEqual(old.roles, v.roles) {
 		l.history.changed = false
-		l.changed.Set()
+		l.node.changed.Set()
 	}
 }
 

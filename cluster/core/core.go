@@ -32,6 +32,8 @@ type Core struct {
 	stallAt           time.Duration // time of the last stall; 0: none
 	witnessReplies    witnessHistory
 	turn              probeTurn
+	reachAt           time.Duration // when the next Reach is due
+	reachTurn         int           // selects its group
 	connectionsSynced bool
 	stopping          bool
 	leavesSent        int
@@ -92,6 +94,7 @@ func (c *Core) Step(now time.Duration, in Input) []Action {
 	in.apply(c) // runGroups then decides what to do
 	c.next = never
 	c.updateSymptoms()
+	c.weighLosses()
 	c.runGroups()
 	c.stop()
 	c.ping()

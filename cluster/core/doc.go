@@ -15,6 +15,7 @@
 //     replaced; the waits after a start and after a fault; how many directors and groups there can be
 //   - other_directors.go: which directors count as alive, late or dead, also if their profiles differ
 //   - takeover.go: whether and when a standby takes over, and which one is first
+//   - lost_network.go: when a director that has lost its own address or a route gives way
 //   - probe_pace.go: when and how often it asks by ARP and by holder queries before
 //   - votes_for_takeover.go: quorum = "majority": how many directors must agree, and the pause after a failed vote
 //   - witness_answers.go: whether a witness must have answered, and for how long its answer counts; what

@@ -19,6 +19,7 @@ type group struct {
 	waitReason   Reason // why it does not act
 	reportedWait Reason // the last waitReason that was reported
 	faults       []Fault
+	loss         *networkLoss  // nil: nothing is missing
 	faultAt      time.Duration // when a fault was last seen
 	broken       Reason        // why the VIPs could not be held
 	brokenTo     time.Duration
@@ -208,7 +209,7 @@ func (g *group) hardFault() (Reason, bool) {
 		}
 	}
 	lasting := bad
-	for _, f := range slices.Concat(g.c.faults, g.faults) {
+	for _, f := range slices.Concat(g.c.faults, g.faults, g.loss.faults()) {
 		if f.Weight == 0 && !bad {
 			r, bad = Reason{Code: HardFault, Text: cmp.Or(f.Text, f.Name)}, true
 		}
@@ -224,7 +225,7 @@ func (g *group) hardFault() (Reason, bool) {
 // first of these faults.
 func (g *group) effective() (priority, off int, worst string) {
 	least := 1
-	for _, f := range slices.Concat(g.c.faults, g.faults) {
+	for _, f := range slices.Concat(g.c.faults, g.faults, g.loss.faults()) {
 		off += max(f.Weight, 0)
 		if f.Weight == LastResort {
 			least = 0

@@ -16,6 +16,7 @@ type peer struct {
 	since      time.Duration
 	heard      time.Duration // when any message of this process was last received, plus our stalls since then
 	credit     time.Duration // stalls added to heard since the last message
+	reached    time.Duration // when it last answered a Reach
 	advAt      time.Duration
 	adv        *Advert // empty if advSeq is 0
 	gaps       gaps

@@ -23,6 +23,7 @@ var update = flag.Bool("update", false, "rewrite the expectations in testdata")
 //	isolate NODE · heal           from everything, the gateway too
 //	gateway NODE up|down
 //	fault | degrade NODE · well NODE
+//	lose-route | lose-address | repair NODE
 //	failover NODE [TO]            told to NODE
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/scenarios/*.txt")
@@ -121,7 +122,7 @@ func (s *script) do(t *testing.T, c []string) {
 		s.undo[c[1]] = node(1).freeze()
 	case "freeze-machine":
 		s.undo[c[1]] = node(1).freezeVM()
-	case "thaw":
+	case "thaw", "repair":
 		s.undo[c[1]]()
 		delete(s.undo, c[1])
 	case "cut":
@@ -139,6 +140,10 @@ func (s *script) do(t *testing.T, c []string) {
 		s.w.gwDown[node(1).i] = c[2] == "down"
 	case "fault":
 		node(1).trouble(func(on bool) { node(1).fault = on })
+	case "lose-route":
+		s.undo[c[1]] = node(1).loseRoute()
+	case "lose-address":
+		s.undo[c[1]] = node(1).loseAddress()
 	case "degrade":
 		node(1).trouble(func(on bool) { node(1).weight = 20 })
 	case "well":

@@ -203,6 +203,14 @@ var faults = []fault{
 		n := w.holder()
 		return n.trouble(func(on bool) { n.fault = on }), n.name
 	}},
+	{"route lost", 1, func(w *world) (func(), string) {
+		n := w.holder()
+		return n.loseRoute(), n.name
+	}},
+	{"own address lost", 1, func(w *world) (func(), string) {
+		n := w.holder()
+		return n.loseAddress(), n.name
+	}},
 	{"degraded", 2, func(w *world) (func(), string) {
 		n := w.holder()
 		return n.trouble(func(on bool) { n.weight = map[bool]int{true: 5 + 10*w.rng.IntN(5)}[on] }), n.name

@@ -36,6 +36,7 @@ type node struct {
 	hard        time.Duration // since when it has a hard fault; -1: none
 	fault       bool          // something hard
 	weight      int           // something soft
+	loss        string        // what it has lost of its network
 	table       bool          // was programmed
 	failing     bool          // the kernel refuses addresses
 	late        time.Duration // its messages arrive that much later
@@ -121,6 +122,11 @@ func (n *node) health() {
 		n.hard = n.w.now
 	}
 	n.step(Health{Faults: f})
+	for g, name := range n.w.groups {
+		if n.core != nil && (n.loss != "") != (n.core.groups[g].loss != nil) {
+			n.step(NetworkLoss{name, n.loss})
+		}
+	}
 }
 
 // kernelNow is the machine's monotonic time.
@@ -239,6 +245,8 @@ func (n *node) do(a Action) {
 		n.later(w.between(0, ms(700)), func() { n.step(Prepared(a)) })
 	case AskHolder:
 		n.askHolder(a)
+	case Reach:
+		n.reach(a)
 	case Examine:
 		n.examine(a)
 	case AskWitnesses:
@@ -374,6 +382,33 @@ func (n *node) probe(g, turn int) {
 	if n.core != nil && n.probing[g] > 0 {
 		n.later(n.probing[g], func() { n.probe(g, turn) })
 	}
+}
+
+// reach asks by ARP for another director's own address, or for the addresses of a group.
+func (n *node) reach(a Reach) {
+	w := n.w
+	for _, to := range w.nodes {
+		answers := a.Group != "" && n.reachesKernel(to, n.group(a.Group))
+		if to.name == a.Director {
+			answers = to.powered && !to.vm && to.loss == "" && !w.cutARP[n.i][to.i]
+		}
+		if answers && !w.lost() {
+			n.later(ms(1)/2, func() { n.step(Reached(a)) })
+		}
+	}
+}
+
+// loseAddress takes the own address of a machine away, and with it the messages. ARP still works.
+func (n *node) loseAddress() func() {
+	for j := range n.w.nodes {
+		n.w.cut[n.i][j], n.w.cut[j][n.i] = true, true
+	}
+	end := n.loseRoute()
+	return func() { n.w.heal(); end() }
+}
+
+func (n *node) loseRoute() func() {
+	return n.trouble(func(on bool) { n.loss = map[bool]string{true: "eth0 has lost its network"}[on] })
 }
 
 // witness asks the gateway.

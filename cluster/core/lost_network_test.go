@@ -1,10 +1,8 @@
-package cluster
+package core
 
 import (
 	"testing"
 	"time"
-
-	"github.com/ipvsd/ipvsd/cluster/core"
 )
 
 func TestLossIsAFault(t *testing.T) {
@@ -31,9 +29,9 @@ func TestLossIsAFault(t *testing.T) {
 			{400 * ms, heir, true}, {time.Second, alone, true}, {2 * time.Second, alone, false}, {time.Minute, heir, false},
 		},
 	} {
-		var s loss
+		var s networkLoss
 		for _, step := range steps {
-			if got := s.update(step.view, step.at, core.Standard); got != step.faulty {
+			if got := s.update(step.view, step.at, Standard); got != step.faulty {
 				t.Errorf("%s: at %s faulty is %t", name, step.at, got)
 			}
 		}
