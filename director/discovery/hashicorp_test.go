@@ -165,10 +165,10 @@ func TestRealNomad(t *testing.T) {
 	call(t, "POST", api+"/v1/namespace/prod", `{"Name": "prod"}`)
 	run(8001)
 	lists("namespace=prod", "127.0.0.1:8001")
-	lists("", "")
+	lists("", "error: "+errEmpty.Error())
 	run(8002) // a canary
 	lists("namespace=prod", "127.0.0.1:8001 127.0.0.1:8002")
 	lists("namespace=prod\ntag=live", "127.0.0.1:8001")
 	call(t, "DELETE", api+"/v1/job/web?namespace=prod", "")
-	lists("namespace=prod", "")
+	lists("namespace=prod", "error: "+errEmpty.Error())
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +15,9 @@ import (
 )
 
 const awsTimeout = time.Minute
+
+// instanceID matches nothing that the program aws would take as an option, or as a file to read.
+var instanceID = regexp.MustCompile(`^i-\w+$`)
 
 // aws lists the instances of an auto-scaling group. Those that wait for their termination (lifecycle hook) are left out.
 func (o *Lister) aws(ctx context.Context, l *list) error {
@@ -28,9 +32,17 @@ func (o *Lister) aws(ctx context.Context, l *list) error {
 	if len(groups.AutoScalingGroups) == 0 {
 		return fmt.Errorf("there is no auto-scaling group %.64q; check the settings group and region", o.group)
 	}
+	members := groups.AutoScalingGroups[0].Instances
+	if members == nil {
+		return errors.New("aws autoscaling describe-auto-scaling-groups: the answer has no list of instances")
+	}
 	var ids []string
-	for _, i := range groups.AutoScalingGroups[0].Instances {
-		if i.LifecycleState == "InService" {
+	for _, i := range members {
+		switch {
+		case i.LifecycleState == "" || !instanceID.MatchString(i.InstanceID):
+			l.skip(fmt.Sprintf("instance %.64q", i.InstanceID), "it has no state, or that is no ID")
+			l.doubtful = true
+		case i.LifecycleState == "InService":
 			ids = append(ids, i.InstanceID)
 		}
 	}
@@ -51,7 +63,9 @@ func (o *Lister) aws(ctx context.Context, l *list) error {
 	if len(answer.Reservations) == 0 {
 		return errors.New("aws ec2 describe-instances: the answer has no instances")
 	}
+	described := 0
 	for _, r := range answer.Reservations {
+		described += len(r.Instances)
 		for _, i := range r.Instances {
 			if state := i.State.Name; state != "running" && state != "" {
 				l.skip("instance "+i.InstanceID, "it is %s, although its group has it InService", state)
@@ -60,6 +74,7 @@ func (o *Lister) aws(ctx context.Context, l *list) error {
 			}
 		}
 	}
+	l.doubtful = l.doubtful || described < len(ids)
 	return nil
 }
 
@@ -77,7 +92,7 @@ func (o *Lister) runAWS(ctx context.Context, answer any, command ...string) erro
 	data, err := cmd.Output()
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
-		return errors.New("the program aws is missing; install the package awscli")
+		return errors.New("the program aws is missing; install the package awscli, or on Ubuntu use AWS's own installer, not the snap")
 	case ctx.Err() != nil:
 		err = fmt.Errorf("no answer within %s", awsTimeout)
 	case err == nil:

@@ -40,6 +40,7 @@ func dockerFilter(name, value string) string {
 func (o *Lister) docker(ctx context.Context, l *list) error {
 	containers, err := getAll[container](ctx, o, l, "container", "/containers/json", dockerFilter("label", o.label))
 	for _, c := range containers {
+		l.doubtful = l.doubtful || c.State == ""
 		if c.State != "running" {
 			continue
 		}

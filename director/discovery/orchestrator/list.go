@@ -53,8 +53,10 @@ func (l *list) add(entry, address string, port int, s server) {
 	switch {
 	case err != nil || a.IsUnspecified() || a.Zone() != "":
 		l.skip(entry, "%.64q is not the IP address of a machine", address)
+		l.doubtful = true
 	case port < 1 || port > 65535:
 		l.skip(entry, "it has no port")
+		l.doubtful = true
 	default:
 		s.addr = netip.AddrPortFrom(a.Unmap(), uint16(port))
 		l.servers = append(l.servers, s)

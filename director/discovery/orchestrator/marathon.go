@@ -4,12 +4,14 @@ import (
 	"context"
 	"net/url"
 	"regexp"
+	"slices"
 	"unicode/utf8"
 )
 
 // marathonApp is an element of GET /v2/apps?embed=apps.tasks.
 type marathonApp struct {
 	ID        string
+	Instances int // how many tasks should run
 	Labels    map[string]string
 	Container struct {
 		PortMappings []marathonPort
@@ -21,6 +23,9 @@ type marathonApp struct {
 		IPAddresses     []struct{ IPAddress string }
 	}
 }
+
+// outOfSight are the states of a task that Mesos can't reach, although clients perhaps can.
+var outOfSight = []string{"TASK_UNREACHABLE", "TASK_LOST", "TASK_UNKNOWN"}
 
 type marathonPort struct{ ContainerPort int }
 
@@ -53,12 +58,16 @@ func (o *Lister) marathon(ctx context.Context, l *list) error {
 			continue
 		}
 		mappings := append(app.Container.PortMappings, app.Container.Docker.PortMappings...)
+		running := 0
 		for _, t := range app.Tasks {
+			if t.State == "TASK_RUNNING" {
+				running++
+			}
 			switch name, s := "task "+t.ID, (server{weight: weight}); {
 			case t.State == "":
 				l.skip(name, "it has no state")
 				l.doubtful = true
-			case t.State == "TASK_UNREACHABLE" || t.State == "TASK_LOST": // for Mesos, and perhaps not for clients
+			case slices.Contains(outOfSight, t.State):
 				l.doubtful = true
 			case t.State != "TASK_RUNNING":
 			case len(t.Ports) > 0:
@@ -69,6 +78,7 @@ func (o *Lister) marathon(ctx context.Context, l *list) error {
 				l.skip(name, "it has no port")
 			}
 		}
+		l.doubtful = l.doubtful || running < app.Instances // Marathon forgets unreachable tasks after expungeAfterSeconds
 	}
 	return err
 }

@@ -15,8 +15,10 @@ type nomadInstance struct {
 	Tags             []string
 }
 
-// nomad lists the instances of a service in Nomad's own registry.
+// nomad lists the instances of a service in Nomad's own registry. That list is never complete: Nomad deletes
+// the instances of a node that misses its heartbeats, and their tasks go on serving.
 func (o *Lister) nomad(ctx context.Context, l *list) error {
+	l.doubtful = true
 	name, query, _ := strings.Cut(o.service, "?") // the name may have a query for the API
 	if o.namespace != "" {
 		query = strings.TrimSuffix("namespace="+url.QueryEscape(o.namespace)+"&"+query, "&")
@@ -29,7 +31,7 @@ func (o *Lister) nomad(ctx context.Context, l *list) error {
 	}
 	switch {
 	case len(instances) == 0:
-		l.warn("the service %s has no instance; check its name, and the setting namespace", name)
+		l.warn("the service %s has no instance; check its name, the setting namespace, and `nomad node status`", name)
 	case len(l.servers)+len(l.skipped) == 0:
 		l.warn("no instance of the service %s has the tag %s", name, o.tag)
 	}

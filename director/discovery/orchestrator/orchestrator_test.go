@@ -111,6 +111,7 @@ func TestSources(t *testing.T) {
 		want     string   // the beginning
 	}{
 		{docker, []string{containers, `[]`}, ""},
+		{docker, []string{containers, `[{"Id": "a"}]`}, "?"},
 		{docker, []string{containers, `null`}, "error: the answer has no list of containers"},
 		{docker, []string{containers, `<html>`}, "error: GET /containers/json from "},
 		{docker, []string{containers, `[{"State": 1}, ` + good + `]`}, "172.17.0.2:80 ? | container number 1 is skipped: State is an unexpected number"},
@@ -135,12 +136,13 @@ func TestSources(t *testing.T) {
 			"/nodes", nodes + `, {"ID": "4", "Status": {"State": "down"}}]`, "/services", mesh, "/info", `{"Swarm": {"NodeID": "1"}}`,
 			"/networks/docker_gwbridge", `{"Containers": {"ingress-sbox": {"IPv4Address": "172.18.0.2/16"}}}`,
 		}, "10.0.0.1:8>172.18.0.2:8 10.0.0.2:8>none ?"},
+		{swarm, []string{"/nodes", `[{"ID": "1", "Status": {"Addr": "0.0.0.0"}}]`, "/services", mesh}, `? | node 1 is skipped: "0.0.0.0" is not`},
 		{swarm, []string{"/nodes", nodes + "]", "/services", "[]"}, " | no service has the label a"},
 		{swarm + " port=81", []string{"/nodes", nodes + "]", "/services", mesh}, " | service s is skipped: it doesn't publish port 81"},
 
-		{"source=nomad service=web namespace=prod tag=live", []string{"/v1/service/web?namespace=prod", instances}, "10.0.0.1:1"},
-		{"source=nomad service=web?namespace=prod", []string{"/v1/service/web?namespace=prod", instances}, "10.0.0.1:1 10.0.0.1:2"},
-		{"source=nomad service=web", []string{"/v1/service/web", "[]"}, " | the service web has no instance"},
+		{"source=nomad service=web namespace=prod tag=live", []string{"/v1/service/web?namespace=prod", instances}, "10.0.0.1:1 ?"},
+		{"source=nomad service=web?namespace=prod", []string{"/v1/service/web?namespace=prod", instances}, "10.0.0.1:1 10.0.0.1:2 ?"},
+		{"source=nomad service=web", []string{"/v1/service/web", "[]"}, "? | the service web has no instance"},
 
 		{"source=marathon label=a=b,c!=d,e==f", []string{
 			"/v2/apps?label=a%3D%3Db%2Cc%21%3Dd%2Ce%3D%3Df&embed=apps.tasks", `{"apps": [
@@ -154,6 +156,9 @@ func TestSources(t *testing.T) {
 				{"state": "TASK_KILLING", "host": "10.0.0.1", "ports": [1]}, {"state": "TASK_STAGING", "host": "10.0.0.2", "ports": [1]}]},
 			{"container": null, "tasks": [{"id": "t", "host": "10.0.0.3", "ports": [1]}]}]}`,
 		}, "9.0.0.2:80 ? | task t is skipped: it has no state"},
+		{"source=marathon label=a", []string{"/v2/apps", `{"apps": [{"instances": 0, "tasks": []}]}`}, ""},
+		{"source=marathon label=a", []string{"/v2/apps", `{"apps": [{"instances": 1, "tasks": [{"state": "TASK_STAGING"}]}]}`}, "?"},
+		{"source=marathon label=a", []string{"/v2/apps", `{"apps": [{"tasks": [{"state": "TASK_UNKNOWN"}]}]}`}, "?"},
 		{"source=marathon label=a", []string{"/v2/apps", `{}`}, "error: the answer has no list of apps"},
 
 		{kube + " namespace=prod", nil, "error: the settings service and namespace name different"},
@@ -182,16 +187,26 @@ func TestAWS(t *testing.T) {
 	t.Setenv("PATH", filepath.Dir(write(t, "aws", `#!/bin/sh
 case "$*" in
 *"names web") echo '{"AutoScalingGroups": [{"Instances": [{"InstanceId": "i-1", "LifecycleState": "InService"}]}]}' ;;
+*"names none") echo '{"AutoScalingGroups": [{"Instances": []}]}' ;;
+*"names odd") echo '{"AutoScalingGroups": [{}]}' ;;
+*"names option") echo '{"AutoScalingGroups": [{"Instances": [{"InstanceId": "--debug", "LifecycleState": "InService"}]}]}' ;;
+*"names two") echo '{"AutoScalingGroups": [{"Instances": [{"InstanceId": "i-3", "LifecycleState": "InService"},
+  {"InstanceId": "i-4", "LifecycleState": "InService"}]}]}' ;;
+*"ids i-3 i-4") echo '{"Reservations": [{"Instances": [{"InstanceId": "i-3", "PrivateIpAddress": "10.0.0.3"}]}]}' ;;
 *autoscaling*) echo '{"AutoScalingGroups": []}' ;;
 *) echo '{"Reservations": [{"Instances": [{"State": {"Name": "running"}, "PrivateIpAddress": "10.0.0.1"},
   {"InstanceId": "i-2", "State": {"Name": "terminated"}}]}]}' ;;
 esac`)))
 	for group, want := range map[string]string{
 		"web": "10.0.0.1:80 | instance i-2 is skipped: it is terminated", "wbe": `error: there is no auto-scaling group "wbe"`,
+		"odd": "error: aws autoscaling", "option": `? | instance "--debug" is skipped`, "two": "10.0.0.3:80 ?",
 	} {
 		if got := describe(t, "source=aws\nport=80\ngroup="+group); !strings.HasPrefix(got, want) {
 			t.Errorf("%s, want %s", got, want)
 		}
+	}
+	if got := describe(t, "source=aws\nport=80\ngroup=none"); got != "" {
+		t.Errorf("an empty group: %s", got)
 	}
 }
 
