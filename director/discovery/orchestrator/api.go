@@ -121,41 +121,20 @@ func fetch(t *http.Transport, q *http.Request) ([]byte, error) {
 }
 
 func decode(data []byte, answer any) error {
-	if json.Unmarshal(data, answer) != nil {
+	err := json.Unmarshal(data, answer)
+	if err != nil && !errors.Is(err, errTooMany) {
 		return fmt.Errorf("the answer is not that of this kind of API: %.80q", data)
 	}
-	return nil
+	return err
 }
 
-// entries is an array in an answer. Its elements are decoded one by one, so an odd one spoils no other.
-type entries[T any] []json.RawMessage
-
-// decode returns the elements that have the expected form, and skips the others.
-func (e entries[T]) decode(l *list, kind string) ([]T, error) {
-	if e == nil {
-		return nil, fmt.Errorf("the answer has no list of %ss", kind)
-	}
-	var out []T
-	for i, text := range e {
-		var v T
-		err := json.Unmarshal(text, &v)
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			l.skip(fmt.Sprintf("%s number %d", kind, i+1), "%s is an unexpected %s", cmp.Or(wrong.Field, "it"), wrong.Value)
-			l.doubtful = true
-			continue
-		}
-		out = append(out, v)
-	}
-	return out, nil
-}
-
-// getAll requests an array and returns its elements.
-func getAll[T any](ctx context.Context, o *Lister, l *list, kind, path, query string) ([]T, error) {
+// getAll requests an array.
+func getAll[T any](ctx context.Context, o *Lister, kind, path, query string) (entries[T], error) {
 	var answer entries[T]
 	if err := o.get(ctx, path, query, &answer); err != nil {
 		return nil, err
 	}
-	return answer.decode(l, kind)
+	return answer, answer.check(kind)
 }
 
 // addHost is like list.add for an address that may be a host name.

@@ -38,8 +38,8 @@ func dockerFilter(name, value string) string {
 
 // docker lists the running containers with the label.
 func (o *Lister) docker(ctx context.Context, l *list) error {
-	containers, err := getAll[container](ctx, o, l, "container", "/containers/json", dockerFilter("label", o.label))
-	for _, c := range containers {
+	containers, err := getAll[container](ctx, o, "container", "/containers/json", dockerFilter("label", o.label))
+	for c := range containers.all(l, "container") {
 		l.doubtful = l.doubtful || c.State == ""
 		if c.State != "running" {
 			continue

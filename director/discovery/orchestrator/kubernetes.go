@@ -51,7 +51,7 @@ func (o *Lister) kubernetes(ctx context.Context, l *list) error {
 		return errors.New("the settings service and namespace name different namespaces; remove one of the two")
 	}
 	var service kubeService
-	if err := o.get(ctx, "/api/v1/namespaces/"+namespace+"/services/"+name, "", &service); err != nil {
+	if err := o.get(ctx, "/api/v1/namespaces/"+namespace+"/services/"+name, "", &bounded{&service}); err != nil {
 		return err
 	}
 	ports := slices.DeleteFunc(service.Spec.Ports, func(p kubePort) bool { return p.Port != o.port || p.NodePort == 0 })
@@ -63,8 +63,7 @@ func (o *Lister) kubernetes(ctx context.Context, l *list) error {
 	if err := o.get(ctx, "/api/v1/nodes", "", &answer); err != nil {
 		return err
 	}
-	nodes, err := answer.Items.decode(l, "node")
-	for _, n := range nodes {
+	for n := range answer.Items.all(l, "node") {
 		switch _, excluded := n.Metadata.Labels[excludeLabel]; {
 		case excluded || n.Spec.Unschedulable:
 		case slices.Contains(n.Status.Conditions, kubeCondition{"Ready", "True"}):
@@ -75,7 +74,7 @@ func (o *Lister) kubernetes(ctx context.Context, l *list) error {
 		l.warn("each node is cordoned, is not ready, or has the label %s", excludeLabel)
 	}
 	l.doubtful = true // pods go on serving on nodes that are cordoned, or cut off from the control plane
-	return err
+	return answer.Items.check("node")
 }
 
 // addNode adds a node's first internal address in each family of the service.

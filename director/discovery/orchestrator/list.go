@@ -51,13 +51,13 @@ func (l *list) warn(format string, args ...any) {
 func (l *list) add(entry, address string, port int, s server) {
 	a, err := netip.ParseAddr(address)
 	switch {
-	case err != nil || a.IsUnspecified() || a.Zone() != "":
+	case err != nil || a.Unmap().IsUnspecified() || a.Zone() != "":
 		l.skip(entry, "%.64q is not the IP address of a machine", address)
 		l.doubtful = true
 	case port < 1 || port > 65535:
 		l.skip(entry, "it has no port")
 		l.doubtful = true
-	default:
+	case len(l.servers) <= maxValues: // one more makes encode fail
 		s.addr = netip.AddrPortFrom(a.Unmap(), uint16(port))
 		l.servers = append(l.servers, s)
 	}
@@ -77,6 +77,9 @@ func (l *list) weight(entry string, labels map[string]string) (weight uint16, ok
 // encode returns the list with the labels that docs/discovery.md describes. Labels about the whole list
 // get an element without targets if there is no other.
 func (l *list) encode() ([]byte, error) {
+	if len(l.servers) > maxValues {
+		return nil, fmt.Errorf("the answer has more than %d real servers", maxValues)
+	}
 	type group struct {
 		Targets []string          `json:"targets"`
 		Labels  map[string]string `json:"labels"`

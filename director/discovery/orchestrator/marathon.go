@@ -48,11 +48,10 @@ func (o *Lister) marathon(ctx context.Context, l *list) error {
 	if err := o.get(ctx, "/v2/apps", "label="+url.QueryEscape(marathonSelector(o.label))+"&embed=apps.tasks", &answer); err != nil {
 		return err
 	}
-	apps, err := answer.Apps.decode(l, "app")
-	if len(apps) == 0 {
+	if len(answer.Apps) == 0 {
 		l.warn("no app has the label %s", o.label)
 	}
-	for _, app := range apps {
+	for app := range answer.Apps.all(l, "app") {
 		weight, ok := l.weight("app "+app.ID, app.Labels)
 		if !ok {
 			continue
@@ -80,5 +79,5 @@ func (o *Lister) marathon(ctx context.Context, l *list) error {
 		}
 		l.doubtful = l.doubtful || running < app.Instances // Marathon forgets unreachable tasks after expungeAfterSeconds
 	}
-	return err
+	return answer.Apps.check("app")
 }

@@ -23,8 +23,8 @@ func (o *Lister) nomad(ctx context.Context, l *list) error {
 	if o.namespace != "" {
 		query = strings.TrimSuffix("namespace="+url.QueryEscape(o.namespace)+"&"+query, "&")
 	}
-	instances, err := getAll[nomadInstance](ctx, o, l, "instance", "/v1/service/"+name, query)
-	for _, i := range instances {
+	instances, err := getAll[nomadInstance](ctx, o, "instance", "/v1/service/"+name, query)
+	for i := range instances.all(l, "instance") {
 		if o.tag == "" || slices.Contains(i.Tags, o.tag) {
 			l.addHost(ctx, fmt.Sprintf("allocation %.8s", i.AllocID), i.Address, i.Port, server{weight: 1})
 		}

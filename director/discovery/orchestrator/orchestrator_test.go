@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-func write(t *testing.T, name, text string) string {
+func write(t testing.TB, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
@@ -28,7 +28,7 @@ func write(t *testing.T, name, text string) string {
 // mock answers on a port and on a socket, and returns the settings that name both. A key is a path, with or without its query.
 func mock(t *testing.T, answers map[string]string) string {
 	t.Helper()
-	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, key := range []string{r.URL.RequestURI(), r.URL.Path} {
 			if answer, ok := answers[key]; ok {
 				_, _ = io.WriteString(w, answer)
@@ -36,7 +36,11 @@ func mock(t *testing.T, answers map[string]string) string {
 			}
 		}
 		http.Error(w, `{"message": "no such page"}`, http.StatusNotFound)
-	})
+	}))
+}
+
+func serve(t testing.TB, h http.Handler) string {
+	t.Helper()
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))

@@ -54,12 +54,12 @@ func (n swarmNode) address() string {
 // swarm lists the nodes that answer for the services with the label: all for a port of the routing mesh,
 // and those with a running task for a port in mode host.
 func (o *Lister) swarm(ctx context.Context, l *list) error {
-	nodes, err := getAll[swarmNode](ctx, o, l, "node", "/nodes", "")
+	listed, err := getAll[swarmNode](ctx, o, "node", "/nodes", "")
 	if err != nil {
 		o.ownNode = "" // the socket may lead to another manager next time
 		return err
 	}
-	services, err := getAll[swarmService](ctx, o, l, "service", "/services", dockerFilter("label", o.label))
+	services, err := getAll[swarmService](ctx, o, "service", "/services", dockerFilter("label", o.label))
 	if err != nil {
 		return err
 	}
@@ -68,12 +68,12 @@ func (o *Lister) swarm(ctx context.Context, l *list) error {
 		return nil
 	}
 	// A paused node still serves. So do nodes in the state "unknown", as all are after a change of the leader.
-	nodes = slices.DeleteFunc(nodes, func(n swarmNode) bool {
+	nodes := slices.DeleteFunc(slices.Collect(listed.all(l, "node")), func(n swarmNode) bool {
 		drained, down := n.Spec.Availability == "drain", n.Status.State == "down"
 		l.doubtful = l.doubtful || down && !drained // perhaps only the leader can't reach it
 		return drained || down
 	})
-	for _, service := range services {
+	for service := range services.all(l, "service") {
 		name := "service " + cmp.Or(service.Spec.Name, service.ID)
 		weight, ok := l.weight(name, service.Spec.Labels)
 		if !ok {
@@ -125,7 +125,7 @@ func (o *Lister) meshEntrance(ctx context.Context) netip.Addr {
 	var bridge struct {
 		Containers map[string]struct{ IPv4Address string }
 	}
-	if o.ownNode == "" || o.get(ctx, "/networks/docker_gwbridge", "", &bridge) != nil {
+	if o.ownNode == "" || o.get(ctx, "/networks/docker_gwbridge", "", &bounded{&bridge}) != nil {
 		return netip.Addr{}
 	}
 	prefix, _ := netip.ParsePrefix(bridge.Containers["ingress-sbox"].IPv4Address)
@@ -134,8 +134,8 @@ func (o *Lister) meshEntrance(ctx context.Context) netip.Addr {
 
 // addTasks adds the ports that the running tasks of a service have on their nodes.
 func (o *Lister) addTasks(ctx context.Context, l *list, nodes []swarmNode, service string, s server) error {
-	tasks, err := getAll[swarmTask](ctx, o, l, "task", "/tasks", dockerFilter("desired-state", "running"))
-	for _, t := range tasks {
+	tasks, err := getAll[swarmTask](ctx, o, "task", "/tasks", dockerFilter("desired-state", "running"))
+	for t := range tasks.all(l, "task") {
 		if t.ServiceID != service || t.Status.State != "running" {
 			continue
 		}
