@@ -171,7 +171,7 @@ func (r *Report) checkRoute(have State, goal Goal) {
 		for _, route := range have.Routes {
 			if route.IPv6 == ipv6 {
 				through = append(through, route.describe())
-				right = right || route.Gateway == goal.Gateway
+				right = right || route.Gateway == goal.Gateway.WithZone("")
 			}
 		}
 		slices.Sort(through)
@@ -188,7 +188,7 @@ func (r *Report) checkRoute(have State, goal Goal) {
 			f.Cure = fmt.Sprintf("keep the one via %s", goal.Gateway)
 		case asked:
 			f.What = fmt.Sprintf("the %s default route is %s, not via %s", family, cmp.Or(routes, "missing"), goal.Gateway)
-			f.Cure = fmt.Sprintf("%s replace default via %s, and in the node's network configuration", command, goal.Gateway)
+			f.Cure = fmt.Sprintf("%s replace default via %s  # and in the node's network configuration", command, nextHop(goal.Gateway))
 		case len(through) == 0:
 			f.What = fmt.Sprintf("there is no %s default route", family)
 			f.Cure = command + " add default via the director's address on this side"
@@ -201,6 +201,14 @@ func (r *Report) checkRoute(have State, goal Goal) {
 	}
 	r.Notes = append(r.Notes, Finding{What: "clients in the same network as this node get its answers directly, bypassing the director: " +
 		"nat does not work for them"})
+}
+
+// nextHop returns a gateway as ip route takes it. A link-local one needs its interface.
+func nextHop(gateway netip.Addr) string {
+	if gateway.Is6() && gateway.IsLinkLocalUnicast() {
+		return gateway.WithZone("").String() + " dev " + cmp.Or(gateway.Zone(), "INTERFACE")
+	}
+	return gateway.String()
 }
 
 func (r Route) describe() string {
