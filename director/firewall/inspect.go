@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Kind says what a problem means for clients.
@@ -69,6 +70,7 @@ func inspect(cfg *config.Config, rs *ruleset, n *network, conntrack bool) Report
 			!in.try(s.request).untracked && !s.try(rs, flagSYN, stateUntracked).mayDrop() && !s.try(rs, flagACK, stateUntracked).mayDrop() {
 			needless = append(needless, s.Virtual)
 		}
+		in.neighbors(s, n)
 		in.requests(s)
 		in.answers(s, safe || conntrack, synchronizes(cfg))
 	}
@@ -95,6 +97,21 @@ func (in *inspector) drops(p packet, kind Kind, object, what string, o opening) 
 	fix = slices.DeleteFunc(fix, func(line string) bool { return slices.Contains(lines, line) })
 	in.problems[i].Fix = strings.Join(append(lines, fix...), "\n")
 	return true
+}
+
+// neighbors tries IPv6's neighbor discovery. Unlike ARP it passes the firewall, and no open port helps without it.
+func (in *inspector) neighbors(s service, n *network) {
+	links := slices.DeleteFunc(slices.Clone(s.request.in), func(l link) bool { return !n.onWire[l] })
+	if s.request.family != table.IPv6 || len(links) == 0 {
+		return
+	}
+	const solicitation, advertisement = 135, 136
+	for _, kind := range []uint16{solicitation, advertisement} {
+		// The type and the code of ICMP are where TCP has the source port.
+		p := packet{family: table.IPv6, protocol: unix.IPPROTO_ICMPV6, srcPort: kind << 8, state: stateUntracked, in: links}
+		o := opening{family: table.IPv6, icmpType: kind}
+		in.drops(p, Closed, "neighbor discovery", "these messages of ICMPv6: no IPv6 client is served", o)
+	}
 }
 
 func (in *inspector) requests(s service) {
@@ -183,7 +200,8 @@ func (o opening) fix(r result) string {
 	if f == Firewalld && r.base.hook == unix.NF_INET_PRE_ROUTING && r.base == r.last { // only its reverse path filter drops there
 		return "sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf\n" + reloadFirewalld
 	}
-	if o.notSYN || o.established || o.src.IsValid() && !o.forward {
+	answerToCheck := o.src.IsValid() && !o.forward
+	if o.notSYN || o.established || o.icmpType != 0 || answerToCheck {
 		// ufw and firewalld have no command for a rule that comes before their test of the state.
 		if f == UFW {
 			f = Iptables
@@ -194,7 +212,7 @@ func (o opening) fix(r result) string {
 	lines := o.commands(f, r.base, r.last)
 	switch f {
 	case Nftables:
-		lines[0] = "nft " + shellQuote(lines[0])
+		lines[0] = "nft " + host.ShellWord(lines[0])
 	case Firewalld:
 		lines = append(lines, reloadFirewalld)
 	}

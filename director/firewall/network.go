@@ -21,19 +21,21 @@ type network struct {
 	links   map[int]link
 	outer   []link                  // all but loopback, dummies, and ports of bridges and bonds
 	subnets map[link][]netip.Prefix // of those
+	onWire  map[link]bool           // those with Ethernet, which need neighbor discovery
 	own     map[netip.Addr]bool
 	route   func(netip.Addr) int // returns the index of the interface, or 0
 }
 
 // readNetwork leaves unknown what it cannot read.
 func readNetwork() *network {
-	n := &network{links: map[int]link{}, subnets: map[link][]netip.Prefix{}}
+	n := &network{links: map[int]link{}, subnets: map[link][]netip.Prefix{}, onWire: map[link]bool{}}
 	n.own, _ = host.Addresses()
 	links, _ := host.Dump(netlink.LinkList)
 	vrfs := host.VRFsOf(links)
 	for _, l := range links {
 		this := link{l.Attrs().Name, l.Attrs().Index}
 		n.links[this.index] = this
+		n.onWire[this] = l.Attrs().EncapType == "ether"
 		_, inVRF := vrfs[this.index]
 		if l.Attrs().EncapType != "loopback" && l.Type() != "dummy" && (l.Attrs().MasterIndex == 0 || inVRF) {
 			n.outer = append(n.outer, this)

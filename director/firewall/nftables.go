@@ -366,7 +366,12 @@ func (r *tableReader) readSet(name string) *set {
 	if err != nil {
 		return nil
 	}
-	s := &set{keyLength: int(found[0].Number(unix.NFTA_SET_KEY_LEN)), intervals: flags&unix.NFT_SET_INTERVAL != 0}
+	return newSet(int(found[0].Number(unix.NFTA_SET_KEY_LEN)), flags&unix.NFT_SET_INTERVAL != 0, lists)
+}
+
+// newSet returns nil for elements that find can't search.
+func newSet(keyLength int, intervals bool, lists []nft.Message) *set {
+	s := &set{keyLength: keyLength, intervals: intervals}
 	for _, list := range lists {
 		for _, e := range list.Get(unix.NFTA_SET_ELEM_LIST_ELEMENTS).All() {
 			if e.Get(attrElementKeyEnd) != nil || e.Get(unix.NFTA_SET_ELEM_KEY) == nil {

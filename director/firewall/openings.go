@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Format is a program that manages a firewall, and the language of its rules.
@@ -36,6 +36,7 @@ type opening struct {
 	protocol         table.Protocol
 	src, dst         netip.Addr
 	srcPort, dstPort uint16
+	icmpType         uint16 // of ICMPv6
 	mark             uint32
 	device           string // on which they arrive
 	forward          bool
@@ -210,15 +211,6 @@ func (w *words) addIf(needed bool, list ...any) {
 
 func (w words) String() string { return strings.Join(w, " ") }
 
-var plainWord = regexp.MustCompile(`^[\w.:/=-]+$`)
-
-func shellQuote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
 // forFamily chooses between two words.
 func (o opening) forFamily(v4, v6 string) string {
 	if o.family == table.IPv4 {
@@ -246,7 +238,7 @@ func (o opening) ufw(last *chain) string {
 	w.addIf(o.forward, "route")
 	w.addIf(strings.Contains(last.name, "-user-"), "prepend") // before the rule that denies it
 	w.addIf(true, "allow")
-	w.addIf(o.device != "", "in", "on", shellQuote(o.device))
+	w.addIf(o.device != "", "in", "on", host.ShellWord(o.device))
 	w.addIf(o.protocol != 0, "proto", o.protocol)
 	w.addIf(o.src.IsValid(), "from", o.src)
 	w.addIf(o.srcPort != 0, "port", o.srcPort)
@@ -273,7 +265,7 @@ func (o opening) firewalld(last *chain) []string {
 	w.addIf(o.dstPort != 0, "port", fmt.Sprint("port=", o.dstPort), fmt.Sprint("protocol=", o.protocol))
 	w.addIf(o.srcPort == 0 && o.dstPort == 0 && o.protocol != 0, "protocol", fmt.Sprint("value=", o.protocol))
 	const command = "firewall-cmd --permanent "
-	add := "--add-rich-rule=" + shellQuote(w.String()+" accept")
+	add := "--add-rich-rule=" + host.ShellWord(w.String()+" accept")
 	switch {
 	case o.forward:
 		return []string{
@@ -283,7 +275,7 @@ func (o opening) firewalld(last *chain) []string {
 			command + "--policy=ipvsd " + add,
 		}
 	case inZone && !strings.Contains(zone, "_"):
-		add = shellQuote("--zone="+zone) + " " + add
+		add = host.ShellWord("--zone="+zone) + " " + add
 	}
 	return []string{command + add}
 }
@@ -298,18 +290,19 @@ func (o opening) iptables(base *chain) string {
 	if name == "FORWARD" && base.table.chains["DOCKER-USER"] != nil {
 		name = "DOCKER-USER" // Docker leaves this chain alone
 	}
-	w.addIf(true, "-I", shellQuote(name), o.matches())
+	w.addIf(true, "-I", host.ShellWord(name), o.matches())
 	return w.String()
 }
 
 // matches returns the rule for iptables, without its chain.
 func (o opening) matches() (w words) {
-	w.addIf(o.device != "", "-i", shellQuote(o.device))
+	w.addIf(o.device != "", "-i", host.ShellWord(o.device))
 	w.addIf(o.src.IsValid(), "-s", o.src)
 	w.addIf(o.dst.IsValid(), "-d", o.dst)
 	w.addIf(o.protocol != 0, "-p", o.protocol)
 	w.addIf(o.srcPort != 0 && o.protocol != 0, "--sport", o.srcPort)
 	w.addIf(o.dstPort != 0, "--dport", o.dstPort)
+	w.addIf(o.icmpType != 0, "-p ipv6-icmp --icmpv6-type", o.icmpType)
 	w.addIf(o.notSYN, "--tcp-flags SYN NONE")
 	w.addIf(o.mark != 0, "-m mark --mark", o.mark)
 	w.addIf(o.established, "-m conntrack --ctstate ESTABLISHED,RELATED")
@@ -331,6 +324,7 @@ func (o opening) nftables(base *chain) string {
 	w.addIf(o.srcPort != 0 && o.protocol != 0, o.protocol, "sport", o.srcPort)
 	w.addIf(o.dstPort != 0, o.protocol, "dport", o.dstPort)
 	w.addIf(o.srcPort == 0 && o.dstPort == 0 && o.protocol != 0, "meta l4proto", o.protocol)
+	w.addIf(o.icmpType != 0, "icmpv6 type", o.icmpType)
 	w.addIf(o.notSYN, "tcp flags & syn == 0")
 	w.addIf(o.established, "ct state established,related")
 	return w.String() + " accept"
