@@ -38,8 +38,7 @@ func arpAnswers(f *Facts) (out []Finding) {
 				named = append(named, f.Who[m]...)
 				directors = append(directors, fmt.Sprintf("%s (%s)", m, who))
 			default:
-				add(fmt.Sprintf("real server %s answers for it from %s", who, m),
-					"on "+who+": ipvsd realserver setup --vip "+a.Addr.String()+f.methodFlag(a.Addr))
+				add(fmt.Sprintf("real server %s answers for it from %s", who, m), "on "+who+": "+f.setupCommand(a.Addr, f.Who[m]))
 			}
 		}
 		switch all := slices.Concat(directors, strangers); {
@@ -59,11 +58,21 @@ func arpAnswers(f *Facts) (out []Finding) {
 	return out
 }
 
-// methodFlag returns the --method option for the virtual address; it is empty for dr.
-func (f *Facts) methodFlag(vip netip.Addr) string {
+// setupCommand returns what makes the real server with these addresses stop answering for a virtual address.
+func (f *Facts) setupCommand(vip netip.Addr, server []string) string {
+	setup := "ipvsd realserver setup --vip " + vip.String() + f.methodFlag(vip, server)
+	if vip.Is4() {
+		return setup
+	}
+	// With IPv6, Linux answers only on the interface that has the address, and setup refuses to remove it there.
+	return fmt.Sprintf("ip -6 address flush to %s/128 && %s", vip, setup)
+}
+
+// methodFlag returns the --method option of a real server for the virtual address; it is empty for dr.
+func (f *Facts) methodFlag(vip netip.Addr, server []string) string {
 	for _, v := range f.Config.Virtuals {
 		for _, r := range v.Reals {
-			if v.Service.Addr.Addr() == vip && r.Forward != table.DR {
+			if v.Service.Addr.Addr() == vip && r.Forward != table.DR && slices.Contains(server, r.Addr.Addr().String()) {
 				switch r.Tunnel.Type {
 				case table.TunnelGUE:
 					return fmt.Sprintf(" --method gue --port %d", r.Tunnel.Port)

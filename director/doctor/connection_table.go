@@ -47,6 +47,9 @@ func (s Sources) connectionTable(ctx context.Context, f *Facts) {
 	f.table = t
 }
 
+// growsItself reports whether the kernel adapts the number of buckets to the entries, as Linux does since 7.1.
+func (f *Facts) growsItself() bool { return f.Sysctls["net/ipv4/vs/conn_lfactor"] != "" }
+
 func longChains(f *Facts) []Finding {
 	if f.table.Chain() < longChain {
 		return nil
@@ -55,7 +58,7 @@ func longChains(f *Facts) []Finding {
 }
 
 func smallHashTable(f *Facts) []Finding {
-	if t := f.table; t.Buckets == 0 || t.Buckets > usualBuckets || t.Chain() >= longChain {
+	if t := f.table; t.Buckets == 0 || t.Buckets > usualBuckets || t.Chain() >= longChain || f.growsItself() {
 		return nil
 	}
 	return []Finding{f.table.resize()}

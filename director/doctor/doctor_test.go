@@ -78,6 +78,10 @@ func TestDiagnose(t *testing.T) {
 			},
 			"is empty",
 		},
+		{"few buckets in a table that grows", func(f *Facts) {
+			f.table.Size = conns.Size{Buckets: 256, Entries: 3}
+			f.set("net/ipv4/vs/conn_lfactor", "-4")
+		}, nil, ""},
 		{"a million connections", func(f *Facts) { f.table.Size = conns.Size{Buckets: 1 << 20, Entries: 1e6} }, nil, ""},
 		{
 			"few buckets", func(f *Facts) { f.table.Size = conns.Size{Buckets: 4096, Entries: 2048} },

@@ -48,7 +48,7 @@ func (a Action) String() string {
 	case keepModule:
 		return fmt.Sprintf("modprobe %s\necho %[1]s > %s/%[1]s.conf", a.Name, bootModules)
 	case SetMode:
-		return fmt.Sprintf("chmod %s %s", a.New, a.Name)
+		return fmt.Sprintf("chmod %s %s", a.New, host.ShellWord(a.Name))
 	}
 	return "ipvsd realserver setup"
 }

@@ -19,6 +19,10 @@ func (f *Facts) number(key host.Sysctl) int {
 
 func conf(link, name string) host.Sysctl { return host.Sysctl("net/ipv4/conf/" + link + "/" + name) }
 
+// configureAgain ends the reason for an interface that is down or has IPv6 off. The kernel has forgotten what it removed then.
+const configureAgain = ". After the cure, apply its network configuration again (ifup, networkctl reconfigure), " +
+	"because static routes and IPv6 addresses don't come back"
+
 func interfaces(f *Facts) (out []Finding) {
 	if f.config().Director.LeaveAddresses {
 		return nil // only the other program knows the interfaces
@@ -39,14 +43,17 @@ func interfaces(f *Facts) (out []Finding) {
 	}
 	for name, addrs := range seen {
 		if err := f.Net.Problem(name); err != nil && len(f.Net.Links) > 0 {
-			cure := "ip link set " + name + " up"
+			x := Finding{Object: name, Reason: fmt.Sprintf("%v, but it is needed for %s", err, joinNames(addrs))}
 			switch l, ok := f.Net.Link(name); {
 			case !ok:
-				cure = "set another interface in [[vip]] or [cluster]; `ip link` lists them"
+				x.Fix = "set another interface in [[vip]] or [cluster]; `ip link` lists them"
 			case l.Up:
-				cure = "check the cable and the switch"
+				x.Fix = "check the cable and the switch"
+			default:
+				x.Reason += configureAgain
+				x.Fix = "ip link set " + name + " up"
 			}
-			out = append(out, Finding{Object: name, Reason: fmt.Sprintf("%v, but it is needed for %s", err, joinNames(addrs)), Fix: cure})
+			out = append(out, x)
 		}
 	}
 	return out
@@ -63,7 +70,7 @@ func ipv6Off(f *Facts) (out []Finding) {
 		told[name] = true
 		out = append(out, Finding{
 			Object: name,
-			Reason: fmt.Sprintf("%s is 1, so that %s can't be added", key, addr),
+			Reason: fmt.Sprintf("%s is 1, so that %s can't be added", key, addr) + configureAgain,
 			Fix:    Action{Op: SetSysctl, Name: string(key), New: "0"}.String(),
 		})
 	}
@@ -158,41 +165,48 @@ func overhead(addr netip.Addr, t table.Tunnel) int {
 
 // tunnelMTU checks whether the largest packet of a client fits into the tunnel. With
 // pmtu_disc, IPVS rejects larger packets that must not be fragmented and notifies the
-// client by ICMP. Without it, IPVS fragments them.
+// client by ICMP. Without it, IPVS fragments those of IPv4 clients, but still rejects
+// those of IPv6 clients (ensure_mtu_is_adequate in ip_vs_xmit.c).
 func tunnelMTU(f *Facts) (out []Finding) {
-	if f.Config == nil || f.Sysctls["net/ipv4/vs/pmtu_disc"] == "0" {
-		return nil
-	}
 	type way struct {
 		in, out string
 		need    int
+		ipv6    bool
 	}
 	told := map[way]bool{}
-	for _, v := range f.Config.Virtuals {
+	for _, v := range f.config().Virtuals {
+		ipv6 := v.Service.Family == table.IPv6
+		if !ipv6 && f.Sysctls["net/ipv4/vs/pmtu_disc"] == "0" {
+			continue
+		}
 		in := f.places[v.Service.Addr.Addr()]
 		for _, r := range v.Reals {
 			addr := r.Addr.Addr()
 			route := f.Routes[addr]
 			need := f.MTU[in] + overhead(addr, r.Tunnel)
-			w := way{in, route.Interface, need}
+			w := way{in, route.Interface, need, ipv6}
 			if r.Forward != table.Tun || f.MTU[in] == 0 || route.MTU == 0 || need <= route.MTU || told[w] {
 				continue
 			}
 			told[w] = true
-			headers := 40 // IP and TCP headers of the inner packet
-			if v.Service.Family == table.IPv6 {
-				headers = 60
-			}
 			out = append(out, Finding{
 				Object: route.Interface,
 				Reason: fmt.Sprintf("a client's packet of %d bytes (%s) has %d bytes in the tunnel to %s, where the MTU is %d: "+
 					"the director rejects it and notifies the client by ICMP, which some firewalls drop", f.MTU[in], in, need, addr, route.MTU),
-				Fix: fmt.Sprintf("on each real server behind it, `ip route change default … advmss %d`; or an MTU of %d between them; "+
-					"or `sysctl -w net.ipv4.vs.pmtu_disc=0`, so that the director fragments packets", route.MTU-(need-f.MTU[in])-headers, need),
+				Fix: tunnelCure(ipv6, route.MTU-overhead(addr, r.Tunnel), need),
 			})
 		}
 	}
 	return out
+}
+
+// tunnelCure returns the cures for a tunnel that takes packets of up to room bytes, and needs a larger MTU for all.
+func tunnelCure(ipv6 bool, room, mtu int) string {
+	const either = "on each real server behind it, `%s route change default … advmss %d`; or an MTU of %d between them"
+	if ipv6 {
+		return fmt.Sprintf(either, "ip -6", room-60, mtu) // less the IP and TCP headers
+	}
+	return fmt.Sprintf(either, "ip", room-40, mtu) + "; or `sysctl -w net.ipv4.vs.pmtu_disc=0`, so that the director fragments packets"
 }
 
 // directorIsReal checks the directors of the cluster that are also real servers

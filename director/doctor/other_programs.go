@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/realserver"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // kubeLink is the interface on which kube-proxy in ipvs mode keeps the cluster's addresses.
@@ -51,6 +52,9 @@ func ipvsPrograms(f *Facts) (out []Finding) {
 		}
 		if name == "keepalived" {
 			x.Reason += "; a keepalived that only manages addresses must run with --vrrp, and the director with manage_addresses = false"
+			if f.config().Director.LeaveAddresses { // the addresses would go with it
+				x.Fix = `set DAEMON_ARGS="--vrrp" in /etc/default/keepalived, and restart keepalived`
+			}
 		}
 		out = append(out, x)
 	}
@@ -79,9 +83,9 @@ func (p Process) usesIPVS(kube bool) bool {
 
 // wantedSockets returns the sockets that the configuration file asks for.
 func (f *Facts) wantedSockets() (out []realserver.Socket) {
-	host, text, _ := net.SplitHostPort(f.config().HTTP.Listen)
+	name, text, _ := net.SplitHostPort(f.config().HTTP.Listen)
 	if port, _ := strconv.ParseUint(text, 10, 16); port != 0 {
-		addr, err := netip.ParseAddr(host)
+		addr, err := netip.ParseAddr(name)
 		if err != nil {
 			addr = netip.IPv6Unspecified() // a host name or nothing: treat it as any address
 		}
@@ -154,7 +158,7 @@ func keyMode(f *Facts) []Finding {
 	old := fmt.Sprintf("%04o", f.KeyMode.Perm())
 	x := Finding{Object: file, Reason: "its mode is " + old, Actions: []Action{{SetMode, file, old, "600"}}}
 	if f.RootsKey { // with mode 600, the director could no longer read it
-		x.Actions, x.Fix = nil, fmt.Sprintf("chown ipvsd: %s; chmod 600 %[1]s", file)
+		x.Actions, x.Fix = nil, fmt.Sprintf("chown ipvsd: %s; chmod 600 %[1]s", host.ShellWord(file))
 	}
 	return []Finding{x}
 }

@@ -106,10 +106,14 @@ func hasRoute(l vip.Link, ipv6 bool) bool {
 
 func subnetRoutes(f *Facts) (out []Finding) {
 	for _, h := range f.missing.unrouted {
+		fix := fmt.Sprintf("ip route replace %s dev %s src %s%s", h.Addr.Masked(), h.Interface, h.Addr.Addr(), f.vrfOption(h.Interface))
+		if h.Addr.Addr().Is6() {
+			fix += " metric 1" // the default, 1024, would lose against a route through a router; that of IPv4 is 0
+		}
 		out = append(out, Finding{
 			Object: fmt.Sprintf("%s on %s", h.Addr, h.Interface),
 			Reason: fmt.Sprintf("this machine has the address, but no route to its subnet through %s: it can't reach its neighbors there", h.Interface),
-			Fix:    fmt.Sprintf("ip route replace %s dev %s src %s%s", h.Addr.Masked(), h.Interface, h.Addr.Addr(), f.vrfOption(h.Interface)),
+			Fix:    fix,
 		})
 	}
 	return out

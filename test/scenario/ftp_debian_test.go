@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 )
@@ -34,8 +35,11 @@ func TestDebianFTPWithSNAT(t *testing.T) {
 	f.director.Run("sh", "-ec", `ufw logging off; ufw --force enable; "$0" firewall --format ufw -c "$1" | sh`, os.Getenv(binaryVar), f.file())
 	time.Sleep(3 * time.Second) // the director notices the firewall
 	f.fetches(false, pasv, vip4)
-	f.look().finding("ftp-ports")
-	f.director.Run("ufw", "allow", "50000:50999/tcp")
+	for _, x := range f.look().Findings {
+		if x.Check == "ftp-ports" {
+			f.director.Run("sh", "-c", strings.Split(x.Cure, "`")[1])
+		}
+	}
 	works()
 	for _, h := range f.nodes {
 		h.Route("default", "10.0.0.1")

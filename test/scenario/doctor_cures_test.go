@@ -1,0 +1,436 @@
+package scenario
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/doctor"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// cureCase is a fault, and the way in which an operator follows the doctor's cure for it.
+type cureCase struct {
+	checks string // that find it
+	name   string
+	only   string // "IPv4" or "IPv6" if the fault doesn't exist with the other one
+	hurts  bool   // no client is served before the cure
+	stays  bool   // the finding is a note, and the doctor can't see that it was followed
+
+	cause func(*faultyFarm)
+	apply func(f *faultyFarm, cure string) // nil: run it as it is printed, where the doctor ran
+}
+
+// byEditing follows a cure in words that has the text says.
+func byEditing(says, old, now string) func(*faultyFarm, string) {
+	return func(f *faultyFarm, cure string) {
+		f.quoted(cure, "("+says+")")
+		f.edit(old, now)
+	}
+}
+
+// withConfiguration runs the cure, and then does what ifup would, as the reason of these findings says.
+func withConfiguration(f *faultyFarm, cure string) {
+	f.paste(f.director, cure)
+	if f.ipv6 {
+		f.director.AddAddr("eth0", "fd00::103/64")
+	}
+}
+
+// withAdvmss runs the command for the real server, with the rest of its default route.
+func withAdvmss(f *faultyFarm, cure string) {
+	f.paste(f.server, strings.Replace(f.quoted(cure, "`(ip .*?)`"), "…", "dev eth0", 1))
+}
+
+// besideClient has a real server with nat that answers the client directly.
+func besideClient(f *faultyFarm) {
+	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+	f.director.SetSysctl("net.ipv4.conf.eth0.send_redirects", "0")
+	f.run(webBy("nat", "192.168.0.101", ""))
+}
+
+// addVIP does what the manager of the addresses would. With IPv6, the health checks must not get the VIP as their source.
+const addVIP = "ip address add 192.168.0.105/24 dev eth0 preferred_lft 0"
+
+const statefulFirewall = `for chain in INPUT FORWARD; do
+	iptables -A $chain -p ipv6-icmp -j ACCEPT
+	iptables -A $chain -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+	iptables -A $chain -m conntrack --ctstate INVALID -j DROP
+	iptables -P $chain DROP
+done
+iptables -A INPUT -p tcp --dport 80 -j ACCEPT`
+
+var cureCases = []cureCase{
+	// These two come first, while no other case has left anything that uses the module.
+	{checks: "module", cause: func(f *faultyFarm) {
+		f.write(f.text(webByDR))
+		f.sh(f.director, `rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs`)
+	}, apply: func(f *faultyFarm, cure string) {
+		f.paste(f.director, cure)
+		f.run(webByDR)
+	}},
+	{checks: "hash-size", cause: func(f *faultyFarm) {
+		f.director.Private("/etc/modprobe.d")
+		f.write(f.text(webByDR))
+		f.sh(f.director, `rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs; modprobe ip_vs conn_tab_bits=12`)
+	}, apply: func(f *faultyFarm, cure string) {
+		f.paste(f.director, cure+"\nrmmod ip_vs; modprobe ip_vs") // as a reboot does
+		f.run(webByDR)
+	}},
+
+	{
+		checks: "file", cause: func(f *faultyFarm) { f.write(f.text(webBy("dr", "192.168.0.101", "sheduler = 1"))) },
+		apply: func(f *faultyFarm, cure string) {
+			f.run(webByDR)
+			f.paste(f.director, f.quoted(cure, "^edit the file; `(.*)`"))
+		},
+	},
+	{
+		checks: "scheduler", hurts: true, cause: func(f *faultyFarm) { f.write(f.text(webBy("dr", "192.168.0.101", `scheduler = "twos"`))) },
+		apply: func(f *faultyFarm, cure string) {
+			f.run(webBy("dr", "192.168.0.101", fmt.Sprintf("scheduler = %q", f.quoted(cure, `such as (\w+)`))))
+		},
+	},
+	{checks: "forwarding expire conn-reuse counters", hurts: true, cause: func(f *faultyFarm) {
+		f.inside()
+		f.run(byHand + webBy("nat", "10.0.0.11", `persistence = "1m"`))
+		f.sh(f.director, "sysctl -w net.ipv4.ip_forward=0 net.ipv4.vs.conn_reuse_mode=0 net.ipv4.vs.run_estimation=0")
+	}},
+	{checks: "backup-only sync key-mode expire", cause: func(f *faultyFarm) {
+		f.director.SetSysctl("net.ipv4.vs.backup_only", "1")
+		f.run(byHand + f.alone("the cluster's key") + webByDR)
+		f.sh(f.director, "chmod 644 "+f.dir+"/*key")
+	}},
+	{checks: "vip-check expire", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
+		f.run(byHand + webBy("dr", "192.168.0.101", `check = { type = "connect", path = "vip" }`))
+		time.Sleep(5 * time.Second)
+	}},
+	{checks: "snat forwarding expire", hurts: true, cause: func(f *faultyFarm) {
+		f.inside()
+		f.sh(f.director, statefulFirewall)
+		f.run(byHand + webByNAT)
+	}},
+	{checks: "changes", hurts: true, cause: func(f *faultyFarm) { // the lab's kernel has no NAT in nftables
+		f.sh(f.inside(), "ip route del default")
+		f.config = f.text(webBy("nat", "10.0.0.11", "snat = true"))
+		f.write(f.config)
+		f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
+		time.Sleep(5 * time.Second)
+	}, apply: func(f *faultyFarm, cure string) {
+		byEditing("do without snat, and make the director the gateway", "snat = true", "")(f, cure)
+		hosts := f.net.Hosts()
+		hosts[len(hosts)-1].Route("default", f.text("10.0.0.1"))
+	}},
+	{checks: "clients", hurts: true, cause: func(f *faultyFarm) {
+		besideClient(f)
+		f.client.Load(f.text("http://192.168.0.105:80/"), lab.Every(500*time.Millisecond))
+		time.Sleep(15 * time.Second)
+	}, apply: func(f *faultyFarm, cure string) {
+		f.quoted(cure, "(make it the gateway of the real servers)")
+		f.behind()
+		time.Sleep(15 * time.Second) // until the director has seen enough clients
+	}},
+	{checks: "nat-bypass", hurts: true, cause: besideClient, apply: byEditing(`forward = "dr"`, `"nat"`, `"dr"`)},
+	{checks: "redirects", only: "IPv4", cause: func(f *faultyFarm) {
+		f.behind()
+		f.run(webBy("nat", "192.168.0.101", ""))
+	}},
+
+	{checks: "firewall", name: "port", hurts: true, cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.sh(f.director, "iptables -A INPUT -p tcp --dport 80 -j REJECT")
+	}},
+	{checks: "firewall", name: "policy", hurts: true, cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.sh(f.director, "iptables -A INPUT -p tcp --sport 80 -j ACCEPT; iptables -P INPUT DROP; ip neigh flush all")
+	}},
+	{checks: "firewall-close", cause: func(f *faultyFarm) {
+		f.sh(f.director, statefulFirewall)
+		f.run(webByDR)
+	}},
+	{checks: "firewall-note", hurts: true, cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.sh(f.director, "iptables -A INPUT -p tcp --dport 80 ! -s 192.168.0.77 -j DROP")
+	}},
+	{checks: "tracking", cause: func(f *faultyFarm) {
+		f.sh(f.director, "iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP")
+		f.run(webByDR)
+	}},
+	{checks: "conntrack-full", hurts: true, cause: func(f *faultyFarm) {
+		const limit = "net.netfilter.nf_conntrack_max" // only the first network namespace can set it
+		f.sh(f.director, "iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP")
+		f.director.Echo("tcp", ":7", "director")
+		f.run(webByDR)
+		for range 20 {
+			f.client.Hold("tcp", f.text("192.168.0.103:7"), time.Minute)
+		}
+		before := f.director.Sysctl(limit)
+		f.t.Cleanup(func() { outsideOfHosts(f, "sysctl -w "+limit+"="+before) })
+		outsideOfHosts(f, "sysctl -w "+limit+"=20")
+	}, apply: outsideOfHosts},
+
+	{checks: "interface", name: "down", hurts: true, cause: func(f *faultyFarm) {
+		f.run(onEth0 + webByDR)
+		f.sh(f.director, "ip link set eth0 down")
+	}, apply: withConfiguration},
+	{
+		checks: "interface", name: "missing", hurts: true,
+		cause: func(f *faultyFarm) { f.run(strings.Replace(onEth0, "eth0", "eth7", 1) + webByDR) },
+		apply: byEditing("set another interface", "eth7", "eth0"),
+	},
+	{checks: "ipv6-off", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
+		f.run(onEth0 + webByDR)
+		f.director.SetSysctl("net.ipv6.conf.all.disable_ipv6", "1")
+	}, apply: withConfiguration},
+	{checks: "subnet-route", hurts: true, cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.sh(f.director, "ip route del 192.168.0.0/24")
+	}},
+	{checks: "subnet-route", name: "through a router", hurts: true, cause: func(f *faultyFarm) {
+		f.inside()
+		f.run(onEth0 + webByDR)
+		f.sh(f.director, "ip route del 192.168.0.0/24; ip route add 192.168.0.0/24 via 10.0.0.11 metric 100")
+	}},
+	{checks: "client-route", hurts: true, cause: func(f *faultyFarm) {
+		f.inside()
+		f.director.DelAddr("eth0", f.text("192.168.0.103/24"))
+		f.run(onEth0 + webByNAT)
+	}, apply: func(f *faultyFarm, cure string) { f.edit(`"192.168.0.105"`, f.quoted(cure, `such as ("[^"]*")`)) }},
+	{checks: "vrf", hurts: true, cause: func(f *faultyFarm) {
+		intoVRF(f.director)
+		f.t.Cleanup(func() { f.director.Run("ip", "link", "del", "eth0") }) // see TestVRFForwarding
+		f.run(webByDR)
+	}},
+	{checks: "rp-filter", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
+		f.inside()
+		f.director.Route("default", "10.0.0.11")
+		f.director.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
+		far := f.net.Host("far", "203.0.113.5/32")
+		f.sh(far, "ip route add default dev eth0; ip neigh add 192.168.0.105 dev eth0 lladdr "+f.director.MAC().String())
+		f.sh(f.server, "ip route add default dev eth0")
+		f.served = func() error { return f.get(far) }
+		f.run(webByDR)
+	}},
+	{checks: "local-clients", hurts: true, cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.served = func() error { return errors.Join(f.get(f.director), f.get(f.client)) }
+	}},
+
+	{checks: "tunnel-mtu", name: "advmss", only: "IPv4", hurts: true, stays: true, cause: (*faultyFarm).throughTunnel, apply: withAdvmss},
+	{
+		checks: "tunnel-mtu", name: "pmtu_disc", only: "IPv4", hurts: true, cause: (*faultyFarm).throughTunnel,
+		apply: func(f *faultyFarm, cure string) { f.paste(f.director, f.quoted(cure, "`(sysctl .*?)`")) },
+	},
+	{checks: "tunnel-mtu", name: "pmtu_disc is no cure", only: "IPv6", hurts: true, stays: true, cause: func(f *faultyFarm) {
+		f.director.SetSysctl("net.ipv4.vs.pmtu_disc", "0")
+		f.throughTunnel()
+	}, apply: func(f *faultyFarm, cure string) {
+		if strings.Contains(cure, "pmtu_disc") {
+			f.t.Errorf("the cure is %s", cure)
+		}
+		withAdvmss(f, cure)
+	}},
+
+	{checks: "arp-answer", name: "on lo", only: "IPv4", cause: func(f *faultyFarm) {
+		f.run(strings.Replace(webByDR, "[{", `[{ address = "192.168.0.77", forward = "nat" }, {`, 1))
+		f.sh(f.director, "sysctl -w net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0")
+		f.server.SetSysctl("net.ipv4.conf.all.arp_ignore", "0")
+	}, apply: onServer},
+	{checks: "arp-answer", name: "on eth0", cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.server.DelAddr("lo", f.text("192.168.0.105/32"))
+		f.server.AddAddr("eth0", f.text("192.168.0.105/24"))
+	}, apply: func(f *faultyFarm, cure string) {
+		if !f.ipv6 { // the address may be the server's own, so setup only prints the command that removes it
+			refusal, _ := f.shell(f.server, f.quoted(cure, ": (.*)"))
+			f.paste(f.server, f.quoted(refusal, "`(.*)` and try again"))
+		}
+		onServer(f, cure)
+	}},
+	{checks: "director-is-real", cause: func(f *faultyFarm) {
+		f.director.Own("/etc", "/var/lib")
+		f.sh(f.director, "mkdir -p /etc/systemd/system/a.wants; touch /etc/systemd/system/a.wants/NetworkManager.service")
+		f.director.Web(":80", "director")
+		f.run(f.alone("key") + webBy("dr", "192.168.0.103", ""))
+	}},
+	{checks: "routed-address", cause: func(f *faultyFarm) {
+		f.config = f.text(f.alone("key") + "[[group]]\nname = \"edge\"\nvips = [\"192.168.0.105\"]\nholders = \"all\"\n" +
+			webBy("dr", "192.168.0.101", "scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]"))
+		f.write(f.config)
+		f.served = nil // clients need a routing daemon: TestManyDirectors
+	}, apply: func(f *faultyFarm, cure string) {
+		f.quoted(cure, "(an address outside of the directors' subnets)")
+		f.write(strings.ReplaceAll(f.config, f.text("192.168.0.105"), f.text("203.0.113.105")))
+	}},
+
+	{checks: "owner", name: "keepalived has the addresses", cause: func(f *faultyFarm) {
+		f.directorKeys = leaveAddresses
+		f.sh(f.director, addVIP)
+		f.run(webByDR)
+		f.other = f.impersonate("keepalived")
+	}, apply: func(f *faultyFarm, cure string) {
+		f.other.Kill()
+		f.impersonate("keepalived", f.quoted(cure, `DAEMON_ARGS="(.*)"`))
+	}},
+	{checks: "address-owner", cause: func(f *faultyFarm) {
+		f.sh(f.director, addVIP)
+		f.run(webByDR)
+		f.impersonate("pacemakerd")
+	}, apply: func(f *faultyFarm, cure string) {
+		f.directorKeys = f.quoted(cure, `set (.*) in \[director\]`)
+		f.reload(f.config)
+	}},
+	{checks: "port", cause: func(f *faultyFarm) {
+		f.director.Web(f.text("192.168.0.103:9117"), "other")
+		f.config = f.text("[http]\nlisten = \"192.168.0.103:9117\"\n" + webByDR)
+		f.write(f.config)
+	}, apply: func(f *faultyFarm, cure string) {
+		f.quoted(cure, `(another port in \[http\] listen)`)
+		f.start(strings.Replace(f.config, "9117", "9118", 1))
+	}},
+	{checks: "discovery", hurts: true, cause: func(f *faultyFarm) {
+		f.run(fmt.Sprintf("[[virtual]]\naddress = \"192.168.0.105:80\"\ndiscover = { file = \"%s/list.json\" }\n", f.dir))
+	}, apply: func(f *faultyFarm, _ string) {
+		f.sh(f.director, `echo '[{"targets": ["192.168.0.101"]}]' >`+f.dir+"/list.json; sleep 5")
+	}},
+
+	{checks: "node", name: "address and sysctls", hurts: true, cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.asked = f.server
+		f.sh(f.server, `ipvsd realserver setup --vip 192.168.0.105
+			ip address del 192.168.0.105/32 dev lo; sysctl -w net.ipv4.conf.all.arp_ignore=0`)
+	}},
+	{checks: "node", name: "proxy", only: "IPv6", cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.asked = f.server
+		f.sh(f.server, `ipvsd realserver setup --vip 192.168.0.105
+			sysctl -w net.ipv6.conf.eth0.proxy_ndp=1; ip neigh add proxy 192.168.0.105 dev eth0`)
+	}},
+	{checks: "node", name: "gateway", hurts: true, cause: func(f *faultyFarm) {
+		f.asked = f.inside()
+		f.asked.Private("/var/lib/ipvsd")
+		f.run(webByNAT)
+		f.sh(f.asked, "ipvsd realserver setup --method nat --gateway 10.0.0.1; ip route replace default via 10.0.0.77")
+	}},
+	{checks: "node", name: "link-local gateway", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
+		f.asked = f.inside()
+		f.asked.Private("/var/lib/ipvsd")
+		f.director.AddAddr("eth1", "fe80::1/64")
+		f.run(webByNAT)
+		f.sh(f.asked, "ipvsd realserver setup --method nat --gateway fe80::1%eth0; ip route replace default via 10.0.0.77")
+	}},
+	{checks: "node-note", cause: func(f *faultyFarm) {
+		f.run(webByDR)
+		f.asked = f.server
+		f.server.Own("/etc")
+		f.sh(f.server, `mkdir -p /etc/systemd/system/a.wants; touch /etc/systemd/system/a.wants/NetworkManager.service
+			ipvsd realserver setup --vip 192.168.0.105`)
+	}},
+
+	{checks: "ftp", name: "module", hurts: true, cause: func(f *faultyFarm) { f.ftp(21, "") }},
+	{
+		checks: "ftp", name: "other port", hurts: true, cause: func(f *faultyFarm) { f.ftp(2121, `check = { type = "ftp" }`) },
+		apply: func(f *faultyFarm, cure string) {
+			f.paste(f.director, cure)
+			_, _, next := f.diagnose([]string{"ftp"}) // connection tracking
+			f.paste(f.director, next)
+		},
+	},
+	{checks: "ftp-address", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
+		f.ftp(21, "persistence = \"1m\"\ncheck = { type = \"connect\" }")
+	}},
+}
+
+// outsideOfHosts runs a script in the first network namespace, as on a real machine.
+func outsideOfHosts(f *faultyFarm, script string) {
+	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
+		f.t.Fatalf("%s: %v: %s", script, err, out)
+	}
+}
+
+// curesWithoutCase has the checks, or "check family", that no cureCase covers, with the reason.
+var curesWithoutCase = map[string]string{
+	"kernel":      "the cure is another kernel",
+	"clock":       "the cure needs a time server, and the lab has no way out",
+	"clock-skew":  "all hosts of the lab have one clock; the commands only show something",
+	"hash-chains": "it has the cure of hash-size",
+	"memory":      "the cure is to end the flood, as TestFlood does",
+	"routing":     "the cure is the files in deploy/routing, which TestRoutingDaemons runs with the doctor for both families",
+	"ftp-ports":   "it needs ufw: TestDebianFTPWithSNAT follows it for both families",
+
+	"vip-check IPv6":   "IPv6 accepts packets from an own address",
+	"rp-filter IPv6":   "IPv6 has no such sysctl",
+	"redirects IPv6":   "IPv6 has no such sysctl",
+	"ftp-address IPv6": "IPv6 has no PASV",
+	"ipv6-off IPv4":    "IPv4 can't be turned off",
+}
+
+var cureFamilies = []string{"IPv4", "IPv6"}
+
+func (c cureCase) covers(family string) bool { return c.only == "" || c.only == family }
+
+// TestEachCureHasACase fails for a new check of the doctor until its cure is tested.
+func TestEachCureHasACase(t *testing.T) {
+	for _, check := range doctor.Checks() {
+		for _, family := range cureFamilies {
+			tested := slices.ContainsFunc(cureCases, func(c cureCase) bool {
+				return c.covers(family) && slices.Contains(strings.Fields(c.checks), check.Name)
+			})
+			excused := curesWithoutCase[check.Name] != "" || curesWithoutCase[check.Name+" "+family] != ""
+			if tested == excused {
+				t.Errorf("%s with %s must be in exactly one of cureCases and curesWithoutCase", check.Name, family)
+			}
+		}
+	}
+}
+
+// TestDoctorCures causes each fault and follows the cure. Then a client is served, and the doctor finds no problem.
+func TestDoctorCures(t *testing.T) {
+	long(t)
+	for _, c := range cureCases {
+		for _, family := range cureFamilies {
+			if c.covers(family) {
+				t.Run(strings.TrimSpace(c.checks+" "+c.name)+" "+family, func(t *testing.T) { c.try(newFaultyFarm(t, family == "IPv6")) })
+			}
+		}
+	}
+}
+
+func (c cureCase) try(f *faultyFarm) {
+	t, checks := f.t, strings.Fields(c.checks)
+	c.cause(f)
+	if c.hurts && f.served() == nil {
+		t.Error("the fault doesn't hurt")
+	}
+	found, problems, cure := f.diagnose(checks)
+	for _, check := range checks {
+		if !slices.Contains(found, check) {
+			t.Fatalf("the doctor finds %q, but not %s: %q", found, check, problems)
+		}
+	}
+	t.Logf("cure:\n%s", cure)
+	if c.apply == nil {
+		f.paste(f.asked, cure)
+	} else {
+		c.apply(f, cure)
+	}
+	if f.served != nil {
+		lab.Within(t, 30*time.Second, "a client is served after the cure", func() bool {
+			time.Sleep(time.Second)
+			return f.served() == nil
+		})
+	}
+	found, problems, _ = f.diagnose(nil)
+	remains := slices.ContainsFunc(checks, func(check string) bool { return slices.Contains(found, check) })
+	if f.served == nil {
+		problems = nil // nothing runs on this farm
+	}
+	if remains != c.stays || len(problems) > 0 {
+		t.Errorf("after the cure, the doctor finds %q: %q", found, problems)
+	}
+}

@@ -1,0 +1,18 @@
+//go:build debiankernel
+
+package scenario
+
+import "testing"
+
+// TestDebianNeighborDiscovery: an open port is of no use to IPv6 clients while nftables drops neighbor discovery.
+func TestDebianNeighborDiscovery(t *testing.T) {
+	for _, accepted := range []string{"icmpv6 type nd-neighbor-solicit accept", "ct state established,related accept"} {
+		t.Run(accepted, func(t *testing.T) {
+			cureCase{checks: "firewall", hurts: true, cause: func(f *faultyFarm) {
+				f.run(webByDR)
+				f.sh(f.director, `nft "table inet filter { chain input { type filter hook input priority 0; policy drop;
+					`+accepted+`; tcp dport 80 accept; tcp sport 80 accept; }; }"; ip neigh flush all`)
+			}}.try(newFaultyFarm(t, true))
+		})
+	}
+}
