@@ -316,7 +316,7 @@ func zone(t *testing.T, records string, rcode int) netip.AddrPort {
 }
 
 // nameServer closes a connection after 100 questions, as dnsmasq does.
-func nameServer(t *testing.T, answer func(q, m *dns.Msg)) netip.AddrPort {
+func nameServer(t testing.TB, answer func(q, m *dns.Msg)) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

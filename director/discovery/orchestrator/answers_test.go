@@ -28,7 +28,8 @@ func TestCostOfAnswers(t *testing.T) {
 		{docker, map[string]string{"/containers/json": `[{"Ports": ` + many("{}", 1e6) + `}]`}, "? | container number 1 is skipped: it has more"},
 		{kube, map[string]string{"/api/v1/namespaces/a/services/b": `{"spec": {"ports": ` + many("{}", 1e6) + `}}`}, "more than 200000 values"},
 		{"source=swarm\nlabel=a\nport=80", map[string]string{
-			"/nodes": many(`{"Status": {"Addr": "10.0.0.1"}}`, 20_000), "/services": many(`{"Endpoint": {"Ports": [{"TargetPort": 80, "PublishedPort": 8}]}}`, 50),
+			"/nodes":    many(`{"Status": {"Addr": "10.0.0.1"}}`, 20_000),
+			"/services": many(`{"Endpoint": {"Ports": [{"TargetPort": 80, "PublishedPort": 8}]}}`, 11),
 		}, "more than 200000 real servers"},
 	} {
 		settings := mock(t, tt.answers) + tt.settings
