@@ -34,7 +34,7 @@ func (v *vrfs) links() map[int]host.VRF {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !v.current.Swap(true) {
-		if links, err := host.Dump(netlink.LinkList); err == nil {
+		if links, err := host.ReadLinks(); err == nil {
 			v.byLink = host.VRFsOf(links)
 		} else {
 			v.current.Store(false)

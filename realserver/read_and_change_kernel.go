@@ -37,19 +37,17 @@ type Linux struct{}
 // Read returns the state that [Plan], [Conflicts] and [Check] need.
 func (Linux) Read() (State, error) {
 	s := State{Links: make(map[string]Link)}
-	links, linksErr := host.Dump(netlink.LinkList)
+	links, linksErr := host.ReadLinks()
 	names := make(map[int]string, len(links))
 	for _, l := range links {
 		a := l.Attrs()
 		names[a.Index] = a.Name
 		s.Links[a.Name] = Link{Up: a.Flags&net.FlagUp != 0, Loopback: a.Flags&net.FlagLoopback != 0}
 	}
-	addrs, addrsErr := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	addrs, addrsErr := host.ReadAddrs()
 	for _, a := range addrs {
-		ip, _ := netip.AddrFromSlice(a.IP)
-		ones, _ := a.Mask.Size()
-		addr := Addr{Prefix: netip.PrefixFrom(ip.Unmap(), ones), Link: names[a.LinkIndex]}
-		if ip.Unmap().Is4() {
+		addr := Addr{Prefix: a.Prefix, Link: names[a.LinkIndex]}
+		if a.Addr().Is4() {
 			addr.Label = a.Label
 		}
 		s.Addrs = append(s.Addrs, addr)

@@ -160,8 +160,7 @@ func Watch(ctx context.Context, wake func()) error {
 		unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE)
 }
 
-// dump is like [host.Dump], but accepts a result that is still inconsistent:
-// without one, the lifetimes of the addresses could not be renewed.
+// dump is like [host.Dump], but accepts routes that are still inconsistent: a routing daemon may change them all the time.
 func dump[T any](read func() (T, error)) (T, error) {
 	v, err := host.Dump(read)
 	if errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -174,7 +173,7 @@ func dump[T any](read func() (T, error)) (T, error) {
 // interface that was removed in between are missing too. A new interface causes
 // an event, which leads to another read.
 func (k *linux) Read() (KernelState, error) {
-	list, err := dump(netlink.LinkList)
+	list, err := host.ReadLinks()
 	if err != nil {
 		return KernelState{}, fmt.Errorf("read interfaces: %w", err)
 	}
@@ -187,48 +186,31 @@ func (k *linux) Read() (KernelState, error) {
 		f.Links = append(f.Links, link)
 		byIndex[link.Index] = link
 	}
-	var interrupted [][]byte
-	messages, err := dump(func() ([][]byte, error) {
-		req := nl.NewNetlinkRequest(unix.RTM_GETADDR, unix.NLM_F_DUMP)
-		req.AddData(nl.NewIfAddrmsg(unix.AF_UNSPEC))
-		m, err := req.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWADDR)
-		if errors.Is(err, netlink.ErrDumpInterrupted) {
-			interrupted = append(interrupted, m...) // an address that is missing in one dump is in another
-			return interrupted, err
-		}
-		return m, err
-	})
+	held, err := host.Merged(func() ([]Held, error) { return dumpHeld(byIndex) }, placeOf)
 	if err != nil {
 		return KernelState{}, fmt.Errorf("read addresses: %w", err)
 	}
-	f.Held = heldOf(messages, byIndex)
+	f.Held = held
 	f.Paths = f.readPaths(byIndex)
 	return f, nil
 }
 
-// heldOf parses RTM_NEWADDR messages. If several are about the same address,
-// the last one counts.
-func heldOf(messages [][]byte, links map[int]Link) (held []Held) {
-	type place struct {
-		link int
-		addr netip.Prefix
-	}
-	at := make(map[place]int, len(messages))
+// placeOf returns what identifies an address.
+func placeOf(h Held) Held { return Held{Addr: h.Addr, Interface: h.Interface} }
+
+// dumpHeld asks the kernel itself, because [host.ReadAddrs] lacks the metric that marks our addresses.
+func dumpHeld(links map[int]Link) (held []Held, err error) {
+	req := nl.NewNetlinkRequest(unix.RTM_GETADDR, unix.NLM_F_DUMP)
+	req.AddData(nl.NewIfAddrmsg(unix.AF_UNSPEC))
+	messages, err := req.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWADDR)
 	for _, m := range messages {
 		h, index, ok := parseAddr(m)
-		l, known := links[index]
-		if !ok || !known {
-			continue
+		if l, known := links[index]; ok && known {
+			h.Interface, h.Loopback, h.CustomLabel = l.Name, l.Loopback, customLabel(l.Name, h.CustomLabel)
+			held = append(held, h)
 		}
-		h.Interface, h.Loopback, h.CustomLabel = l.Name, l.Loopback, customLabel(l.Name, h.CustomLabel)
-		if i, again := at[place{index, h.Addr}]; again {
-			held[i] = h
-			continue
-		}
-		at[place{index, h.Addr}] = len(held)
-		held = append(held, h)
 	}
-	return held
+	return held, err
 }
 
 func linkOf(a *netlink.LinkAttrs) Link {

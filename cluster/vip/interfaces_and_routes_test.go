@@ -8,6 +8,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // TestDumpInterrupted: where addresses change all the time, what was read last is
@@ -38,11 +40,12 @@ func TestDumpInterrupted(t *testing.T) {
 
 // TestHeldOnce: of two dumps with the same address the later one counts.
 func TestHeldOnce(t *testing.T) {
-	message := func(addr string, seconds uint32) []byte {
-		s := Step{Op: Add, Addr: netip.MustParsePrefix(addr), Interface: "eth0", Seconds: seconds}
-		return request(s, 2).Serialize()[unix.SizeofNlMsghdr:]
+	on := func(addr string, seconds uint32) Held {
+		return Held{Addr: netip.MustParsePrefix(addr), Interface: "eth0", Seconds: seconds}
 	}
-	held := heldOf([][]byte{message("192.0.2.1/32", 7), message("192.0.2.2/32", 7), message("192.0.2.1/32", 5)}, map[int]Link{2: {Name: "eth0"}})
+	held, _ := host.Merged(func() ([]Held, error) {
+		return []Held{on("192.0.2.1/32", 7), on("192.0.2.2/32", 7), on("192.0.2.1/32", 5)}, netlink.ErrDumpInterrupted
+	}, placeOf)
 	if len(held) != 2 || held[0].Addr.String() != "192.0.2.1/32" || held[0].Seconds != 5 || held[1].Interface != "eth0" {
 		t.Errorf("%+v", held)
 	}

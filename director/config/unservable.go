@@ -6,6 +6,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // warnUnservable warns about valid settings with which a virtual service, or one of its real
@@ -76,11 +77,9 @@ func subnetEdges(vips []VIP, here *hostInfo) map[netip.Addr]netip.Prefix {
 
 // machineSubnets returns the addresses of this machine with their prefix lengths.
 func machineSubnets() (list []netip.Prefix) {
-	addrs, _ := net.InterfaceAddrs() // without them there are only fewer warnings
+	addrs, _ := host.ReadAddrs() // without them there are only fewer warnings
 	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			list = append(list, p)
-		}
+		list = append(list, a.Prefix)
 	}
 	return list
 }

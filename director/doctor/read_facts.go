@@ -156,18 +156,19 @@ var testAddress = net.IPv4(198, 51, 100, 1)
 func (f *Facts) routes() {
 	f.MTU, f.Routes, f.Far = map[string]int{}, map[netip.Addr]Route{}, map[netip.Addr]Route{}
 	names := map[int]string{}
-	var links []net.Interface
+	var links []netlink.Link
 	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE) // one socket for all lookups
 	if err == nil {
 		defer kernel.Close()
-		links, err = net.Interfaces()
+		links, err = host.ReadLinks()
 	}
 	if err != nil {
 		f.unknown("interfaces and routes", err, "rp-filter", "redirects", "tunnel-mtu")
 		return
 	}
 	for _, l := range links {
-		names[l.Index], f.MTU[l.Name] = l.Name, l.MTU
+		a := l.Attrs()
+		names[a.Index], f.MTU[a.Name] = a.Name, a.MTU
 	}
 	ask := func(to net.IP, o *netlink.RouteGetOptions) (Route, bool) {
 		list, err := kernel.RouteGetWithOptions(to, o)

@@ -30,7 +30,7 @@ type network struct {
 func readNetwork() *network {
 	n := &network{links: map[int]link{}, subnets: map[link][]netip.Prefix{}, onWire: map[link]bool{}}
 	n.own, _ = host.Addresses()
-	links, _ := host.Dump(netlink.LinkList)
+	links, _ := host.ReadLinks()
 	vrfs := host.VRFsOf(links)
 	for _, l := range links {
 		this := link{l.Attrs().Name, l.Attrs().Index}
@@ -44,11 +44,9 @@ func readNetwork() *network {
 	if len(vrfs) > 0 {
 		return n // routes depend on the VRF, and rules see its device: any interface is possible
 	}
-	addrs, _ := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	addrs, _ := host.ReadAddrs()
 	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.IPNet.String()); err == nil {
-			n.subnets[n.links[a.LinkIndex]] = append(n.subnets[n.links[a.LinkIndex]], p)
-		}
+		n.subnets[n.links[a.LinkIndex]] = append(n.subnets[n.links[a.LinkIndex]], a.Prefix)
 	}
 	known := map[netip.Addr]int{}
 	n.route = func(to netip.Addr) int {

@@ -100,10 +100,10 @@ func routeInterfaceTo(h *netlink.Handle, root string, known map[int]*routeInterf
 		return nil
 	}
 	s := &routeInterface{name: link.Name}
-	addrs, _ := link.Addrs()
+	addrs, _ := host.ReadAddrs()
 	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			s.subnets = append(s.subnets, p.Masked())
+		if a.LinkIndex == link.Index {
+			s.subnets = append(s.subnets, a.Masked())
 		}
 	}
 	all, _ := host.Sysctl("net/ipv4/conf/all/rp_filter").Get(root)

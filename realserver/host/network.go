@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"net"
-	"net/netip"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -25,18 +23,6 @@ func Dump[T any](read func() (T, error)) (v T, err error) {
 		}
 	}
 	return v, err
-}
-
-// Addresses returns the addresses of this machine.
-func Addresses() (map[netip.Addr]bool, error) {
-	list, err := net.InterfaceAddrs()
-	out := make(map[netip.Addr]bool, len(list))
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out[p.Addr().Unmap()] = true
-		}
-	}
-	return out, err
 }
 
 // WatchNetwork calls wake once it is subscribed to these groups of route netlink

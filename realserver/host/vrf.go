@@ -2,7 +2,6 @@ package host
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -49,7 +48,7 @@ type Interfaces []Interface
 
 // ReadInterfaces returns the interfaces of this machine.
 func ReadInterfaces() (Interfaces, error) {
-	links, err := Dump(netlink.LinkList)
+	links, err := ReadLinks()
 	if err != nil {
 		return nil, fmt.Errorf("read interfaces: %w", err)
 	}
@@ -57,15 +56,13 @@ func ReadInterfaces() (Interfaces, error) {
 }
 
 func withAddresses(links []netlink.Link) (Interfaces, error) {
-	addrs, err := Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // an active director renews its addresses all the time
+	addrs, err := ReadAddrs()
+	if err != nil {
 		return nil, fmt.Errorf("read addresses: %w", err)
 	}
 	byLink := map[int][]netip.Prefix{}
 	for _, a := range addrs {
-		ip, _ := netip.AddrFromSlice(a.IP)
-		bits, _ := a.Mask.Size()
-		byLink[a.LinkIndex] = append(byLink[a.LinkIndex], netip.PrefixFrom(ip.Unmap(), bits))
+		byLink[a.LinkIndex] = append(byLink[a.LinkIndex], a.Prefix)
 	}
 	var out Interfaces
 	vrfs := VRFsOf(links)
@@ -79,7 +76,7 @@ func withAddresses(links []netlink.Link) (Interfaces, error) {
 // VRFWith returns the VRF of the interface that [Interfaces.With] selects. On a
 // machine without VRFs it reads no addresses and returns the default VRF.
 func VRFWith(own netip.Addr, near []string) (VRF, error) {
-	links, err := Dump(netlink.LinkList)
+	links, err := ReadLinks()
 	if err != nil || len(VRFsOf(links)) == 0 || own.IsLoopback() {
 		return VRF{}, err
 	}

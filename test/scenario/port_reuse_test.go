@@ -15,8 +15,8 @@ func (f *farm) reusePorts() *lab.Load {
 	return f.client.Load("http://192.168.0.105/", lab.Every(40*time.Millisecond), lab.Deadline(900*time.Millisecond))
 }
 
-// statefulFirewall makes the host track connections.
-func statefulFirewall(h *lab.Host) {
+// trackConnections makes the host track connections.
+func trackConnections(h *lab.Host) {
 	h.Run("iptables", "-A", "INPUT", "-m", "conntrack", "--ctstate", "ESTABLISHED", "-j", "ACCEPT")
 }
 
@@ -48,7 +48,7 @@ func TestReusedPorts(t *testing.T) {
 			} else {
 				f.setup(method, vip4)
 			}
-			statefulFirewall(f.director)
+			trackConnections(f.director)
 			f.start(onBothNodes("web", reusedService+fmt.Sprintf("forward = %q", method)))
 			load := f.reusePorts()
 			returnsToItsShare(t, load, f.director, f.socket())
@@ -62,7 +62,7 @@ func TestReusedPorts(t *testing.T) {
 func TestReusedPortsWithConntrack(t *testing.T) {
 	long(t)
 	f, _ := drFarm(t, 2)
-	statefulFirewall(f.director)
+	trackConnections(f.director)
 	f.start(onBothNodes("web", reusedService))
 	f.director.SetSysctl("net.ipv4.vs.conntrack", "1")
 	time.Sleep(3 * time.Second)
@@ -81,7 +81,7 @@ func TestReusedPortsInCluster(t *testing.T) {
 	long(t)
 	c := newCluster(t, 2)
 	for _, l := range c.lbs {
-		statefulFirewall(l.host)
+		trackConnections(l.host)
 	}
 	c.startServices(onBothNodes("web", reusedService) + onBothNodes("echo", echoService+"\nscheduler = \"rr\""))
 	load := c.reusePorts()

@@ -209,11 +209,12 @@ func readLink(name string) (Link, error) {
 		return Link{}, err
 	}
 	link := Link{Index: l.Attrs().Index, Up: l.Attrs().RawFlags&unix.IFF_UP != 0}
-	addrs, err := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_V4) })
+	addrs, err := host.ReadAddrs()
 	for _, a := range addrs {
-		addr, _ := netip.AddrFromSlice(a.IP.To4())
-		link.Addrs = append(link.Addrs, addr)
-		link.Usable = link.Usable || a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE
+		if a.LinkIndex == link.Index && a.Addr().Is4() {
+			link.Addrs = append(link.Addrs, a.Addr())
+			link.Usable = link.Usable || a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE
+		}
 	}
 	return link, err
 }

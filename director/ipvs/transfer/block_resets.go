@@ -30,9 +30,9 @@ func (*Linux) Addrs() (map[netip.Addr]bool, error) { return host.Addresses() }
 // not the firewall, because operators may flush the firewall's rules, and
 // because kernels differ in their firewall support.
 func (l *Linux) BlockResets(addrs []netip.Addr) error {
-	links, linksErr := host.Dump(netlink.LinkList)
+	links, linksErr := host.ReadLinks()
 	qdiscs, qdiscsErr := host.Dump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(nil) })
-	own, ownErr := host.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	own, ownErr := host.ReadAddrs()
 	if err := errors.Join(linksErr, qdiscsErr, ownErr); err != nil {
 		return fmt.Errorf("suppress TCP resets: list interfaces: %v", err)
 	}
