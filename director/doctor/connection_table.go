@@ -81,7 +81,7 @@ func crowdedTable(f *Facts) []Finding {
 	return []Finding{{
 		Object: "connection table",
 		Reason: fmt.Sprintf("its %d entries take %.0f %% of the available memory, so only a SYN makes a connection; "+
-			"from 75 %% on, new connections are refused", f.table.Entries, 100*f.table.share),
+			"in a flood, new connections are refused from 75 %% on", f.table.Entries, 100*f.table.share),
 		Fix: "if it is a flood, filter it before the directors; otherwise add memory, or shorten the timeouts in [ipvs]",
 	}}
 }
