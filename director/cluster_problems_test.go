@@ -72,3 +72,30 @@ func TestOtherDirectorIsSilent(t *testing.T) {
 		}
 	})
 }
+
+// The answer of another director may be from before this one took over.
+func TestOtherDirectorKnowsNoHolder(t *testing.T) {
+	other := &clusterProblems{own: func() []status.Problem {
+		return []status.Problem{
+			{Code: "no_holder"},
+			{Code: "address_missing", Reason: "no director holds it: just started"},
+			{Code: "address_missing", Reason: "there is no interface eth1"},
+		}
+	}}
+	got := problemsVia(&clusterProblems{request: onePeer{other.answer}.Request}).Problems
+	if len(got) != 1 || got[0].Reason != "there is no interface eth1" {
+		t.Errorf("problems: %+v", got)
+	}
+}
+
+// Clients don't depend on the kernel of a standby.
+func TestStandbyWithoutTheService(t *testing.T) {
+	for active, want := range map[bool]string{true: status.Critical, false: status.Warning} {
+		s := status.Status{Active: active, Cluster: &cluster.Status{}, Virtuals: []status.Virtual{{Name: "web"}}}
+		s.Kernel.Error = "the kernel lacks the scheduler mh"
+		s.Diagnose(time.Now())
+		if got := s.Problems[len(s.Problems)-1]; got.Code != "not_serving" || got.Severity != want {
+			t.Errorf("active %v: %+v, want %s", active, got, want)
+		}
+	}
+}

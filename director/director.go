@@ -388,7 +388,7 @@ func (run running) allChecks(leaving leavers) []checker.Watch {
 	}
 	for pair, r := range leaving {
 		if r.Check != nil {
-			add(config.CheckID(pair), r)
+			add(config.CheckID(pair), r.Real)
 		}
 	}
 	return append(out, member.TrackWatches(run.cfg)...)

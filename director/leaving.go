@@ -12,14 +12,19 @@ import (
 )
 
 // leavers are the real servers that left the configuration but not yet the kernel. They are still checked.
-type leavers map[table.Pair]config.Real
+type leavers map[table.Pair]leaver
+
+type leaver struct {
+	config.Real
+	guessed bool // it has the check of its virtual service, which may never have been its own
+}
 
 // add keeps the checks of the real servers that are in before, but not in run.
 func (ls leavers) add(before, run running) {
 	for key, v := range before.virtuals {
 		for _, r := range v.Reals {
 			if pair := (table.Pair{Service: key, Real: r.Addr}); run.watches[pair] == "" {
-				ls[pair] = r
+				ls[pair] = leaver{Real: r}
 			}
 		}
 	}
@@ -30,10 +35,16 @@ func (ls leavers) add(before, run running) {
 	}
 }
 
-// updateVerdicts stores their verdicts.
+// updateVerdicts stores their verdicts. A guessed check may fail on a healthy server, so it ends no TCP
+// connections while the server answers.
 func (ls leavers) updateVerdicts(f *facts, states map[checker.ID]checker.State) {
-	for pair := range ls {
+	for pair, l := range ls {
 		id := config.CheckID(pair)
+		if l.guessed && pair.Service.Protocol == table.TCP {
+			if status, _ := f.checks.Status(id); !status.Last.NoAnswer {
+				continue
+			}
+		}
 		f.Verdicts[id] = cmp.Or(states[id], f.Verdicts[id])
 	}
 }
@@ -52,7 +63,7 @@ func (ls leavers) follow(cfg *config.Config, f *facts) (changed bool) {
 	var unknown []config.RealChange
 	for _, pair := range staying {
 		if _, known := ls[pair]; !known {
-			ls[pair] = config.Real{} // the fallback stays without a check
+			ls[pair] = leaver{} // the fallback stays without a check
 			unknown = append(unknown, config.RealChange{Service: pair.Service, Addr: pair.Real, Weight: 1})
 		}
 	}
@@ -64,7 +75,7 @@ func (ls leavers) follow(cfg *config.Config, f *facts) (changed bool) {
 		for _, r := range v.Reals {
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
 			if known, leaves := ls[pair]; leaves && known.Addr == (netip.AddrPort{}) {
-				ls[pair] = r
+				ls[pair] = leaver{r, true}
 			}
 		}
 	}

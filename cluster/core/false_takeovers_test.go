@@ -111,10 +111,11 @@ func (w *world) margin(holder *node) time.Duration {
 			if g.probe.on {
 				unanswered = g.probe.faces[0].silent
 			}
-			if g.probe.on && g.probe.every == 0 && !n.core.loss.on {
-				unanswered = n.core.probesNeeded() // while the probes pause, only the silence shows which runs come closer
+			probing := time.Duration(n.core.probesNeeded()-unanswered) * w.plan.timers.Burst
+			if g.probe.on && !g.probe.undecided(n.core.probesNeeded()) && !g.unanswered() { // until the next turn
+				probing += max(n.core.turn.next-now, 0)
 			}
-			left = max(g.lastHolder.heard+g.lastHolder.dead-now, time.Duration(n.core.probesNeeded()-unanswered)*w.plan.timers.Burst)
+			left = max(g.lastHolder.heard+g.lastHolder.dead-now, probing)
 		}
 	}
 	if holder.frozen { // it will not answer for a while
@@ -224,8 +225,11 @@ func countedPerHour(p plan, s strain, span time.Duration) float64 {
 
 // TestTakeoversPerHour compares the estimate with counting.
 func TestTakeoversPerHour(t *testing.T) {
+	if testing.Short() || raceEnabled {
+		t.Skip("make test-long runs it")
+	}
 	p, s := plan{n: 2, quorum: Witness, timers: Fast}, strain{loss: .5, stall: ms(100)}
-	counted := countedPerHour(p, s, 15*time.Minute)
+	counted := countedPerHour(p, s, 3*time.Hour)
 	estimated, _ := takeoversPerHour(p, s, 30, 0)
 	if t.Logf("%.3g counted, %.3g estimated", counted, estimated); estimated < counted/2 || estimated > counted*2 {
 		t.Error("too different")
@@ -241,16 +245,20 @@ func withDead(t Timers, dead time.Duration) Timers {
 // TestFalseTakeovers: clusters without a fault keep their addresses for 10⁶ hours
 // although the network loses 30 % of the packets.
 func TestFalseTakeovers(t *testing.T) {
+	if testing.Short() || raceEnabled {
+		t.Skip("make test-long runs it")
+	}
 	for _, c := range []struct {
 		plan
 		strain strain
+		runs   int
 	}{
-		{plan{n: 2, quorum: Witness, timers: Standard}, strain{loss: .3, delay: ms(10)}},
-		{plan{n: 3, quorum: Majority, timers: Standard}, strain{loss: .3, delay: ms(10)}},
-		{plan{n: 2, quorum: Witness, timers: Fast}, busy(longTimes)},
-		{plan{n: 3, quorum: Majority, timers: Standard}, busy(longTimes)},
+		{plan{n: 2, quorum: Witness, timers: Standard}, strain{loss: .3, delay: ms(10)}, 40},
+		{plan{n: 3, quorum: Majority, timers: Standard}, strain{loss: .3, delay: ms(10)}, 10},
+		{plan{n: 2, quorum: Witness, timers: Fast}, busy(longTimes), 10},
+		{plan{n: 3, quorum: Majority, timers: Standard}, busy(longTimes), 10},
 	} {
-		if rate, _ := takeoversPerHour(c.plan, c.strain, 10, 1e-6); rate > 1e-6 {
+		if rate, _ := takeoversPerHour(c.plan, c.strain, c.runs, 1e-6); rate > 1e-6 {
 			t.Errorf("%v, %+v: %.2g false takeovers per hour", c.plan, c.strain, rate)
 		}
 	}

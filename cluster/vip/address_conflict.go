@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -147,8 +146,9 @@ func (k *Keeper) applyProbeResult(v probeResult, now time.Time) {
 
 // stillClaimed asks for one address after the other, within the ARP budget. It returns nil as soon as one has no answer.
 func stillClaimed(ctx context.Context, l Link, addrs []netip.Addr) (claims []Announcement) {
+	await := turnsFor(len(addrs))
 	for _, a := range addrs {
-		answers, _ := queryNeighbors(ctx, l, []netip.Addr{a}, 1, AwaitTurn) // the full check that follows reports the error
+		answers, _ := queryNeighbors(ctx, l, []netip.Addr{a}, 1, await) // the full check that follows reports the error
 		if len(answers) == 0 {
 			return nil
 		}
@@ -157,9 +157,6 @@ func stillClaimed(ctx context.Context, l Link, addrs []netip.Addr) (claims []Ann
 	return claims
 }
 
-// budgetAddresses is for how many VIPs the ARP budget is promised.
-const budgetAddresses = 20
-
 // QueryNeighbors asks on an interface which machines have the addresses, and
 // returns each answer once. The sender address of the queries is unspecified,
 // so that they don't change any neighbor cache. It needs CAP_NET_RAW.
@@ -167,11 +164,7 @@ const budgetAddresses = 20
 // It keeps to the ARP budget, which takes up to 5 s. With more than 20 addresses it sends faster instead of taking longer.
 func QueryNeighbors(ctx context.Context, l Link, addrs []netip.Addr) (answers []Announcement, err error) {
 	rounds := min(max(routineLimit/max(len(addrs), 1), 1), len(probeTimes))
-	perTurn := int64(len(addrs)+budgetAddresses-1) / budgetAddresses
-	var sent atomic.Int64
-	return queryNeighbors(ctx, l, addrs, rounds, func(ctx context.Context) bool {
-		return sent.Add(1)%perTurn != 0 || AwaitTurn(ctx)
-	})
+	return queryNeighbors(ctx, l, addrs, rounds, turnsFor(len(addrs)))
 }
 
 // queryNeighbors sends some rounds of probes and returns each answer once. Before each probe it calls await, unless that is nil.

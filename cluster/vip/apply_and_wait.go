@@ -119,7 +119,7 @@ func (m requests) restart(tracks map[netip.Addr]*track, now time.Time) {
 		case asked && t.schedule.limit == 0: // the burst goes on
 			t.schedule.next = now
 		case asked:
-			t.schedule = schedule{next: now, limit: repairLimit}
+			t.schedule = schedule{next: now, limit: repairLimit * budgetsFor(len(tracks))}
 		}
 	}
 }

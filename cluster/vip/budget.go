@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
@@ -55,3 +56,15 @@ func (b *budget) await(ctx context.Context, n, limit int) bool {
 
 // AwaitTurn waits until the ARP budget allows one NeighborWatcher.Query that is not urgent. It returns false if ctx ends first.
 func AwaitTurn(ctx context.Context) bool { return processBudget.await(ctx, 1, routineLimit) }
+
+// budgetAddresses is for how many VIPs the ARP budget is promised.
+const budgetAddresses = 20
+
+// budgetsFor returns how many times the budget so many VIPs get. With more than 20, senders go faster instead of taking longer.
+func budgetsFor(addrs int) int { return max((addrs+budgetAddresses-1)/budgetAddresses, 1) }
+
+// turnsFor returns an AwaitTurn for probes of so many VIPs.
+func turnsFor(addrs int) func(context.Context) bool {
+	var sent atomic.Int64
+	return func(ctx context.Context) bool { return sent.Add(1)%int64(budgetsFor(addrs)) != 0 || AwaitTurn(ctx) }
+}

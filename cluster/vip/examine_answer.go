@@ -70,7 +70,7 @@ func withoutSwitches(ctx context.Context, l Link, claims []Announcement) []Annou
 		return claims
 	}
 	for mac, addrs := range byMAC {
-		gone := processBudget.await(ctx, routineLimit, routineLimit) // one machine in a second
+		gone := processBudget.await(ctx, repairLimit-routineLimit, repairLimit) // routine packets can't delay it
 		for i := 0; i < switchVerdicts && gone; i++ {
 			_, machine, err := Examine(ctx, l, addrs[i*(len(addrs)-1)/(switchVerdicts-1)], mac) // the first to the last
 			gone = !machine && err == nil && ctx.Err() == nil

@@ -282,8 +282,10 @@ func serviceIDs(cfg *config.Config) (services []string) {
 
 // cleanUpAfterKill removes the pid files of a killed daemon, and ends its workers, which a start no longer looks for then.
 func (c *ldirectordCall) cleanUpAfterKill() {
-	if cfg, err := c.load(); err == nil {
-		instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
+	if instance.OriginalRuns() { // otherwise a stop need not wait for DNS
+		if cfg, err := c.load(); err == nil {
+			instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
+		}
 	}
 	c.RemoveStalePIDFiles()
 }

@@ -32,7 +32,7 @@ does not have. When you write it into the file later, the file counts.
 `+changesReal),
 		newChangeRealCommand(e, override.RemoveReal, "Remove a real server from a virtual service",
 			`The real server gets no new connections, and its present ones may continue for
-[director] removal_grace. "ipvsd drain" lets them finish before.
+[director] removal_grace, while its check passes. "ipvsd drain" lets them finish before.
 `+changesReal),
 	)
 	return c

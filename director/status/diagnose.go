@@ -59,13 +59,19 @@ func (s *Status) Diagnose(now time.Time) {
 // AddProblems adds the problems of another director, of which it has left out some. nil means that they are not known.
 func (s *Status) AddProblems(director string, problems []Problem, leftOut int) {
 	d := diagnosis{Status: s, director: director}
-	s.Problems = append(s.Problems, problems...)
+	s.Problems = append(s.Problems, slices.DeleteFunc(slices.Clone(problems), lacksHolder)...)
 	if leftOut > 0 {
 		d.add(Problem{Code: "more_problems"}, leftOut)
 	}
 	if problems == nil {
 		d.add(Problem{Code: "problems_unknown"}, director)
 	}
+}
+
+// lacksHolder reports whether a problem says that a group has no holder. Each director sees that for itself, and
+// the answer of another one may be from before the failover.
+func lacksHolder(p Problem) bool {
+	return p.Code == "no_holder" || p.Code == "address_missing" && strings.HasPrefix(p.Reason, "no director holds it")
 }
 
 type diagnosis struct {
@@ -83,7 +89,7 @@ func (d diagnosis) add(p Problem, args ...any) {
 	if !d.Active {
 		p.Severity = cmp.Or(kind.Standby, kind.Severity)
 	}
-	if p.Severity == Critical && p.Virtual != "" && d.holderSeesMore() {
+	if p.Severity == Critical && p.Virtual != "" && d.holderDoesBetter() {
 		p.Severity = Warning
 	}
 	if p.Severity == Info {
@@ -93,10 +99,14 @@ func (d diagnosis) add(p Problem, args ...any) {
 	}
 }
 
-// holderSeesMore reports whether this is a standby, and more real servers pass their checks on an active director.
-func (d diagnosis) holderSeesMore() bool {
+// holderDoesBetter reports whether this is a standby that can't program its kernel, or on which fewer real servers
+// pass their checks than on an active director.
+func (d diagnosis) holderDoesBetter() bool {
 	if d.Active || d.Cluster == nil {
 		return false
+	}
+	if d.Kernel.Error != "" {
+		return true
 	}
 	members := d.Cluster.Members
 	self := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Self && m.Reals != nil })

@@ -134,6 +134,7 @@ func TestDeathWithEachScheduler(t *testing.T) {
 			return strings.Contains(readTable(t, f.director), "-a -f 7") == strings.Contains(keys, "fwmark") && allServe(f)
 		})
 		killAndCut(t, f, webs, "http://192.168.0.105/")
+		time.Sleep(31 * time.Second) // the servers get a new budget of SYNs
 	}
 }
 
@@ -403,4 +404,24 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	}
 	f.nodes[0].Cut()
 	lab.Within(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
+}
+
+// TestRollingRestart restarts one server after the other. The first one has only its last SYN left when it is needed.
+func TestRollingRestart(t *testing.T) {
+	f, webs := drFarm(t, 2)
+	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", interval = \"15s\" }", false))
+	time.Sleep(32 * time.Second)
+	load := f.client.Load("http://192.168.0.105/")
+	time.Sleep(time.Second)
+	webs[0].Close()
+	lab.Eventually(t, "web1 has weight 0", func() bool { return !allServe(f) })
+	webs[0].Reopen()
+	time.Sleep(3 * time.Second)
+	began := time.Now()
+	webs[1].Close()
+	time.Sleep(4 * time.Second)
+	load.Stop()
+	if r := load.Between(began.Add(time.Second), time.Now()); len(r.Failed) > 0 || r.OK == 0 {
+		t.Errorf("a second after web2 has stopped: %v", r)
+	}
 }

@@ -89,3 +89,24 @@ func TestLeavingServerFails(t *testing.T) {
 		})
 	}
 }
+
+// TestRestartWithAnotherCheck: the new check fails on the server that leaves, but was never meant for it.
+func TestRestartWithAnotherCheck(t *testing.T) {
+	f, _ := drFarm(t, 2)
+	f.nodes[0].Echo("tcp", ":7", "web1")
+	f.nodes[1].Echo("tcp", ":7", "web2")
+	f.nodes[1].Echo("tcp", ":8", "web2")
+	file := func(port, real string) string {
+		return "[[virtual]]\n" + echoService + "\ncheck = { type = \"connect\", interval = \"1s\", port = " + port + " }\nreal = [{ " + real + " }]\n"
+	}
+	f.start(file("7", rs1))
+	f.awaitTable("-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1")
+	hold := f.client.Hold("tcp", "192.168.0.105:7")
+	time.Sleep(time.Second)
+	f.proc.Kill()
+	f.start(file("8", rs2))
+	time.Sleep(10 * time.Second)
+	if r := hold.Stop(); r.Broken != nil || r.Server != "web1" {
+		t.Errorf("held connection: %v", r)
+	}
+}

@@ -30,8 +30,13 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 			w.setFailure(s, nil)
 			continue
 		}
-		affordable := s.rare || s.attemptsLeft(now) > 1 // the last one is for the next death
-		if now < s.nextTry || !affordable || w.followUps.count(now, time.Second) >= followUpsPerSecond {
+		if now < s.nextTry || w.followUps.count(now, time.Second) >= followUpsPerSecond {
+			continue
+		}
+		left := s.attemptsLeft(now)
+		last := !s.rare && left <= 1 // it is kept for the next death
+		if last && (left <= 0 || !w.isNeeded(s)) {
+			s.nextTry = now + 250*time.Millisecond // isNeeded is slow if many have failed
 			continue
 		}
 		w.followUps.add(now)
@@ -40,11 +45,28 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 		}
 		failure := s.failure
 		s.nextTry = now + s.followUpPause(w.began.Add(now).Sub(failure.Since))
+		if last && s.down { // a SYN would leave nothing for the check
+			w.recheck(ctx, s)
+			continue
+		}
 		w.start(ctx, s, probes.single, func(a answer, now time.Duration) {
 			if s.failure == failure {
 				w.applyFollowUp(ctx, s, a, now)
 			}
 		})
+	}
+}
+
+// isNeeded reports whether another server of one of its virtual services has failed well after it, as in a rolling restart.
+func (w *Watcher) isNeeded(s *server) bool {
+	return slices.ContainsFunc(w.failed, func(o *server) bool {
+		return o.failure.Since.Sub(s.failure.Since) > time.Second && o.sharesService(s)
+	})
+}
+
+func (w *Watcher) recheck(ctx context.Context, s *server) {
+	for _, r := range s.reals {
+		w.prober.Recheck(ctx, r.id)
 	}
 }
 
@@ -55,9 +77,7 @@ func (w *Watcher) applyFollowUp(ctx context.Context, s *server, a answer, now ti
 		w.setFailure(s, nil)
 		if s.down {
 			s.attempts.add(now)
-			for _, r := range s.reals {
-				w.prober.Recheck(ctx, r.id)
-			}
+			w.recheck(ctx, s)
 		}
 	case a.Void: // a firewall may have banned the director
 		s.nextTry = max(s.nextTry, now+ownWindow)

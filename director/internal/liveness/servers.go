@@ -57,6 +57,12 @@ func (s *server) attemptsLeft(now time.Duration) int {
 	return attemptsBeside(s.checkRuns) - s.attempts.count(now, ownWindow)
 }
 
+func (s *server) sharesService(other *server) bool {
+	return slices.ContainsFunc(s.reals, func(a real) bool {
+		return slices.ContainsFunc(other.reals, func(b real) bool { return *a.service == *b.service })
+	})
+}
+
 // addChecks notes the health checks of one of its real servers.
 func (s *server) addChecks(r config.Real) {
 	for _, c := range r.Checks() {

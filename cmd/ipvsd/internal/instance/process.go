@@ -177,6 +177,9 @@ func (p Process) AwaitEnd(limit time.Duration) bool {
 	return true
 }
 
+// OriginalRuns reports whether there is any process of the original.
+func OriginalRuns() bool { return len(originals()) > 0 }
+
 // KillWorkers ends the processes that the original starts with fork=yes, one for each virtual service. They outlive
 // a killed daemon and continue to change the table. services are named as in their titles, such as
 // "tcp:192.0.2.10:80". The workers of parent end, too, whatever their services are.
