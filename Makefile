@@ -10,11 +10,14 @@ TOOL := $(GO) tool -modfile=test/tools/go.mod
 # The tests of these packages run in the lab kernel, where the race detector can't.
 LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/ipvs ./test/packages/... ./test/releases ./test/ansible
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
-# The race detector and the lab's clock need a C compiler; prometheus has promtool.
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
-DEPS_TEST := $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs kmod procps lintian systemd dbus polkitd ipvsadm iptables lksctp-tools curl jq ldirectord keepalived haproxy psmisc groff-base gcc libc6-dev prometheus shellcheck frr strace \
-	isc-dhcp-client dnsmasq-base vsftpd logrotate libmonitoring-plugin-perl pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
-DEPS_LONG := icinga2-bin openssl ansible-core openssh-client openssh-server sudo
+# The lab's clock and the race detector need a C compiler.
+DEPS_TEST := user-mode-linux iproute2 kmod ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl
+# prometheus has promtool.
+DEPS_PROGRAMS := $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs procps lintian systemd dbus polkitd needrestart iptables lksctp-tools \
+	curl jq ldirectord keepalived haproxy psmisc prometheus shellcheck frr isc-dhcp-client dnsmasq-base vsftpd logrotate \
+	pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
+DEPS_LONG := $(DEPS_PROGRAMS) icinga2-bin openssl ansible-core openssh-client openssh-server sudo
 
 # Real servers for every check; test/servers starts them, and only on loopback.
 DEPS_SERVERS := nginx-light squid unbound slapd freeradius mariadb-server postgresql redis-server memcached \
@@ -26,7 +29,7 @@ DEPS_SWARM := libdevmapper1.02.1 libseccomp2 tar
 
 export CGO_ENABLED ?= 0
 
-.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-swarm test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-long deps-bench deps-servers deps-nftables deps-browser
+.PHONY: all build lint check docs test test-long test-packages test-race test-all test-stress test-servers test-nftables test-million test-debian13 test-swarm test-hashicorp test-browser pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -44,7 +47,7 @@ lint: deps-lint
 	$(TOOL) staticcheck ./...
 	$(TOOL) staticcheck -tags servers ./test/servers
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
-	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/scenario/long-tests test/releases/exported-names
+	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/releases/exported-names
 	shellcheck deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
 	shellcheck --shell bash test/ansible/testdata/server.sh test/packages/install/testdata/go-install.sh
 	flake8 --max-line-length 140 deploy/ansible test/ansible
@@ -64,28 +67,30 @@ docs: need-go
 	$(GO) test -count=1 -run '^TestPages$$' ./cmd/ipvsd -update
 	$(GO) test -count=1 -run '^TestMigrationGuide$$' ./director/config/convert/keepalived ./director/config/convert/heartbeat -update
 
-# All unit tests, and in the lab the scenarios of the main job, the cluster and the importers. The
-# second command compares the importer with the real ldirectord's own parser.
+# The unit tests of the program, and in the lab some scenarios of the main job and the cluster. make check runs vet.
+QUICK_SCENARIOS := TestReload|TestKill|TestDeathBetweenChecks|TestRealserverARP|TestClusterThree|TestClusterPartition
 test: deps-test
-	$(GO) test -short -timeout 30m ./...
-	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
+	$(GO) test -short -vet=off -p 4 ./checker/... ./cluster/... ./cmd/... ./director/... ./docs/... ./realserver/...
+	$(GO) test -vet=off -run '^($(QUICK_SCENARIOS))$$' ./test/scenario
 
-# What make test leaves out in the lab: the longer scenarios, the packages and the earlier releases.
+# All tests that need no tag, in full length. The second command compares the importer with the real ldirectord's own parser.
+SLOW := ./test/scenario ./test/packages/... ./test/releases ./test/ansible
 test-long: deps-long
-	long="$$(test/scenario/long-tests)"; \
-	$(GO) test -count=1 -timeout 60m -run "^($$long)$$" ./test/scenario
-	$(GO) test -count=1 -timeout 60m -skip '^TestConfined$$' ./test/packages/... ./test/releases
+	$(GO) test -timeout 30m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOW))")
+	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
+	$(GO) test -count=1 -timeout 90m ./test/scenario
+	$(GO) test -count=1 -timeout 60m ./test/packages/... ./test/releases
 	$(GO) test -count=1 -timeout 60m ./test/ansible
 
 # The part of test-long with lintian, dpkg, apt and systemd.
-test-packages: deps-test
+test-packages: deps-programs
 	$(GO) test -count=1 -timeout 60m ./test/packages/...
 
 # The tests outside of the lab with the race detector, and with more simulated elections.
-test-race: deps-test
+test-race: deps-programs
 	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(LAB))")
 
-test-all: test test-long test-race
+test-all: test-long test-race
 
 # Proves that tests don't depend on how busy the machine is: make test RUNS times while
 # another process keeps one processor busy, and RUNS times without it.
@@ -97,7 +102,7 @@ test-stress: deps-test
 		[ $$load = busy ] || kill $$busy 2>/dev/null || true; \
 		for run in $$(seq $(RUNS)); do \
 			echo "== $$load machine, run $$run of $(RUNS)"; \
-			time $(GO) test -count=1 -short -timeout 30m ./...; \
+			time GOFLAGS=-count=1 $(MAKE) --no-print-directory test; \
 		done; \
 	done
 
@@ -146,15 +151,15 @@ pictures: deps-browser
 MINUTES ?= 60
 SEED ?= 1
 DIRECTORS ?= 3
-soak: deps-test
+soak: deps-programs
 	$(GO) test -count=1 -timeout $$(($(MINUTES) * 5 + 10))m -v -run '^TestSoak$$' ./test/scenario -soak.minutes=$(MINUTES) -soak.seed=$(SEED) -soak.directors=$(DIRECTORS)
 
 # Three kinds of clusters lose 20 % of their packets, and must not move their address.
-soak-loss: deps-test
+soak-loss: deps-programs
 	$(GO) test -count=1 -timeout $$(($(MINUTES) * 5 + 10))m -v -run '^TestLoss' ./test/scenario -loss.minutes=$(MINUTES)
 
 # The election over random faults in virtual time, a hundred times what `make
-# test` has, with seeds that nobody saw before; a failure prints its seed.
+# test-long` has, with seeds that nobody saw before; a failure prints its seed.
 ELECTIONS ?= 1000000
 soak-election: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestSchedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
@@ -170,7 +175,7 @@ demo: deps-run build
 
 # Measures ipvsd beside its rivals and updates docs/performance.md. make bench PARTS="start memory"
 # does a part of it; go run ./test/bench -h lists them.
-bench: deps-bench build
+bench: deps-programs build
 	$(GO) run ./test/bench $(PARTS)
 
 # Debian packages in dist/, one for each architecture.
@@ -204,12 +209,12 @@ need-go:
 		{ echo "ipvsd: building needs Go $(GO_NEEDED) or newer in PATH, and found $${have:-none}; see https://go.dev/doc/install"; exit 1; }
 
 # Nothing is installed on a machine that can't build ipvsd.
-deps-lint deps-run deps-test deps-long deps-bench deps-servers deps-nftables deps-browser: need-go
+deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser: need-go
 deps-lint: ; @deploy/deps shellcheck flake8 mypy ansible-lint
 deps-run: ; @deploy/deps $(DEPS_RUN)
 deps-test: ; @deploy/deps $(DEPS_TEST)
-deps-long: ; @deploy/deps $(DEPS_TEST) $(DEPS_LONG)
-deps-bench: ; @deploy/deps $(DEPS_TEST)
+deps-programs: ; @deploy/deps $(DEPS_PROGRAMS)
+deps-long: ; @deploy/deps $(DEPS_LONG)
 deps-servers: ; @deploy/deps $(DEPS_SERVERS)
 deps-nftables: ; @deploy/deps $(DEPS_NFTABLES)
 deps-browser:

@@ -29,9 +29,12 @@ func mustRead(t *testing.T, file string) string {
 	return string(b)
 }
 
-// promtool is Debian's, of the package prometheus, which DEPS_TEST has.
+// promtool is Debian's, of the package prometheus, which DEPS_PROGRAMS has.
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("make test-long installs promtool")
+	}
 	cmd := exec.CommandContext(t.Context(), "promtool", args...)
 	cmd.Dir = prometheusDir
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -155,7 +155,6 @@ func TestSwitchAnswersForDeadDirector(t *testing.T) {
 // TestSwitchAnswersAtStart: a single director, or one that has never heard the other one, leaves the address
 // to a machine that has it, even one that drops pings, but not to a switch that answers for a dead one.
 func TestSwitchAnswersAtStart(t *testing.T) {
-	long(t)
 	for _, tt := range []struct {
 		vip    string
 		single bool
@@ -191,7 +190,6 @@ func TestSwitchAnswersAtStart(t *testing.T) {
 // TestSwitchAnswersAndDirectorsAreCut drops all IP packets between the directors: nothing moves,
 // not even during a restart, until the active one dies.
 func TestSwitchAnswersAndDirectorsAreCut(t *testing.T) {
-	long(t)
 	for _, vip := range []string{vip4, vip6} {
 		t.Run(vip, func(t *testing.T) {
 			r := newRack(t)

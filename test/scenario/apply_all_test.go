@@ -18,7 +18,6 @@ func withoutSecond(file string) string {
 // not confirmed, rejected by two of them, and while one of them dies. All of them
 // have the same file in the end, and no request of a client fails.
 func TestApplyAll(t *testing.T) {
-	long(t)
 	c := newCluster(t, 3)
 	c.startAll("")
 	one, two, three := c.lbs[0], c.lbs[1], c.lbs[2]

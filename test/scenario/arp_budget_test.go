@@ -66,7 +66,6 @@ func twentyVIPs(n int, ipv6 bool) (vips []string) {
 
 // TestARPBudgetOfOneDirector counts the packets of a single director with 20 VIPs.
 func TestARPBudgetOfOneDirector(t *testing.T) {
-	long(t)
 	f := newFarm(t, 2)
 	f.webs()
 	vips := twentyVIPs(20, false)
@@ -129,7 +128,6 @@ func (l *lb) holdsAll(vips []string) bool {
 
 // TestARPBudgetOfCluster counts the packets of two directors with 20 VIPs in faults that move nothing. Then the active one dies.
 func TestARPBudgetOfCluster(t *testing.T) {
-	long(t)
 	for _, tt := range []struct {
 		name           string
 		separate, ipv6 bool

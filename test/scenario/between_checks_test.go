@@ -111,7 +111,6 @@ func TestDeathBetweenChecks(t *testing.T) {
 }
 
 func TestDeathWithEachScheduler(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-j", "MARK", "--set-mark", "7")
 	f.director.AddAddr("eth0", vip4+"/32")
@@ -139,7 +138,6 @@ func TestDeathWithEachScheduler(t *testing.T) {
 }
 
 func TestDeathWithEachMethod(t *testing.T) {
-	long(t)
 	for _, m := range []struct {
 		method, vip string
 	}{{"nat", vip4}, {"nat", vip6}, {"dr", vip6}, {"tun", vip4}} {
@@ -159,7 +157,6 @@ func TestDeathWithEachMethod(t *testing.T) {
 
 // TestSuspensionIsSafe has a real server that drops only SYNs, like one whose queue is full.
 func TestSuspensionIsSafe(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	for _, h := range f.nodes {
 		h.Echo("tcp", ":7", h.Name)
@@ -214,7 +211,6 @@ func TestSuspensionIsSafe(t *testing.T) {
 
 // TestHealthyServersAreLeftAlone counts what healthy real servers see of the director.
 func TestHealthyServersAreLeftAlone(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	var accepted atomic.Int32
 	for i, h := range f.nodes {
@@ -270,7 +266,6 @@ func TestHealthyServersAreLeftAlone(t *testing.T) {
 
 // TestReturnAfterVerdict has real servers that their checks took out, with the default interval.
 func TestReturnAfterVerdict(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	f.start(pairFile(fmt.Sprintf("scheduler = \"rr\"\ncheck = { type = \"http\", request = %q }", testPage), false))
 	f.client.Load("http://"+vip4, lab.Every(time.Second))
@@ -292,7 +287,6 @@ func TestReturnAfterVerdict(t *testing.T) {
 
 // TestDeathInACluster kills a real server behind an address that all directors have, and after a failover.
 func TestDeathInACluster(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	c := clusterOf(f, 2)
 	c.setup("dr", vip4, edgeVIP)
@@ -335,7 +329,6 @@ func TestDeathInACluster(t *testing.T) {
 
 // TestDeathWithLdirectordFile wants the lines of ldirectord's log, and so its mail, only after failurecount checks.
 func TestDeathWithLdirectordFile(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	f.director.Private("/var/lib/ipvsd")
 	f.director.AddAddr("eth0", vip4+"/32")
@@ -378,7 +371,6 @@ func TestDeathWithLdirectordFile(t *testing.T) {
 // TestLossKeepsHealthyServers loses 20 % of the director's packets in each direction, and stops its process again and again,
 // while clients open connections that never end. `make soak-loss` runs it for an hour.
 func TestLossKeepsHealthyServers(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
 	f.client.Run("iptables", "-A", "OUTPUT", "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "DROP")

@@ -196,7 +196,6 @@ func (v *vpc) health(i int, path string) string {
 // address by the scripts of deploy/cloud: planned; while the API fails, which is
 // tried again and is in nobody's way; and by the death of a director.
 func TestClouds(t *testing.T) {
-	long(t)
 	for _, p := range providers {
 		t.Run(string(p.kind), func(t *testing.T) {
 			v := newVPC(t, p)

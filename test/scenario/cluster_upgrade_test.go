@@ -15,7 +15,6 @@ import (
 // the package does it, and goes back to this one. No request fails, the held
 // connection lives, and a drain that was given to the later version still holds.
 func TestClusterUpgrade(t *testing.T) {
-	long(t)
 	tr := newTrial(newCluster(t, 3))
 	tr.startAll(relaxed)
 	tr.holds = append(tr.holds, tr.client.Hold("tcp", "192.168.0.105:7"))

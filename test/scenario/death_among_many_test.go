@@ -13,7 +13,6 @@ import (
 // TestDeathAmongThousand kills a real server while the director watches 1,000 others that have clients. The limits
 // need a fast processor, such as the virtual clock makes; in qemu the test fails, and prints the times.
 func TestDeathAmongThousand(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	f.nodes[1].Run("ip", "route", "add", "local", "10.1.0.0/22", "dev", "lo")
 	f.nodes[1].Web(":81", "many")

@@ -58,7 +58,6 @@ func shows(t *testing.T, out string, patterns ...string) {
 // TestDemoScale plays the demo with several active directors: no request fails and no
 // connection breaks, whatever happens to them.
 func TestDemoScale(t *testing.T) {
-	long(t)
 	shows(t, playDemo(t, "--scale"),
 		`(?m)^ +[\d.]+ s  after [\d.]+ s, the router uses loadb1, loadb2, loadb3, loadb4$`,
 		`(?m)^ +group edge .*: loadb1, loadb2, loadb3 have the addresses$`,
@@ -72,7 +71,6 @@ func TestDemoScale(t *testing.T) {
 
 // TestDemo checks that the demo's figures are those of the story.
 func TestDemo(t *testing.T) {
-	long(t)
 	out := playDemo(t)
 	shows(t, out,
 		`(?m)^ +[\d.]+ s  web1 is out after \d\.\d s: connection re(fused|set.*)$`,

@@ -17,7 +17,6 @@ import (
 // TestRemovedContainer: `ipvsd discover` feeds a director. While Docker fails, the last container serves on.
 // When it is removed, whatever gets its address next is not published.
 func TestRemovedContainer(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	f.behind()
 	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
@@ -60,7 +59,6 @@ func TestRemovedContainer(t *testing.T) {
 
 // TestFailingSNATIsReported: on a kernel without nftables for IPv4, neither the log nor the doctor says that all is well.
 func TestFailingSNATIsReported(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	f.webs()
 	_, noNAT := f.director.Try("modprobe", "nft_chain_nat")
@@ -77,7 +75,6 @@ func TestFailingSNATIsReported(t *testing.T) {
 // TestListedOwnNode: the director's own machine is in the list, with a port that accepts nothing, as on a node
 // of a Swarm. Its share goes to the address in the label ipvsd_local, or to the others, and no request hangs.
 func TestListedOwnNode(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	f.behind()
 	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")

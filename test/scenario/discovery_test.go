@@ -48,7 +48,6 @@ func (n *nameServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 // does. One virtual service finds them in a file, another one in DNS. No request
 // fails, then or when the sources break.
 func TestDiscovery(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	f.behind()
 	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")

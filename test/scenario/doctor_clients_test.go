@@ -97,7 +97,6 @@ func TestDoctorLocalClients(t *testing.T) {
 
 // TestDoctorTwoInterfaces: an active director with two interfaces in the LAN answers ARP twice, and is one machine.
 func TestDoctorTwoInterfaces(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.lbs[0].host.Attach("lan", "eth1", "192.168.1.111/24")
 	c.startAll(witnessed)
@@ -119,7 +118,6 @@ func TestDoctorTwoInterfaces(t *testing.T) {
 
 // TestDoctorRoutes takes routes and counters away from a director with nat, and follows the doctor's advice.
 func TestDoctorRoutes(t *testing.T) {
-	long(t)
 	f := newFarm(t, 0)
 	f.director.Attach("inside", "eth1", "10.0.0.1/24")
 	web := f.net.Bare("web").Attach("inside", "eth0", "10.0.0.11/24")
@@ -166,7 +164,6 @@ func TestDoctorRoutes(t *testing.T) {
 // TestDoctorNATBypass: real servers with nat answer the client directly. Turning redirects off
 // doesn't help, and the doctor goes on saying what does until the client is served.
 func TestDoctorNATBypass(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	f.webs()
 	f.start(quick(`forward = "nat"`, rs1))

@@ -391,7 +391,6 @@ func TestEachCureHasACase(t *testing.T) {
 
 // TestDoctorCures causes each fault and follows the cure. Then a client is served, and the doctor finds no problem.
 func TestDoctorCures(t *testing.T) {
-	long(t)
 	for _, c := range cureCases {
 		for _, family := range cureFamilies {
 			if c.covers(family) {

@@ -121,7 +121,6 @@ func TestExplainClient(t *testing.T) {
 
 // TestExplainHashedClient asks where each client would go, and then lets it connect.
 func TestExplainHashedClient(t *testing.T) {
-	long(t)
 	f := newClientFarm(t, 12)
 	var file string
 	for i, keys := range []string{

@@ -146,7 +146,6 @@ func awaitJournal(t *testing.T, socket, text string) {
 // TestClusterJournal changes the election, the list of directors and an address, one at a
 // time: each of them must wake the goroutine that writes the journal.
 func TestClusterJournal(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.startAll(witnessed)
 	one := c.lbs[0]

@@ -93,7 +93,6 @@ func (l *lb) gauge(name string) float64 {
 // The directors keep their memory, their real servers and their connections, also an idle one.
 // Under ACKs, new clients are served, too.
 func TestFlood(t *testing.T) {
-	long(t)
 	const room, packets, portion = 128 * megabyte, 240_000, 5000
 	c := newCluster(t, 2)
 	file := func(i int) string {
@@ -224,7 +223,6 @@ func (f *farm) fillTable() (n int) {
 
 // TestMemoryOfAnotherProgram: no memory is available, first with an empty table and then with that of a busy director.
 func TestMemoryOfAnotherProgram(t *testing.T) {
-	long(t)
 	f := floodFarm(t)
 	reserveMemory(t, 22*megabyte) // as with transparent huge pages
 	f.restart()
@@ -253,7 +251,6 @@ func reserveMemory(t *testing.T, bytes int) {
 // TestClientsAfterFlood has a flood whose entries stay for 15 minutes. It goes on for a while after the table is full, and
 // the director is killed meanwhile. Two minutes after its end clients are served, and no connection was lost.
 func TestClientsAfterFlood(t *testing.T) {
-	long(t)
 	f := floodFarm(t)
 	f.director.SetSysctl("net.ipv4.vs.am_droprate", "20")
 	f.restart()
@@ -297,7 +294,6 @@ func TestClientsAfterFlood(t *testing.T) {
 
 // TestFloodInContainer gives the director a /proc/meminfo as lxcfs does. It shows neither the table nor the host's memory.
 func TestFloodInContainer(t *testing.T) {
-	long(t)
 	f := floodFarm(t)
 	meminfo := filepath.Join(f.dir, "meminfo")
 	if err := os.WriteFile(meminfo, []byte("MemTotal: 65536 kB\nMemAvailable: 40000 kB\nSUnreclaim: 0 kB\n"), 0o644); err != nil {

@@ -43,7 +43,6 @@ func (d disk) thaw() { d.host.Run("fsfreeze", "--unfreeze", d.dir) }
 // TestFrozenDisk changes all that the director stores, and its log, while their disk hangs. Each change takes
 // effect, a failed real server goes out, and all is stored when the disk is back.
 func TestFrozenDisk(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	state, list := filepath.Join(f.dir, "state"), filepath.Join(f.dir, "list.json")
 	disk := newDisk(t, f.director, state)
@@ -100,7 +99,6 @@ func TestFrozenDisk(t *testing.T) {
 // TestStuckLoop lets the loop of the active director hang in a read. The standby takes over, and both say why.
 // If it is the only director left, it keeps the address, because its kernel still forwards.
 func TestStuckLoop(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.startAll(witnessed)
 	one, two := c.lbs[0], c.lbs[1]

@@ -106,7 +106,6 @@ func TestFTP(t *testing.T) {
 // TestFTPPersistent: servers that announce the VIP work without the module, so neither the director nor
 // the doctor loads it. For servers that announce their own address, the doctor does, also for the next boot.
 func TestFTPPersistent(t *testing.T) {
-	long(t)
 	f := newFTPFarm(t)
 	const announceVIP = "listen=YES\npasv_address=" + vip4
 	f.serve(announceVIP)
@@ -133,7 +132,6 @@ func TestFTPPersistent(t *testing.T) {
 
 // TestFTPOtherPort follows the doctor's advice for a port that the kernel doesn't know as FTP.
 func TestFTPOtherPort(t *testing.T) {
-	long(t)
 	f := newFTPFarm(t)
 	f.serve("listen=YES\nlisten_port=2121")
 	const address = vip4 + ":2121"
@@ -149,7 +147,6 @@ func TestFTPOtherPort(t *testing.T) {
 
 // TestFTPDirectRouting: passive FTP needs persistence, and `ipvsd config check` says so.
 func TestFTPDirectRouting(t *testing.T) {
-	long(t)
 	f := &ftpFarm{farm: newFarm(t, 2)}
 	f.setup("dr", vip4)
 	f.serve("listen=YES")

@@ -7,7 +7,6 @@ import (
 
 // TestMemberOfGroup runs commands as a person who may control the director, but can't read its secrets.
 func TestMemberOfGroup(t *testing.T) {
-	long(t)
 	w := newWalk(t)
 	w.hosts["web1"].Web(":80", "web1")
 	w.must("lb1", `apt install -y ./ipvsd_*.deb; useradd -G ipvsd alice; cd /etc/ipvsd

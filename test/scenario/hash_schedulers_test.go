@@ -156,7 +156,6 @@ func TestSourceHashWeights(t *testing.T) {
 // histories. They choose the same real server for every client, and no connection breaks
 // while real servers are put into order.
 func TestStandbyHasTheSameHashTables(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	reals := c.nodes[0]
 	for n := 201; n <= 205; n++ {

@@ -35,7 +35,6 @@ func startHeartbeats(t *testing.T) *managedPair {
 
 // TestHeartbeat: Debian's heartbeat runs ipvsd as ldirectord::ldirectord.cf.
 func TestHeartbeat(t *testing.T) {
-	long(t)
 	const file = "ldirectord.cf"
 	p := startHeartbeats(t)
 	if !p.one.runsIPVSD(file) || p.two.runsIPVSD(file) || p.two.reals(vip4) > 0 {
@@ -69,7 +68,6 @@ func TestHeartbeat(t *testing.T) {
 
 // TestFromHeartbeat replaces heartbeat and ldirectord by a cluster of ipvsd, in the steps of docs/migrating-from-heartbeat.md.
 func TestFromHeartbeat(t *testing.T) {
-	long(t)
 	p := startHeartbeats(t)
 	key := p.one.sh("ipvsd cluster keygen 2>/dev/null")
 	for _, n := range []*managedNode{p.one, p.two} {

@@ -56,7 +56,6 @@ func (r *rack) cutMessages() {
 
 // TestFalseHolderFrames has a third machine that keeps sending answers for a director that dies. They don't delay the takeover.
 func TestFalseHolderFrames(t *testing.T) {
-	long(t)
 	at, addr := place{addr: vip4, ifname: "eth0"}, netip.MustParseAddr(vip4).As16()
 	unsigned := func(from net.HardwareAddr) [][]byte {
 		return [][]byte{slices.Concat(slices.Repeat([]byte{0xff}, 6), from, []byte(holderHead), addr[:], []byte{0, 10})}
@@ -90,7 +89,6 @@ func TestFalseHolderFrames(t *testing.T) {
 // TestHolderFramesAndKeys: confirmations count after a key rotation. A director that restarts with a wrong key can't confirm, and
 // still keeps its VIP.
 func TestHolderFramesAndKeys(t *testing.T) {
-	long(t)
 	r := newRack(t)
 	r.start("standard", vip4)
 	one, two := r.lbs[0], r.lbs[1]

@@ -22,7 +22,6 @@ object Service "ipvsd" { host_name = "lb1"; check_command = "ipvsd"; check_inter
 
 // TestIcinga sets up Icinga 2 as docs/nagios.md says, and reads what it makes of the plug-in's results.
 func TestIcinga(t *testing.T) {
-	long(t)
 	page, err := os.ReadFile("../../docs/nagios.md")
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,6 @@ import (
 // TestImportedRoutes runs the real keepalived, and then ipvsd with the imported file: both set the
 // same routes, rules and label, and a client behind a router reaches the address only with them.
 func TestImportedRoutes(t *testing.T) {
-	long(t)
 	f := newFarm(t, 0)
 	f.director.Web(":80", "director")
 	f.client.AddAddr("lo", "198.51.100.1/32")

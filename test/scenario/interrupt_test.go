@@ -13,7 +13,6 @@ import (
 
 // TestInterrupt: a command that waits for a pipe ends at Ctrl-C and at SIGTERM.
 func TestInterrupt(t *testing.T) {
-	long(t)
 	h, pipe := lab.New(t).Bare("laptop"), filepath.Join(t.TempDir(), "ipvsd.toml")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)

@@ -58,7 +58,6 @@ var keepalivedDiffers = []verdicts{
 // Whatever those answer, both have the same ones up, but for keepalivedDiffers,
 // and run the same programs.
 func TestKeepalivedChecks(t *testing.T) {
-	long(t)
 	k := newChecked(t)
 	both := map[string]string{"keepalived": k.file("keepalived"), "ipvsd": k.file("ipvsd")}
 	rounds := [][]string{ // one echo stays open as long as others do, so that the quorum is lost once

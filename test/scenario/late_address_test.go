@@ -11,7 +11,6 @@ import (
 
 // TestOwnAddressComesLate starts a director that finds itself in join before its interface is configured.
 func TestOwnAddressComesLate(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	l := c.lbs[0]
 	file := strings.Replace(c.file(0, witnessed), "listen = ", "# listen = ", 1)

@@ -220,7 +220,6 @@ func TestLdirectordCommand(t *testing.T) {
 
 // TestLdirectordTakeover: restart replaces the original daemon and its workers, and loses no request.
 func TestLdirectordTakeover(t *testing.T) {
-	long(t)
 	f := newLdFarm(t)
 	f.put(defaultCF, "fork=yes\nquiescent=yes\n"+cfHead+cfWeb)
 	f.want(0, "original ldirectord.cf start")
@@ -265,7 +264,6 @@ func TestLdirectordTakeover(t *testing.T) {
 
 // TestLdirectordInstances: execute= starts and stops other instances, and ipvsd's commands find all of them.
 func TestLdirectordInstances(t *testing.T) {
-	long(t)
 	f := newLdFarm(t)
 	f.put(defaultCF, "execute=other.cf\n"+cfHead+cfWeb)
 	f.put("/etc/ha.d/other.cf", "execute=ldirectord.cf\n"+cfHead+cfOther)
@@ -355,7 +353,6 @@ func (f *ldFarm) subjects() func() []string {
 
 // TestLdirectordReports: each kind of log, the monitor file and mail, also with `ipvsd director`.
 func TestLdirectordReports(t *testing.T) {
-	long(t)
 	f := newLdFarm(t)
 	const (
 		date  = `\[\w{3} \w{3} [ \d]\d \d\d:\d\d:\d\d \d{4}`

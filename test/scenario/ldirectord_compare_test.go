@@ -158,7 +158,6 @@ func runLdSteps(t *testing.T, original bool, seen map[string]bool) (results []ma
 // TestLdirectordComparison makes the same calls to Debian's ldirectord and to ours. The differences in exit status,
 // output, log and table are exactly those of the first table in the section "Differences" of docs/ldirectord.md.
 func TestLdirectordComparison(t *testing.T) {
-	long(t)
 	var theirs, ours []map[string]string
 	seen := map[string]bool{}
 	if !t.Run("original", func(t *testing.T) { theirs = runLdSteps(t, true, seen) }) ||

@@ -136,7 +136,6 @@ virtual=192.168.0.105:80
 
 // TestLdirectordFileCertificate: as for ldirectord, it counts who signed a certificate, and not which name it has.
 func TestLdirectordFileCertificate(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	public, private, _ := ed25519.GenerateKey(nil)
 	cert := &x509.Certificate{DNSNames: []string{"other.example"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
@@ -157,7 +156,6 @@ func TestLdirectordFileCertificate(t *testing.T) {
 // TestImportedRules imports what the real ipvsadm-save writes, with numbers and with names. A director with that file
 // builds the same table.
 func TestImportedRules(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	f.director.Own("/etc")
 	f.director.Run("sh", "-c", `cp "$0" /etc/hosts; echo 'hosts: files' >/etc/nsswitch.conf; ipvsadm-restore <"$1"`,
@@ -200,7 +198,6 @@ func TestImportedRules(t *testing.T) {
 // TestImportedNotify runs the real keepalived, and then ipvsd with the imported file. Both run the same notify programs
 // when they take the addresses and when they stop.
 func TestImportedNotify(t *testing.T) {
-	long(t)
 	f := newFarm(t, 0)
 	f.director.Private("/run")
 	tell := f.save("tell", "#!/bin/sh\ncase $3 in BACKUP) exit;; esac\necho $1 $2 $3 >>"+f.dir+"/told\n")

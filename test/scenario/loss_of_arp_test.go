@@ -11,7 +11,6 @@ import (
 // TestLostNeighborEntry has a healthy real server that has forgotten the director's MAC address, and whose questions for it
 // are lost. With direct routing its clients notice nothing, but it can't answer the director's handshakes.
 func TestLostNeighborEntry(t *testing.T) {
-	long(t)
 	for family, vip := range map[string]string{"ipv4": vip4, "ipv6": vip6} {
 		t.Run(family, func(t *testing.T) {
 			f := newFarm(t, 2)

@@ -12,7 +12,6 @@ import (
 // TestLostAddress takes from directors what they need to serve. The clients are served by the directors themselves,
 // so that no health check has a say.
 func TestLostAddress(t *testing.T) {
-	long(t)
 	for _, profile := range []string{"standard", "relaxed"} {
 		t.Run(profile, func(t *testing.T) {
 			lostAddress(t, profile)
@@ -108,7 +107,6 @@ func lostAddress(t *testing.T, profile string) {
 
 // TestLostSubnetRoute: without the route, a director still receives the cluster's messages, but can't send any.
 func TestLostSubnetRoute(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.startAll(witnessed)
 	one := c.lbs[0]

@@ -15,7 +15,6 @@ import (
 // TestOperatorIsTold follows a pair through the death of a real server and a failover, by mail, webhook and monitoring
 // plug-in. During the failover the chat doesn't answer.
 func TestOperatorIsTold(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	c := clusterOf(f, 2)
 	mail := newMailbox(t, f.client, "192.168.0.1:25")

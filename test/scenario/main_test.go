@@ -42,13 +42,3 @@ func buildBinary(dir string) error {
 	}
 	return os.Setenv(binaryVar, binary)
 }
-
-// long marks a test that make test leaves to make test-long: it is about a page, a
-// demonstration, another program, several active directors, or a change of all
-// directors.
-func long(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
-}

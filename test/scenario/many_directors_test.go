@@ -82,7 +82,6 @@ real = [{ address = "192.0.2.21" }, { address = "192.0.2.22" }, { address = "192
 // TestManyDirectors has four directors with the same address behind a router, 200
 // established connections and a new one every 20 ms.
 func TestManyDirectors(t *testing.T) {
-	long(t)
 	b := newBalanced(t, 4)
 	var held []*lab.Hold
 	for range 200 {

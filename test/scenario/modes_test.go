@@ -46,7 +46,6 @@ func tutorialFile(method string, ipv6 bool) string {
 func TestTutorial(t *testing.T) { eachMode(t, false, tutorialLife) }
 
 func TestTutorialOtherFamily(t *testing.T) {
-	long(t)
 	eachMode(t, true, tutorialLife)
 }
 

@@ -7,7 +7,6 @@ import (
 
 // TestNeedlessTracking: the doctor notes connection tracking only where the firewall works without it, and its cure keeps the clients.
 func TestNeedlessTracking(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	f.start(onBothNodes("web", `address = "192.168.0.105:80"`))
 	look := func(when string, want bool) diagnosis {

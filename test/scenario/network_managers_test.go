@@ -88,7 +88,6 @@ func addressError(s status.Status, text string) bool {
 // TestOwnAddressInAnyOrder does to a single director what network managers do. Afterwards the machine has its routes
 // and connects from its own addresses, and the VIPs have their prefixes.
 func TestOwnAddressInAnyOrder(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 1)
 	d := f.director
 	// What release 261810f left after a DHCP restart: the own address is secondary and has no route.

@@ -10,7 +10,6 @@ import (
 // the machine of a stopped director serves with the address added by hand, and a web server
 // can be the director.
 func TestNoDirectorLeft(t *testing.T) {
-	long(t)
 	f := newFarm(t, 2)
 	f.webs()
 	f.setup("dr", vip4)

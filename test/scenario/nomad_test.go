@@ -15,7 +15,6 @@ import (
 
 // TestNomadLosesItsNodes: Nomad's registry is empty while the task serves on, and so does the director.
 func TestNomadLosesItsNodes(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 1)
 	var answer atomic.Value
 	answer.Store(`[{"Address": "192.168.0.101", "Port": 80}]`)

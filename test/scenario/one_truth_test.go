@@ -36,7 +36,6 @@ func (c *cluster) awaitNoProblem() {
 
 // TestOneTruth causes faults that only some outputs, or only one director, used to show.
 func TestOneTruth(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	share := c.dir + "/share"
 	ask := func(text string) {

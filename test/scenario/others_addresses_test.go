@@ -96,7 +96,6 @@ func TestAnotherProgramOwnsAddresses(t *testing.T) {
 
 // TestAddressThatWasThereFirst: without the key, an address stays the other program's, and the doctor names the key.
 func TestAddressThatWasThereFirst(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	f.director.AddAddr("eth0", vip4+"/24")
 	body := quick(`scheduler = "rr"`, rs1, rs2)
@@ -133,7 +132,6 @@ func addressesFile(last ...int) string {
 
 // TestTwoInstances: whatever one director does, the addresses, routes and rules of another one on its machine stay.
 func TestTwoInstances(t *testing.T) {
-	long(t)
 	one := newFarm(t, 0)
 	two := &farm{t: t, director: one.director, dir: t.TempDir()}
 	const a, b, c = "192.168.0.201", "192.168.0.202", "192.168.0.203"
@@ -177,7 +175,6 @@ func TestTwoInstances(t *testing.T) {
 
 // TestAddressesOfOlderRelease: a release without the record of addresses has left some.
 func TestAddressesOfOlderRelease(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	body := quick(`scheduler = "rr"`, rs1, rs2)
 	f.start(addressesFile(201) + body)

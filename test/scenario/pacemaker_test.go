@@ -98,7 +98,6 @@ func pacemakerResources() string {
 
 // TestPacemaker: Debian's Pacemaker runs ipvsd through its unchanged agent ocf:heartbeat:ldirectord.
 func TestPacemaker(t *testing.T) {
-	long(t)
 	p := newManagedPair(t, groupVIP, cloneVIP, plainVIP)
 	one, two := p.one, p.two
 	files := []string{"ldirectord.cf", "clone.cf"}

@@ -59,7 +59,6 @@ func openSessions(f *farm, n int, pause time.Duration) {
 
 // TestLimitedServersStayUp has healthy real servers, and clients that look as if they failed.
 func TestLimitedServersStayUp(t *testing.T) {
-	long(t)
 	f := newLimitedFarm(t, "dr")
 	other := f.net.Host("other", "192.168.0.2/24")
 	f.start(pairFile(`scheduler = "rr"`, false))
@@ -100,7 +99,6 @@ func TestLimitedServersStayUp(t *testing.T) {
 }
 
 func TestLimitedServersWithLdirectordFile(t *testing.T) {
-	long(t)
 	f := newLimitedFarm(t, "dr")
 	f.director.Private("/var/lib/ipvsd")
 	f.director.AddAddr("eth0", vip4+"/32")
@@ -113,7 +111,6 @@ func TestLimitedServersWithLdirectordFile(t *testing.T) {
 
 // TestDeathOfLimitedServer has the default check, which leaves the watch two SYNs in 30 s.
 func TestDeathOfLimitedServer(t *testing.T) {
-	long(t)
 	for _, method := range []string{"dr", "nat"} {
 		t.Run(method, func(t *testing.T) {
 			f := newLimitedFarm(t, method)
@@ -153,7 +150,6 @@ func TestDeathOfLimitedServer(t *testing.T) {
 
 // TestBanEnds has another program on the director exceed the limit once.
 func TestBanEnds(t *testing.T) {
-	long(t)
 	for name, check := range map[string]string{ // the checker has two ways to connect
 		"default": "", "goroutine": `check = { type = "http", follow_redirects = true }`,
 	} {
@@ -187,7 +183,6 @@ func banEnds(t *testing.T, check string) {
 
 // TestOwnSYNOverTheLimit has real servers that serve their clients, but accept no further connection of the director.
 func TestOwnSYNOverTheLimit(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	f.start(pairFile("scheduler = \"rr\"\n"+rarely, false))
 	for i, verdict := range []string{"REJECT", "DROP"} {
@@ -206,7 +201,6 @@ func TestOwnSYNOverTheLimit(t *testing.T) {
 
 // TestAttemptsBackOff counts the SYNs to a real server that stays dead.
 func TestAttemptsBackOff(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	f.start(pairFile(`scheduler = "rr"`, false))
 	time.Sleep(35 * time.Second)
@@ -221,7 +215,6 @@ func TestAttemptsBackOff(t *testing.T) {
 
 // TestDeathsCauseFewARPRequests lets a machine with five addresses and two ports on each die.
 func TestDeathsCauseFewARPRequests(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	reals := `{ address = "192.168.0.102" }`
 	for i := range 5 {
@@ -254,7 +247,6 @@ func TestDeathsCauseFewARPRequests(t *testing.T) {
 
 // TestBusyDirector has a flood of packets to one virtual service, and real servers that fail in another.
 func TestBusyDirector(t *testing.T) {
-	long(t)
 	f := newFarm(t, 2)
 	webs := f.webs()
 	f.behind()

@@ -16,17 +16,14 @@ import (
 var lossMinutes = flag.Float64("loss.minutes", 0.25, "TestLoss…: how long packets are lost, by the lab's clock")
 
 func TestLossStandard(t *testing.T) {
-	long(t)
 	sufferLoss(t, 2, witnessed, core.PacketLoss)
 }
 
 func TestLossFast(t *testing.T) {
-	long(t)
 	sufferLoss(t, 2, witnessed+"\nprofile = \"fast\"", core.PacketLoss)
 }
 
 func TestLossMajority(t *testing.T) {
-	long(t)
 	sufferLoss(t, 3, "", core.LateConfirmations)
 }
 

@@ -41,7 +41,6 @@ func (f *farm) checkLines() string {
 func TestPathVIP(t *testing.T) { eachMode(t, false, pathLife) }
 
 func TestPathVIPOtherFamily(t *testing.T) {
-	long(t)
 	eachMode(t, true, pathLife)
 }
 

@@ -184,7 +184,6 @@ func TestPersistenceBesideOtherServices(t *testing.T) {
 // TestFailoverOfMarksAndFTP has new connections whose service is hard to tell from the kernel's
 // list: the same real servers behind two firewall marks, and a data connection of FTP.
 func TestFailoverOfMarksAndFTP(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	for _, h := range c.nodes {
 		h.Echo("tcp", ":8", h.Name)

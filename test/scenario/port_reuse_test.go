@@ -38,7 +38,6 @@ const reusedService = "address = \"192.168.0.105:80\"\nscheduler = \"rr\"\n"
 
 // TestReusedPorts: a real server that returns gets its share of a client that reuses its ports, without a delay.
 func TestReusedPorts(t *testing.T) {
-	long(t)
 	for _, method := range []string{"dr", "tun", "nat"} {
 		t.Run(method, func(t *testing.T) {
 			f := newFarm(t, 2)
@@ -60,7 +59,6 @@ func TestReusedPorts(t *testing.T) {
 // TestReusedPortsWithConntrack: another program, such as kube-proxy, turns net.ipv4.vs.conntrack on. Reused ports must not
 // wait. They get to a returning real server only with the cure in docs/connections.md.
 func TestReusedPortsWithConntrack(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 2)
 	trackConnections(f.director)
 	f.start(onBothNodes("web", reusedService))
@@ -78,7 +76,6 @@ func TestReusedPortsWithConntrack(t *testing.T) {
 // TestReusedPortsInCluster: the standby has old entries for all ports, many with the other real server. New connections
 // on these ports survive planned failovers, and synchronized ones the death of the active director.
 func TestReusedPortsInCluster(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	for _, l := range c.lbs {
 		trackConnections(l.host)

@@ -147,7 +147,6 @@ func (p *prometheus) dashboard() []shown {
 // happens that the dashboard shows: each metric of docs/metrics.md is there, each
 // query of the dashboard has an answer, each alert can be evaluated.
 func TestPrometheus(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	tr := newTrial(c)
 	file := func(i int) string { return "[http]\nlisten = \":9117\"\n" + c.file(i, relaxed) }

@@ -17,7 +17,6 @@ import (
 // TestRealAtRunTime adds, changes and removes a real server of two directors, with
 // the command and with the requests in docs/api.md. No request of a client fails.
 func TestRealAtRunTime(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.startWith(func(i int) string { return withoutSecond(c.file(i, "")) })
 	one, two := c.lbs[0], c.lbs[1]

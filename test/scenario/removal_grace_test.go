@@ -11,7 +11,6 @@ import (
 // TestRemovalGraceForUDP removes a real server with a UDP flow from the file. The flow
 // continues until removal_grace has passed, and plan counts it.
 func TestRemovalGraceForUDP(t *testing.T) {
-	long(t)
 	for name, service := range map[string]string{
 		"address": "address = \"192.168.0.105:53\"\nprotocol = \"udp\"",
 		"fwmark":  "fwmark = 5\nfamily = \"ipv4\"",
@@ -57,7 +56,6 @@ func TestRemovalGraceForUDP(t *testing.T) {
 // TestLeavingServerFails switches off a real server that finishes a UDP flow. The flow moves after the next checks,
 // and not only after removal_grace.
 func TestLeavingServerFails(t *testing.T) {
-	long(t)
 	file := func(reals ...string) string {
 		return "[[virtual]]\nname = \"dns\"\naddress = \"192.168.0.105:53\"\nprotocol = \"udp\"\n" +
 			"check = { type = \"ping\", interval = \"1s\", timeout = \"500ms\" }\nreal = [{ " + strings.Join(reals, " }, { ") + " }]\n"

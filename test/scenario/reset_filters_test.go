@@ -15,7 +15,6 @@ import (
 // TestResetFiltersAreRepaired takes the filters from the standby in several ways. Each time,
 // the next planned failover keeps the new connections.
 func TestResetFiltersAreRepaired(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	// The directors' addresses move from eth0 to an interface on top of it.
 	create := func(i int, name string) {
@@ -61,7 +60,6 @@ func TestResetFiltersAreRepaired(t *testing.T) {
 // TestStandbyAsRouter has a standby that is the gateway of the real servers. It blocks its own resets from the VIPs,
 // but forwards theirs.
 func TestStandbyAsRouter(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	standby := c.lbs[1].host
 	for _, key := range []string{"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"} {
@@ -101,7 +99,6 @@ func TestStandbyAsRouter(t *testing.T) {
 // TestResetFiltersBesideOthers has a standby with the qdisc ingress, and one that is killed
 // and leaves its filters.
 func TestResetFiltersBesideOthers(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	standby := c.lbs[1]
 	filters := func(side string) bool {

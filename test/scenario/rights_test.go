@@ -14,7 +14,6 @@ import (
 
 // TestLdirectordStalePIDFile: a process that has only the number and the command line of a killed daemon is none.
 func TestLdirectordStalePIDFile(t *testing.T) {
-	long(t)
 	f := newLdFarm(t)
 	f.put(defaultCF, cfHead+cfWeb)
 	const asNobody = "exec setpriv --reuid=65534 --regid=65534 --clear-groups "
@@ -59,7 +58,6 @@ func TestLdirectordStalePIDFile(t *testing.T) {
 type shadowUsers struct{ *farm }
 
 func newShadowUsers(t *testing.T) shadowUsers {
-	long(t)
 	farm, _ := drFarm(t, 2)
 	f := shadowUsers{farm}
 	f.director.Own("/etc")

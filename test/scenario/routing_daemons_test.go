@@ -184,7 +184,6 @@ interface = "lo"
 // TestRoutingDaemons has the files of deploy/routing on a router and two directors.
 // The directors themselves answer here; TestManyDirectors has ipvsd.
 func TestRoutingDaemons(t *testing.T) {
-	long(t)
 	type start func(r *routed, h *lab.Host, role, protocol string)
 	for _, tt := range []struct {
 		name             string
@@ -244,7 +243,6 @@ func TestRoutingDaemons(t *testing.T) {
 // TestTwoSites has a director in each of two sites. The router uses the second one,
 // set up as docs/many-directors.md says, only while the first one is cut off.
 func TestTwoSites(t *testing.T) {
-	long(t)
 	page, err := os.ReadFile("../../docs/many-directors.md")
 	if err != nil {
 		t.Fatal(err)

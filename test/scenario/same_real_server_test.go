@@ -60,7 +60,6 @@ func (f flows) differences(g flows) (n int) {
 // that all directors have. Whatever happened to a director before, it sends every
 // client to the same real server as the others.
 func TestSameRealServer(t *testing.T) {
-	long(t)
 	const vip = "192.168.0.106"
 	c := newCluster(t, 3)
 	reals := c.nodes[0] // has all ten addresses

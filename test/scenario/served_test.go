@@ -133,7 +133,6 @@ func TestClientsFailByNAT(t *testing.T) {
 
 // TestClientsFail breaks the way of the clients, but not that of the checks, and repairs it.
 func TestClientsFail(t *testing.T) {
-	long(t)
 	const incomplete, unscheduled = "handshake doesn't complete", "IPVS gets none"
 	type fault func(f *servedFarm) (repair func())
 	// firewall adds a rule on the director (-1) or on a real server.
@@ -221,7 +220,6 @@ func TestClientsFail(t *testing.T) {
 
 // TestClientsFailInLargeTable has more connections than the director reads.
 func TestClientsFailInLargeTable(t *testing.T) {
-	long(t)
 	f := newServedFarm(t, "dr", false, "")
 	f.director.Run("ipvsadm", "--start-daemon", "backup", "--syncid", "1", "--mcast-interface", "eth0")
 	f.client.FillTables(netip.MustParseAddrPort(vip4+":80"), netip.MustParseAddrPort(f.node(0, false)), func() bool {
@@ -237,7 +235,6 @@ func TestClientsFailInLargeTable(t *testing.T) {
 
 // TestUDPClientsFail has a service that has answered, and one that never does.
 func TestUDPClientsFail(t *testing.T) {
-	long(t)
 	f := newFarm(t, 1)
 	f.behind()
 	f.nodes[0].Echo("udp", "192.168.0.101:7", "web1")
@@ -298,7 +295,6 @@ func sendSYNs(t *testing.T, from *lab.Host, port uint16, every time.Duration, op
 
 // TestNoiseIsNoFailure sends what looks like failing clients in the kernel's counters. The log never says that they fail.
 func TestNoiseIsNoFailure(t *testing.T) {
-	long(t)
 	f := newServedFarm(t, "dr", false, "")
 	noise := f.net.Host("noise", "192.168.0.2/24")
 	during := func(what string, stop func()) {
@@ -363,7 +359,6 @@ func hasConflict(s status.Status) bool {
 // TestSecondMachineAnswers has a director with two interfaces in the network, which is no conflict. Then a real server
 // loses its ARP settings, and a foreign machine gets the IPv6 VIP.
 func TestSecondMachineAnswers(t *testing.T) {
-	long(t)
 	f := newServedFarm(t, "dr", false, "[[vip]]\naddress = \"fd00::105\"\ninterface = \"eth0\"\n[[virtual]]\naddress = \"192.168.0.105:80\"")
 	f.director.Attach("lan", "eth1", "192.168.7.1/24")
 	time.Sleep(noticeWithin)
@@ -393,7 +388,6 @@ func TestSecondMachineAnswers(t *testing.T) {
 // TestClusterProblems has a failover and a SYN flood, which are no problems, and then a foreign machine with the VIP and a
 // standby whose firewall drops the connection sync.
 func TestClusterProblems(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.startAll(witnessed)
 	failover := func(to *lb) string {
@@ -452,7 +446,6 @@ func TestClusterProblems(t *testing.T) {
 
 // TestDoctorErrorIsProblem has a director that may not turn forwarding on. No client has come yet.
 func TestDoctorErrorIsProblem(t *testing.T) {
-	long(t)
 	f := newServedFarm(t, "nat", false, "[sysctl]\nmanage = false\n[[virtual]]\naddress = \"192.168.0.105:80\"")
 	awaitProblem(t, f.director, f.socket(), hasDoctorError, "doctor: net.ipv4.ip_forward", "sysctl -w")
 	f.director.SetSysctl("net.ipv4.ip_forward", "1")

@@ -67,7 +67,6 @@ func (f *farm) reportsDeath(web *lab.Web, pause func(syscall.Signal)) {
 }
 
 func TestShadowBesideLdirectord(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	f.director.AddAddr("eth0", vip4+"/32")
 	file := filepath.Join(f.dir, "ldirectord.cf")
@@ -87,7 +86,6 @@ func TestShadowBesideLdirectord(t *testing.T) {
 }
 
 func TestShadowBesideKeepalived(t *testing.T) {
-	long(t)
 	f, webs := drFarm(t, 2)
 	l := &lb{t: t, name: "director", dir: f.dir, host: f.net.Host("loadb1", "192.168.0.111/24")}
 	f.director = l.host

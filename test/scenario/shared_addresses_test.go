@@ -87,7 +87,6 @@ func (l *lb) must(args ...string) string {
 // them. The client's route stands for the routers': it changes seconds after a
 // director has removed the address, and no request fails.
 func TestSharedAddresses(t *testing.T) {
-	long(t)
 	c := newCluster(t, 3)
 	c.setup("dr", vip4, edgeVIP)
 	one, two, three := c.lbs[0], c.lbs[1], c.lbs[2]
@@ -213,7 +212,6 @@ func (c *cluster) answers(l *lb) {
 // TestSharedDrain drains a real server that has connections through two directors:
 // the drain has ended when the last of them has.
 func TestSharedDrain(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.setup("dr", vip4, edgeVIP)
 	for i, l := range c.lbs {

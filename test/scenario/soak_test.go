@@ -213,7 +213,6 @@ func (s *soak) file(l *lb) string {
 // several at once, and checks after each round that all is well again. `make soak`
 // runs it for longer. A failure names the seed that begins with the failed round.
 func TestSoak(t *testing.T) {
-	long(t)
 	s := newSoak(t)
 	end := time.Now().Add(time.Duration(*soakMinutes) * time.Minute)
 	for seed := *soakSeed; time.Now().Before(end); seed++ {

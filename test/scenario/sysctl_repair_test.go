@@ -11,7 +11,6 @@ import (
 // TestSysctlsAreRepaired: `sysctl --system` or a reload of ufw turns forwarding off
 // again, and a new interface has the default settings.
 func TestSysctlsAreRepaired(t *testing.T) {
-	long(t)
 	f := newFarm(t, 2)
 	f.webs()
 	f.behind()

@@ -99,12 +99,10 @@ func TestTrackedHAProxy(t *testing.T) {
 }
 
 func TestTrackedNginx(t *testing.T) {
-	long(t)
 	testTrackedProcess(t, "nginx", "", "", syscall.SIGHUP)
 }
 
 func TestTrackedProcessWithFall(t *testing.T) {
-	long(t)
 	c, one, two := proxyCluster(t, "haproxy", "", "fall = 3")
 	one.master.Signal(syscall.SIGTERM)
 	time.Sleep(6500 * time.Millisecond) // three tests take at least 2 s, and then the other director must be better for 5 s

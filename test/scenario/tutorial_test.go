@@ -23,7 +23,6 @@ type walk struct {
 // TestTutorialPage does what docs/tutorial.md tells a person to do, in its order and
 // as it is written there, and sees what the page says that one sees.
 func TestTutorialPage(t *testing.T) {
-	long(t)
 	w := newWalk(t)
 	commands := 0
 	for _, b := range readPage(t, "../../docs/tutorial.md") {

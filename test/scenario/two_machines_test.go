@@ -149,7 +149,6 @@ func TestTwoMachines(t *testing.T) {
 // servers go on. The kernel's table that a director leaves must not balance what
 // the other machine sends.
 func TestTwoMachinesWithoutDirector(t *testing.T) {
-	long(t)
 	c, webs := newTwoMachines(t)
 	c.lbs[0].proc.Kill()
 	lab.Eventually(t, "web2 holds the address", c.lbs[1].hasVIP)

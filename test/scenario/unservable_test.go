@@ -9,7 +9,6 @@ import (
 
 // TestUnservable compares the warnings of `ipvsd config check` with what a client gets.
 func TestUnservable(t *testing.T) {
-	long(t)
 	f, _ := drFarm(t, 1)
 	f.director.Web(":8080", "director")
 	f.behind()

@@ -29,7 +29,6 @@ func hasAddress(h *lab.Host, ifname, prefix string) bool {
 // TestVIPFindsItsInterface gives one file to two directors whose interfaces have different names. The second one gets its
 // addresses after its start.
 func TestVIPFindsItsInterface(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	one, two := c.lbs[0], c.lbs[1]
 	c.net.Bridge("inside")
@@ -87,7 +86,6 @@ func TestVIPFindsItsInterface(t *testing.T) {
 
 // TestVIPWaitsForItsSubnet starts a single director before its interface has an address.
 func TestVIPWaitsForItsSubnet(t *testing.T) {
-	long(t)
 	f := newFarm(t, 0)
 	f.net.Bridge("inside")
 	f.director.Attach("inside", "eth1")

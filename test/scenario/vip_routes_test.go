@@ -132,7 +132,6 @@ func TestRoutesMoveWithTheVIP(t *testing.T) {
 
 // TestRoutesOfSharedVIPs: with holders = "all", a director has the routes while it has the address.
 func TestRoutesOfSharedVIPs(t *testing.T) {
-	long(t)
 	c := clusterOf(newFarm(t, 0), 1)
 	l := c.lbs[0]
 	head, _, _ := strings.Cut(c.file(0, ""), "[check]")
@@ -158,7 +157,6 @@ rules = ["from 203.0.113.10 table 7"]
 
 // TestHookAfterRepair: the kernel removes a route with its source address, so the hook that added it runs again.
 func TestHookAfterRepair(t *testing.T) {
-	long(t)
 	c := newCluster(t, 1)
 	l := c.lbs[0]
 	l.start(strings.Replace(c.file(0, `[cluster.hooks]
@@ -171,7 +169,6 @@ active = ["/bin/ip", "route", "replace", "10.7.0.0/24", "via", "192.168.0.1", "s
 
 // TestLinkLocalVIP: the same link-local address on another link is not the VIP.
 func TestLinkLocalVIP(t *testing.T) {
-	long(t)
 	f := newFarm(t, 0)
 	f.net.Bridge("other")
 	f.director.Attach("other", "eth1", "fe80::1/64").Web(":80", "director")
@@ -182,7 +179,6 @@ func TestLinkLocalVIP(t *testing.T) {
 
 // TestRoutesInVRF: the VIP's routes are in the table of its VRF, and the same address in another VRF is not the VIP.
 func TestRoutesInVRF(t *testing.T) {
-	long(t)
 	f := newFarm(t, 0)
 	d := f.director
 	f.withOutside()

@@ -108,7 +108,6 @@ func TestVRFCluster(t *testing.T) {
 
 // TestVRFOfActiveDirector deletes the VRF of the active director under traffic, and creates it again.
 func TestVRFOfActiveDirector(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	for _, l := range c.lbs {
 		intoVRF(l.host)
@@ -137,7 +136,6 @@ func TestVRFOfActiveDirector(t *testing.T) {
 // default VRF has the same subnet. A director drops its address when it is cut off only
 // if its witness has answered before.
 func TestVRFLate(t *testing.T) {
-	long(t)
 	for name, witness := range map[string]string{
 		"gateway": "", "on the link": `"fd00::1"`, "behind a router": `"fd01::1"`, "link-local": `"fe80::1%eth0"`,
 	} {
@@ -197,7 +195,6 @@ address = "fd00::1"
 // TestVRFForwarding serves clients in a VRF by each method, with the rules that the doctor names.
 // One real server is checked by ping, the other one through the virtual address.
 func TestVRFForwarding(t *testing.T) {
-	long(t)
 	serve := func(t *testing.T, method string, ipv6 bool) {
 		f := newFarm(t, 2)
 		vip := map[bool]string{false: vip4, true: vip6}[ipv6]
@@ -251,7 +248,6 @@ func (l *lb) awaitProblem(text string) {
 
 // TestClusterCannotSend: a director that still receives but can't send names the cause on its own machine.
 func TestClusterCannotSend(t *testing.T) {
-	long(t)
 	c := newCluster(t, 2)
 	c.startAll(relaxed)
 	l := c.lbs[1]

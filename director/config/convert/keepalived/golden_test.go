@@ -81,6 +81,9 @@ func validate(t *testing.T, toml []byte) {
 // TestInputs has keepalived read the files of testdata, so that they are what
 // it takes; odd.conf is what it doesn't.
 func TestInputs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long installs keepalived")
+	}
 	program, err := exec.LookPath("keepalived")
 	if err != nil {
 		t.Skip("no keepalived on this machine")
