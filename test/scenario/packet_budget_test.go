@@ -168,7 +168,7 @@ func banEnds(t *testing.T, check string) {
 	load := f.client.Load("http://"+vip4, lab.Every(500*time.Millisecond))
 	openSessions(f.farm, 2, 0)
 	lab.Within(t, defaultInterval, "the check fails", func() bool { return !allServe(f.farm) })
-	time.Sleep(time.Until(banned.Add(30*time.Second + defaultInterval)))
+	time.Sleep(time.Until(banned.Add(30*time.Second + defaultInterval + 4*time.Second))) // the sessions cause one SYN of the watch
 	for range 6 {
 		if !allServe(f.farm) {
 			t.Fatalf("the ban lasts for %v:\n%s", time.Since(banned), f.proc.Output())
@@ -261,7 +261,7 @@ func TestBusyDirector(t *testing.T) {
 		began, listening, rounds := time.Now(), 0, 0
 		for sent := 0; time.Since(began) < lasts; {
 			due := int(12_000*time.Since(began).Seconds())/100*100 - sent
-			f.client.Flood(lab.Flood{Via: via, To: to, Flags: lab.SYN, First: sent % clients, N: min(clients, 200), Packets: due})
+			f.client.Flood(lab.Flood{Via: via, To: to, Flags: lab.SYN, First: sent % clients, N: min(clients, due/5), Packets: due})
 			sent += due
 			for range 7 {
 				time.Sleep(10 * time.Millisecond)

@@ -75,6 +75,9 @@ func (s *server) wasMisled(byPings bool) {
 
 func (w *Watcher) applyConfirmation(s *server, a answer, now time.Duration) {
 	s.note(a)
+	if a.Void { // a firewall has banned the director, and counts a rejected SYN twice
+		s.attempts.add(now)
+	}
 	onlyUs := a.NoAnswer && a.echoed && s.load.unanswered < stalledFrom // as behind a limit that drops what is over it
 	if a.OK || a.Void || onlyUs {
 		return
