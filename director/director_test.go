@@ -73,7 +73,8 @@ func (f *fakeChecks) Ping(context.Context) error { return nil }
 
 func (f *fakeChecks) say(p table.Pair, s checker.State, reason string) {
 	f.mu.Lock()
-	last := checker.Result{OK: s == checker.Up, Refused: reason == "connection refused", Reason: reason, Start: time.Now()}
+	last := checker.Result{OK: s == checker.Up, Reason: reason, Start: time.Now()}
+	last.Refused, last.NoAnswer = reason == "connection refused", reason == "no answer"
 	f.status[checker.ID(p.String())] = checker.Status{State: s, Percent: 100, Last: last}
 	f.mu.Unlock()
 	select {
