@@ -20,6 +20,25 @@ import (
 // clientFailures are the virtual services whose clients fail, by name.
 type clientFailures map[string]*status.ClientFailure
 
+// Troubles returns for each virtual service why its clients aren't served by real servers, or "". It leaves out
+// those that wait for a first verdict.
+func (d *Director) Troubles() map[string]string {
+	v, failures := d.snapshot.Load(), *d.clientFailures.Load()
+	troubles := map[string]string{}
+	for key, virtual := range v.virtuals {
+		switch s, failure := v.decision[key], failures[virtual.Name]; {
+		case s == nil || s.Waiting:
+		case !s.Up():
+			troubles[key.String()] = virtual.Name + ": " + s.Why
+		case failure != nil:
+			troubles[key.String()] = "clients of " + virtual.Name + " fail: " + failure.Reason
+		default:
+			troubles[key.String()] = ""
+		}
+	}
+	return troubles
+}
+
 // watchClients publishes and records the virtual services whose clients fail, until ctx ends.
 func (d *Director) watchClients(ctx context.Context) {
 	w := served.Watcher{Kernel: d.opts.Kernel}

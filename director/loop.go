@@ -455,8 +455,10 @@ func (l *loop) updateOverrides() {
 
 // keepSettings repairs the sysctls, after the rules that IPVS needs behind the firewall:
 // without those, net.ipv4.vs.conntrack can break direct routing.
-func (l *loop) keepSettings() {
-	l.sysctls.Keep(l.run.cfg, l.opts.Firewall != nil && l.opts.Firewall.Keep(l.run.cfg))
+func (l *loop) keepSettings() { l.keepSettingsFor(l.run.cfg) }
+
+func (l *loop) keepSettingsFor(cfg *config.Config) {
+	l.sysctls.Keep(cfg, l.opts.Firewall != nil && l.opts.Firewall.Keep(l.run.cfg))
 }
 
 // followFirewall restores our rules after a change of nftables, such as "flush ruleset".

@@ -42,13 +42,24 @@ func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides o
 type sentFacts struct {
 	Facts  decide.Facts
 	Hashed table.State // see table.RecordWeights
+
+	Fingerprints fingerprints // of the running checks
+}
+
+func decodeFacts(encoded []byte) (sent sentFacts, _ error) {
+	sent.Facts.Verdicts, sent.Facts.Overrides = map[checker.ID]checker.State{}, map[table.Pair]decide.Override{} // gob leaves out empty ones
+	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(&sent); err != nil {
+		return sent, fmt.Errorf("read the director's facts: %v", err)
+	}
+	return sent, nil
 }
 
 // Facts returns what the director knows now, for PreviewReload.
 func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 	var encoded bytes.Buffer
 	var failed error
-	encode := func(l *loop) { failed = gob.NewEncoder(&encoded).Encode(sentFacts{l.facts.Facts, l.reconciler.hashed}) }
+	prints := fingerprintsOf(d.Config())
+	encode := func(l *loop) { failed = gob.NewEncoder(&encoded).Encode(sentFacts{l.facts.Facts, l.reconciler.hashed, prints}) }
 	if err := d.do(ctx, encode, nil); err != nil {
 		return nil, err
 	}
@@ -59,12 +70,11 @@ func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 // are those that apply to cfg, if the caller can read them. standby reports that the director is a standby that sends all
 // packets to its own real server.
 func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides override.Effects) (_ []Planned, standby bool, _ error) {
-	var sent sentFacts
-	f := &sent.Facts
-	f.Verdicts, f.Overrides = map[checker.ID]checker.State{}, map[table.Pair]decide.Override{} // gob leaves out empty ones
-	if err := gob.NewDecoder(bytes.NewReader(facts)).Decode(&sent); err != nil {
-		return nil, false, fmt.Errorf("read the director's facts: %v", err)
+	sent, err := decodeFacts(facts)
+	if err != nil {
+		return nil, false, err
 	}
+	f := &sent.Facts
 	maps.Copy(f.Overrides, overridesOf(overrides, nil))
 	f.ManualZeros = nil // a reload ends them
 	for key, e := range sent.Hashed {

@@ -27,11 +27,16 @@ func newApplyCommand(e *env) *cobra.Command {
 		Long: `Makes the running director read its file again, as SIGHUP does, and prints what
 changed. "ipvsd plan" shows beforehand what this changes in the kernel's table.
 
+The director first runs the checks that the file changes. If a virtual service
+would lose all real servers that serve, or fall to its fallback, it refuses the
+file. --force loads it anyway.
+
 With --confirm 5m the file runs on trial: without "ipvsd confirm" within five
 minutes the director goes back to the previous file. It writes that to the path of
 the changed file and keeps the changed one as FILE.rejected. A restart or a crash
-doesn't end the trial. "ipvsd rollback" goes back at once. Passwords and
-certificates in separate files are not restored.
+doesn't end the trial. "ipvsd rollback" goes back at once, and so does the director
+when a virtual service goes down or its clients fail. Passwords and certificates
+in separate files are not restored.
 
 With --all, every director of the cluster gets this director's file, or FILE. Each
 of them first checks it on its own machine; then all use it, or none. Each keeps
@@ -76,6 +81,7 @@ Exit status: 0 loaded, 1 refused; all errors are printed.`,
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "change the file of all directors of the cluster")
+	c.Flags().BoolVar(&w.Force, "force", false, "load the file although its changed checks fail")
 	c.Flags().DurationVar(&w.Confirm, "confirm", 0, "go back to the previous file unless confirmed within this time")
 	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	socketFlag(c, &socket)
@@ -108,8 +114,8 @@ func newTrialCommand(e *env, use, short, long string) *cobra.Command {
 }
 
 func (e *env) reload(ctx context.Context, client *api.Client, action string, w reload.Request, asJSON bool) error {
-	var a reload.Result
-	if err := client.Post(ctx, "/v1/"+action, w, &a); err != nil {
+	a, err := client.Reload(ctx, action, w)
+	if err != nil {
 		return err
 	}
 	return e.printReload(a, asJSON)

@@ -17,13 +17,17 @@ func filesOfChecks(virtuals ...config.Virtual) map[checker.Spec]bool {
 	specs := map[checker.Spec]bool{}
 	for _, v := range virtuals {
 		for _, s := range v.CheckSpecs() {
-			specs[checker.Spec{
-				Command: s.Command, PasswordFile: s.PasswordFile, SecretFile: s.SecretFile, ClientCert: s.ClientCert, ClientKey: s.ClientKey,
-				Password: s.Password, Secret: s.Secret,
-			}] = true
+			specs[filesOf(s)] = true
 		}
 	}
 	return specs
+}
+
+func filesOf(s checker.Spec) checker.Spec {
+	return checker.Spec{
+		Command: s.Command, PasswordFile: s.PasswordFile, SecretFile: s.SecretFile, ClientCert: s.ClientCert, ClientKey: s.ClientKey,
+		Password: s.Password, Secret: s.Secret,
+	}
 }
 
 // writersOfChecks returns who can change a program of the checks, or put a link in the place of a secret.

@@ -144,7 +144,7 @@ func (p *directorProcess) listen() (err error) {
 	if err != nil {
 		return err
 	}
-	reloads := reload.Options{File: p.file, Running: p.cfg, Director: d, Prepare: p.prepareReload, Log: p.log}
+	reloads := reload.Options{File: p.file, Running: p.cfg, Director: d, Farm: d, Prepare: p.prepareReload, Log: p.log}
 	if p.cf != nil {
 		p.cf.Director = d
 		reloads.Director, reloads.Load, reloads.Changed = p.cf, p.cf.load, p.cf.changedOnDisk
@@ -154,6 +154,7 @@ func (p *directorProcess) listen() (err error) {
 		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
 		FindClient: d.FindClient, Facts: d.Facts,
 		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
+			noteOtherFile(w, d.Config())
 			return probe(ctx, d.Config(), &p.kernel, request, w)
 		},
 	}

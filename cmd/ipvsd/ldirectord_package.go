@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,6 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/ipvs"
 )
 
 // newDaemonsCommand returns the hidden commands by which the scripts of the packages find and end daemons of ldirectord.
@@ -23,6 +27,10 @@ func newDaemonsCommand(e *env) *cobra.Command {
 	}, &cobra.Command{
 		Use:  "end PID...",
 		RunE: func(_ *cobra.Command, pids []string) error { return e.endDaemons(pids) },
+	}, &cobra.Command{
+		Use:  "rehearse FILE",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return e.rehearseTakeOver(cmd.Context(), args[0]) },
 	}, &cobra.Command{
 		Use:  "mark-stale",
 		Args: cobra.NoArgs,
@@ -41,6 +49,21 @@ func listDaemons(dir string) (err error) {
 			err = errors.Join(err, os.WriteFile(filepath.Join(dir, strconv.Itoa(d.PID)+"."+field), []byte(value), 0o600))
 		}
 	}
+	return err
+}
+
+// rehearseTakeOver fails if a director with this file would change which real server a client gets.
+func (e *env) rehearseTakeOver(ctx context.Context, file string) error {
+	cfg, _, err := ldirectord.Loader{}.Load(file)
+	if err != nil {
+		return err
+	}
+	kernel, err := ipvs.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer kernel.Close()
+	_, err = e.report(cfg, nil, director.RehearseTakeOver(ctx, cfg, kernel))
 	return err
 }
 

@@ -32,8 +32,11 @@ func newPlanCommand(e *env) *cobra.Command {
 		Long: `Compares the kernel's table with the file and prints each step in ipvsadm's syntax,
 with the active connections that it cuts or lets finish. If a director is running,
 the results of its checks count; otherwise the real servers in the kernel's table
-keep their weights, as when a director starts. Exit status: 0 nothing to do,
-2 some steps, 1 error.`,
+keep their weights, as when a director starts.
+
+Checks that differ from those of the running director are run once, and printed
+with their results. Exit status: 0 nothing to do, 2 some steps, or a changed check
+fails, 1 error, or the director would refuse the file.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, p, err := e.plan(cmd.Context(), readConfig(file), socket)
@@ -45,7 +48,12 @@ keep their weights, as when a director starts. Exit status: 0 nothing to do,
 			} else {
 				writePlan(e.stdout, cfg, p)
 			}
-			if err == nil && (len(p.Steps) > 0 || p.SNAT != "") {
+			switch {
+			case err != nil:
+			case p.Refused != "":
+				fmt.Fprintln(e.stderr, p.Refused)
+				err = &exitError{code: 1}
+			case len(p.Steps) > 0 || p.SNAT != "" || p.checkFails():
 				err = &exitError{code: 2}
 			}
 			return err
@@ -62,6 +70,10 @@ type plan struct {
 	Steps []planStep `json:"steps"`
 	SNAT  string     `json:"snat,omitempty"` // how the nftables rules for snat change; "": they don't
 
+	Checks  []planCheck `json:"checks,omitempty"`  // those that differ from the running director's
+	Refused string      `json:"refused,omitempty"` // why the director would refuse the file
+
+	cfg     *config.Config // with the changes of `ipvsd real`
 	changed bool // `ipvsd real` has changed real servers of the file
 	standby bool // this director is a standby that sends all packets to its own real server
 }
@@ -168,6 +180,9 @@ func (e *env) plan(ctx context.Context, f configFile, socket string) (*config.Co
 	}
 	cfg, _ = state.lists.Merge(cfg)
 	p, err := preview(cfg, now, state, outdated)
+	if err == nil && now.facts != nil {
+		err = e.rehearse(ctx, &p, now.facts, kernel)
+	}
 	return cfg, p, err
 }
 
@@ -187,7 +202,7 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 	if err != nil {
 		return plan{}, fmt.Errorf("read the director's state: %v", err)
 	}
-	p := plan{Steps: []planStep{}, changed: cfg != file}
+	p := plan{Steps: []planStep{}, cfg: cfg, changed: cfg != file}
 	var steps []director.Planned
 	switch {
 	case now.facts != nil:
@@ -233,6 +248,7 @@ func previewSNAT(cfg *config.Config, isOutdated func([]snat.Rule) (bool, error))
 }
 
 func writePlan(w io.Writer, cfg *config.Config, p plan) {
+	writeChecks(w, p.Checks)
 	if p.SNAT != "" {
 		fmt.Fprintln(w, p.SNAT)
 	}
@@ -243,7 +259,7 @@ func writePlan(w io.Writer, cfg *config.Config, p plan) {
 		fmt.Fprintln(w, "# This director is a standby and a real server, so only its own real server has weight here.")
 	}
 	if len(p.Steps) == 0 {
-		if p.SNAT == "" {
+		if p.SNAT == "" && len(p.Checks) == 0 {
 			fmt.Fprintln(w, "Nothing to do: the kernel's table is as wanted.")
 		}
 		return

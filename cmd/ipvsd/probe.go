@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 func newProbeCommand(e *env) *cobra.Command {
@@ -78,7 +80,10 @@ func (e *env) prepareProbe(cfg *config.Config, virtual string) error {
 	if err != nil {
 		return err
 	}
-	specs := filesOfChecks(v)
+	return e.prepareChecks(filesOfChecks(v))
+}
+
+func (e *env) prepareChecks(specs map[checker.Spec]bool) error {
 	if writers := writersOfChecks(specs); len(writers) > 0 && os.Geteuid() == 0 {
 		a := authorOf(writers)
 		if err := a.become(); err != nil {
@@ -92,6 +97,19 @@ func (e *env) prepareProbe(cfg *config.Config, virtual string) error {
 		}
 	}
 	return nil
+}
+
+// noteOtherFile says so if the file on disk is not the running one.
+func noteOtherFile(w io.Writer, running *config.Config) {
+	file, err := host.ReadFile(running.File, host.ReadOptions{Limit: config.MaxFile})
+	differs := err == nil && !bytes.Equal(file.Data, running.Text)
+	if err == nil && !differs && len(running.Include) > 0 {
+		onDisk, _, err := config.ParseText(running.File, file.Data)
+		differs = err != nil || onDisk.IncludedHash != running.IncludedHash
+	}
+	if differs {
+		fmt.Fprintf(w, "note: the file on disk differs from the running one, which this uses; to try it, add -c %s\n\n", running.File)
+	}
 }
 
 // probe runs the checks and returns the number of real servers that are not healthy. If kernel

@@ -15,11 +15,9 @@ import (
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/status"
 )
-
-// reloadLimit is how long a reload may take, such as one that waits for DNS. It is less than TimeoutStartSec of the unit.
-const reloadLimit = 45 * time.Second
 
 // newReloadProcessCommand returns the hidden command for ExecReload of ipvsd.service. Unlike `ipvsd apply`, it means the
 // unit's own process whatever its options are, also one with --socket or --shadow.
@@ -75,7 +73,7 @@ func reloadBySignal(ctx context.Context, socket string, signal func(syscall.Sign
 	if err := signal(syscall.SIGHUP); err != nil {
 		return err
 	}
-	end := time.Now().Add(reloadLimit)
+	end := time.Now().Add(reload.Timeout)
 	for now, pause := before, 10*time.Millisecond; err == nil; pause = min(2*pause, time.Second) {
 		switch was, is := before.Config.Reloads, now.Config.Reloads; {
 		case is["refused"] > was["refused"] && now.Config.Error != "":
@@ -85,7 +83,7 @@ func reloadBySignal(ctx context.Context, socket string, signal func(syscall.Sign
 		case is["ok"] > was["ok"]:
 			return nil
 		case time.Now().After(end):
-			return fmt.Errorf("the director has not read its file within %v; see \"ipvsd explain reload\"", reloadLimit)
+			return fmt.Errorf("the director has not read its file within %v; see \"ipvsd explain reload\"", reload.Timeout)
 		}
 		time.Sleep(pause)
 		now, err = client.Status(ctx)

@@ -65,6 +65,12 @@ func (c *Client) Post(ctx context.Context, path string, wish, answer any) error 
 	return c.ask(ctx, http.MethodPost, path, wish, answer)
 }
 
+// Reload sends "apply", "confirm" or "rollback", which may wait for health checks.
+func (c *Client) Reload(ctx context.Context, action string, q reload.Request) (a reload.Result, err error) {
+	err = c.withTimeout(reload.Timeout).Post(ctx, "/v1/"+action, q, &a)
+	return a, err
+}
+
 // ApplyAll gives all directors the same file, which takes longer than other
 // requests.
 func (c *Client) ApplyAll(ctx context.Context, q rollout.Request) (a reload.Result, err error) {

@@ -153,11 +153,14 @@ func checkConfirm(q reload.Request) error {
 }
 
 func handleReload(do func(context.Context, reload.Request) (reload.Result, error)) http.Handler {
-	return handleJSON(func(ctx context.Context, q reload.Request) (reload.Result, error) {
-		if err := checkConfirm(q); err != nil {
-			return reload.Result{}, err
-		}
-		return do(ctx, q)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(reload.Timeout))
+		handleJSON(func(ctx context.Context, q reload.Request) (reload.Result, error) {
+			if err := checkConfirm(q); err != nil {
+				return reload.Result{}, err
+			}
+			return do(ctx, q)
+		}).ServeHTTP(w, r)
 	})
 }
 

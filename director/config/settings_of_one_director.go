@@ -108,6 +108,22 @@ func KeepOwnSettings(present, sent []byte) (text []byte, lines []int, err error)
 	return text, lines, nil
 }
 
+// ChangedOwnSettings names the settings that differ in two files, and that [KeepOwnSettings] keeps.
+func ChangedOwnSettings(present, next []byte) (names []string) {
+	before, _ := ownPlaces(present, false) // a file with errors is never sent
+	after, _ := ownPlaces(next, false)
+	for _, places := range []map[ownPlace]int{before.lines, after.lines} {
+		for at := range places {
+			removed := at.group != "" && after.lines[ownPlace{table: at.table, group: at.group}] == 0
+			if !removed && !reflect.DeepEqual(before.values[at], after.values[at]) {
+				names = append(names, header(at.table)+" "+at.key)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // replaceLines returns sent with the lines mine of present instead of its lines theirs.
 func replaceLines(present, sent []byte, mine, theirs map[ownPlace]int) (text []byte, lines []int) {
 	presentLines := strings.Split(string(present), "\n")

@@ -158,10 +158,7 @@ func Stored(base *config.Config) (*config.Config, Effects, error) {
 
 // Applied is like [Stored], for overrides that were read already.
 func (b Set) Applied(base *config.Config) (*config.Config, Effects, error) {
-	cfg := base
-	if changes := b.realChanges(base); len(changes) > 0 {
-		cfg, _ = base.WithReals(changes)
-	}
+	cfg := b.withReals(base)
 	set, _ := b.SetConfigured(configuredKeys(cfg, base))
 	names, err := readMaintenance(cfg.Director.MaintenanceDir)
 	if err != nil {
@@ -169,6 +166,16 @@ func (b Set) Applied(base *config.Config) (*config.Config, Effects, error) {
 	}
 	found, _ := inEffect(cfg, set, maintainedBy(cfg.Director.MaintenanceDir, names, nil), time.Now())
 	return cfg, effectsOf(found), nil
+}
+
+// WithReals returns another configuration than the running one with the changes of `ipvsd real`.
+func (m *Manager) WithReals(base *config.Config) *config.Config { return m.set.withReals(base) }
+
+func (b Set) withReals(cfg *config.Config) *config.Config {
+	if changes := b.realChanges(cfg); len(changes) > 0 {
+		cfg, _ = cfg.WithReals(changes)
+	}
+	return cfg
 }
 
 // configuredKeys returns a function that reports whether a key covers a real

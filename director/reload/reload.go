@@ -2,6 +2,7 @@
 // confirmed or rolled back.
 //   - reload.go: when the file is read again, which changes are refused (such as an empty file), how long a trial can
 //     be, and what follows if the old file can't be restored; trial.go: the copies of the file during a trial
+//   - rehearse.go: a file that would take a virtual service down is refused, and ends its trial
 //   - steps_of_apply_all.go: this director's part in `ipvsd apply --all`, and what it refuses (package rollout directs
 //     all)
 //   - ldirectord_file.go: autoreload and callback of an ldirectord.cf
@@ -32,6 +33,7 @@ import (
 type Request struct {
 	Confirm time.Duration `json:"confirm"` // in nanoseconds; 0: apply without a trial
 	By      string        `json:"by"`
+	Force   bool          `json:"force,omitempty"` // load the file although its checks fail
 }
 
 // Result is the result of apply, confirm or rollback.
@@ -66,6 +68,7 @@ type Options struct {
 	Director Director
 	Prepare  func(context.Context, *config.Config) error // opens what the configuration needs: the kernel's table, the HTTP port
 	Log      *slog.Logger
+	Farm     Farm // nil: no file is tried before it counts
 
 	Load       func(file string) (*config.Config, []config.Warning, error) // reads File; nil: it has ipvsd's own format
 	NoCallback bool                                                        // never run the callback of an ldirectord.cf
@@ -89,14 +92,18 @@ type Reloader struct {
 	onDisk   fileWatch // of an ldirectord.cf: unlike watch, a reload doesn't reset it
 	trial    *trial    // nil: the running file is confirmed
 	checked  *checkedFile
+	ended    string // how the last trial ended, if its file was not kept
+	stop     context.Context // ends a rehearsal
 	requests chan func(context.Context) // of operators, for the goroutine of Run
 	state    atomic.Pointer[State]
 	changed  worker.Signal
+
+	servedAtSwitch []string // see trial.Served
 }
 
 // New returns a Reloader, which continues a trial that an earlier process started.
 func New(o Options) *Reloader {
-	r := &Reloader{o: o, running: o.Running, requests: make(chan func(context.Context)), changed: worker.NewSignal()}
+	r := &Reloader{o: o, running: o.Running, stop: context.Background(), requests: make(chan func(context.Context)), changed: worker.NewSignal()}
 	r.watch.files = func() []string { return append([]string{o.File}, r.running.Included()...) }
 	r.watch.reset()
 	if r.onDisk = r.watch; o.Running.Ldirectord != nil { // it may have changed while its names were resolved
@@ -115,6 +122,7 @@ func New(o Options) *Reloader {
 // Run handles reloads until ctx or stop ends or a restart is requested with SIGUSR2. It
 // returns true for a restart, which must keep the addresses and the IPVS table.
 func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
+	r.stop = stop
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGUSR2)
 	defer signal.Stop(signals)
@@ -140,9 +148,8 @@ func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
 		case request := <-r.requests:
 			request(ctx)
 		case <-look:
-			if r.trial != nil && !time.Now().Before(r.trial.Deadline) {
-				r.o.Log.Warn("configuration not confirmed in time, rolling back", "by", r.trial.By)
-				_ = r.restore(ctx, "the file was not confirmed in time")
+			if r.trial != nil {
+				r.watchTrial(ctx)
 			}
 			if r.checked != nil && time.Since(r.checked.at) > forgetChecked {
 				r.dropChecked()
@@ -159,6 +166,9 @@ func (r *Reloader) Run(ctx, stop context.Context) (keep bool) {
 // reload reads and activates the file. On an error, the running configuration stays.
 func (r *Reloader) reload(ctx context.Context, why string, rollback bool) error {
 	cfg, _, err := r.read(rollback)
+	if err == nil {
+		err = r.rehearse(ctx, cfg, rollback)
+	}
 	if err == nil {
 		err = r.activate(ctx, cfg, why)
 	}
@@ -228,12 +238,13 @@ func (r *Reloader) restore(ctx context.Context, why string) error {
 	if err != nil {
 		r.o.Log.Error("rollback failed, will retry", "err", err)
 		again := *r.trial
-		again.Deadline = time.Now().Add(rollbackRetry)
+		again.Deadline, again.Served = time.Now().Add(rollbackRetry), nil
 		r.setTrial(&again)
 		return err
 	}
 	r.publish(func(s *State) { s.Rejected = rejectedHash(r.o.File) })
 	r.o.Log.Warn("rolled back to the confirmed configuration", "why", why, "rejected", kept)
+	r.ended = fmt.Sprintf("; the last one was rolled back at %s: %s", time.Now().Format(time.TimeOnly), why)
 	err = r.reload(ctx, why, true)
 	r.endOfTrial(false) // not earlier: the file on trial must not end operators' requests
 	return err
@@ -249,6 +260,7 @@ func (r *Reloader) setTrial(t *trial) {
 		r.o.Director.SetTrial(nil)
 		return
 	}
+	r.ended = ""
 	r.publish(func(s *State) { s.Change, s.Deadline = t.Change, t.Deadline })
 	r.o.Director.SetTrial(&status.Trial{Deadline: t.Deadline, By: t.By, All: t.Change != ""})
 }
@@ -342,6 +354,9 @@ func (r *Reloader) apply(ctx context.Context, w Request, a *Result) error {
 	for _, w := range warnings {
 		a.Warnings = append(a.Warnings, w.String())
 	}
+	if err == nil {
+		err = r.rehearse(ctx, cfg, w.Force)
+	}
 	if err != nil {
 		r.reject(ctx, why, err)
 		return err
@@ -359,7 +374,7 @@ func (r *Reloader) apply(ctx context.Context, w Request, a *Result) error {
 	case cfg.Hash == before.Hash: // only files that the configuration refers to have changed
 		a.Note = r.o.File + " is already the running file, so it is not on trial"
 	default:
-		t = &trial{Deadline: time.Now().Add(w.Confirm), By: w.By}
+		t = &trial{Deadline: time.Now().Add(w.Confirm), By: w.By, Served: r.served()}
 		if err := startTrial(r.o.File, before.Text, *t); err != nil {
 			return err
 		}
@@ -385,7 +400,7 @@ func (r *Reloader) noTrial(command string) error {
 		return fmt.Errorf("%s: %s is ldirectord's file, which ipvsd never writes, so it can't be on trial; edit it, and run \"ipvsd apply\"",
 			command, r.o.File)
 	}
-	return errors.New(command + ": no file is on trial")
+	return errors.New(command + ": no file is on trial" + r.ended)
 }
 
 // onTrial is the error for a change during a trial.

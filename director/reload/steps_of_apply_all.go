@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -25,6 +26,7 @@ type Step struct {
 	// For Check:
 	Text []byte `json:"-"`              // the new file
 	Name string `json:"name,omitempty"` // its name in messages; "": that of the director's file
+	Force bool `json:"force,omitempty"` // see Request
 	From string `json:"from,omitempty"` // director that sent it; "": an operator on this machine did
 }
 
@@ -81,7 +83,7 @@ func (r *Reloader) Step(ctx context.Context, s Step) (Result, error) {
 	return r.do(ctx, func(ctx context.Context, a *Result) (err error) {
 		switch s.Do {
 		case Check:
-			err = r.check(s, a)
+			err = r.check(ctx, s, a)
 		case Switch:
 			err = r.switchTo(ctx, s, a)
 		case Extend:
@@ -104,7 +106,7 @@ func (r *Reloader) Step(ctx context.Context, s Step) (Result, error) {
 }
 
 // check validates a new file on this machine and stores it beside the running one.
-func (r *Reloader) check(s Step, a *Result) error {
+func (r *Reloader) check(ctx context.Context, s Step, a *Result) error {
 	if r.trial != nil {
 		return r.onTrial()
 	}
@@ -125,12 +127,18 @@ func (r *Reloader) check(s Step, a *Result) error {
 	if err := errors.Join(r.allowed(s, cfg), r.emptied(cfg)); err != nil {
 		return err
 	}
+	if err := r.rehearse(ctx, cfg, s.Force); err != nil {
+		return s.placeAll(err, r.o.File, lines)
+	}
 	path := target(r.o.File)
 	if err := write(path, checkedSuffix, text); err != nil {
 		return err
 	}
 	r.checked = &checkedFile{cfg, r.running.Hash, s.Change, time.Now()}
 	a.Changes = config.Diff(r.running, cfg)
+	if own := config.ChangedOwnSettings(r.running.Text, s.Text); len(own) > 0 {
+		a.Note = "not changed on the other directors, because each has its own: " + strings.Join(own, ", ") + `; edit their files, and run "ipvsd apply" there`
+	}
 	return nil
 }
 
@@ -220,7 +228,7 @@ func (r *Reloader) switchTo(ctx context.Context, s Step, a *Result) error {
 		r.dropChecked()
 		return errors.New("this director has loaded another file since it checked the new one; run \"ipvsd apply --all\" again")
 	}
-	r.checked = nil
+	r.checked, r.servedAtSwitch = nil, r.served()
 	path, before := target(r.o.File), r.running
 	t := &trial{Deadline: time.Now().Add(s.Confirm), By: s.By, Change: s.Change}
 	if err := startTrial(r.o.File, before.Text, *t); err != nil {
@@ -249,6 +257,9 @@ func (r *Reloader) extend(s Step) error {
 	}
 	t := *r.trial
 	t.Deadline = time.Now().Add(s.Confirm)
+	if r.servedAtSwitch != nil { // only from now on it is a trial that an operator has asked for
+		t.Served = r.servedAtSwitch
+	}
 	if err := saveTrial(r.o.File, t); err != nil {
 		return err
 	}

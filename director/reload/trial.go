@@ -33,6 +33,7 @@ type trial struct {
 	Deadline time.Time `json:"deadline"`         // when the previous file is restored
 	By       string    `json:"by"`               // who started it
 	Change   string    `json:"change,omitempty"` // identifies a trial on all directors, see [Step]; "": only on this one
+	Served   []string  `json:"served,omitempty"` // virtual services that served before; the trial ends if one fails
 }
 
 const (
@@ -211,8 +212,8 @@ func explained(err error, path string) error {
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("%w; the user that the director runs as needs write access to its directory", err)
 	case errors.Is(err, syscall.EPERM):
-		return fmt.Errorf("%w; a rollback could not restore the previous file, because only its owner may: change its owner to the user that "+
-			"the director runs as, such as chown ipvsd:ipvsd %s", err, path)
+		return fmt.Errorf("a rollback could not restore the previous file, because only its owner may: change its owner to the user that "+
+			"the director runs as, such as chown ipvsd:ipvsd %s (%w)", path, syscall.EPERM)
 	}
 	return err
 }

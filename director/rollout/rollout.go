@@ -120,7 +120,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 		}
 		text = file.Data
 	}
-	step := reload.Step{Do: reload.Check, Change: rand.Text(), By: q.By, Text: text, Name: q.Name}
+	step := reload.Step{Do: reload.Check, Change: rand.Text(), By: q.By, Text: text, Name: q.Name, Force: q.Force}
 	c := change{Rollout: r, names: names, step: step}
 
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -146,7 +146,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	} else {
 		a.Directors = c.all(ctx, reload.Keep, 0, endTimeout)
 	}
-	a.Note = ended(a.Directors)
+	a.Note = strings.TrimSpace(local.Note + "\n" + ended(a.Directors))
 	return a, nil
 }
 

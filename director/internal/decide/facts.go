@@ -32,6 +32,8 @@ type Facts struct {
 	Own   map[netip.Addr]bool       // addresses of this machine
 	Ours  map[table.ServiceKey]bool // virtual services that ipvsd has created
 
+	Rehearsed table.State // carries the checks with path = "vip" of a file that is being tried
+
 	Last Decision // has the histories and the deadlines
 }
 

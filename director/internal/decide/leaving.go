@@ -104,8 +104,10 @@ func (in input) whyUnconfigured(s *Service, v *config.Virtual, p table.Pair) *Re
 
 // addOthers decides about the virtual services that carry health checks, and about those of ours that left the configuration.
 func (in input) addOthers(d Decision) {
-	for key, entry := range in.cfg.CheckServices {
-		d[key] = in.checkService(entry)
+	for _, services := range []table.State{in.Rehearsed, in.cfg.CheckServices} {
+		for key, entry := range services {
+			d[key] = in.checkService(entry)
+		}
 	}
 	const removed = "removed from the configuration"
 	var oldChecks []table.Entry

@@ -112,6 +112,15 @@ func TestOverLdirectord(t *testing.T) {
 		}
 		m.sh("root", "cmp /usr/sbin/ldirectord /usr/sbin/ldirectord.distrib; mv /etc/ha.d/standby.cf /etc/ha.d/standby.cf.unused")
 	})
+	step("a file with which ipvsd would take servers out", perl, func() {
+		// Without autoreload, Debian's daemon doesn't see the change.
+		m.sh("root", "cd /etc/ha.d; cp -p managed.cf /run; echo '	checkport=9' >>managed.cf")
+		out, err := m.try("dpkg", "--configure", "ipvsd-ldirectord")
+		if err == nil || !strings.Contains(out, "would take out 192.168.0.101:7, because its check fails: connection refused") {
+			t.Errorf("dpkg: %v\n%s", err, out)
+		}
+		m.sh("root", "cmp /usr/sbin/ldirectord /usr/sbin/ldirectord.distrib; cp -p /run/managed.cf /etc/ha.d")
+	})
 	step("installation", ipvsd, func() { m.dpkg("--configure", "ipvsd-ldirectord") })
 	step("upgrade of ipvsd alone", ipvsd, func() { m.dpkg("-i", deb(newer)) })
 	step("upgrade of ipvsd-ldirectord", ipvsd, func() { m.dpkg("-i", dropIn(newer)) })

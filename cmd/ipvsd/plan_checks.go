@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
+	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// planCheck is a changed check with its result.
+type planCheck struct {
+	Virtual string `json:"virtual"`
+	Real    string `json:"real"`
+	Check   string `json:"check"`  // its type and request
+	Result  string `json:"result"` // up, down or unknown
+	Reason  string `json:"reason"`
+}
+
+// rehearse adds the changed checks to a plan.
+func (e *env) rehearse(ctx context.Context, p *plan, facts []byte, kernel table.Kernel) error {
+	r, err := director.NewRehearsal(p.cfg, facts)
+	if err != nil {
+		return err
+	}
+	files := map[checker.Spec]bool{}
+	for _, c := range r.Checks {
+		files[filesOf(c.Spec)] = true
+	}
+	if err := e.prepareChecks(files); err != nil {
+		return err
+	}
+	if refusal := r.Run(ctx, kernel); refusal != nil {
+		p.Refused = refusal.Error()
+	}
+	for _, c := range r.Checks {
+		path, _, _ := strings.Cut(c.Spec.Request, "?") // the query may have a token
+		p.Checks = append(p.Checks, planCheck{
+			Virtual: c.Virtual, Real: c.Pair.Real.String(), Check: strings.TrimSpace(string(c.Spec.Type) + " " + path),
+			Result: c.Verdict().String(), Reason: c.Result.Reason,
+		})
+	}
+	return nil
+}
+
+func (p plan) checkFails() bool {
+	return slices.ContainsFunc(p.Checks, func(c planCheck) bool { return c.Result == checker.Down.String() })
+}
+
+func writeChecks(w io.Writer, checks []planCheck) {
+	for _, c := range checks {
+		fmt.Fprintln(w, terminal.Clean(fmt.Sprintf("# %s -> %s: changed check %s: %s: %s", c.Virtual, c.Real, c.Check, c.Result, c.Reason)))
+	}
+}

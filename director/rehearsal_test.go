@@ -1,0 +1,139 @@
+package director
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
+	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// fileWithReals has a real server 192.0.2.N for each "N:ANSWER keys". Its check reads a file of dir with that answer.
+func fileWithReals(t *testing.T, dir, virtual string, reals ...string) *config.Config {
+	t.Helper()
+	text := "[[virtual]]\nname = \"web\"\naddress = \"192.0.2.100:80\"\n" + virtual + "\n"
+	for _, real := range reals {
+		real, keys, _ := strings.Cut(real, " ")
+		n, answer, _ := strings.Cut(real, ":")
+		check := fmt.Sprintf("type = \"file\", file = %q", filepath.Join(dir, answer))
+		if answer == "off" {
+			check = `type = "off"`
+		} else if err := os.WriteFile(filepath.Join(dir, answer), []byte(strings.TrimSuffix(answer, "2")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		text += fmt.Sprintf("[[virtual.real]]\naddress = \"192.0.2.%s\"\ncheck = { %s }\n%s\n", n, check, keys)
+	}
+	cfg, _, err := config.Parse("ipvsd.toml", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+func TestRehearsal(t *testing.T) {
+	const loses, falls, fallback = "would lose all", "would fall to its fallback", `fallback = { address = "127.0.0.1" }`
+	for _, c := range []struct {
+		name, virtual string
+		before, after []string
+		tried         int
+		want          string
+	}{
+		{"unchanged", "", []string{"1:up", "2:up"}, []string{"1:up", "2:up"}, 0, ""},
+		{"changed and good", "", []string{"1:up", "2:up"}, []string{"1:up2", "2:up2"}, 2, ""},
+		{"all fail", "", []string{"1:up", "2:up"}, []string{"1:down", "2:down"}, 2, loses},
+		{"all ask for no clients", "", []string{"1:up", "2:up"}, []string{"1:0%", "2:0%"}, 2, loses},
+		{"one fails", "", []string{"1:up", "2:up"}, []string{"1:down", "2:up"}, 1, ""},
+		{"the other is down already", "", []string{"1:up", "2:down"}, []string{"1:down", "2:down"}, 1, loses},
+		{"the other is removed", "", []string{"1:up", "2:up"}, []string{"1:down"}, 1, loses},
+		{"the other gets weight 0", "", []string{"1:up", "2:up"}, []string{"1:down", "2:up weight=0"}, 1, loses},
+		{"the other is a backup", "", []string{"1:up", "2:up tier=2"}, []string{"1:down", "2:up tier=2"}, 1, loses},
+		{"the other is no longer checked", "", []string{"1:up", "2:up"}, []string{"1:down", "2:off"}, 2, ""},
+		{"a new one passes", "", []string{"1:up"}, []string{"1:down", "2:up"}, 2, ""},
+		{"a new one fails, too", "", []string{"1:up"}, []string{"1:down", "2:down"}, 2, loses},
+		{"weights change places", "", []string{"1:up", "2:up weight=0"}, []string{"1:up weight=0", "2:down"}, 1, loses},
+		{"all are replaced", "", []string{"1:up"}, []string{"2:down"}, 0, ""},
+		{"all get weight 0", "", []string{"1:up"}, []string{"1:down weight=0"}, 1, ""},
+		{"nothing serves anyway", "", []string{"1:down"}, []string{"1:down2"}, 1, ""},
+		{"with a fallback", fallback, []string{"1:up"}, []string{"1:down"}, 1, falls},
+		{"fewer than min_up", fallback + "\nmin_up = 2", []string{"1:up", "2:up"}, []string{"1:down", "2:up"}, 1, falls},
+		{"fail_open only delays it", "fail_open = { percent = 50 }", []string{"1:up", "2:up"}, []string{"1:down", "2:down"}, 2, loses},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			before, after := fileWithReals(t, dir, c.virtual, c.before...), fileWithReals(t, dir, c.virtual, c.after...)
+			f := &decide.Facts{Checks: running{}.with(before).watches, Verdicts: map[checker.ID]checker.State{}}
+			for i, r := range before.Virtuals[0].Reals {
+				id := f.Checks[table.Pair{Service: before.Virtuals[0].Service.ServiceKey, Real: r.Addr}]
+				if f.Verdicts[id] = checker.Up; strings.Contains(c.before[i], "down") {
+					f.Verdicts[id] = checker.Down
+				}
+			}
+			f.Last = decide.Table(before, f, table.Have{}, time.Now(), nil)
+			r := Rehearsal{changedChecks(fingerprintsOf(before), after), after, f}
+			err := r.Run(t.Context(), nil)
+			if len(r.Checks) != c.tried || (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), "ipvsd.toml:1: web "+c.want) {
+				t.Errorf("%d checks tried, want %d; refusal %v, want %q", len(r.Checks), c.tried, err, c.want)
+			}
+		})
+	}
+}
+
+func TestFingerprint(t *testing.T) {
+	plain := checker.Spec{Type: checker.MySQL, Target: netip.MustParseAddrPort("192.0.2.1:3306"), Password: "a"}
+	for name, c := range map[string]struct {
+		change  func(*checker.Spec)
+		differs bool
+	}{
+		"interval": {func(s *checker.Spec) { s.Interval = time.Hour }, false},
+		"mark":     {func(s *checker.Spec) { s.Mark = 1 }, false},
+		"timeout":  {func(s *checker.Spec) { s.Timeout = time.Millisecond }, true},
+		"password": {func(s *checker.Spec) { s.Password = "b" }, true},
+		"port":     {func(s *checker.Spec) { s.Target = netip.MustParseAddrPort("192.0.2.1:3307") }, true},
+		"address":  {func(s *checker.Spec) { s.Target = netip.MustParseAddrPort("192.0.2.2:3306") }, true},
+		"source":   {func(s *checker.Spec) { s.Source = netip.MustParseAddr("192.0.2.3") }, true},
+	} {
+		known, changed := fingerprinter{}, plain
+		if c.change(&changed); (known.of(plain) != known.of(changed)) != c.differs {
+			t.Errorf("%s: want differs = %v", name, c.differs)
+		}
+	}
+}
+
+func TestRehearseTakeOver(t *testing.T) {
+	for _, c := range []struct {
+		scheduler string
+		held      [2]uint32 // weights in the kernel
+		reals     []string
+		want      string
+	}{
+		{"rr", [2]uint32{1, 1}, []string{"1:up", "2:up"}, ""},
+		{"rr", [2]uint32{1, 0}, []string{"1:up", "2:down"}, ""},
+		{"rr", [2]uint32{5, 0}, []string{"1:up", "2:up"}, ""},
+		{"rr", [2]uint32{0, 0}, []string{"1:down", "2:down"}, ""},
+		{"rr", [2]uint32{1, 1}, []string{"1:up", "2:down"}, "take out 192.0.2.2:80, because its check fails"},
+		{"rr", [2]uint32{1, 1}, []string{"1:up"}, "take out 192.0.2.2:80, which has no weight"},
+		{"sh", [2]uint32{1, 1}, []string{"1:up", "2:up"}, ""},
+		{"sh", [2]uint32{1, 3}, []string{"1:up", "2:up"}, "move clients of the scheduler sh"},
+	} {
+		cfg := fileWithReals(t, t.TempDir(), fmt.Sprintf("scheduler = %q", c.scheduler), c.reals...)
+		kernel, service := ipvstest.New(), cfg.Virtuals[0].Service
+		steps := []table.Step{{Op: table.AddService, Service: service}}
+		for i, weight := range c.held {
+			addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), 80)
+			steps = append(steps, table.Step{Op: table.AddReal, Service: service, Real: table.Real{Addr: addr, Forward: table.DR, Weight: weight}})
+		}
+		kernel.Apply(t.Context(), steps)
+		err := RehearseTakeOver(t.Context(), cfg, kernel)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package scenario
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+func withTypo(file string) string { return strings.Replace(file, "/ldirector.html", "/ldirectr.html", 1) }
+
+// says runs a command on the director's socket, and wants an exit status and some words.
+func (f *farm) says(command string, want int, words ...string) {
+	f.t.Helper()
+	out, code := f.try(append(strings.Fields(command), "--socket", f.socket())...)
+	if code != want || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out, w) }) {
+		f.t.Errorf("ipvsd %s: exit %d, want %d and %q:\n%s", command, code, want, words, out)
+	}
+}
+
+// TestCheckMutations changes the check at random, and loads it in each way. No request fails, and a file is refused only
+// if its check fails.
+func TestCheckMutations(t *testing.T) {
+	f, webs := drFarm(t, 2)
+	for _, w := range webs {
+		w.Page("/other", 200, testBody)
+		w.Hang("/slow")
+	}
+	type value struct {
+		text  string
+		fails bool
+	}
+	values := map[string][]value{
+		"type":     {{`"http"`, false}, {`"https"`, true}},
+		"request":  {{`"/ldirector.html"`, false}, {`"/other"`, false}, {`"/ldirectr.html"`, true}, {`"/slow"`, true}},
+		"receive":  {{`"Test Page"`, false}, {`"Page"`, false}, {`"Test page"`, true}},
+		"status":   {{`"200"`, false}, {`"200-299"`, false}, {`"204"`, true}},
+		"port":     {{"80", false}, {"81", true}},
+		"path":     {{`"direct"`, false}, {`"vip"`, false}},
+		"interval": {{`"500ms"`, false}, {`"1s"`, false}},
+		"timeout":  {{`"500ms"`, false}, {`"400ms"`, false}},
+		"fall":     {{"1", false}, {"2", false}},
+	}
+	keys := slices.Sorted(maps.Keys(values))
+	check := map[string]value{}
+	for _, key := range keys {
+		check[key] = values[key][0]
+	}
+	file := func(check map[string]value, autoreload bool, round int) (text string, fails bool) {
+		f.directorKeys = fmt.Sprintf("autoreload = %v # %d", autoreload, round)
+		text = "[check]\n"
+		for _, key := range keys {
+			text, fails = text+key+" = "+check[key].text+"\n", fails || check[key].fails
+		}
+		return text + "[[virtual]]\nname = \"web\"\naddress = \"192.168.0.105:80\"\nreal = [{ " + rs1 + " }, { " + rs2 + " }]\n", fails
+	}
+	ways := []func(){
+		func() { f.try("apply", "--socket", f.socket()) },
+		func() { f.try("apply", "--confirm", "1h", "--socket", f.socket()); f.try("confirm", "--socket", f.socket()) },
+		func() { f.proc.Signal(syscall.SIGHUP) },
+		func() { f.try("reload-process", strconv.Itoa(f.proc.PID())) },
+		func() {}, // autoreload
+	}
+	text, _ := file(check, false, 0)
+	f.start(text)
+	load := f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
+	r, refusals := rand.New(rand.NewPCG(39, 1)), 0
+	const rounds = 40
+	for round := range rounds {
+		way := round * len(ways) / rounds
+		autoreload := way == len(ways)-1
+		if autoreload && (round-1)*len(ways)/rounds != way {
+			text, _ = file(check, true, -1)
+			f.reload(text)
+		}
+		next := maps.Clone(check)
+		for range 3 {
+			key := keys[r.IntN(len(keys))]
+			next[key] = values[key][r.IntN(len(values[key]))]
+		}
+		text, fails := file(next, autoreload, round)
+		before := f.status().Config.Reloads
+		f.write(text)
+		ways[way]()
+		f.eventually("the file is read", func(s status.Status) bool { return !maps.Equal(s.Config.Reloads, before) })
+		if c := f.status().Config; fails != strings.Contains(c.Error, "would lose all real servers") || !fails && c.Error != "" {
+			t.Fatalf("round %d: fails = %v, but the error is %q:\n%s", round, fails, c.Error, text)
+		}
+		if fails {
+			refusals++
+		} else {
+			check = next
+		}
+		time.Sleep(3 * time.Second)
+	}
+	if refusals < rounds/4 || refusals > rounds*3/4 {
+		t.Errorf("%d of %d files were refused, which tests too little", refusals, rounds)
+	}
+	noneFailed(t, load.Stop())
+}
+
+// TestTypoInCheck follows an operator who has mistyped the path of a check.
+func TestTypoInCheck(t *testing.T) {
+	f, webs := drFarm(t, 2)
+	good := quick(`scheduler = "rr"`, rs1, rs2)
+	f.start(good)
+	f.write(withTypo(good))
+	f.says("plan -c "+f.file(), 1, "web -> 192.168.0.102:80: changed check http /ldirectr.html: down", "would lose all")
+	f.says("probe web", 0, "the file on disk differs", "= up")
+	f.says("apply", 1, f.file()+":", "192.168.0.101:80 and 1 more: status 404", "--force")
+	f.says("status", 2, "would lose all")
+
+	f.says("apply --force --confirm 1h", 0, "on trial")
+	lab.Within(t, 5*time.Second, "the trial ends by itself", func() bool { return f.status().Config.Trial == nil })
+	f.says("confirm", 1, "the trial failed: web: no real server is up")
+	f.awaitState("web", "192.168.0.101:80", "up")
+	f.awaitState("web", "192.168.0.102:80", "up")
+
+	t.Log("a check that hangs, in a file that doesn't change it")
+	slow := strings.Replace(good, `timeout = "500ms"`, `timeout = "1m"`, 1)
+	f.write(slow)
+	f.says("plan -c "+f.file(), 0, "changed check http /ldirector.html: up")
+	f.says("apply", 0)
+	for _, w := range webs {
+		w.Hang(testPage)
+	}
+	f.write(strings.Replace(slow, `"rr"`, `"wrr"`, 1))
+	began := time.Now()
+	if f.says("apply", 0); time.Since(began) > time.Second {
+		t.Errorf("an unchanged check delayed the reload by %v", time.Since(began))
+	}
+	f.write(strings.Replace(slow, `"1m"`, `"2m"`, 1))
+	f.says("apply", 1, "no result within 15s")
+
+	t.Log("a stop doesn't wait for a rehearsal")
+	f.proc.Signal(syscall.SIGHUP)
+	time.Sleep(time.Second)
+	f.proc.Signal(syscall.SIGTERM)
+	if err := f.proc.Wait(2 * time.Second); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestTrialEndsWhenClientsFail has a mistake that no check sees, and a virtual service that was down before.
+func TestTrialEndsWhenClientsFail(t *testing.T) {
+	f, _ := drFarm(t, 2)
+	const down = "[[virtual]]\naddress = \"192.168.0.105:81\"\nreal = [{ " + rs1 + " }]\n"
+	f.start(quick(`scheduler = "rr"`, rs1, rs2) + down)
+	load := f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
+	f.write(quick(`scheduler = "wrr"`, rs1, rs2) + down)
+	f.says("apply --confirm 1h", 0)
+	time.Sleep(time.Minute)
+	f.says("confirm", 0)
+	noneFailed(t, load.Stop())
+
+	f.write(quick(`forward = "nat"`, rs1, rs2) + down)
+	f.says("apply --confirm 1h", 0)
+	f.proc.Kill()
+	f.restart()
+	load = f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
+	lab.Within(t, time.Minute, "the trial ends by itself", func() bool { return f.status().Config.Trial == nil })
+	f.says("confirm", 1, "clients of web fail")
+	load.Stop()
+	if _, err := f.client.Get("http://192.168.0.105/", time.Second); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRehearsalOnAllDirectors(t *testing.T) {
+	c := newCluster(t, 2)
+	c.startAll("")
+	one, two := c.lbs[0], c.lbs[1]
+	apply := func(text string, want int, words string, flags ...string) {
+		t.Helper()
+		if err := os.WriteFile(one.config(), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		out, code := tryOn(t, one.host, append([]string{"apply", "--all", "--socket", one.socket()}, flags...)...)
+		if code != want || !strings.Contains(out, words) {
+			t.Fatalf("apply --all %v: exit %d, want %d and %q:\n%s", flags, code, want, words, out)
+		}
+	}
+	load := c.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
+	good := c.file(0, "")
+	apply(withTypo(good), 1, "status 404", "--confirm", "5m")
+	apply(good+"[http]\nlisten = \":9118\"\n", 0, "not changed on the other directors, because each has its own: [http] listen")
+	time.Sleep(5 * time.Second)
+	noneFailed(t, load.Stop())
+
+	apply(withTypo(good), 0, "on trial", "--force", "--confirm", "1h")
+	lab.Within(t, 8*time.Second, "both end the trial", func() bool { return one.status().Config.Trial == nil && two.status().Config.Trial == nil })
+	for _, l := range c.lbs {
+		if text, _ := os.ReadFile(l.config()); strings.Contains(string(text), "ldirectr") {
+			t.Errorf("%s has kept the file", l.name)
+		}
+	}
+}
