@@ -12,9 +12,9 @@ LAB := ./test/lab/... ./test/scenario ./test/bench ./test/kernel/... ./director/
 DEPS_RUN := user-mode-linux iproute2 nginx-light bird2
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
 # The lab's clock and the race detector need a C compiler.
-DEPS_TEST := user-mode-linux iproute2 kmod ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl
+DEPS_TEST := user-mode-linux iproute2 kmod procps iptables ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl
 # prometheus has promtool.
-DEPS_PROGRAMS := $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs procps lintian systemd dbus polkitd needrestart iptables lksctp-tools \
+DEPS_PROGRAMS := $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs lintian systemd dbus polkitd needrestart lksctp-tools \
 	curl jq ldirectord keepalived haproxy psmisc prometheus shellcheck frr isc-dhcp-client dnsmasq-base vsftpd logrotate \
 	pacemaker pacemaker-cli-utils corosync resource-agents heartbeat
 DEPS_LONG := $(DEPS_PROGRAMS) icinga2-bin openssl ansible-core openssh-client openssh-server sudo
