@@ -59,7 +59,9 @@ func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 	var encoded bytes.Buffer
 	var failed error
 	prints := fingerprintsOf(d.Config())
-	encode := func(l *loop) { failed = gob.NewEncoder(&encoded).Encode(sentFacts{l.facts.Facts, l.reconciler.hashed, prints}) }
+	encode := func(l *loop) {
+		failed = gob.NewEncoder(&encoded).Encode(sentFacts{l.facts.Facts, l.reconciler.hashed, prints})
+	}
 	if err := d.do(ctx, encode, nil); err != nil {
 		return nil, err
 	}

@@ -119,7 +119,7 @@ func TestRehearseTakeOver(t *testing.T) {
 		{"rr", [2]uint32{5, 0}, []string{"1:up", "2:up"}, ""},
 		{"rr", [2]uint32{0, 0}, []string{"1:down", "2:down"}, ""},
 		{"rr", [2]uint32{1, 1}, []string{"1:up", "2:down"}, "take out 192.0.2.2:80, because its check fails"},
-		{"rr", [2]uint32{1, 1}, []string{"1:up"}, "take out 192.0.2.2:80, which has no weight"},
+		{"rr", [2]uint32{1, 1}, []string{"1:up"}, "take out 192.0.2.2:80"},
 		{"sh", [2]uint32{1, 1}, []string{"1:up", "2:up"}, ""},
 		{"sh", [2]uint32{1, 3}, []string{"1:up", "2:up"}, "move clients of the scheduler sh"},
 	} {
@@ -130,7 +130,7 @@ func TestRehearseTakeOver(t *testing.T) {
 			addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), 80)
 			steps = append(steps, table.Step{Op: table.AddReal, Service: service, Real: table.Real{Addr: addr, Forward: table.DR, Weight: weight}})
 		}
-		kernel.Apply(t.Context(), steps)
+		kernel.Do(t.Context(), steps)
 		err := RehearseTakeOver(t.Context(), cfg, kernel)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)

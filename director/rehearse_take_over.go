@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -35,28 +36,31 @@ func RehearseTakeOver(ctx context.Context, cfg *config.Config, kernel table.Kern
 	}
 	var problems config.Errors
 	for _, step := range Preview(cfg, have, verdicts, nil, nil) {
-		if harm := harmOf(step.Step, have.State[step.Service.ServiceKey], results[step.Pair()]); harm != "" {
-			problems = append(problems, config.Problem{File: cfg.File, Text: fmt.Sprintf("%s: ipvsd would %s", step.Service.ServiceKey, harm)})
+		harm := harmOf(step.Step, have.State[step.Service.ServiceKey])
+		if harm == "" {
+			continue
 		}
+		if verdicts[step.Pair()] == checker.Down {
+			harm += ", because its check fails: " + results[step.Pair()].Result.Reason
+		}
+		problems = append(problems, config.Problem{File: cfg.File, Text: fmt.Sprintf("%s: ipvsd would %s", step.Service.ServiceKey, harm)})
 	}
 	if len(problems) == 0 {
 		return ctx.Err()
 	}
-	return problems
+	return slices.Compact(problems)
 }
 
 // harmOf says what clients would notice of a step on the virtual service held, or returns "".
-func harmOf(step table.Step, held table.Entry, c TriedCheck) string {
+func harmOf(step table.Step, held table.Entry) string {
 	before, after := held.Reals[step.Real.Addr].Weight, step.Real.Weight
 	if step.Op == table.DeleteReal {
 		after = 0
 	}
 	switch {
 	case held.Live() == 0:
-	case before > 0 && after == 0 && c.Verdict() == checker.Down:
-		return fmt.Sprintf("take out %s, because its check fails: %s", step.Real.Addr, c.Result.Reason)
 	case before > 0 && after == 0:
-		return fmt.Sprintf("take out %s, which has no weight by this file", step.Real.Addr)
+		return fmt.Sprintf("take out %s", step.Real.Addr)
 	case held.Service.Hashes() && before != after:
 		return fmt.Sprintf("move clients of the scheduler %s: it would give %s the weight %d instead of %d",
 			held.Service.Scheduler, step.Real.Addr, after, before)

@@ -74,8 +74,8 @@ type plan struct {
 	Refused string      `json:"refused,omitempty"` // why the director would refuse the file
 
 	cfg     *config.Config // with the changes of `ipvsd real`
-	changed bool // `ipvsd real` has changed real servers of the file
-	standby bool // this director is a standby that sends all packets to its own real server
+	changed bool           // `ipvsd real` has changed real servers of the file
+	standby bool           // this director is a standby that sends all packets to its own real server
 }
 
 type planStep struct {

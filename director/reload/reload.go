@@ -92,8 +92,8 @@ type Reloader struct {
 	onDisk   fileWatch // of an ldirectord.cf: unlike watch, a reload doesn't reset it
 	trial    *trial    // nil: the running file is confirmed
 	checked  *checkedFile
-	ended    string // how the last trial ended, if its file was not kept
-	stop     context.Context // ends a rehearsal
+	ended    string                     // how the last trial ended, if its file was not kept
+	stop     context.Context            // ends a rehearsal
 	requests chan func(context.Context) // of operators, for the goroutine of Run
 	state    atomic.Pointer[State]
 	changed  worker.Signal

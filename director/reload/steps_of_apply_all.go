@@ -24,10 +24,10 @@ type Step struct {
 	Confirm time.Duration `json:"confirm,omitempty"` // for Switch and Extend: time until the previous file is restored
 
 	// For Check:
-	Text []byte `json:"-"`              // the new file
-	Name string `json:"name,omitempty"` // its name in messages; "": that of the director's file
-	Force bool `json:"force,omitempty"` // see Request
-	From string `json:"from,omitempty"` // director that sent it; "": an operator on this machine did
+	Text  []byte `json:"-"`               // the new file
+	Name  string `json:"name,omitempty"`  // its name in messages; "": that of the director's file
+	Force bool   `json:"force,omitempty"` // see Request
+	From  string `json:"from,omitempty"`  // director that sent it; "": an operator on this machine did
 }
 
 // Action is what a Step does.

@@ -16,7 +16,9 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func withTypo(file string) string { return strings.Replace(file, "/ldirector.html", "/ldirectr.html", 1) }
+func withTypo(file string) string {
+	return strings.Replace(file, "/ldirector.html", "/ldirectr.html", 1)
+}
 
 // says runs a command on the director's socket, and wants an exit status and some words.
 func (f *farm) says(command string, want int, words ...string) {
@@ -65,7 +67,10 @@ func TestCheckMutations(t *testing.T) {
 	}
 	ways := []func(){
 		func() { f.try("apply", "--socket", f.socket()) },
-		func() { f.try("apply", "--confirm", "1h", "--socket", f.socket()); f.try("confirm", "--socket", f.socket()) },
+		func() {
+			f.try("apply", "--confirm", "1h", "--socket", f.socket())
+			f.try("confirm", "--socket", f.socket())
+		},
 		func() { f.proc.Signal(syscall.SIGHUP) },
 		func() { f.try("reload-process", strconv.Itoa(f.proc.PID())) },
 		func() {}, // autoreload
