@@ -119,15 +119,15 @@ func write(t *testing.T, text string) string {
 func TestDiscover(t *testing.T) {
 	const labelled = `?filters={"label":["ipvsd=web"]}`
 	answers := map[string]string{
-		"/containers/json" + labelled:                  containers,
-		"/nodes":                                       nodes,
-		"/services" + labelled:                         fmt.Sprintf(services, "ingress"),
+		"/containers/json" + labelled: containers,
+		"/nodes":                      nodes,
+		"/services" + labelled:        fmt.Sprintf(services, "ingress"),
 		`/services?filters={"label":["mode=host"]}`:    fmt.Sprintf(services, "host"),
 		`/tasks?filters={"desired-state":["running"]}`: tasks,
-		"/v1/service/web":                              nomadService,
-		"/v2/apps?label=ipvsd==web&embed=apps.tasks":   apps,
-		"/api/v1/namespaces/default/services/web":      kubeService,
-		"/api/v1/nodes":                                kubeNodes,
+		"/v1/service/web": nomadService,
+		"/v2/apps?label=ipvsd==web&embed=apps.tasks": apps,
+		"/api/v1/namespaces/default/services/web":    kubeService,
+		"/api/v1/nodes": kubeNodes,
 	}
 	server, socket, env := orchestrators(t, answers)
 	api := server.URL
