@@ -30,6 +30,9 @@ func (f HolderFrame) Signed(own [6]byte, key []byte) HolderFrame {
 
 // Ask sends a query with a new nonce.
 func (s *HolderSocket) Ask(f HolderFrame) error {
+	if s.queries == nil {
+		s.queries = &recentQueries{byNonce: map[uint64]*sentQuery{}}
+	}
 	f.proof = holderProof{Nonce: s.queries.add(time.Now())}
 	return s.Send(f)
 }
@@ -41,7 +44,7 @@ func (s *HolderSocket) Verify(f HolderFrame, keys [][]byte) (from [6]byte, ok bo
 		want := f.Signed(f.proof.Signer, key).proof.Signature
 		return hmac.Equal(f.proof.Signature[:], want[:])
 	}
-	if slices.ContainsFunc(keys, signs) && s.queries.answer(f.proof, time.Now()) {
+	if s.queries != nil && slices.ContainsFunc(keys, signs) && s.queries.answer(f.proof, time.Now()) {
 		return f.proof.Signer, true
 	}
 	return f.MAC, false
@@ -63,9 +66,6 @@ type sentQuery struct {
 
 // add records a query and returns its nonce.
 func (r *recentQueries) add(now time.Time) uint64 {
-	if r.byNonce == nil {
-		r.byNonce = make(map[uint64]*sentQuery)
-	}
 	if now.Sub(r.pruned) > nonceLifetime {
 		r.pruned = now
 		maps.DeleteFunc(r.byNonce, func(_ uint64, q *sentQuery) bool { return now.Sub(q.at) > nonceLifetime })

@@ -75,7 +75,7 @@ func decodeHolderFrame(b []byte) (f HolderFrame, ok bool) {
 // Receive don't block, and must be called from one goroutine only.
 type HolderSocket struct {
 	out     packetSender
-	queries recentQueries
+	queries *recentQueries // nil before the first one
 }
 
 // Send sends a frame. One that doesn't fit into the buffer counts as lost on the network.

@@ -48,7 +48,7 @@ func TestHolderAnswerIsVerified(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var s HolderSocket
+			s := HolderSocket{queries: &recentQueries{byNonce: map[uint64]*sentQuery{}}}
 			f := HolderFrame{Addr: netip.MustParseAddr("192.0.2.10"), Answer: true, Lifetime: 2 * time.Second}
 			f.proof.Nonce = s.queries.add(time.Now())
 			f, _ = decodeHolderFrame(f.Signed(holder, key).encode())
@@ -74,7 +74,7 @@ func FuzzHolderFrame(f *testing.F) {
 		if ok && !bytes.HasPrefix(b, frame.encode()) {
 			t.Errorf("%q is decoded as %+v", b, frame)
 		}
-		s := HolderSocket{queries: recentQueries{byNonce: map[uint64]*sentQuery{frame.proof.Nonce: {at: time.Now()}}}}
+		s := HolderSocket{queries: &recentQueries{byNonce: map[uint64]*sentQuery{frame.proof.Nonce: {at: time.Now()}}}}
 		if _, signed := s.Verify(frame, [][]byte{[]byte("key")}); signed {
 			t.Errorf("%q counts as signed", b)
 		}
