@@ -10,7 +10,6 @@ import (
 	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,8 +39,9 @@ func newImportCommand(e *env) *cobra.Command {
 		Long: `Prints ipvsd's file on standard output. On standard error it prints, as
 FILE:LINE: …, what could not be converted or needs a change and, as FILE:LINE:
 note: …, what works differently in ipvsd, or was probably not meant as the
-original program reads it. The last line names all settings that ipvsd does not
-need. Changes no files, except with --secrets.
+original program reads it. The last note names all settings that ipvsd does not
+need. If programs ran as root, the commands that keep it so follow. Changes no
+files, except with --secrets.
 
 Several files become one; heartbeat's ha.cf, haresources and authkeys belong
 together. Host names are resolved, because ipvsd's file has addresses.
@@ -76,6 +76,39 @@ can't be read.`,
 	completeFlag(c, "from", strings.Split(formatNames(), ", "))
 	return c
 }
+
+// runAsRoot has the commands that undo the user and the sandbox of deploy/ipvsd.service.
+const runAsRoot = `
+If these programs need root, run the following before you start ipvsd. The director
+then runs as root, too, and without its sandbox; docs/notices.md has a safer way.
+
+mkdir -p /etc/systemd/system/ipvsd.service.d
+cat >/etc/systemd/system/ipvsd.service.d/root.conf <<END
+[Service]
+User=root
+CapabilityBoundingSet=~
+NoNewPrivileges=false
+ProtectSystem=false
+ReadWritePaths=
+ProtectHome=false
+PrivateTmp=false
+PrivateMounts=false
+PrivateDevices=false
+ProtectClock=false
+ProtectControlGroups=false
+ProtectHostname=false
+ProtectKernelLogs=false
+ProtectKernelModules=false
+RestrictAddressFamilies=
+RestrictNamespaces=false
+RestrictRealtime=false
+RestrictSUIDSGID=false
+LockPersonality=false
+SystemCallArchitectures=
+SystemCallFilter=
+END
+systemctl daemon-reload
+`
 
 func formatNames() string {
 	var names []string
@@ -143,6 +176,9 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 	for _, n := range result.Notes {
 		fmt.Fprintln(e.stderr, n)
 	}
+	if slices.ContainsFunc(result.Notes, func(n convert.Note) bool { return strings.Contains(n.Text, convert.NeedsRoot) }) {
+		fmt.Fprint(e.stderr, runAsRoot)
+	}
 	if _, err := e.stdout.Write(result.TOML()); err != nil {
 		return err
 	}
@@ -177,6 +213,9 @@ func importReader(named []string) func(path string) ([]byte, error) {
 	}
 }
 
+// ipvsadmList matches the heading of "ipvsadm -L" and of /proc/net/ip_vs, or one of their real servers.
+var ipvsadmList = convert.Pattern(`(?m)^(Prot LocalAddress:Port |\s*-> \S+:\S+ +(Route|Masq|Tunnel|Local) )`)
+
 func readImport(read func(string) ([]byte, error), name string, from convert.Format) (convert.File, convert.Format, error) {
 	data, err := read(name)
 	if pe, ok := errors.AsType[*fs.PathError](err); ok {
@@ -193,6 +232,9 @@ func readImport(read func(string) ([]byte, error), name string, from convert.For
 	}
 	if slices.Contains(data, 0) {
 		return f, "", errors.New("it holds NUL characters, so it is not a text file")
+	}
+	if ipvsadmList().Match(data) {
+		return f, "", errors.New(`this is the output of "ipvsadm -L"; import that of "ipvsadm-save -n"`)
 	}
 	if from = cmp.Or(from, convert.Detect(f)); from == convert.IPVSD {
 		return f, "", errors.New("this is ipvsd's own file already; \"ipvsd config check -c\" reads it")
@@ -246,10 +288,16 @@ func createSecret(path, text string) error {
 	if _, err := os.Lstat(path); err == nil { // also where this user can't write
 		return fs.ErrExist
 	}
-	uid, gid := -1, -1
-	if u, err := user.Lookup("ipvsd"); err == nil && os.Geteuid() == 0 {
-		uid, _ = strconv.Atoi(u.Uid)
-		gid, _ = strconv.Atoi(u.Gid)
-	}
+	uid, gid := directorOwner()
 	return host.CreateFileAs(path, []byte(text+"\n"), 0o600, uid, gid)
+}
+
+// directorOwner returns the IDs of the package's user, or -1 if there is none or this process can't give it a file.
+func directorOwner() (uid, gid int) {
+	u, err := user.Lookup(directorUser)
+	if err != nil || os.Geteuid() != 0 {
+		return -1, -1
+	}
+	a := accountOf(u)
+	return a.uid, a.gid
 }

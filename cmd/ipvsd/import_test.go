@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -155,5 +156,45 @@ func TestImportSecrets(t *testing.T) {
 	}
 	if again() != 1 || !strings.Contains(errs.String(), "exists with different content") {
 		t.Errorf("over another file: %s", errs.String())
+	}
+}
+
+// TestImportAdvice has files for which the obvious advice would do harm.
+func TestImportAdvice(t *testing.T) {
+	for _, c := range []struct {
+		name, text, want string
+		code             int
+	}{
+		{"haresources", "db1 10.0.0.9/24/eth0 LVM::vg Filesystem::/dev/vg/db::/db::xfs\n", "keep heartbeat: write manage_addresses = false", 3},
+		{"ha.cf", "node a b\npacemaker respawn\n", "to keep it, write manage_addresses = false", 3},
+		{"list", "UDP  10.0.0.9:53 wlc\n  -> 10.0.0.1:53     Masq    5      0     0\n", `import that of "ipvsadm-save -n"`, 1},
+		{"proxy", "backend b\nserver a 10.0.0.1:80 check\n", "it looks like none of", 1},
+	} {
+		if _, stderr, code := importing(t, map[string]string{c.name: c.text}, c.name); code != c.code || !strings.Contains(stderr, c.want) {
+			t.Errorf("%s: exit %d, %s", c.name, code, stderr)
+		}
+	}
+}
+
+// TestImportRoot: the printed drop-in undoes each restriction of the unit.
+func TestImportRoot(t *testing.T) {
+	unit, err := os.ReadFile("../../deploy/ipvsd.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	restrictions := regexp.MustCompile(`(?m)^(User|Capability|NoNew|Protect|Private|Restrict|Lock|SystemCall[AF])\w*=`).FindAllString(string(unit), -1)
+	for _, text := range []string{
+		"vrrp_instance A {\nnotify_master /usr/local/bin/promote\n}\n",
+		importable + "\tchecktype=external\n\tcheckcommand=\"/bin/true\"\n",
+	} {
+		_, stderr, code := importing(t, map[string]string{"x": text}, "x")
+		if code != 3 || !strings.Contains(stderr, "\nUser=root\n") {
+			t.Errorf("exit %d, %s", code, stderr)
+		}
+		for _, key := range restrictions {
+			if !strings.Contains(stderr, "\n"+key) {
+				t.Errorf("the drop-in lacks %s", key)
+			}
+		}
 	}
 }

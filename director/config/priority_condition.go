@@ -165,7 +165,7 @@ func SignalsProcess(command string, weight int64) string {
 		effect = "this track always fails, and with weight = 0 no director can hold the addresses"
 	}
 	return fmt.Sprintf("ipvsd's systemd unit runs %s as the user ipvsd, which can't signal processes of other users: %s; "+
-		`to look for a process, write process = "NAME" instead of command`, m[1], effect)
+		`to look for a process, write process = "NAME" instead of command, with the whole name that "ps -e" shows`, m[1], effect)
 }
 
 func (b *clusterReader) checkProcess(at *position, name string) {

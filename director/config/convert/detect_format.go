@@ -50,7 +50,8 @@ var signatures = map[Format]func() *regexp.Regexp{
 	Keepalived: Pattern(`^\s*((virtual_server(_group)?|vrrp_instance|vrrp_sync_group|vrrp_script|vrrp_track_process|global_defs|` +
 		`static_ipaddress|static_routes|real_server|static_rules|linkbeat_use_polling|bfd_instance|net_namespace)\b|include[rwmbac]*\s+\S)`),
 	Heartbeat: Pattern(`^\s*(keepalive|deadtime|warntime|initdead|udpport|bcast|mcast|ucast|auto_failback|node|ping|ping_group|` +
-		`respawn|apiauth|crm|stonith_host|baud|serial|use_logd|logfacility|debugfile)\s+\S|^\s*auth\s+\d+\s*$|^\S+\s+.*(IPaddr2?::|ldirectord::|\b\d+\.\d+\.\d+\.\d+\b)`),
+		`respawn|apiauth|crm|stonith_host|baud|serial|use_logd|logfacility|debugfile)\s+\S|^\s*auth\s+\d+\s*$|` +
+		`^\S+\s+.*(IPaddr2?::|ldirectord::)|^\w[\w.-]*\s+(\S+\s+)*\d+\.\d+\.\d+\.\d+(/|\s|$)`),
 }
 
 // Detect returns the format of a file, or "" if it is unknown.

@@ -1,7 +1,6 @@
 package convert
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -14,31 +13,28 @@ func SignalsProcess(argv []string, weight int64) string {
 }
 
 var (
-	// shellPrefix and shellSuffix are what a command line may have besides the
-	// command itself, without another meaning.
-	shellPrefix = Pattern(`^(?:/usr/bin/env |/bin/(?:ba)?sh -c )+`)
-	shellSuffix = Pattern(`(?:\s*[12&]?>\s*/dev/null|\s*2>&1|\s*\|\|\s*exit [1-9]\d*|\s*&&\s*exit 0|\s*;)+\s*$`)
+	// shellSuffix is what a shell's command line may have after the command, without another meaning.
+	shellSuffix = Pattern(`(?:\s+[12]?>\s*/dev/null|\s+2>&1|\s*\|\|\s*exit [1-9]\d?|\s*&&\s*exit 0|\s*;)+\s*$`)
 
-	processQuery = Pattern(`^(?:/\S*/)?(?:killall(?: -q)? (?:-0|-s 0)(?: -q)?|pkill -0(?: -x)?|pidof(?: -[sq])*|pgrep(?: -x)?|systemctl (is-active)(?: --?q\S*)?) (?:/\S*/)?([\w.+-]+)$`)
+	// processQuery matches the commands that compare the whole name of a process, of which the kernel keeps 15 bytes.
+	// pgrep and pkill take a pattern, so their name must not have a dot.
+	processQuery = Pattern(`^(?:/usr/bin/env |/usr/bin/|/bin/)?` +
+		`(?:killall(?: -q)? (?:-0|-s 0)(?: -q)? (\w[\w.+-]{0,14})|(?:pgrep -x|pkill -0 -x) (\w[\w-]{0,14}))$`)
 )
 
-// unitProcess has the programs of systemd units that have another name.
-var unitProcess = map[string]string{
-	"bind9": "named", "mariadb": "mariadbd", "mysql": "mysqld", "postgresql": "postgres", "ssh": "sshd",
-}
-
-// ProcessQuery returns the name of the process that a command looks for, such as
-// haproxy for "killall -0 haproxy", or "" if the command does anything else. unit
-// is set if the command names a systemd unit.
+// ProcessQuery returns the name of a process if a command does the same as a track with that name in process, such as
+// haproxy for "killall -0 haproxy". Otherwise it returns "": pgrep also finds a part of a name, pidof also compares
+// paths and arguments, and systemctl asks about a unit. unit is always false.
 func ProcessQuery(argv []string) (name string, unit bool) {
-	text := shellPrefix().ReplaceAllString(strings.Join(argv, " "), "")
-	m := processQuery().FindStringSubmatch(shellSuffix().ReplaceAllString(text, ""))
+	text := strings.Join(argv, " ")
+	if line, ok := strings.CutPrefix(strings.Replace(text, "/bin/bash ", "/bin/sh ", 1), "/bin/sh -c "); ok && len(argv) == 3 {
+		text = shellSuffix().ReplaceAllString(line, "")
+	} else if len(strings.Fields(text)) != len(argv) { // an argument has a space
+		return "", false
+	}
+	m := processQuery().FindStringSubmatch(text)
 	if m == nil {
 		return "", false
 	}
-	if m[1] == "" {
-		return m[2], false
-	}
-	name = strings.TrimSuffix(m[2], ".service")
-	return cmp.Or(unitProcess[name], name), true
+	return m[1] + m[2], false
 }

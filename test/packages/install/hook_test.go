@@ -47,3 +47,20 @@ func TestHookStartsService(t *testing.T) {
 		t.Error("the director's user may start another service")
 	}
 }
+
+// TestImportedProgramAsRoot pastes the commands that the importer prints. The notify program does what the unit forbids.
+func TestImportedProgramAsRoot(t *testing.T) {
+	n, _ := farm(t)
+	m := boot(t, n.Host("root-host", "192.168.0.103/24"))
+	m.write("/etc/systemd/system/nginx.service", "[Service]\nExecStart=/bin/sleep infinity\n")
+	m.dpkg("-i", deb(newer))
+	m.write("/etc/promote", "set -e; touch /etc/promoted; chown nobody /etc/promoted; unshare -m true; systemctl start nginx\n")
+	m.write("/etc/keepalived.conf", "vrrp_instance A {\ninterface eth0\nvirtual_ipaddress {\n192.168.0.105\n}\n"+
+		"notify_master \"/bin/sh /etc/promote\"\n}\n")
+	printed, _ := m.try("sh", "-c", "ipvsd config import --join 192.168.0.103 /etc/keepalived.conf 2>&1 >/etc/ipvsd/ipvsd.toml")
+	m.run("sh", "-ec", printed[strings.LastIndex(printed, "\n\n"):])
+	m.run("ipvsd", "cluster", "keygen", "-o", "/etc/ipvsd/cluster.key")
+	m.run("systemctl", "start", "ipvsd")
+	m.runs(newer)
+	lab.Within(t, patience, "the program has done its work", func() bool { return m.is("systemctl", "is-active", "nginx") })
+}

@@ -164,6 +164,9 @@ func (im *importer) priority(t *emit.Table, back bool) {
 	}
 	self := nodes[0]
 	t.Set("priority", high).Note(fmt.Sprintf("the addresses return to %s if the other directors have %d", self, low))
+	if len(nodes) == 1 {
+		im.Info(im.first, "haresources prefers %s: to keep that, write priority = %d in [cluster] of the other directors", self, low)
+	}
 	names := make(map[string]bool)
 	for _, node := range nodes[1:] {
 		var vips []netip.Addr

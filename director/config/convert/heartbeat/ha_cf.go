@@ -72,7 +72,8 @@ func (im *importer) directive(l line) {
 		}
 	case "crm", "pacemaker":
 		if !slices.Contains([]string{"no", "off", "false"}, strings.ToLower(l.arg(0))) {
-			im.Dropped(l.Position, "%s: the cluster resource manager has the resources, so the virtual addresses aren't in these files; write a [[vip]] for each that has no [[virtual]]", key)
+			im.Dropped(l.Position, "%s: the cluster resource manager has the resources, so the virtual addresses aren't in these files; to keep it, %s",
+				key, leaveAddresses)
 		}
 	default:
 		if slices.Contains(directives, key) && unsupported[key] == "" {

@@ -26,6 +26,9 @@ type address struct {
 	bad   string
 }
 
+// leaveAddresses says how ipvsd runs beside a program that moves the addresses.
+const leaveAddresses = "write manage_addresses = false in [director], and remove [cluster], [[group]] and [[vip]]"
+
 // resources reads haresources.
 func (im *importer) resources(f convert.File) {
 	for _, l := range lines(f) {
@@ -38,7 +41,7 @@ func (im *importer) resources(f convert.File) {
 			}
 		}
 		if len(others) > 0 {
-			im.Dropped(l.Position, "%s: ipvsd moves addresses only; run this on all directors, or start it as \"Programs that need root\" in docs/notices.md says", strings.Join(others, " "))
+			im.Dropped(l.Position, "%s: ipvsd moves addresses only; to move this with them, keep heartbeat: %s", strings.Join(others, " "), leaveAddresses)
 		}
 		im.moves = append(im.moves, m)
 	}

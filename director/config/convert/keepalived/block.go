@@ -16,6 +16,7 @@ type node struct {
 	text  string
 	words []string // text split at white space, without double quotes; at least one
 	cond  string
+	order int // its index in the body of its block
 
 	block bool
 	body  []*node
@@ -72,6 +73,7 @@ func (n *node) add(c *node) {
 	if n.place == nil {
 		n.place = make(map[string]int)
 	}
+	c.order = len(n.body)
 	n.body = append(n.body, c)
 	n.place[c.key()] = len(n.body)
 }

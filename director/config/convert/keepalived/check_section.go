@@ -71,6 +71,7 @@ func (v *virtual) probes(r *real) (list []probe) {
 func (v *virtual) probe(r *real, n *node) []probe {
 	p := probe{notes: &v.notes, settings: defaults, n: n}
 	in := []*node{n, r.n, v.n}
+	p.hideMisplaced()
 	p.interval = v.wait(inner(in, "delay_loop"), time.Minute)
 	p.timeout = v.wait(inner(in, "connect_timeout"), 5*time.Second)
 	p.fall = p.failures(in)
@@ -99,6 +100,29 @@ func (v *virtual) probe(r *real, n *node) []probe {
 	return []probe{p}
 }
 
+// checkersOf has the keywords that only some checkers know.
+var checkersOf = []struct{ keywords, checkers string }{
+	{"url nb_get_retry virtualhost", "HTTP_GET SSL_GET"},
+	{"helo_name host", "SMTP_CHECK"},
+	{"type name", "DNS_CHECK"},
+	{"payload require_reply min_reply_length max_reply_length", "UDP_CHECK"},
+	{"misc_path misc_timeout", "MISC_CHECK"},
+	{"connect_ip connect_port connect_timeout", "HTTP_GET SSL_GET SMTP_CHECK DNS_CHECK UDP_CHECK TCP_CHECK PING_CHECK"},
+}
+
+// hideMisplaced hides the statements of the checker that belong to another kind of checker.
+func (p *probe) hideMisplaced() {
+	for _, of := range checkersOf {
+		if strings.Contains(of.checkers, p.n.key()) {
+			continue
+		}
+		for _, n := range p.n.all(strings.Fields(of.keywords)...) {
+			p.note(n, "keepalived 2.2 ignores it in %s; so does the output", p.n.key())
+			delete(p.n.place, n.key())
+		}
+	}
+}
+
 // failures returns the number of failed checks until a real server is down.
 // keepalived repeats a failed check after delay_before_retry, ipvsd after the
 // interval, so that fewer failures take the same time.
@@ -112,7 +136,7 @@ func (p *probe) failures(in []*node) int64 {
 	case "HTTP_GET", "SSL_GET":
 		delay = 3 * time.Second
 	}
-	if n := inner(in, "retry", "nb_get_retry"); n != nil {
+	if n := cmp.Or(p.n.last("retry", "nb_get_retry"), inner(in, "retry")); n != nil {
 		retry = p.number(n, 0, retry, 0, 65534)
 	}
 	delay = p.timer(inner(in, "delay_before_retry"), delay)
@@ -133,10 +157,7 @@ func inner(blocks []*node, keys ...string) *node {
 
 // checkPort returns the port to check, or 0 for the real server's port.
 func (v *virtual) checkPort(r *real, n *node) uint16 {
-	port := r.port
-	if r.own != 0 && v.to.n != v.n || v.to.mark != 0 || v.to.allPorts() {
-		port = r.own
-	}
+	port := cmp.Or(r.own, r.port) // keepalived checks the port in the file, even if clients reach another one
 	if c := n.last("connect_port"); c != nil {
 		port = uint16(v.number(c, 0, int64(port), 1, 65535))
 	}

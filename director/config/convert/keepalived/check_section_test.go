@@ -17,7 +17,7 @@ func TestCheck(t *testing.T) {
 		{name: "longer than delay_loop", conf: "TCP_CHECK {\ndelay_loop 2\nretry 3\ndelay_before_retry 60\n}", want: "fall = 4"},
 		{name: "no delay", conf: "TCP_CHECK {\nretry 3\ndelay_before_retry 0\n}", want: "fall = 2"},
 		{name: "no retry", conf: "TCP_CHECK {\nretry 0\ndelay_before_retry 3\n}", not: "fall"},
-		{name: "nb_get_retry", conf: "TCP_CHECK {\ndelay_loop 6\nnb_get_retry 3\ndelay_before_retry 3\n}", want: "fall = 3"},
+		{name: "nb_get_retry", conf: "HTTP_GET {\nurl {\npath /\n}\ndelay_loop 6\nnb_get_retry 3\ndelay_before_retry 3\n}", want: "fall = 3"},
 		{name: "port", conf: "TCP_CHECK {\nconnect_port 81\n}", want: "port = 81"},
 		{name: "the same port", conf: "TCP_CHECK {\nconnect_port 80\nconnect_ip 10.0.0.1\n}", not: "port"},
 		{name: "another address", conf: "TCP_CHECK {\nconnect_ip 10.0.0.2\nbindto 10.0.0.3\nfwmark 3\n}", want: "source = \"10.0.0.3\"\ncheck = { address = \"10.0.0.2\" }", lost: []string{"fwmark: "}},
@@ -53,13 +53,13 @@ func TestCheck(t *testing.T) {
 		{name: "masked reply", conf: "UDP_CHECK {\npayload 01\nrequire_reply 0aXx\n}", want: `expect = "."`, lost: []string{"any answer"}},
 		{name: "no payload", conf: "UDP_CHECK {\nrequire_reply 0a\n}", want: `send = "hex:00"`, lost: []string{"random bytes"}},
 		{name: "no reply", conf: "UDP_CHECK {\npayload 01\n}", want: `type = "ping"`, lost: []string{"pings the real server instead"}},
-		{name: "MISC_CHECK", conf: "MISC_CHECK {\nmisc_path /bin/check\nmisc_timeout 3\n}", want: "type = \"external\"\ntimeout = \"3s\"\ncommand = [\"/bin/check\"]", not: "fall", lost: []string{"need root"}},
+		{name: "MISC_CHECK", conf: "MISC_CHECK {\nmisc_path /bin/check\nmisc_timeout 3\n}", want: "type = \"external\"\ntimeout = \"3s\"\ncommand = [\"/bin/sh\", \"-c\", \"exec /bin/check\",", not: "fall", lost: []string{"need root"}},
 		{
 			name: "arguments", conf: `MISC_CHECK {` + "\n" + `misc_path "/bin/check -H 10.0.0.1 http://10.0.0.1:80/ 110.0.0.1 80 'a b' \"\""` + "\n}",
 			want: `command = ["/bin/sh", "-c", "exec /bin/check -H \"$IPVSD_REAL\" http://\"$IPVSD_REAL\":80/ 110.0.0.1 \"$4\" 'a b' ''", "check"]`, lost: []string{"need root"},
 		},
-		{name: "without a path", conf: "MISC_CHECK {\nmisc_path check\n}", want: `command = ["/bin/sh", "-c", "exec check", "check"]`, lost: []string{"need root"}},
-		{name: "for a shell", conf: "MISC_CHECK {\nmisc_path \"ping -c1 10.0.0.1 | grep ok\"\n}", want: `command = ["/bin/sh", "-c", "ping -c1 ${IPVSD_REAL} | grep ok", "check"]`, lost: []string{"need root"}},
+		{name: "without a path", conf: "MISC_CHECK {\nmisc_path check\n}", want: `command = ["/bin/sh", "-c", "exec /usr/bin/env check", "check"]`, lost: []string{"need root"}},
+		{name: "for a shell", conf: "MISC_CHECK {\nmisc_path \"ping -c1 10.0.0.1 | grep ok\"\n}", want: `command = ["/bin/sh", "-c", "exec /usr/bin/env ping -c1 \"$IPVSD_REAL\" '|' grep ok"`, lost: []string{"uses no shell"}},
 		{name: "a script of a shell", conf: "MISC_CHECK {\nmisc_path \"/bin/bash /etc/check.sh 10.0.0.1 80\"\n}", want: `command = ["/bin/sh", "-c", 'exec /bin/bash /etc/check.sh "$IPVSD_REAL" "$4"', "check"]`, lost: []string{"need root"}},
 		{name: "without arguments", conf: "MISC_CHECK {\nmisc_path \"/bin/sh /etc/check.sh\"\n}", want: `command = ["/bin/sh", "-c", "exec /bin/sh /etc/check.sh", "check"]`, lost: []string{"need root"}},
 		{name: "no command", conf: "MISC_CHECK {\n}", want: `type = "on"`, lost: []string{"no misc_path"}},
@@ -106,8 +106,8 @@ func TestChecks(t *testing.T) {
 	}
 	c := keyword{want: `type = "ping"`, lost: []string{"pings the real server instead"}}
 	c.run(t, "virtual_server fwmark 1 {\nlb_kind DR\nreal_server 10.0.0.1 {\nTCP_CHECK { }\n}\n}\n")
-	c = keyword{want: `command = ["/bin/sh", "-c", "wget -q http://[${IPVSD_REAL}]/ || exit 1", "check"]`, lost: []string{"need root"}}
-	c.run(t, "virtual_server 2001:db8::10 80 {\nprotocol TCP\nreal_server 2001:db8::1 80 {\nMISC_CHECK {\nmisc_path \"wget -q http://[2001:db8::1]/ || exit 1\"\n}\n}\n}\n")
+	c = keyword{want: `command = ["/bin/sh", "-c", "exec /usr/bin/env wget -q 'http://['\"$IPVSD_REAL\"']/'", "check"]`, lost: []string{"need root"}}
+	c.run(t, "virtual_server 2001:db8::10 80 {\nprotocol TCP\nreal_server 2001:db8::1 80 {\nMISC_CHECK {\nmisc_path \"wget -q http://[2001:db8::1]/\"\n}\n}\n}\n")
 	c = keyword{want: `type = "connect"`, lost: []string{"sends a ping"}}
 	c.run(t, "virtual_server 192.0.2.10 53 {\nprotocol UDP\nreal_server 10.0.0.1 53 {\nTCP_CHECK { }\n}\n}\n")
 }

@@ -1,6 +1,6 @@
 // Package keepalived imports keepalived.conf as keepalived 2.2 reads it. A virtual_server becomes a [[virtual]], or one
 // for each address of its group. All vrrp_instances together become one [cluster], because ipvsd elects directors and
-// not single addresses; addresses of another priority become a [[group]].
+// not single addresses; each instance or sync group becomes a [[group]] if there are several.
 //   - preprocess.go: includes, comments, long lines, files that are too large; variables.go: also ~SEQ; block.go:
 //     blocks and @conditions
 //   - virtual_server.go: also scheduler, persistence, sorry_server, inhibit_on_failure and a missing protocol;
@@ -39,9 +39,12 @@ type importer struct {
 	names    map[string]bool      // their names
 	virtuals map[netip.Addr]*node // virtual servers, or entries of their groups, by address
 	leftover []string             // comments that belong to no table of the output
-	alerts   alerts
-	cut      bool // the files were not read to their end
-	mixed    bool // a real server has another address family than its virtual server
+
+	realCount int // of all virtual servers that are written
+
+	alerts alerts
+	cut    bool // the files were not read to their end
+	mixed  bool // a real server has another address family than its virtual server
 }
 
 // Convert imports keepalived.conf. Several files are read as one.

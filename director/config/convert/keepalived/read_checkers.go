@@ -234,20 +234,12 @@ func (p *probe) misc(r *real) {
 		return
 	}
 	argv := p.commandLine(n)
-	switch {
-	case len(argv) == 0:
+	if len(argv) == 0 {
 		return
-	case len(argv) == 1:
-	case isShellLine(argv):
-		if !strings.Contains(argv[2], "'") && r.bad == "" {
-			argv[2] = strings.Join(cutAt(argv[2], r.addr.String()), "${IPVSD_REAL}")
-		}
-		argv = append(argv, "check") // $0 of the shell; ipvsd appends $1 and the following
-	default:
-		argv = []string{"/bin/sh", "-c", script(argv, r), "check"}
 	}
 	p.Dropped(n.Position, convert.NeedsRoot)
-	p.typ, p.command = "external", strings.Join(argv, "\x00")
+	const name = "check" // $0 of the shell; ipvsd appends $1 and the following
+	p.typ, p.command = "external", strings.Join([]string{"/bin/sh", "-c", script(argv, r), name}, "\x00")
 }
 
 // script writes a shell command that uses $IPVSD_REAL for the real server's address
@@ -256,7 +248,6 @@ func script(argv []string, r *real) string {
 	words := []string{"exec"}
 	for i, w := range argv {
 		switch {
-		case i == 0 && argv[0] == "/usr/bin/env": // not needed, because a shell also searches PATH
 		case i == 0 || r.bad != "":
 			words = append(words, quoted(w))
 		case r.port != 0 && w == strconv.Itoa(int(r.port)):

@@ -129,32 +129,42 @@ func enabled(n *node) bool {
 	return n != nil && !slices.Contains([]string{"off", "false", "no"}, strings.ToLower(n.arg(0)))
 }
 
+var (
+	quotedText = convert.Pattern(`'[^']*'|"[^"]*"`)
+	// shellSyntax matches what is probably meant for a shell. A single & within a word is not: URLs have it.
+	shellSyntax = convert.Pattern("\\|+|[;<>`]|&&| &|\\$\\(")
+	// noProgram matches a command line that doesn't begin with a program.
+	noProgram = convert.Pattern(`^\s*(?:[(<>]|\w+=|(?:\[\[|[!{.]|case|cd|command|exec|exit|for|if|source|while)(?: |$))`)
+)
+
 // commandLine returns the program of a statement and its arguments. n may be nil.
 // Both are in one word, in quotes if it has spaces; the name of a user may follow.
 // A program without a path is searched for in the same way as keepalived does.
-// Commands that need a shell are run by one.
+// keepalived 2 uses no shell, but keepalived 1 did, so a line that looks like one for a shell is reported.
 func (ns *notes) commandLine(n *node) []string {
 	if n == nil {
 		return nil
 	}
-	words := escaped(n.text)
-	words = append(words, "", "")
-	argv := escaped(words[1])
-	switch {
-	case len(argv) == 0 || strings.Trim(argv[0], " ") == "":
+	words := append(escaped(n.text), "", "")
+	line := words[1]
+	argv := escaped(line)
+	if len(argv) == 0 || strings.Trim(argv[0], " ") == "" {
 		ns.noteDropped(n, "no program is given")
 		return nil
-	case strings.Contains(words[1], "/dev/tcp/"): // only bash supports /dev/tcp
-		return []string{"/bin/bash", "-c", words[1]}
-	case strings.ContainsAny(words[1], "|&;<>$`*?") || argv[0] == "[" || argv[0] == "exit":
-		return []string{"/bin/sh", "-c", words[1]}
-	case strings.HasPrefix(argv[0], "/"):
+	}
+	if user := words[2]; user != "" && user != "root" {
+		ns.noteDropped(n, "%q is not passed to the program, as in keepalived; if it is no user but an argument, put both into one pair of quotes", user)
+	}
+	if noProgram().MatchString(line) {
+		ns.noteDropped(n, "only a shell can run this line, so keepalived 2 disables it; the output runs it with /bin/bash: check that you want that")
+		return []string{"/bin/bash", "-c", line}
+	}
+	if syntax := shellSyntax().FindString(quotedText().ReplaceAllString(line, "")); syntax != "" {
+		ns.noteDropped(n, "keepalived 2 uses no shell and passes %s to the program; so does the output. "+
+			"If the line is meant for a shell, put it into a script", strings.TrimSpace(syntax))
+	}
+	if strings.HasPrefix(argv[0], "/") {
 		return argv
 	}
 	return append([]string{"/usr/bin/env"}, argv...)
-}
-
-// isShellLine reports whether a command is a line that a shell runs.
-func isShellLine(argv []string) bool {
-	return len(argv) == 3 && argv[1] == "-c" && (argv[0] == "/bin/sh" || argv[0] == "/bin/bash")
 }

@@ -129,7 +129,8 @@ func (v *virtual) address(n *node, m method) *real {
 		r.text = netip.AddrPortFrom(r.addr, r.port).String()
 	case v.to.n != v.n: // in a group keepalived uses the port only for the checks
 	default:
-		v.note(n, "with %s the kernel can't change the port %d to %d; the output has %d, as keepalived does", strings.ToUpper(m.forward), r.port, r.own, r.port)
+		v.note(n, "with %s the kernel can't change the port %d to %d, so clients reach port %[2]d, and only checks use port %[3]d, as with keepalived",
+			strings.ToUpper(m.forward), r.port, r.own)
 	}
 	return r
 }

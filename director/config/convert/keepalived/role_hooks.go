@@ -57,11 +57,11 @@ func (c *cluster) programsOf(u *failoverUnit, word, state string) (list []rolePr
 				continue
 			}
 			if n.key() == "notify" {
-				if isShellLine(p.argv) {
-					p.argv = append(p.argv, "notify")
+				kind, priority := "GROUP", int64(0)
+				if block != u.sync {
+					kind, priority = "INSTANCE", c.priorityOf(block)
 				}
-				kind := map[bool]string{false: "INSTANCE", true: "GROUP"}[block == u.sync]
-				p.argv = append(p.argv, kind, block.arg(0), state, strconv.FormatInt(c.priorityOf(block), 10))
+				p.argv = append(p.argv, kind, block.arg(0), state, strconv.FormatInt(priority, 10))
 			}
 			switch {
 			case state == "STOP":
@@ -71,7 +71,7 @@ func (c *cluster) programsOf(u *failoverUnit, word, state string) (list []rolePr
 			case c.grouped:
 				p.group = u.group
 			case len(c.units) > 1:
-				c.note(n, "the instances have the same priority, so all their addresses move together, and this program runs each time")
+				c.note(n, "at most one instance or sync group has addresses, so all have the same role, and this program runs each time")
 			}
 			c.Dropped(n.Position, convert.NeedsRoot)
 			list = append(list, p)

@@ -29,11 +29,11 @@ func TestRoleHooks(t *testing.T) {
 		command, group, want string
 		fails                bool
 	}{
-		{hooks.Active, "DB", "promote it\ngroup\n", false},
-		{hooks.Active, "READER", "INSTANCE READER MASTER 150\n", true},
-		{hooks.Active, "IDLE", "", false},
-		{hooks.Standby, "DB", "", false},
-		{hooks.Fault, "READER", "INSTANCE READER FAULT 150\n", false},
+		{hooks.Active, "vip-192.0.2.10", "promote it\ngroup\n", false},
+		{hooks.Active, "vip-192.0.2.20", "INSTANCE READER MASTER 150\n", true},
+		{hooks.Active, "vip-192.0.2.30", "", false},
+		{hooks.Standby, "vip-192.0.2.10", "", false},
+		{hooks.Fault, "vip-192.0.2.20", "INSTANCE READER FAULT 150\n", false},
 		{hooks.Stop, "", "stop\nINSTANCE READER STOP 150\n", false},
 	} {
 		argv := strings.Split(c.command, "\x00")

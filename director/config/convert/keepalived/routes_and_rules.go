@@ -19,8 +19,13 @@ type writtenVIP struct {
 // routesAndRules writes virtual_routes and virtual_rules. They belong to an instance,
 // and in ipvsd to one of the addresses that move with it.
 func (c *cluster) routesAndRules() {
+	ofUnit, byAddr := make(map[*failoverUnit][]writtenVIP), make(map[netip.Addr]writtenVIP)
+	for _, v := range c.written {
+		ofUnit[v.unit] = append(ofUnit[v.unit], v)
+		byAddr[v.addr] = v
+	}
 	for _, u := range c.units {
-		own := slices.DeleteFunc(slices.Clone(c.written), func(v writtenVIP) bool { return v.unit != u })
+		own := ofUnit[u]
 		for _, n := range u.instances {
 			for _, block := range n.all("virtual_routes", "virtual_rules") {
 				vips := own
@@ -34,7 +39,7 @@ func (c *cluster) routesAndRules() {
 					c.note(block, "in ipvsd they move with an address; the output has them at %s", vips[0].addr)
 				}
 				for _, e := range block.body {
-					c.routeOrRule(block, e, vips)
+					c.routeOrRule(block, e, vips, byAddr)
 				}
 			}
 		}
@@ -42,16 +47,16 @@ func (c *cluster) routesAndRules() {
 }
 
 // routeOrRule writes one entry to the VIP that it names, or else to the first one of its IP version.
-func (c *cluster) routeOrRule(block, e *node, vips []writtenVIP) {
+func (c *cluster) routeOrRule(block, e *node, vips []writtenVIP, byAddr map[netip.Addr]writtenVIP) {
 	key := strings.TrimPrefix(block.key(), "virtual_")
 	words, ipv6 := c.ipWords(block, e)
-	i := slices.IndexFunc(vips, func(v writtenVIP) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return addressIn(w) == v.addr })
-	})
-	if i < 0 {
-		i = max(slices.IndexFunc(vips, func(v writtenVIP) bool { return v.addr.Is6() == ipv6 }), 0)
+	vip := vips[max(slices.IndexFunc(vips, func(v writtenVIP) bool { return v.addr.Is6() == ipv6 }), 0)]
+	for _, w := range words {
+		if named, ok := byAddr[addressIn(w)]; ok && named.unit == vip.unit {
+			vip = named
+			break
+		}
 	}
-	vip := vips[i]
 	// An entry without an address would get the IP version of its VIP.
 	if vip.addr.Is6() != ipv6 && !slices.ContainsFunc(words, func(w string) bool { return addressIn(w).IsValid() }) {
 		all := map[bool]string{false: "0.0.0.0/0", true: "::/0"}[ipv6]

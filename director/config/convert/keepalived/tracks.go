@@ -37,7 +37,7 @@ func (c *cluster) tracks() []track {
 	for _, n := range slices.Concat(c.syncs, c.instances) {
 		for _, e := range n.entries("track_interface") {
 			if name := c.interfaceName(e, e.key()); name != "" {
-				list = c.addTrack(list, track{n: e, iface: name}, 0)
+				list = c.addTrack(list, n, track{n: e, iface: name}, 0)
 			}
 		}
 		for _, k := range []struct {
@@ -55,13 +55,17 @@ func (c *cluster) tracks() []track {
 					continue
 				}
 				used[d] = true
+				if d.order > n.order {
+					c.noteDropped(e, "its %s is below %s, so keepalived ignores it; so does the output", k.keyword, n.arg(0))
+					continue
+				}
 				weight, ok := c.trackWeight(d.last("weight"), 0, k.weight)
 				if !ok {
 					continue
 				}
 				if t, ok := k.read(d); ok {
 					t.n, t.script = e, d
-					list = c.addTrack(list, t, weight)
+					list = c.addTrack(list, n, t, weight)
 				}
 			}
 		}
@@ -79,13 +83,34 @@ func (c *cluster) tracks() []track {
 		}
 	}
 	// ipvsd always watches the interfaces that have virtual addresses.
-	list = slices.DeleteFunc(list, func(t track) bool { return t.iface != "" && t.iface == c.iface && t.weight == 0 })
+	list = slices.DeleteFunc(list, func(t track) bool { return t.iface == c.iface && c.hasVIP(t.iface) && t.weight == 0 })
 	for _, t := range list {
 		if t.iface != "" && !c.allTrack("track_interface", t.n.key()) {
 			c.noteDropped(t.n, notAllTrack)
 		}
 	}
+	return c.trackOwnInterfaces(list)
+}
+
+// trackOwnInterfaces adds the interfaces of the instances, which keepalived tracks even if the addresses are on others.
+func (c *cluster) trackOwnInterfaces(list []track) []track {
+	for _, instance := range c.instances {
+		n := instance.last("interface")
+		t := track{n: n, iface: c.interfaceOf(n)}
+		tracked := slices.ContainsFunc(list, func(o track) bool { return o.name() == t.name() })
+		if t.iface == "" || tracked || c.hasVIP(t.iface) || instance.last("dont_track_primary") != nil {
+			continue
+		}
+		list = append(list, t)
+		if slices.ContainsFunc(c.instances, func(o *node) bool { return o.last("interface").arg(0) != n.arg(0) }) && len(c.units) > 1 {
+			c.noteDropped(n, notAllTrack)
+		}
+	}
 	return list
+}
+
+func (c *cluster) hasVIP(iface string) bool {
+	return slices.ContainsFunc(c.written, func(v writtenVIP) bool { return v.table.Get("interface").Value() == iface })
 }
 
 // trackedIn has the block of an instance that refers to each kind of definition.
@@ -120,12 +145,25 @@ func (ns *notes) trackWeight(n *node, i int, def int64) (weight int64, ok bool) 
 	return weight, true
 }
 
-// addTrack adds a track. The statement that refers to it may have another
+// addTrack adds a track of an instance or a sync group. The statement that refers to it may have another
 // weight.
-func (ns *notes) addTrack(list []track, t track, def int64) []track {
-	weight, ok := ns.trackWeight(t.n, 1, def)
+func (c *cluster) addTrack(list []track, block *node, t track, def int64) []track {
+	weight, ok := c.trackWeight(t.n, 1, def)
 	if !ok {
 		return list
+	}
+	switch {
+	case weight == 0 || t.script != nil && t.script.key() == "vrrp_track_process":
+	case c.priorityOf(block) == 255:
+		c.noteDropped(t.n, "with priority 255 keepalived ignores a track that has a weight; so does the output")
+		return list
+	case !c.syncIgnoresWeights(block):
+	case t.iface == "":
+		c.noteDropped(t.n, "in a sync group without sync_group_tracking_weight keepalived ignores a track that has a weight; so does the output")
+		return list
+	default:
+		c.note(t.n, "in a sync group without sync_group_tracking_weight keepalived takes this weight as 0; so does the output")
+		weight = 0
 	}
 	t.weight, t.bonus = max(weight, -weight), max(weight, 0)
 	i := slices.IndexFunc(list, func(o track) bool { return o.name() == t.name() })
@@ -133,9 +171,17 @@ func (ns *notes) addTrack(list []track, t track, def int64) []track {
 	case i < 0:
 		return append(list, t)
 	case list[i].weight != t.weight:
-		ns.noteDropped(t.n, "in ipvsd a track applies to the whole director; the output has the weight in line %d", list[i].n.Line)
+		c.noteDropped(t.n, "in ipvsd a track applies to the whole director; the output has the weight in line %d", list[i].n.Line)
 	}
 	return list
+}
+
+// syncIgnoresWeights reports whether an instance is in a sync group that doesn't allow it weights of its own.
+func (c *cluster) syncIgnoresWeights(instance *node) bool {
+	return slices.ContainsFunc(c.units, func(u *failoverUnit) bool {
+		strict := u.sync != nil && u.sync.last("sync_group_tracking_weight", "global_tracking") == nil
+		return strict && slices.Contains(u.instances, instance)
+	})
 }
 
 // script reads a vrrp_script.
@@ -147,11 +193,8 @@ func (ns *notes) script(n *node) (t track, ok bool) {
 	if t.command = ns.commandLine(s); len(t.command) == 0 {
 		return t, false
 	}
-	if name, unit := convert.ProcessQuery(t.command); name != "" {
+	if name, _ := convert.ProcessQuery(t.command); name != "" {
 		t.command, t.process = nil, name
-		if unit {
-			ns.note(s, "ipvsd looks for a process with the name %s; \"ps -e\" shows the names", name)
-		}
 	} else {
 		ns.Dropped(s.Position, convert.NeedsRoot)
 	}
@@ -167,11 +210,17 @@ func (ns *notes) process(n *node) (t track, ok bool) {
 		ns.noteDropped(n, "it has no process; not imported")
 		return t, false
 	}
-	t.process = path.Base(p.arg(0))
-	if len(p.words) > 2 || n.last("full_command") != nil {
-		t.process = ""
-		// keepalived compares the text, but pgrep expects a pattern.
-		t.command = []string{"/usr/bin/pgrep", "-fx", regexp.QuoteMeta(strings.Join(p.words[1:], " "))}
+	// keepalived compares the text, but pgrep expects a pattern.
+	pattern := regexp.QuoteMeta(strings.Join(p.words[1:], " "))
+	switch {
+	case len(p.words) > 2:
+		t.command = []string{"/usr/bin/pgrep", "-fx", pattern}
+	case n.last("full_command") != nil: // any arguments may follow
+		t.command = []string{"/usr/bin/pgrep", "-fx", pattern + "( .*)?"}
+	default:
+		if t.process = path.Base(p.arg(0)); t.process != p.arg(0) {
+			ns.noteDropped(p, "without full_command keepalived compares the name of a process, which has no path; the output looks for %s", t.process)
+		}
 	}
 	ns.dropRest(n, processKept, processWords)
 	return t, true

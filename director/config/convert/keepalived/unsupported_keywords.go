@@ -98,6 +98,7 @@ var instanceWords = []unsupported{
 	{"linkbeat_use_polling", noPolling},
 	{"dont_track_primary", "a director gives up an address whose interface has no carrier; " +
 		"if that is a direct cable between the directors, put the address on another interface"},
+	{"lvs_sync_daemon_inteface", "keepalived 2.2 ignores this old spelling; did you mean lvs_sync_daemon_interface?"},
 	{"notify_deleted", "ipvsd runs no hook when a reload removes addresses, except for reload in [hooks]"},
 	{"notify_master_rx_lower_pri", "[cluster.hooks] has active, standby, fault and stop only"},
 	{"notify_priority_changes", "ipvsd has no notify FIFO"},

@@ -28,11 +28,13 @@ type virtual struct {
 // service imports a virtual_server. It writes one [[virtual]] for each of its
 // addresses.
 func (im *importer) service(n *node) {
+	reals := len(n.all("real_server"))
 	for i, to := range im.targets(n) {
-		if i*len(n.body) > maxReals {
-			im.noteDropped(to.n, "too many real servers in total; the rest of the group isn't imported")
+		if im.realCount+reals > maxReals || i*len(n.body) > maxReals {
+			im.noteDropped(to.n, "too many real servers in total, the maximum is %d; it isn't imported, nor is the rest of its group", maxReals)
 			return
 		}
+		im.realCount += reals
 		v := &virtual{importer: im, n: n, to: to}
 		v.write()
 	}

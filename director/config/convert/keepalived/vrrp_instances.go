@@ -23,7 +23,7 @@ type cluster struct {
 	vips  []netip.Addr
 	units []*failoverUnit
 
-	grouped bool // the units have different priorities, and move separately
+	grouped bool // several units have addresses, and move separately
 
 	written []writtenVIP
 }
@@ -64,7 +64,8 @@ func (c *cluster) write() {
 		delete(others, a)
 	}
 	for _, n := range others {
-		c.Dropped(n.Position, "the address is in no virtual_ipaddress; in ipvsd the active director adds it, so remove it from the machines' own network configuration")
+		c.Dropped(n.Position, "the address is in no virtual_ipaddress, but in ipvsd it moves to the active director; "+
+			"if it is a director's own address, give the service another one; otherwise remove it from the directors' network configuration")
 	}
 	c.electionVIP()
 	c.routesAndRules()
@@ -156,8 +157,8 @@ func isMaster(n *node) bool {
 	return n.last("state").arg(0) == "MASTER"
 }
 
-// priorities writes the cluster's priority and a [[group]] for each unit with
-// another one. In keepalived a successful track can add to the priority. ipvsd
+// priorities writes the cluster's priority and the groups.
+// In keepalived a successful track can add to the priority. ipvsd
 // has only tracks that subtract when they fail, so the sum is added to the
 // priority here.
 func (c *cluster) priorities(tracks []track) {
@@ -166,28 +167,41 @@ func (c *cluster) priorities(tracks []track) {
 		bonus += t.bonus
 	}
 	raised := func(p int64) int64 { return min(p+bonus, 255) }
-	base := c.units[0].priority
-	set(c.t, c.units[0].instances[0].last("priority"), "priority", raised(base))
-	if bonus > 0 {
-		c.t.Get("priority").Note(fmt.Sprintf("%d, plus %d that keepalived adds while no track fails", base, bonus))
+	units := slices.DeleteFunc(slices.Clone(c.units), func(u *failoverUnit) bool { return len(u.vips) == 0 })
+	first := c.units[0]
+	if len(units) > 0 {
+		first = units[0]
 	}
-	c.grouped = slices.ContainsFunc(c.units, func(u *failoverUnit) bool { return u.priority != base })
-	names := make(map[string]bool)
+	set(c.t, first.instances[0].last("priority"), "priority", raised(first.priority))
+	if bonus > 0 {
+		c.t.Get("priority").Note(fmt.Sprintf("%d, plus %d that keepalived adds while no track fails", first.priority, bonus))
+	}
+	if c.grouped = len(units) > 1; c.grouped {
+		c.writeGroups(units, raised)
+	}
 	for _, u := range c.units {
-		if !c.grouped || len(u.vips) == 0 {
-			continue
+		if u.group == "" && u.priority != first.priority {
+			c.noteDropped(u.instances[0], "it is no [[group]], so it has the priority of [cluster]")
 		}
-		g := convert.AddGroup(&c.doc, names, u.name, u.vips, u.sync.comments()...)
+	}
+}
+
+// writeGroups writes a [[group]] for each unit. All directors need the same groups, but their files may have other
+// priorities, names and orders of the instances. So only the addresses decide about name and order.
+func (c *cluster) writeGroups(units []*failoverUnit, raised func(priority int64) int64) {
+	for _, u := range units {
+		slices.SortFunc(u.vips, netip.Addr.Compare)
+	}
+	slices.SortFunc(units, func(a, b *failoverUnit) int { return a.vips[0].Compare(b.vips[0]) })
+	names := make(map[string]bool)
+	for _, u := range units {
+		g := convert.AddGroup(&c.doc, names, "vip-"+u.vips[0].String(), u.vips, u.sync.comments()...)
 		if g == nil {
-			c.noteDropped(u.instances[0], convert.TooManyGroups)
+			c.noteDropped(u.instances[0], "there are too many groups; the addresses of the remaining instances move together")
 			continue
 		}
-		u.group, _ = g.Get("name").Value().(string)
-		from := u.instances[0].last("priority")
-		if u == c.units[0] {
-			from = nil
-		}
-		set(g, from, "priority", raised(u.priority))
+		u.group, _ = g.Get("name").Note(u.name).Value().(string)
+		set(g, u.instances[0].last("priority"), "priority", raised(u.priority))
 	}
 }
 

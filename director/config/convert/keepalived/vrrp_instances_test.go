@@ -41,9 +41,9 @@ func TestInstance(t *testing.T) {
 		{name: "twice", conf: peers + address + "\nvirtual_ipaddress_excluded {\n192.0.2.10\n}", want: "# [[vip]]", lost: []string{"the same address as in line"}},
 		{name: "of the network", conf: peers + "virtual_ipaddress {\n192.0.2.255/24\n}", want: "# [[vip]]", lost: []string{"broadcast address"}},
 		{name: "track_interface", conf: peers + "track_interface {\neth0\neth1\neth2 weight -30\n}", want: "interface = \"eth1\"\nweight = 0\ninterface = \"eth2\"\nweight = 30"},
-		{name: "reverse", conf: peers + "track_interface {\neth2 weight 30 reverse\n}", not: "[[cluster.track]]", lost: []string{"reverse the result"}},
+		{name: "reverse", conf: peers + address + "\ntrack_interface {\neth2 weight 30 reverse\n}", not: "[[cluster.track]]", lost: []string{"reverse the result"}},
 		{name: "adds", conf: peers + "priority 250\ntrack_interface {\neth2 weight 30\n}", want: "priority = 255"},
-		{name: "no script", conf: peers + "track_script {\nx\n}", not: "[[cluster.track]]", lost: []string{"no vrrp_script"}},
+		{name: "no script", conf: peers + address + "\ntrack_script {\nx\n}", not: "[[cluster.track]]", lost: []string{"no vrrp_script"}},
 		{name: "notify_master", conf: peers + `notify_master "/bin/moved 'a b' c"`, want: `active = ["/bin/moved", "a b", "c"]`, lost: []string{"Programs that need root"}},
 		{name: "notify_backup", conf: peers + `notify_backup moved user group`, want: `standby = ["/usr/bin/env", "moved"]`, lost: []string{"as the user ipvsd, not as root"}},
 		{name: "notify", conf: peers + "notify_fault /bin/fault\nnotify /bin/moved\npriority 9", want: "active = [\"/bin/moved\", \"INSTANCE\", \"VI\", \"MASTER\", \"9\"]\nfault = [\"/bin/sh\", \"-c\", \"s=0; /bin/fault || s=$?; /bin/moved INSTANCE VI FAULT 9 || s=$?; exit $s\"]", lost: []string{"need root"}},
@@ -69,19 +69,19 @@ func TestCluster(t *testing.T) {
 	}
 	vip := func(a string) string { return "virtual_ipaddress {\n" + a + "\n}\n" }
 	for _, c := range []keyword{
-		{name: "one priority", conf: instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")), not: "[[group]]"},
+		{name: "one priority", conf: instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")), want: "[[group]]"},
 		{
 			name: "address of the machines", conf: instance("A", vip("192.0.2.11")) + "virtual_server 192.0.2.10 80 {\nprotocol TCP\n" + reals("") + "}\n",
 			lost: []string{".conf:12: the address is in no virtual_ipaddress"},
 		},
-		{name: "priorities", conf: instance("A", vip("192.0.2.10")) + instance("B x", vip("192.0.2.11")+"priority 50"), want: "[[group]]\nname = \"A\"\nvips = [\"192.0.2.10\"]\npriority = 100\nname = \"B\"\nvips = [\"192.0.2.11\"]\npriority = 50"},
+		{name: "priorities", conf: instance("A", vip("192.0.2.10")) + instance("B x", vip("192.0.2.11")+"priority 50"), want: "[[group]]\nname = \"vip-192.0.2.10\"\nvips = [\"192.0.2.10\"]\npriority = 100\nname = \"vip-192.0.2.11\"\nvips = [\"192.0.2.11\"]\npriority = 50"},
 		{
 			name: "sync group", conf: "vrrp_sync_group S {\ngroup {\nA\nB\n}\nsmtp_alert\n}\n" + instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")+"priority 50"),
 			not: "[[group]]", lost: []string{"a sync group move together"}, told: "not needed in ipvsd: smtp_alert",
 		},
 		{
 			name: "sync groups", conf: "vrrp_sync_group default {\ngroup {\nA\nB\n}\n}\n" + instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")) + instance("C", vip("192.0.2.12")+"priority 50"),
-			want: "name = \"default-2\"\nvips = [\"192.0.2.10\", \"192.0.2.11\"]\nname = \"C\"",
+			want: "name = \"vip-192.0.2.10\"\nvips = [\"192.0.2.10\", \"192.0.2.11\"]\nname = \"vip-192.0.2.12\"",
 		},
 		{name: "old sync group", conf: "vrrp_sync_group S {\nA\nB\n}\n" + instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")), not: "[[group]]"},
 		{name: "preempt", conf: instance("A", "") + instance("B", "nopreempt"), want: "preempt = true", lost: []string{"for all addresses"}},
@@ -94,8 +94,8 @@ func TestCluster(t *testing.T) {
 			name: "tracked twice", conf: "vrrp_script s {\nscript /bin/check\n}\n" + instance("A", "track_script {\ns\n}") + instance("B", "track_script {\ns weight 5\n}"),
 			want: "weight = 0", lost: []string{"applies to the whole director"},
 		},
-		{name: "tracked by one", conf: "vrrp_script s {\nscript \"pidof nginx\"\n}\n" + instance("A", "track_script {\ns\n}") + instance("B", ""), want: `process = "nginx"`, lost: []string{"not every vrrp_instance tracks it"}},
-		{name: "shell", conf: "vrrp_script s {\nscript \"pidof a || pidof b\"\n}\n" + instance("A", "track_script {\ns\n}"), want: `command = ["/bin/sh", "-c", "pidof a || pidof b"]`, lost: []string{"need root"}},
+		{name: "tracked by one", conf: "vrrp_script s {\nscript \"pgrep -x nginx\"\n}\n" + instance("A", "track_script {\ns\n}") + instance("B", ""), want: `process = "nginx"`, lost: []string{"not every vrrp_instance tracks it"}},
+		{name: "shell", conf: "vrrp_script s {\nscript \"/bin/sh -c 'pidof a || pidof b'\"\n}\n" + instance("A", "track_script {\ns\n}"), want: `command = ["/bin/sh", "-c", "pidof a || pidof b"]`, lost: []string{"need root"}},
 		{name: "killall", conf: "vrrp_script s {\nscript \"killall -0 haproxy\"\n}\n" + instance("A", "track_script {\ns\n}"), want: `process = "haproxy"`},
 		{name: "killall of two", conf: "vrrp_script s {\nscript \"killall -0 a b\"\n}\n" + instance("A", "track_script {\ns\n}"), want: `command = ["/usr/bin/env", "killall", "-0", "a", "b"]`, lost: []string{"script: ipvsd's systemd unit runs killall as the user ipvsd"}},
 		{name: "bash", conf: "vrrp_script s {\nscript \"</dev/tcp/127.0.0.1/80\"\n}\n" + instance("A", "track_script {\ns\n}"), want: `command = ["/bin/bash", "-c", "</dev/tcp/127.0.0.1/80"]`, lost: []string{"need root"}},
