@@ -84,7 +84,8 @@ func addressProblem(s, host string) string {
 // plainAddressOf returns the address that s stands for if s has a space before the port, unseen or full-width characters,
 // no brackets or the form of a URL. Otherwise it returns "".
 func plainAddressOf(s string) string {
-	if _, rest, ok := strings.Cut(s, "://"); ok {
+	scheme, rest, isURL := strings.Cut(s, "://")
+	if isURL {
 		s = strings.TrimSuffix(rest, "/")
 	}
 	fields := strings.Fields(strings.Map(func(c rune) rune {
@@ -98,6 +99,9 @@ func plainAddressOf(s string) string {
 		joined = net.JoinHostPort(strings.Trim(fields[0], "[]"), fields[1])
 	} else if len(fields) > 3 || len(fields) == 3 && fields[1] != ":" {
 		return ""
+	}
+	if _, _, hasPort := splitPort(joined); isURL && !hasPort && strings.EqualFold(scheme, "https") {
+		joined = net.JoinHostPort(strings.Trim(joined, "[]"), "443")
 	}
 	if a, err := netip.ParseAddr(joined); err == nil {
 		return a.String()

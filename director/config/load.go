@@ -238,6 +238,7 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	checkVIPInterfaces(r, raw, &cfg)
 	checkRealsInCluster(r, &cfg)
 	warnUnservable(r, &cfg)
+	warnUnused(r, raw, &cfg)
 	cfg.Note = recommendHashing(r, &cfg)
 	return &cfg
 }

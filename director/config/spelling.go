@@ -26,7 +26,7 @@ var wordKeys = map[string]map[string]string{
 	"family":   {"inet": "ipv4", "4": "ipv4", "inet6": "ipv6", "6": "ipv6"},
 	"min_tls":  {"1": "1.0", "tlsv1": "1.0"},
 	"protocol": nil, "scheduler": nil, "scheduler_flags": nil, "persistence_engine": nil, "checksum": nil, "path": nil,
-	"proxy_protocol": {"1": "v1", "2": "v2"},
+	"proxy_protocol": {"1": "v1", "2": "v2", "none": "", "off": "", "no": "", "false": ""},
 }
 
 // trimmedKeys are the keys in whose text a space at either end can mean nothing.
@@ -49,6 +49,11 @@ func plainSpelling(key string, v any) (text string, ok bool) {
 		text = v
 	case int64, float64:
 		if !trimmed && !isPath {
+			return "", false
+		}
+		text = fmt.Sprint(v)
+	case bool:
+		if _, canBeOff := synonyms["false"]; !canBeOff {
 			return "", false
 		}
 		text = fmt.Sprint(v)

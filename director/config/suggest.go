@@ -29,6 +29,10 @@ var misplaced = map[string]string{
 	"virtual.check.password": `write the password to a file and set password_file = "/etc/ipvsd/monitor.password"`,
 	"virtual.check.passwd":   `write the password to a file and set password_file = "/etc/ipvsd/monitor.password"`,
 	"virtual.check.secret":   `write the secret to a file and set secret_file = "/etc/ipvsd/radius.secret"`,
+	"vip.gateway":            `a gateway belongs to a route: routes = ["default via 192.0.2.1"]`,
+	"vip.netmask":            `the netmask belongs to the address: address = "192.0.2.10/24"`,
+	"virtual.gateway":        `a gateway belongs to a route, such as routes = ["default via 192.0.2.1"] in [[vip]]`,
+	"virtual.real.gateway":   `a real server's gateway is set on that machine; leave it out`,
 
 	// Keywords of keepalived and heartbeat.
 	"cluster.state":             `the directors elect the active one; set priority, the highest wins`,
@@ -154,6 +158,9 @@ func otherScheduler(name string) string {
 func unknownCheckType(word string) string {
 	if word == "negotiate" { // checktype of ldirectord, where the service setting selects the protocol
 		return `check type "negotiate": name the protocol itself, such as type = "http"`
+	}
+	if word == "http2" || word == "h2" || word == "h2c" {
+		return fmt.Sprintf(`unknown check type %q; write type = "http", or "https" for TLS, with http2 = true`, word)
 	}
 	if known := checkTypes[word]; known != "" {
 		return fmt.Sprintf("unknown check type %q; write %q", word, known)

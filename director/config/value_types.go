@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"math/bits"
@@ -79,6 +80,15 @@ func readDuration(into *time.Duration, key string, v any) string {
 		return fmt.Sprintf("a duration needs a unit: write %s = \"%ss\"", key, trim(text))
 	}
 	return fmt.Sprintf("%s is not a duration; write it like \"30s\", \"1.5s\" or \"1m30s\"", show(v))
+}
+
+// ParseDuration parses a duration as the file has it, such as "90s" or "1d".
+func ParseDuration(text string) (time.Duration, error) {
+	d, ok := parseDuration(text)
+	if !ok {
+		return 0, errors.New("write a number with a unit, such as 30s, 5m or 1d")
+	}
+	return d, nil
 }
 
 // weight is a number, or a percentage of the connections such as "30%".

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -45,7 +46,7 @@ var (
 	}
 	scopes   = map[string]uint32{"global": unix.RT_SCOPE_UNIVERSE, "link": unix.RT_SCOPE_LINK, "host": unix.RT_SCOPE_HOST}
 	tables   = map[string]uint32{"main": unix.RT_TABLE_MAIN, "default": unix.RT_TABLE_DEFAULT}
-	synonyms = map[string]string{"lookup": "table", "preference": "priority", "pref": "priority", "prio": "priority"}
+	synonyms = map[string]string{"lookup": "table", "preference": "priority", "pref": "priority", "prio": "priority", "gw": "via"}
 )
 
 // ParseRoute parses what follows `ip route add`. ipv6 is the IP version of a route without any address, such as "default dev eth0".
@@ -58,7 +59,7 @@ func ParseRoute(text string, ipv6 bool) (Route, error) {
 			w.once("the type of the route")
 			r.Type = routeTypes[w.next(word)]
 			continue
-		case word == "default" || strings.ContainsAny(word, ".:"):
+		case word == "default" || strings.ContainsAny(word, ".:/"):
 			w.once("the destination")
 			r.To = w.prefix("to")
 			continue
@@ -84,6 +85,12 @@ func ParseRoute(text string, ipv6 bool) (Route, error) {
 			}
 		case "onlink":
 			r.OnLink = true
+		case "proto", "protocol":
+			w.failf("ipvsd gives its routes protocol %d; leave out %q and its value", RouteProtocol, key)
+		case "netmask":
+			w.failf(`write the netmask after a slash, such as "198.51.100.0/255.255.255.0"`)
+		case "local":
+			w.failf(`ipvsd adds no route of type "local"; write a [[vip]] for each address that the director accepts`)
 		default:
 			w.failf("%q is not known; a route has a destination and the words %s", key, known)
 		}
@@ -181,7 +188,7 @@ func (w *words) key() string {
 
 func (w *words) once(what string) {
 	if slices.Contains(w.seen, what) {
-		w.failf("%s is there twice; remove one of the two", what)
+		w.failf(`%s is there twice; several entries need a list, such as ["…", "…"]`, what)
 	}
 	w.seen = append(w.seen, what)
 }
@@ -238,6 +245,7 @@ func (w *words) prefix(key string) netip.Prefix {
 	if word == "default" || word == "all" {
 		return netip.Prefix{}
 	}
+	word = fullPrefix(word)
 	address, _, hasBits := strings.Cut(word, "/")
 	a := w.parseAddress(key, address)
 	if !hasBits {
@@ -253,4 +261,19 @@ func (w *words) prefix(key string) netip.Prefix {
 		w.failf("%s is not the address of a network; write %s", p, p.Masked())
 	}
 	return p.Masked()
+}
+
+// fullPrefix returns 10.0.0.0/8 for 10/8 and for 10.0.0.0/255.0.0.0, which ip(8) accepts, too.
+func fullPrefix(word string) string {
+	address, length, ok := strings.Cut(word, "/")
+	if !ok || address == "" || strings.Trim(address, "0123456789.") != "" {
+		return word
+	}
+	address += strings.Repeat(".0", max(3-strings.Count(address, "."), 0))
+	if mask, err := netip.ParseAddr(length); err == nil && mask.Is4() {
+		if ones, size := net.IPMask(mask.AsSlice()).Size(); size > 0 {
+			length = strconv.Itoa(ones)
+		}
+	}
+	return address + "/" + length
 }
