@@ -26,7 +26,8 @@ change it. docs/discovery.md describes all settings.
   source=marathon     api, label
   source=kubernetes   api, service=NAMESPACE/NAME, port of the service; protocol
   source=aws          group, port; region
-  for all             interval; token or token_file, and ca, for the api
+  for all             interval
+  with api            token or token_file, and ca; with them the default is https://
 
 Exit status: 0 success, 1 the orchestrator fails, 2 the settings are wrong.`,
 		Example: "  ipvsd discover /etc/ipvsd/discover/web.conf",

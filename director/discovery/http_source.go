@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -32,6 +33,11 @@ func newHTTPClient() *http.Client {
 	return &http.Client{Transport: transport, CheckRedirect: func(next *http.Request, before []*http.Request) error {
 		if host := next.URL.Hostname(); !strings.EqualFold(host, before[0].URL.Hostname()) {
 			return fmt.Errorf("the answer redirects to another host, %q; if that is right, write its URL", host)
+		}
+		first := before[0].URL
+		maySendSecret := first.User != nil || first.RawQuery != ""
+		if maySendSecret && first.Scheme == "https" && next.URL.Scheme != "https" {
+			return errors.New("the answer redirects from https to http, which would send the login or the query unencrypted")
 		}
 		if len(before) == maxRedirects {
 			return fmt.Errorf("stopped after %d redirects", maxRedirects)

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -74,4 +76,19 @@ func TestDeadHTTP2Connection(t *testing.T) {
 			time.Sleep(next)
 		}
 	})
+}
+
+// TestRedirectToPlainHTTP: a token in the query of an https URL must not follow a redirect to http.
+func TestRedirectToPlainHTTP(t *testing.T) {
+	plain := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("got %s without TLS", r.URL) }))
+	defer plain.Close()
+	secure := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, plain.URL+r.URL.RequestURI(), http.StatusFound)
+	}))
+	defer secure.Close()
+	s := &httpSource{url: secure.URL + "/?token=t", most: 1, client: newHTTPClient()}
+	s.client.Transport = secure.Client().Transport
+	if _, _, err := s.Find(t.Context()); err == nil || !strings.Contains(err.Error(), "from https to http") {
+		t.Errorf("got %v", err)
+	}
 }

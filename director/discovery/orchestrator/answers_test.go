@@ -100,7 +100,7 @@ func FuzzAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first, services string) {
 		answers.Store(&[2]string{first, services})
 		for _, source := range []string{"docker", "docker\nhost=10.0.0.7", "swarm", "nomad", "marathon", "kubernetes"} {
-			s, err := parseSettings("f", where+"label=a\nport=80\nservice=a/b\nsource="+source)
+			s, err := parseSettings("f", where+"label=a\nport=80\nservice=a/b\nsource="+source, func(string) {})
 			if err != nil {
 				t.Fatal(err)
 			}

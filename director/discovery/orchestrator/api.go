@@ -57,8 +57,12 @@ func (o *Lister) get(ctx context.Context, path, query string, answer any) error 
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no answer within %s", requestTimeout)
 	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		err = errors.New("the server has no TLS; if everything may be sent unencrypted, also a token, begin api with http://")
+	}
 	if err != nil {
-		return fmt.Errorf("GET %s from %s: %s", host.Excerpt(path), server, host.Excerpt(err.Error()))
+		sent := "/" + strings.TrimPrefix(u.Path, "/")
+		return fmt.Errorf("GET %s from %s: %s", host.Excerpt(sent), server, host.Excerpt(err.Error()))
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type Lister struct {
 
 // New reads the settings. The Lister writes to messages what it skips, and why it fails.
 func New(path string, messages io.Writer) (*Lister, error) {
-	s, err := readSettings(path)
+	s, err := readSettings(path, func(text string) { fmt.Fprintln(messages, "ipvsd: warning: "+text) })
 	if err != nil {
 		return nil, err
 	}

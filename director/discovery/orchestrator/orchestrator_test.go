@@ -60,6 +60,7 @@ func describe(t *testing.T, settings string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	messages.Reset() // mock names both api and socket, and one of them is unused
 	data, err := o.List(t.Context())
 	if err != nil {
 		return "error: " + err.Error()
@@ -251,7 +252,7 @@ func TestSettings(t *testing.T) {
 		"# web\n\nsource=aws\nport=x\nsource=Docker \nlabel=a=b#c\nport=80  \nhost=\ninterval=1.5m\n",
 		"\ufeffexport SOURCE = 'docker' # here\r\n\u00a0label=\"a=b#c\"\r\nport=“80”\r\ninterval=90 s\t# slow\r\n",
 	} {
-		s, err := readSettings(write(t, "web.conf", text))
+		s, err := readSettings(write(t, "web.conf", text), func(string) {})
 		if want := (settings{source: "docker", label: "a=b#c", port: 80, interval: 90 * time.Second, socket: s.socket}); err != nil || s != want {
 			t.Errorf("%q: %+v, %v", text, s, err)
 		}
@@ -268,7 +269,7 @@ func TestSettings(t *testing.T) {
 		"group=file://x":                       `f:1: group: "file://x" is not a name`,
 		"source=swarm\nlabel=a\nport=1\ntag=b": "f:4: tag is only for nomad",
 	} {
-		if _, err := parseSettings("f", text); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if _, err := parseSettings("f", text, func(string) {}); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
@@ -277,8 +278,51 @@ func TestSettings(t *testing.T) {
 func FuzzSettings(f *testing.F) {
 	f.Add("source=nomad\napi='x' # y\nservice=web\ninterval=2 s")
 	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := parseSettings("f", text); err == nil && s.interval <= 0 || err != nil && len(err.Error()) > 1000 {
+		if s, err := parseSettings("f", text, func(string) {}); err == nil && s.interval <= 0 || err != nil && len(err.Error()) > 1000 {
 			t.Errorf("%+v, %v", s, err)
 		}
 	})
+}
+
+func TestUnusedSettings(t *testing.T) {
+	const nomad, docker = "source=nomad api=http://a service=b ", "source=docker label=a port=1 "
+	for text, want := range map[string]string{
+		nomad + "tag=a tag=a":               "",
+		nomad + "tag=a tag=b":               ":4: tag is set again in line 5",
+		nomad + "label=a":                   ":4: label is only for docker, swarm, marathon",
+		nomad + "port=1":                    ":4: port is only for docker,",
+		nomad + "ca=/a":                     ":4: ca is only for an api with https://",
+		docker + "api=http://a":             ":4: api is only for nomad, marathon, kubernetes",
+		docker + "ca=/a":                    ":4: ca is only for nomad,",
+		docker + "protocol=udp":             ":4: protocol is only for docker with host",
+		docker + "network=a host=192.0.2.1": ":4: network is only for docker without host",
+	} {
+		var messages strings.Builder
+		_, err := New(write(t, "web.conf", strings.ReplaceAll(text, " ", "\n")), &messages)
+		if got := messages.String(); err != nil || strings.Count(got, "\n") != min(len(want), 1) || !strings.Contains(got, want) {
+			t.Errorf("%s: %v, %q; want %q", text, err, got, want)
+		}
+	}
+}
+
+// TestAPIWithoutScheme has a server without TLS. It must get no credentials unless api begins with http://.
+func TestAPIWithoutScheme(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, "got <"+r.Header.Get("Authorization")+">", http.StatusNotFound)
+	}))
+	defer server.Close()
+	const refused = "begin api with http://"
+	for lines, want := range map[string]string{
+		"api=HOST":          "got <>",
+		"api=HOST/v1":       "GET /v1/v1/service/web from",
+		"api=HOST\ntoken=t": refused,
+		"api=HOST\ntoken_file=" + write(t, "t", "t"): refused,
+		"api=user:password@HOST":                     refused,
+		"api=http://HOST\ntoken=t":                   "got <Bearer t>",
+	} {
+		lines = strings.Replace(lines, "HOST", server.Listener.Addr().String(), 1)
+		if got := describe(t, "source=nomad\nservice=web\n"+lines); !strings.Contains(got, want) {
+			t.Errorf("%q: %s, want %q", lines, got, want)
+		}
+	}
 }

@@ -33,7 +33,7 @@ type settings struct {
 	host                                                             netip.Addr
 }
 
-func readSettings(path string) (settings, error) {
+func readSettings(path string, warn func(text string)) (settings, error) {
 	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxFile, Trusted: &host.Writers{{Kind: host.User, ID: os.Geteuid()}}})
 	if err != nil {
 		return settings{}, err
@@ -42,15 +42,19 @@ func readSettings(path string) (settings, error) {
 	if err != nil {
 		return settings{}, fmt.Errorf("%s: %w", path, err)
 	}
-	return parseSettings(path, string(text))
+	return parseSettings(path, string(text), warn)
+}
+
+// line is the line of a setting.
+type line struct {
+	number int
+	value  string
 }
 
 // parseSettings reads the text of a file. Of several lines with the same name, the last one counts.
-func parseSettings(path, text string) (settings, error) {
-	type line struct {
-		number int
-		value  string
-	}
+// It calls warn for each line that has no effect.
+func parseSettings(path, text string, warn func(text string)) (settings, error) {
+	warnAt := func(l line, text string) { warn(fmt.Sprintf("%s:%d: %s", path, l.number, text)) }
 	s := settings{interval: 2 * time.Second, socket: "/run/docker.sock"}
 	setters, lines := s.setters(), map[string]line{}
 	for i, text := range strings.Split(text, "\n") {
@@ -65,7 +69,11 @@ func parseSettings(path, text string) (settings, error) {
 		case setters[name] == nil:
 			return s, fmt.Errorf("%s:%d: unknown setting %.24q; there are %s", path, i+1, name, namesOf(setters))
 		}
-		lines[name] = line{i + 1, bareValue(value)}
+		l := line{i + 1, bareValue(value)}
+		if before := lines[name]; before.value != "" && before.value != l.value {
+			warnAt(before, fmt.Sprintf("%s is set again in line %d, so this line has no effect", name, l.number))
+		}
+		lines[name] = l
 	}
 	for _, name := range slices.Sorted(maps.Keys(lines)) {
 		if l := lines[name]; l.value != "" {
@@ -90,7 +98,56 @@ func parseSettings(path, text string) (settings, error) {
 	if s.token != "" && s.tokenFile != "" {
 		return s, fmt.Errorf("%s:%d: there is already token; remove one of the two", path, lines["token_file"].number)
 	}
+	s.completeAPI()
+	for _, name := range slices.Sorted(maps.Keys(lines)) {
+		if why := s.whyUnused(name); why != "" && lines[name].value != "" {
+			warnAt(lines[name], name+" is only for "+why+", so this line has no effect")
+		}
+	}
+	if !slices.Contains(withAPI, s.source) { // Docker's socket gets no token
+		s.api, s.token, s.tokenFile = nil, "", ""
+	}
 	return s, nil
+}
+
+// completeAPI chooses the scheme if api has none. Credentials go out unencrypted only if the file says http://.
+func (s *settings) completeAPI() {
+	if s.api == nil || s.api.Scheme != "" {
+		return
+	}
+	s.api.Scheme = "http"
+	if s.token != "" || s.tokenFile != "" || s.ca != "" || s.api.User != nil {
+		s.api.Scheme = "https"
+	}
+}
+
+// whyUnused returns what a setting needs to have an effect, or "" if it has one.
+func (s *settings) whyUnused(name string) string {
+	switch users := usedBy[name]; {
+	case users != nil && !slices.Contains(users, s.source):
+		return strings.Join(users, ", ")
+	case name == "ca" && s.api.Scheme != "https":
+		return "an api with https://"
+	case name == "network" && s.host.IsValid():
+		return "docker without host"
+	case name == "protocol" && s.source == "docker" && !s.host.IsValid():
+		return "docker with host, swarm, kubernetes"
+	}
+	return ""
+}
+
+var withAPI = []string{"nomad", "marathon", "kubernetes"}
+
+// usedBy names the sources that read a setting. Unlike those of onlyFor, it causes only a warning with another source.
+var usedBy = map[string][]string{
+	"api": withAPI, "ca": withAPI, "token": withAPI, "token_file": withAPI,
+	"label":   {"docker", "swarm", "marathon"},
+	"service": {"nomad", "kubernetes"},
+	"port":    {"docker", "swarm", "kubernetes", "aws"},
+	"socket":  {"docker", "swarm"},
+	"host":    {"docker"},
+	"region":  {"aws"},
+	"group":   {"aws"},
 }
 
 // onlyFor names the sources of the settings that narrow a list. Another source would list too much.
@@ -168,9 +225,9 @@ func check(ok bool, value, want string) error {
 
 func (s *settings) setAPI(v string) (err error) {
 	if !strings.Contains(v, "://") && v[0] != '-' {
-		v = "http://" + v
+		v = "//" + v // completeAPI chooses the scheme
 	}
-	if s.api, err = url.Parse(v); err != nil || s.api.Host == "" || s.api.Scheme != "http" && s.api.Scheme != "https" {
+	if s.api, err = url.Parse(v); err != nil || s.api.Host == "" || !slices.Contains([]string{"", "http", "https"}, s.api.Scheme) {
 		return errors.New("not a URL; write it like http://127.0.0.1:4646") // it may have a password
 	}
 	return nil
