@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -34,7 +35,8 @@ func newDrainCommand(e *env) *cobra.Command {
 		`Sets the real server's weight to 0: its connections continue, and new ones go to
 others. When no connection is left, or at the deadline, the real server is removed
 from the kernel's table; the deadline cuts connections that are left. "ipvsd status"
-shows their number. Returns at once, or with --wait when the drain is over.
+shows their number. Returns at once, or with --wait when the drain is over. With
+--wait, a running drain keeps its deadline and its reason, unless you give new ones.
 
 `+whichReal)
 }
@@ -93,9 +95,26 @@ func (e *env) operate(ctx context.Context, list directors, w override.Request, a
 		}
 	}
 	changed := map[string][]override.Result{}
-	err := list.each(func(socket string) (err error) {
-		changed[socket], err = e.changeReals(ctx, api.NewClient(socket), string(w.Wish), w, asJSON)
-		return err
+	err := list.each(func(socket string) error {
+		client, requests := api.NewClient(socket), []override.Request{w}
+		if wait {
+			st, err := client.Status(ctx)
+			if err != nil {
+				return err
+			}
+			requests, changed[socket] = joinDrains(&st, w, time.Now())
+			for _, r := range changed[socket] {
+				fmt.Fprintf(e.stdout, "%s of %s: already %s; deadline and reason stay\n", r.Real, r.Virtual, r.State)
+			}
+		}
+		for _, request := range requests {
+			results, err := e.changeReals(ctx, client, string(w.Wish), request, asJSON)
+			if err != nil {
+				return err
+			}
+			changed[socket] = append(changed[socket], results...)
+		}
+		return nil
 	})
 	if err != nil || !wait {
 		return err
@@ -103,6 +122,39 @@ func (e *env) operate(ctx context.Context, list directors, w override.Request, a
 	return list.each(func(socket string) error {
 		return waitDrained(ctx, e.stdout, api.NewClient(socket).Status, changed[socket])
 	})
+}
+
+// joinDrains returns the requests that carry out w, but keep the deadline and the reason of a running drain unless w
+// has its own. running are the real servers that need no request.
+func joinDrains(st *status.Status, w override.Request, now time.Time) (requests []override.Request, running []override.Result) {
+	joined := false
+	for _, v := range findVirtual(st, w.Virtual) {
+		for _, r := range v.Reals {
+			if r.Verdict == "" || !namesReal(w.Real, r.Address) {
+				continue
+			}
+			own := w
+			own.Virtual, own.Real = v.Name, r.Address
+			if r.State != status.StateDraining && r.State != status.StateDrained {
+				requests = append(requests, own)
+				continue
+			}
+			joined = true
+			if r.State == status.StateDrained || w.Deadline == 0 && w.Reason == "" {
+				running = append(running, override.Result{Virtual: v.Name, Real: r.Address, State: r.State})
+				continue
+			}
+			own.Reason = cmp.Or(w.Reason, r.Hold.Reason)
+			if w.Deadline == 0 && r.Hold.Deadline != nil {
+				own.Deadline = max(r.Hold.Deadline.Sub(now), time.Millisecond)
+			}
+			requests = append(requests, own)
+		}
+	}
+	if !joined || w.Deadline > 0 && w.Reason != "" {
+		return []override.Request{w}, nil
+	}
+	return requests, running
 }
 
 // currentUser returns the name of the operator, even if sudo is used.

@@ -195,3 +195,37 @@ func errText(err error) string {
 	}
 	return err.Error()
 }
+
+// TestJoinDrains has a machine whose web server drains, and whose mail server doesn't.
+func TestJoinDrains(t *testing.T) {
+	now := time.Now()
+	hold := &status.Override{Wish: "drain", Reason: "new disk", Deadline: new(now.Add(time.Minute))}
+	st := &status.Status{Virtuals: []status.Virtual{
+		{Name: "web", Reals: []status.Real{{Address: "10.0.0.1:80", Verdict: "up", State: status.StateDraining, Hold: hold}}},
+		{Name: "mail", Reals: []status.Real{{Address: "10.0.0.1:25", Verdict: "up", State: status.StateUp}}},
+	}}
+	for _, tt := range []struct {
+		request override.Request
+		want    string
+	}{
+		{override.Request{Virtual: "web"}, "watch web"},
+		{override.Request{}, "[mail 10.0.0.1:25 0s ] watch web"},
+		{override.Request{Virtual: "mail"}, "[mail 10.0.0.1 0s ]"},
+		{override.Request{Virtual: "web", Reason: "fan"}, "[web 10.0.0.1:80 1m0s fan]"},
+		{override.Request{Virtual: "web", Deadline: time.Hour}, "[web 10.0.0.1:80 1h0m0s new disk]"},
+		{override.Request{Deadline: time.Hour, Reason: "fan"}, "[ 10.0.0.1 1h0m0s fan]"},
+	} {
+		tt.request.Real = "10.0.0.1"
+		requests, running := joinDrains(st, tt.request, now)
+		var got []string
+		for _, r := range requests {
+			got = append(got, fmt.Sprint([]any{r.Virtual, r.Real, r.Deadline, r.Reason}))
+		}
+		for _, r := range running {
+			got = append(got, "watch "+r.Virtual)
+		}
+		if strings.Join(got, " ") != tt.want {
+			t.Errorf("%+v: %q, want %q", tt.request, got, tt.want)
+		}
+	}
+}
