@@ -27,9 +27,9 @@ func newCleanCommand(e *env) *cobra.Command {
 		Use:   "clean",
 		Short: "Remove what a stopped director left in the kernel's table",
 		Long: `A director that stops leaves its virtual services in the kernel, unless
-[director] clean_stop is true. This command removes them afterwards; it doesn't
-touch other virtual services. Removing the package runs it. It prints each step in
-ipvsadm's syntax.`,
+[director] clean_stop is true. This command removes them afterwards, and stops the
+director's sync daemons; it doesn't touch other virtual services. Removing the
+package runs it. It prints each step in ipvsadm's syntax.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return e.clean(cmd.Context(), stateDir, socket)
@@ -47,7 +47,7 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 	// A killed director leaves its addresses with their routes and rules.
 	log := slog.New(slog.NewTextHandler(e.stdout, nil))
 	return errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir),
-		sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
+		member.StopSync(stateDir, e.stdout), sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
 }
 
 func (e *env) cleanTable(ctx context.Context, stateDir string) error {

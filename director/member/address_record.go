@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net/netip"
@@ -14,6 +16,8 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
@@ -21,17 +25,18 @@ import (
 // removes those that left the configuration meanwhile, and none that a stopped director with another state directory has left.
 type addressRecord struct {
 	Addresses []netip.Addr `json:"addresses"`
+	SyncID    uint8        `json:"sync_id,omitempty"` // of the sync daemons, which outlive the process; 0: it runs none
 }
 
 func addressRecordIn(stateDir string) string { return filepath.Join(stateDir, "addresses.json") }
 
-func readAddressRecord(stateDir string) ([]netip.Addr, error) {
+func readAddressRecord(stateDir string) (addressRecord, error) {
 	var record addressRecord
 	file, err := host.ReadFile(addressRecordIn(stateDir), host.ReadOptions{Limit: 16 << 20})
 	if err == nil {
 		err = json.Unmarshal(file.Data, &record)
 	}
-	return record.Addresses, err
+	return record, err
 }
 
 // managedAddresses returns the addresses that a director with this configuration may add.
@@ -48,11 +53,11 @@ func managedAddresses(cfg *config.Config) []netip.Addr {
 // earlierAddresses returns the addresses that an earlier process may have left. A release without the record is known by its list
 // of virtual services. It took all marked addresses for its own.
 func earlierAddresses(stateDir string) []netip.Addr {
-	list, err := readAddressRecord(stateDir)
+	record, err := readAddressRecord(stateDir)
 	if _, unused := os.Stat(filepath.Join(stateDir, "services.json")); errors.Is(err, fs.ErrNotExist) && unused == nil {
 		return markedAddresses()
 	}
-	return list
+	return record.Addresses
 }
 
 func markedAddresses() (list []netip.Addr) {
@@ -66,15 +71,19 @@ func markedAddresses() (list []netip.Addr) {
 }
 
 // recordAddresses writes the record if it has changed.
-func recordAddresses(disk *worker.Task, dir string, managed []netip.Addr) {
+func recordAddresses(disk *worker.Task, cfg *config.Config) {
+	dir, record := cfg.Director.StateDir, addressRecord{Addresses: managedAddresses(cfg)}
+	if cfg.Cluster != nil && wantsSync(cfg) {
+		record.SyncID = uint8(cfg.Cluster.Sync.ID)
+	}
 	// The director reports a state directory that it can't write. The addresses in the file are adopted without the record, too.
 	_ = disk.Do(worker.DiskWait, func() error {
 		recorded, err := readAddressRecord(dir)
-		unchanged := err == nil && slices.Equal(recorded, managed)
+		unchanged := err == nil && slices.Equal(recorded.Addresses, record.Addresses) && recorded.SyncID == record.SyncID
 		if dir == "" || unchanged {
 			return nil
 		}
-		data, err := json.Marshal(addressRecord{managed})
+		data, err := json.Marshal(record)
 		if err != nil {
 			return err
 		}
@@ -87,9 +96,32 @@ func recordAddresses(disk *worker.Task, dir string, managed []netip.Addr) {
 func RemoveAddresses(ctx context.Context, stateDir string, log *slog.Logger) error {
 	left, err := readAddressRecord(stateDir)
 	if err != nil {
-		left = markedAddresses()
+		left.Addresses = markedAddresses()
 	}
 	keeper := vip.New(log)
-	keeper.Claim(nil, left)
+	keeper.Claim(nil, left.Addresses)
 	return keeper.Release(ctx)
+}
+
+// StopSync stops the sync daemons that a director with this state directory has left, and prints each step.
+func StopSync(stateDir string, out io.Writer) error {
+	record, _ := readAddressRecord(stateDir) // without it, the daemons may be another program's
+	if record.SyncID == 0 {
+		return nil
+	}
+	kernel := syncd.Linux{}
+	have, err := kernel.Read(syncd.Want{})
+	if errors.Is(err, table.ErrNoIPVS) {
+		return nil
+	}
+	if err != nil || len(have.Running) == 0 {
+		return err
+	}
+	for _, step := range syncd.Teardown(have, syncd.Want{Interface: have.Running[0].Interface, SyncID: record.SyncID}) {
+		if err := kernel.Do(step); err != nil {
+			return fmt.Errorf("%s: %w", step, err)
+		}
+		fmt.Fprintln(out, step)
+	}
+	return nil
 }

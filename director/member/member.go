@@ -246,7 +246,7 @@ func (m *Member) Set(cfg *config.Config) {
 	o := ClusterOptions(cfg)
 	o.Log = m.log
 	m.Node.Claim(managedAddresses(cfg), nil)
-	recordAddresses(&m.addressRecord, cfg.Director.StateDir, managedAddresses(cfg))
+	recordAddresses(&m.addressRecord, cfg)
 	if err := m.Node.Reload(o); err != nil {
 		m.log.Error("new cluster settings refused, the previous ones stay in use", "err", err)
 	}

@@ -46,7 +46,7 @@ func (k Single) Set(cfg *config.Config) {
 		earlier = earlierAddresses(cfg.Director.StateDir)
 	}
 	k.Claim(managedAddresses(cfg), earlier)
-	recordAddresses(k.Disk, cfg.Director.StateDir, managedAddresses(cfg))
+	recordAddresses(k.Disk, cfg)
 	if cfg.Director.LeaveAddresses {
 		k.Observe(WantedAddresses(cfg))
 	} else {
