@@ -209,7 +209,11 @@ func (e *env) writeFarm(f *farm) (cfg *config.Config, err error) {
 	if problems, ok := errors.AsType[config.Errors](err); ok {
 		return nil, fmt.Errorf("a director would refuse the file: %s", problems[0].Text)
 	}
-	if err = host.CreateFileAs(f.paths.file, text, 0o644, -1, -1); errors.Is(err, fs.ErrExist) {
+	uid, gid := -1, -1
+	if f.paths.file == f.paths.service { // the director writes it for "ipvsd apply --all" and for a rollback
+		uid, gid = directorOwner()
+	}
+	if err = host.CreateFileAs(f.paths.file, text, 0o644, uid, gid); errors.Is(err, fs.ErrExist) {
 		return nil, existsError(f.paths.file)
 	} else if err != nil {
 		return nil, err

@@ -235,6 +235,7 @@ func TestInitPaths(t *testing.T) {
 
 func TestInitCommands(t *testing.T) {
 	const setup, start = "ipvsd realserver setup --vip 192.168.0.105 --persist\n", "systemctl enable --now ipvsd\n"
+	const chown = "chown ipvsd: /etc/ipvsd/ipvsd.toml\n"
 	for _, tt := range []struct {
 		file, key, join string
 		here            surroundings
@@ -244,10 +245,10 @@ func TestInitCommands(t *testing.T) {
 			here: surroundings{running: true, open: []string{"ufw allow 80"}},
 			want: "ufw allow 80\nsystemctl enable ipvsd\nsystemctl restart ipvsd\n",
 		},
-		{file: "/root/it's mine", join: "fd00::104", want: `scp '/root/it'\''s mine' 'root@[fd00::104]:/etc/ipvsd/ipvsd.toml'
+		{file: "/root/it's mine", join: "fd00::104", here: surroundings{packaged: true}, want: `scp '/root/it'\''s mine' 'root@[fd00::104]:/etc/ipvsd/ipvsd.toml'
 scp /etc/ipvsd/cluster.key 'root@[fd00::104]:/etc/ipvsd/'
 cp -i '/root/it'\''s mine' /etc/ipvsd/ipvsd.toml
-` + start + start},
+` + chown + start + chown + start},
 		{file: "/a b/f", key: "/a b/cluster.key", join: "192.168.0.104", want: `ssh root@192.168.0.104 mkdir -p ''\''/a b'\'''
 scp '/a b/f' '/a b/cluster.key' 'root@192.168.0.104:/a b/'
 ipvsd director -c '/a b/f'
@@ -256,7 +257,7 @@ ipvsd director -c '/a b/f'
 		{file: "/a/ipvsd.toml", key: "/a/cluster.key", join: "10.0.0.1,10.0.0.2", want: "" +
 			`scp /a/ipvsd.toml /a/cluster.key root@10.0.0.1:/etc/ipvsd/
 scp /a/ipvsd.toml /a/cluster.key root@10.0.0.2:/etc/ipvsd/
-` + start},
+` + chown + start},
 	} {
 		f := newFarm()
 		f.paths.file, f.paths.key = cmp.Or(tt.file, f.paths.file), cmp.Or(tt.key, f.paths.key)

@@ -125,18 +125,26 @@ func (f *farm) printSteps(w io.Writer, here surroundings) error {
 		}
 		step("Install ipvsd on "+listOf(others)+". Then, on this machine, copy the file and the key", copies...)
 	}
+	chown := "chown " + directorUser + ": " + shellWord(p.service) // a copy belongs to root
 	if !f.elsewhere {
 		commands := []string{start}
 		if service && here.running {
 			commands = []string{"systemctl enable ipvsd", "systemctl restart ipvsd"}
 		}
 		if service && p.file != p.service {
+			if here.packaged {
+				commands = slices.Insert(commands, 0, chown)
+			}
 			commands = slices.Insert(commands, 0, "cp -i "+shellWord(p.file)+" "+shellWord(p.service))
 		}
 		step("On this machine, start the director", commands...)
 	}
 	if len(others) > 0 {
-		step("On each other director ("+listOf(others)+"), which needs a host name of its own, start it", start)
+		commands := []string{start}
+		if service {
+			commands = []string{chown, start}
+		}
+		step("On each other director ("+listOf(others)+"), which needs a host name of its own, start it", commands...)
 	}
 	fmt.Fprintf(&b, "\nThen \"ipvsd status\" shows the farm. Run \"%s\" on each director:\n"+
 		"it finds closed ports and wrong settings.\n", doctor)

@@ -67,7 +67,7 @@ func TestInit(t *testing.T) {
 	if strings.Contains(printed, "warning") {
 		t.Errorf("a warning about a good farm:\n%s", printed)
 	}
-	const want = "ipvsd 600\nroot 644\n/etc/ipvsd/ipvsd.toml: fine: 3 virtual services, 6 real servers\n"
+	const want = "ipvsd 600\nipvsd 644\n/etc/ipvsd/ipvsd.toml: fine: 3 virtual services, 6 real servers\n"
 	if got := w.must("lb1", "stat -c '%U %a' /etc/ipvsd/cluster.key /etc/ipvsd/ipvsd.toml; ipvsd config check"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
@@ -75,6 +75,8 @@ func TestInit(t *testing.T) {
 	for _, name := range []string{"lb1", "lb2"} {
 		w.run(&block{text: "ipvsd status", again: true}, name)
 	}
+	w.must("lb1", "echo '# changed' >>/etc/ipvsd/ipvsd.toml; ipvsd apply --all --confirm 5m; ipvsd confirm")
+	w.must("lb2", "grep -q '# changed' /etc/ipvsd/ipvsd.toml")
 
 	client := w.hosts["client"]
 	load, hold := client.Load("http://192.168.0.105/page"), client.Hold("tcp", "192.168.0.105:7")
