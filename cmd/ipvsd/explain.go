@@ -52,7 +52,8 @@ Exit status: 0 explained, 1 nothing is known about it.`,
 			if timeout <= 0 || timeout > api.MaxSearch {
 				return fmt.Errorf("explain: --timeout %v: write a duration of at most %v", timeout, api.MaxSearch)
 			}
-			if _, ok := parseClient(strings.Join(args, "")); asClient && !ok {
+			about := plainQuestion(strings.Join(args, ""))
+			if _, ok := parseClient(about); asClient && !ok {
 				return errors.New("explain: --client needs an address, such as 203.0.113.7")
 			}
 			list := findDirectors(cmd, socket)
@@ -61,7 +62,7 @@ Exit status: 0 explained, 1 nothing is known about it.`,
 			}
 			journals, err := loadJournals(cmd.Context(), list, file, timeout)
 			for _, s := range journals {
-				s.since, s.about, s.asClient = since, strings.Join(args, ""), asClient
+				s.since, s.about, s.asClient = since, about, asClient
 				s.lookup = func(host string) []string { return lookupHost(cmd.Context(), host) }
 			}
 			return errors.Join(err, e.explain(journals, asJSON))

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,6 +21,41 @@ func parseClient(text string) (client netip.AddrPort, ok bool) {
 		addr, err = netip.ParseAddr(strings.Trim(text, "[]"))
 	}
 	return netip.AddrPortFrom(addr.Unmap().WithZone(""), client.Port()), err == nil
+}
+
+// plainQuestion returns the usual form of an address that was copied from ip(8) or tcpdump: 192.0.2.7/32, 192.0.2.7.40000.
+// It only trims any other text.
+func plainQuestion(text string) string {
+	text = strings.TrimSpace(text)
+	if p, err := netip.ParsePrefix(text); err == nil && p.IsSingleIP() {
+		return p.Addr().String()
+	}
+	if dot := strings.LastIndex(text, "."); dot > 0 {
+		if a, err := netip.ParseAddrPort(net.JoinHostPort(text[:dot], strings.TrimSuffix(text[dot+1:], ":"))); err == nil {
+			return a.String()
+		}
+	}
+	return text
+}
+
+// otherPorts returns the virtual services and real servers that have the address of a, whose port none of them has.
+func (s *explainer) otherPorts(a netip.AddrPort) (list []string) {
+	if s.status == nil || a.Port() == 0 {
+		return nil
+	}
+	add := func(text string) {
+		address, _, _ := strings.Cut(text, "/")
+		if known, _ := netip.ParseAddrPort(address); known.Addr() == a.Addr() && known.Port() != 0 {
+			list = appendNew(list, address)
+		}
+	}
+	for _, v := range s.status.Virtuals {
+		add(v.Service)
+		for _, r := range v.Reals {
+			add(r.Address)
+		}
+	}
+	return list
 }
 
 // explainClient explains which real servers have a client. If there is nothing to say, its error includes hint.

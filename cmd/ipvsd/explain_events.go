@@ -159,6 +159,10 @@ func (s *explainer) explainObject() error {
 		hint = fmt.Sprintf("did you mean %q? Otherwise %s", near, hint)
 	}
 	if client, ok := parseClient(s.about); ok {
+		if others := s.otherPorts(client); len(others) > 0 {
+			return fmt.Errorf("explain: %s has no port %d, only %s; if you mean it as a client, add --client",
+				client.Addr(), client.Port(), config.JoinNames(others))
+		}
 		return s.explainClient(client, "; "+hint)
 	}
 	return fmt.Errorf("explain: nothing is known of %q; %s", s.about, hint)

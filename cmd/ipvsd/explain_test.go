@@ -215,10 +215,12 @@ func TestExplain(t *testing.T) {
 
 func TestExplainStrangers(t *testing.T) {
 	for about, want := range map[string]string{
-		"192.168.0.110": `nothing is known of "192.168.0.110"; did you mean "192.168.0.101:80"? Otherwise there are web, mail, 192.168.0.101:80`,
-		"wep":           `did you mean "web"?`,
-		"fail-over":     `did you mean "failover"?`,
-		"zzzzzzzz":      `nothing is known of "zzzzzzzz"; there are web, mail`,
+		"192.168.0.110":    `nothing is known of "192.168.0.110"; did you mean "192.168.0.101:80"? Otherwise there are web, mail, 192.168.0.101:80`,
+		"192.168.0.101:81": "192.168.0.101 has no port 81, only 192.168.0.101:80",
+		"192.168.0.105:81": "192.168.0.105 has no port 81, only 192.168.0.105:80",
+		"wep":              `did you mean "web"?`,
+		"fail-over":        `did you mean "failover"?`,
+		"zzzzzzzz":         `nothing is known of "zzzzzzzz"; there are web, mail`,
 	} {
 		s := &explainer{now: statusNow, about: about, entries: past(), status: present()}
 		if err := s.explain(); err == nil || !strings.Contains(err.Error(), want) {
@@ -278,5 +280,16 @@ func TestExplainFailoverInOrderOfTime(t *testing.T) {
 	}}
 	if err := s.failover(); err != nil || len(s.out) != 6 || !strings.Contains(s.out[2].Text, "is silent") {
 		t.Errorf("%v: %q", err, s.out)
+	}
+}
+
+func TestPlainQuestion(t *testing.T) {
+	for text, want := range map[string]string{
+		"203.0.113.7/32": "203.0.113.7", "203.0.113.7.5000:": "203.0.113.7:5000", "2001:db8::7.5000": "[2001:db8::7]:5000",
+		"203.0.113.7 ": "203.0.113.7", "203.0.113.0/24": "203.0.113.0/24", "web.1": "web.1", "::ffff:203.0.113.7": "::ffff:203.0.113.7",
+	} {
+		if got := plainQuestion(text); got != want {
+			t.Errorf("%q: %q, want %q", text, got, want)
+		}
 	}
 }

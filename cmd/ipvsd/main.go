@@ -49,9 +49,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -209,8 +211,12 @@ func unknownCommand(root *cobra.Command, args []string) error {
 // its subcommands.
 func setUsageErrors(c *cobra.Command) {
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && bad.GetFlag().Value.Type() == "bool" {
+			err = fmt.Errorf("--%s takes no value; write a space instead of the =", bad.GetFlag().Name)
+		}
 		return fmt.Errorf("%w; \"%s -h\" has the flags", err, c.CommandPath())
 	})
+	c.Flags().VisitAll(acceptFileDurations)
 	if fits := c.Args; fits != nil {
 		c.Args = func(c *cobra.Command, args []string) error {
 			switch {
@@ -226,6 +232,27 @@ func setUsageErrors(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		setUsageErrors(sub)
 	}
+}
+
+// acceptFileDurations lets a flag for a duration take those of the configuration file, such as 1d.
+func acceptFileDurations(f *pflag.Flag) {
+	if f.Value.Type() != "duration" {
+		return
+	}
+	f.Value = durationFlag{f.Value}
+	if f.DefValue == "0s" {
+		f.DefValue = "0" // pflag leaves "0s" out of the help only for its own type
+	}
+}
+
+type durationFlag struct{ pflag.Value }
+
+func (f durationFlag) Set(text string) error {
+	d, err := config.ParseDuration(text)
+	if err != nil {
+		return err
+	}
+	return f.Value.Set(d.String())
 }
 
 // version is set by the linker, or else by init.

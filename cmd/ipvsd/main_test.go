@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"runtime/debug"
 	"testing"
+
+	"github.com/ipvsd/ipvsd/director/api"
 )
 
 func TestUsage(t *testing.T) {
@@ -22,7 +24,9 @@ func TestUsage(t *testing.T) {
 		{[]string{"real", "add", "web"}, "ipvsd: an argument is missing; write ipvsd real add VIRTUAL REAL [flags]\n"},
 		{[]string{"real", "add", "web", "192.0.2.1", "2"}, "ipvsd: \"2\" is one argument too many; write ipvsd real add VIRTUAL REAL [flags]\n"},
 		{[]string{"status", "--jsno"}, "ipvsd: unknown flag: --jsno; \"ipvsd status -h\" has the flags\n"},
-		{[]string{"drain", "192.0.2.1", "--deadline", "30"}, "ipvsd: invalid argument \"30\" for \"--deadline\" flag: time: missing unit in duration \"30\"; \"ipvsd drain -h\" has the flags\n"},
+		{[]string{"drain", "192.0.2.1", "--deadline", "30"}, "ipvsd: invalid argument \"30\" for \"--deadline\" flag: write a number with a unit, such as 30s, 5m or 1d; \"ipvsd drain -h\" has the flags\n"},
+		{[]string{"explain", "--timeout", "2d"}, "ipvsd: explain: --timeout 48h0m0s: write a duration of at most " + api.MaxSearch.String() + "\n"},
+		{[]string{"explain", "--client=192.0.2.1"}, "ipvsd: --client takes no value; write a space instead of the =; \"ipvsd explain -h\" has the flags\n"},
 	} {
 		var out, stderr bytes.Buffer
 		if code := run(&env{stdout: &out, stderr: &stderr}, tt.args); code != 1 || out.Len() != 0 || stderr.String() != tt.err {
