@@ -168,6 +168,7 @@ func TestImportAdvice(t *testing.T) {
 		{"haresources", "db1 10.0.0.9/24/eth0 LVM::vg Filesystem::/dev/vg/db::/db::xfs\n", "keep heartbeat: write manage_addresses = false", 3},
 		{"ha.cf", "node a b\npacemaker respawn\n", "to keep it, write manage_addresses = false", 3},
 		{"list", "UDP  10.0.0.9:53 wlc\n  -> 10.0.0.1:53     Masq    5      0     0\n", `import that of "ipvsadm-save -n"`, 1},
+		{"routes", "vrrp_instance A {\nvirtual_rules {\nfrom 10.0.0.1 table 1\nfrom 10.0.0.2 table 2\n}\n}\n", "vrrp_instance: ", 3},
 		{"proxy", "backend b\nserver a 10.0.0.1:80 check\n", "it looks like none of", 1},
 	} {
 		if _, stderr, code := importing(t, map[string]string{c.name: c.text}, c.name); code != c.code || !strings.Contains(stderr, c.want) {

@@ -121,6 +121,16 @@ func TestDrain(t *testing.T) {
 	f.must("enable", machine+":7")
 	f.awaitTable(row("7", on))
 
+	// --wait only watches a running drain, which would never end without its deadline.
+	hold = f.client.Hold("tcp", "192.168.0.105:7")
+	machine = map[string]string{"web1": "192.168.0.101", "web2": "192.168.0.102"}[hold.Report().Server]
+	f.must("drain", machine, "--virtual", "echo", "--deadline", "5s", "--reason", "new disk")
+	says(t, f.must("drain", machine, "--virtual", "echo", "--wait"), "deadline and reason stay", "cut in ", "drained after ")
+	if s := real(f.status(), "echo", machine+":7"); s.Hold == nil || s.Hold.Reason != "new disk" {
+		t.Errorf("after --wait: %+v %+v", s, s.Hold)
+	}
+	f.must("enable", machine+":7")
+
 	// Out at once; the last one is told.
 	f.must("disable", "192.168.0.101:7")
 	out = f.must("disable", "192.168.0.102:7", "--virtual", "echo")

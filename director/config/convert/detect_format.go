@@ -38,6 +38,9 @@ var comment = Pattern(`^\s*[#!]`)
 // has such brackets.
 var ownTable = Pattern(`(?m)^\s*\[\[virtual\]\]`)
 
+// opensBlock matches a line that ends with a brace, which heartbeat's files don't have.
+var opensBlock = Pattern(`(?m)^[^#\n]*\{\s*$`)
+
 // strictFirst is the order in which the signatures are tried.
 var strictFirst = []Format{Ipvsadm, Ldirectord, Keepalived, Heartbeat}
 
@@ -68,6 +71,9 @@ func Detect(f File) Format {
 		if i := slices.IndexFunc(strictFirst, func(f Format) bool { return signatures[f]().MatchString(line) }); i >= 0 {
 			count[strictFirst[i]]++
 		}
+	}
+	if opensBlock().MatchString(text) { // a route in a block looks like a line of haresources
+		delete(count, Heartbeat)
 	}
 	best := usualNames[filepath.Base(f.Name)]
 	for _, f := range Formats {
