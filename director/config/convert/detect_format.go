@@ -38,6 +38,9 @@ var comment = Pattern(`^\s*[#!]`)
 // has such brackets.
 var ownTable = Pattern(`(?m)^\s*\[\[virtual\]\]`)
 
+// opensBlock matches a line that ends with a brace, which heartbeat's files don't have.
+var opensBlock = Pattern(`(?m)^[^#\n]*\{\s*$`)
+
 // strictFirst is the order in which the signatures are tried.
 var strictFirst = []Format{Ipvsadm, Ldirectord, Keepalived, Heartbeat}
 
@@ -50,7 +53,8 @@ var signatures = map[Format]func() *regexp.Regexp{
 	Keepalived: Pattern(`^\s*((virtual_server(_group)?|vrrp_instance|vrrp_sync_group|vrrp_script|vrrp_track_process|global_defs|` +
 		`static_ipaddress|static_routes|real_server|static_rules|linkbeat_use_polling|bfd_instance|net_namespace)\b|include[rwmbac]*\s+\S)`),
 	Heartbeat: Pattern(`^\s*(keepalive|deadtime|warntime|initdead|udpport|bcast|mcast|ucast|auto_failback|node|ping|ping_group|` +
-		`respawn|apiauth|crm|stonith_host|baud|serial|use_logd|logfacility|debugfile)\s+\S|^\s*auth\s+\d+\s*$|^\S+\s+.*(IPaddr2?::|ldirectord::|\b\d+\.\d+\.\d+\.\d+\b)`),
+		`respawn|apiauth|crm|stonith_host|baud|serial|use_logd|logfacility|debugfile)\s+\S|^\s*auth\s+\d+\s*$|` +
+		`^\S+\s+.*(IPaddr2?::|ldirectord::)|^\w[\w.-]*\s+(\S+\s+)*\d+\.\d+\.\d+\.\d+(/|\s|$)`),
 }
 
 // Detect returns the format of a file, or "" if it is unknown.
@@ -67,6 +71,9 @@ func Detect(f File) Format {
 		if i := slices.IndexFunc(strictFirst, func(f Format) bool { return signatures[f]().MatchString(line) }); i >= 0 {
 			count[strictFirst[i]]++
 		}
+	}
+	if opensBlock().MatchString(text) { // a route in a block looks like a line of haresources
+		delete(count, Heartbeat)
 	}
 	best := usualNames[filepath.Base(f.Name)]
 	for _, f := range Formats {
