@@ -52,6 +52,10 @@ func newRatioProbe(spec *Spec, whole probe, with buildContext) (probe, error) {
 	if spec.Datagrams() {
 		light.Protocol = "udp"
 	}
+	if spec.Datagrams() && spec.Ldirectord { // it connects a UDP socket, which can't fail
+		skip := probeFunc(func(context.Context) Result { return good("not checked this time") })
+		return &ratioProbe{whole: whole, light: skip, ratio: spec.Ratio}, nil
+	}
 	p, err := connectKind.build(&light, with)
 	return &ratioProbe{whole: whole, light: p, ratio: spec.Ratio}, err
 }

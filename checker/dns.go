@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 )
@@ -19,7 +20,7 @@ var dnsKind = kind{
 	secure: 853,
 	fill:   fillDNS,
 	valid:  (*problems).dns,
-	build:  newDNSProbe,
+	build:  newSearchProbe,
 }
 
 func fillDNS(s *Spec) {
@@ -70,6 +71,44 @@ type dnsProbe struct {
 	question *dns.Msg
 	receive  *regexp.Regexp // nil: any record of that type
 	stream   probe          // the same check over TCP
+}
+
+// newSearchProbe returns the probe of a Spec. Like ldirectord, it can complete a short name with each search domain of this
+// machine, until one passes.
+func newSearchProbe(spec *Spec, with buildContext) (probe, error) {
+	if !spec.Ldirectord || spec.Record != "A" {
+		return newDNSProbe(spec, with)
+	}
+	resolver, err := dns.ClientConfigFromFile("/etc/resolv.conf")
+	if err != nil || strings.Count(spec.Request, ".") >= resolver.Ndots {
+		return newDNSProbe(spec, with)
+	}
+	search := searchProbe{timeout: spec.Timeout}
+	for _, name := range resolver.NameList(spec.Request) {
+		one := *spec
+		one.Request = name
+		if p, err := newDNSProbe(&one, with); err == nil { // the name as written is valid
+			search.names = append(search.names, p)
+		}
+	}
+	return search, nil
+}
+
+type searchProbe struct {
+	names   []probe
+	timeout time.Duration
+}
+
+func (p searchProbe) check(ctx context.Context, t *transcript) (r Result) {
+	until := time.Now().Add(p.timeout)
+	ctx, stop := withTimeLimit(ctx, until)
+	defer stop()
+	for _, name := range p.names {
+		if r = name.check(ctx, t); r.OK || !time.Now().Before(until) {
+			break
+		}
+	}
+	return r
 }
 
 func newDNSProbe(spec *Spec, with buildContext) (probe, error) {

@@ -60,7 +60,7 @@ func explain(err error, at phase, timeout time.Duration) string {
 	case errors.As(err, &errno):
 		return errno.Error() + " " + string(at)
 	case errors.Is(err, io.EOF) && at == handshaking:
-		return "connection closed in the TLS handshake"
+		return "connection closed in the TLS handshake; the server's log may say why"
 	case errors.Is(err, io.EOF) && at == waiting:
 		return "connection closed without an answer"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
@@ -69,7 +69,7 @@ func explain(err error, at phase, timeout time.Duration) string {
 	return explainTLS(err)
 }
 
-// explainTLS describes errors of crypto/tls and crypto/x509 for operators. It returns the
+// explainTLS describes errors of crypto/tls and crypto/x509 for operators, with their cure. It returns the
 // text of other errors.
 func explainTLS(err error) string {
 	var (
@@ -84,27 +84,46 @@ func explainTLS(err error) string {
 	switch text := err.Error(); {
 	case errors.As(err, &unknown):
 		if errors.As(err, &verify) && selfSigned(verify.UnverifiedCertificates) {
-			return "certificate is self-signed"
+			return "certificate is self-signed; " + trustCure
 		}
-		return "certificate signed by unknown authority"
+		return "certificate signed by unknown authority; if the server sends its whole chain, " + trustCure
 	case errors.As(err, &name):
-		return nameReason(name)
+		return nameReason(name) + "; set server_name to a name that it has"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		if time.Now().Before(invalid.Cert.NotBefore) {
-			return "certificate isn't valid before " + invalid.Cert.NotBefore.UTC().Format(time.DateTime) + " UTC"
+			return "certificate isn't valid before " + invalid.Cert.NotBefore.UTC().Format(time.DateTime) + " UTC; is this director's clock right?"
 		}
-		return "certificate expired on " + invalid.Cert.NotAfter.UTC().Format(time.DateTime) + " UTC"
+		return "certificate expired on " + invalid.Cert.NotAfter.UTC().Format(time.DateTime) + " UTC; renew it"
 	case errors.As(err, &invalid):
-		return strings.TrimPrefix(invalid.Error(), "x509: ")
+		return strings.TrimPrefix(invalid.Error(), "x509: ") + "; give the server another certificate"
 	case errors.As(err, &record):
-		return "the server doesn't use TLS: its answer begins with " + quote(sample(record.RecordHeader[:]))
+		return "the server doesn't use TLS: its answer begins with " + quote(sample(record.RecordHeader[:])) + "; check another port, or use a type without TLS"
 	case errors.As(err, &alert), errors.As(err, &remote) && remote.Op == "remote error":
-		return "server refuses the TLS handshake: " + strings.TrimPrefix(strings.TrimPrefix(text, "remote error: "), "tls: ")
+		name := strings.TrimPrefix(strings.TrimPrefix(text, "remote error: "), "tls: ")
+		return "server refuses the TLS handshake: " + name + "; " + alertCure(name)
 	case strings.Contains(text, "server selected unsupported protocol version"):
-		return "server's TLS version is too old: " + versionIn(text)
+		return "server's TLS version is too old: " + versionIn(text) + "; " + versionCure
 	default:
 		return printable(text)
 	}
+}
+
+const (
+	trustCure   = "add the issuer to this machine's authorities (update-ca-certificates), or set ca_file in ipvsd.toml"
+	versionCure = "enable a newer TLS version on the server, or lower min_tls in ipvsd.toml"
+)
+
+// alertCure returns what to do about an alert of a server.
+func alertCure(alert string) string {
+	switch {
+	case strings.Contains(alert, "protocol version"):
+		return versionCure
+	case strings.Contains(alert, "certificate"):
+		return "set client_cert and client_key in ipvsd.toml to a certificate that it accepts"
+	case strings.Contains(alert, "unrecognized name"):
+		return "set server_name in ipvsd.toml, or give the server a default certificate"
+	}
+	return "it may need a client certificate (client_cert), a name (server_name), or a cipher suite with ECDHE and AES-GCM"
 }
 
 func selfSigned(chain []*x509.Certificate) bool {

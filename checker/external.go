@@ -9,7 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -19,6 +19,29 @@ import (
 // DefaultCommands is how many external programs run at the same time, unless
 // Options.Commands says otherwise.
 const DefaultCommands = 128
+
+// queues has a channel for each Spec.Queue, with a value while one of its commands runs. All checkers of a process share
+// them, as the commands share their files.
+var queues sync.Map
+
+// awaitTurn waits until no other command of a queue runs, or ctx ends. The caller must call leave afterwards.
+func awaitTurn(ctx context.Context, queue string) (leave func()) {
+	if queue == "" {
+		return func() {}
+	}
+	turn, _ := queues.LoadOrStore(queue, make(chan struct{}, 1))
+	return acquire(ctx, turn.(chan struct{}))
+}
+
+// acquire waits for room in slots, or until ctx ends.
+func acquire(ctx context.Context, slots chan struct{}) (release func()) {
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }
+	case <-ctx.Done():
+		return func() {}
+	}
+}
 
 var externalKind = kind{
 	typ:    External,
@@ -82,27 +105,33 @@ func (p *commandProbe) check(ctx context.Context, t *transcript) Result {
 	t.note("run %s, timeout %s", strings.Join(p.argv, " "), p.spec.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, p.spec.Timeout)
 	defer cancel()
-	end, err := command.Run(ctx, command.Command{Argv: p.argv, Env: p.env, Capabilities: p.spec.Capabilities})
+	end, err := command.Run(ctx, command.Command{Argv: p.argv, Env: p.env, Capabilities: p.spec.Capabilities, Gentle: p.spec.Ldirectord})
 	if err != nil {
 		if path := new(os.PathError); errors.As(err, &path) {
 			err = path.Err
 		}
-		return void(fmt.Sprintf("run %s: %v", p.argv[0], err)) // whatever the cause is, it says nothing about the real server
+		reason := fmt.Sprintf("run %s: %v", p.argv[0], err)
+		if p.spec.Ldirectord && (errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission)) {
+			return bad(reason)
+		}
+		return void(reason) // whatever the cause is, it says nothing about the real server
 	}
 	t.received(end.Output)
 	t.done("%s", end.State)
 	lines := bytes.TrimSpace([]byte(end.Output))
 	last := sample(lines[bytes.LastIndexByte(lines, '\n')+1:])
-	return p.judge(ctx, end.Status(), last).withSample(end.Output)
+	return p.judge(end, last).withSample(end.Output)
 }
 
-// judge returns the verdict for the wait status of a command. line, the last line of its
+// judge returns the verdict for the end of a command. line, the last line of its
 // output, is only added to the reason.
-func (p *commandProbe) judge(ctx context.Context, status syscall.WaitStatus, line string) Result {
+func (p *commandProbe) judge(end command.End, line string) Result {
+	status := end.Status()
 	code := status.ExitStatus()
 	r := Result{OK: code == 0, Reason: "exit status " + strconv.Itoa(code)}
 	switch {
-	case ctx.Err() != nil && status.Signaled():
+	case end.Stopped:
+		r.OK = false
 		r.Reason = "timeout after " + p.spec.Timeout.String() + ", killed"
 	case status.Signaled():
 		r.Reason = "killed by signal " + unix.SignalName(status.Signal())

@@ -34,6 +34,9 @@ func (v *problems) ftp(s Spec) {
 
 func checkFTP(ctx context.Context, s *session) Result {
 	greeting := s.readStatusReply("220")
+	if s.spec.Ldirectord && s.receive == nil { // it ignores a login or a download that fails
+		return s.greeted(greeting.last, "QUIT")
+	}
 	if s.spec.StartTLS {
 		s.command("AUTH TLS", "234")
 		s.tlsHandshake()

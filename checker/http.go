@@ -140,12 +140,14 @@ func newHTTPProbe(spec *Spec, with buildContext) (probe, error) {
 // requestBytes returns the complete request as it is sent.
 func requestBytes(spec *Spec) []byte {
 	var b strings.Builder
-	b.WriteString(spec.Method + " " + or(spec.Request, "/") + " HTTP/1.1\r\nHost: " + spec.host() + "\r\n")
+	b.WriteString(spec.Method + " " + or(spec.Request, "/") + " HTTP/1.1\r\nHost: " + spec.hostHeader() + "\r\n")
 	own := "\n" + strings.ToLower(spec.Headers)
-	if !strings.Contains(own, "\nuser-agent:") {
+	if spec.Ldirectord {
+		b.WriteString("User-Agent: " + lwpUserAgent + "\r\n")
+	} else if !strings.Contains(own, "\nuser-agent:") {
 		b.WriteString("User-Agent: " + userAgent + "\r\n")
 	}
-	if !strings.Contains(own, "\naccept:") {
+	if !spec.Ldirectord && !strings.Contains(own, "\naccept:") {
 		b.WriteString("Accept: */*\r\n")
 	}
 	for line := range strings.SplitSeq(spec.Headers, "\n") {
@@ -160,7 +162,15 @@ func requestBytes(spec *Spec) []byte {
 	return []byte(b.String())
 }
 
-// host returns the Host header: the virtual host, or else the address of the target,
+// hostHeader returns the Host header. ldirectord leaves out the port of an address.
+func (s *Spec) hostHeader() string {
+	if s.Ldirectord && s.VirtualHost == "" {
+		return HostText(s.Target.Addr().Unmap().WithZone(""))
+	}
+	return s.host()
+}
+
+// host returns the host of the URL: the virtual host, or else the address of the target,
 // with the port if it is not the default port of the scheme.
 func (s *Spec) host() string {
 	if s.VirtualHost != "" {
@@ -210,7 +220,11 @@ func (p *httpProbe) readResponse(src io.Reader, t *transcript) (Result, *Spec) {
 	a := answers.Get().(*answer)
 	defer a.release()
 	a.from(src)
-	resp, err := a.head(p.spec.Method)
+	head := a.head
+	if p.spec.Ldirectord {
+		head, a.limit = a.sloppyHead, maxLWPBody
+	}
+	resp, err := head(p.spec.Method)
 	if err != nil {
 		return p.headerError(err, a), nil
 	}
@@ -256,6 +270,9 @@ func (p *httpProbe) judge(resp *http.Response, a *answer, t *transcript) Result 
 	if err == errShortBody && !content && sum == nil { // health scripts often miscount their Content-Length
 		err = nil
 	}
+	if p.spec.Ldirectord { // it judges what has arrived, also after a timeout
+		err = nil
+	}
 	if err == nil && content && strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
 		cut = a.gunzip() || cut
 	}
@@ -264,10 +281,10 @@ func (p *httpProbe) judge(resp *http.Response, a *answer, t *transcript) Result 
 		return p.sampled(failed(err, reading, p.spec.Timeout), a, t)
 	case sum != nil && !strings.EqualFold(hex.EncodeToString(sum.Sum(nil)), p.spec.Digest):
 		return p.sampled(bad(fmt.Sprintf("the body's digest is %x, not %s", sum.Sum(nil), p.spec.Digest)), a, t)
-	case p.receive != nil && !matches(p.receive, a.body):
+	case p.receive != nil && !p.spec.matches(p.receive, a.body):
 		reason := "body lacks "
 		if cut {
-			reason = "first 1 MiB of the body lacks "
+			reason = fmt.Sprintf("first %d MiB of the body lacks ", a.limit>>20)
 		}
 		return p.sampled(bad(reason+quote(p.spec.Receive)), a, t)
 	}

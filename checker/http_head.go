@@ -16,9 +16,17 @@ import (
 // This file reads HTTP/1 as health scripts write it. net/http refuses ambiguous answers, to protect
 // the next request on the connection. A check has no next request.
 
-// readHead reads a status line and headers. It skips lines that are no headers.
-func readHead(r *bufio.Reader) (*http.Response, error) {
-	line, err := r.ReadString('\n')
+// readHead reads a status line and headers. It skips lines that are no headers. If sloppy is true, the end
+// of the answer also ends the head.
+func readHead(r *bufio.Reader, sloppy bool) (*http.Response, error) {
+	readLine := func() (string, error) {
+		line, err := r.ReadString('\n')
+		if sloppy && err == io.EOF {
+			err = nil
+		}
+		return line, err
+	}
+	line, err := readLine()
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +40,7 @@ func readHead(r *bufio.Reader) (*http.Response, error) {
 		return nil, fmt.Errorf("malformed HTTP status code %q", sample([]byte(code)))
 	}
 	for {
-		if line, err = r.ReadString('\n'); err != nil {
+		if line, err = readLine(); err != nil {
 			return nil, err
 		}
 		if strings.TrimRight(line, "\r\n") == "" {
@@ -45,12 +53,15 @@ func readHead(r *bufio.Reader) (*http.Response, error) {
 }
 
 // bodyOf returns the body that follows the head in r: RFC 9112 section 6.3.
-func bodyOf(resp *http.Response, method string, r *bufio.Reader) io.Reader {
+func bodyOf(resp *http.Response, method string, r *bufio.Reader, sloppy bool) io.Reader {
 	length, err := strconv.ParseInt(resp.Header.Get("Content-Length"), 10, 64)
 	switch code := resp.StatusCode; {
 	case method == http.MethodHead, code < http.StatusOK, code == http.StatusNoContent, code == http.StatusNotModified:
 		return http.NoBody
 	case strings.Contains(strings.ToLower(strings.Join(resp.Header["Transfer-Encoding"], ",")), "chunked"):
+		if sloppy {
+			return &sloppyChunks{r: r}
+		}
 		return httputil.NewChunkedReader(r)
 	case err != nil || length < 0:
 		return untilClosed{r}
@@ -64,10 +75,14 @@ type untilClosed struct{ io.Reader }
 
 func (u untilClosed) Read(p []byte) (int, error) {
 	n, err := u.Reader.Read(p)
-	if errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE) {
+	if isClosed(err) {
 		err = io.EOF
 	}
 	return n, err
+}
+
+func isClosed(err error) bool {
+	return err == io.EOF || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
 }
 
 // errShortBody means that the connection ended before Content-Length bytes had arrived.

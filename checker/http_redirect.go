@@ -16,13 +16,17 @@ const maxRedirects = 7
 
 // check sends the request. With follow_redirects, it also sends those to which the answers
 // redirect, but only to this real server: any other host would be checked in its place, and
-// would receive the headers of this check.
+// would receive the headers of this check. The checks of an ldirectord.cf are the exception.
 func (p *httpProbe) check(ctx context.Context, t *transcript) Result {
-	until, at := time.Now().Add(p.spec.Timeout), p
-	for range maxRedirects + 1 {
-		r, next := at.exchange(ctx, until, t)
-		if next == nil {
-			return r
+	until := time.Now().Add(p.spec.Timeout)
+	r, next := p.exchange(ctx, until, t)
+	for hops := 0; next != nil; hops++ {
+		if hops == maxRedirects {
+			return bad("more than 7 redirects")
+		}
+		if p.spec.Ldirectord {
+			r, next = p.followAnywhere(ctx, next, until, t)
+			continue
 		}
 		if !p.spec.setTarget(next) {
 			if !r.OK {
@@ -32,19 +36,20 @@ func (p *httpProbe) check(ctx context.Context, t *transcript) Result {
 		}
 		hop := *p
 		hop.spec = next
-		at = &hop
+		r, next = hop.exchange(ctx, until, t)
 	}
-	return bad("more than 7 redirects")
+	return r
 }
 
 // redirect returns the Spec of the request to which an answer redirects, without its
 // Target. It returns nil if there is none, or if the check does not follow redirects.
 func (s *Spec) redirect(resp *http.Response) *Spec {
 	location := resp.Header.Get("Location")
-	if !s.Follow || location == "" || !slices.Contains([]int{301, 302, 303, 307, 308}, resp.StatusCode) {
+	follows := s.Follow || s.Ldirectord
+	if !follows || location == "" || !slices.Contains([]int{301, 302, 303, 307, 308}, resp.StatusCode) {
 		return nil
 	}
-	to, err := url.Parse(string(s.Type) + "://" + s.host() + s.Request)
+	to, err := url.Parse(s.url())
 	if err == nil {
 		to, err = to.Parse(location)
 	}
@@ -53,10 +58,25 @@ func (s *Spec) redirect(resp *http.Response) *Spec {
 	}
 	next := *s
 	next.Type, next.VirtualHost, next.Request = Type(to.Scheme), to.Host, to.RequestURI()
+	if s.Ldirectord {
+		next.ServerName = to.Hostname()
+		next.VirtualHost = strings.TrimSuffix(to.Host, ":"+schemePorts[next.Type])
+	}
 	if resp.StatusCode < http.StatusTemporaryRedirect && s.Method != http.MethodHead {
 		next.Method = http.MethodGet
 	}
 	return &next
+}
+
+// url returns the URL of the request. ldirectord has the virtual host only in the header of its first request.
+func (s *Spec) url() string {
+	switch {
+	case s.Type == HTTPProxy:
+		return s.Request
+	case s.Ldirectord && s.ServerName == "":
+		return string(s.Type) + "://" + s.Target.String() + s.Request
+	}
+	return string(s.Type) + "://" + s.host() + s.Request
 }
 
 // setTarget sets the Target of a request to which a check with the Spec s is redirected. It
@@ -83,5 +103,7 @@ func (s *Spec) setTarget(next *Spec) bool {
 // origin returns the host and the port of the request's URL.
 func (s *Spec) origin() (host, port string) {
 	u := url.URL{Host: s.host()}
-	return u.Hostname(), or(u.Port(), map[Type]string{HTTP: "80", HTTPS: "443"}[s.Type])
+	return u.Hostname(), or(u.Port(), schemePorts[s.Type])
 }
+
+var schemePorts = map[Type]string{HTTP: "80", HTTPS: "443"}

@@ -27,14 +27,15 @@ var errTooLong = errors.New("the answer's header is longer than 64 KiB")
 
 // answer reads one HTTP answer, within the limits above, into reusable buffers.
 type answer struct {
-	src  io.Reader
-	err  error // last error of src, which explains an incomplete line
-	left int   // number of bytes that may still be read from src
-	got  int
-	buf  *bufio.Reader
-	peek [maxSample]byte // first bytes of the answer
-	body []byte          // stored part of the body
-	size int             // number of body bytes read
+	src   io.Reader
+	err   error // last error of src, which explains an incomplete line
+	left  int   // number of bytes that may still be read from src
+	limit int   // of the body
+	got   int
+	buf   *bufio.Reader
+	peek  [maxSample]byte // first bytes of the answer
+	body  []byte          // stored part of the body
+	size  int             // number of body bytes read
 }
 
 // answers is a pool of answer buffers.
@@ -44,6 +45,7 @@ var answers = sync.Pool{New: func() any {
 
 func (a *answer) from(src io.Reader) {
 	a.src, a.err, a.left, a.got, a.size, a.body = src, nil, maxHead, 0, 0, a.body[:0]
+	a.limit = maxBody
 	a.buf.Reset(a)
 }
 
@@ -74,15 +76,17 @@ func (a *answer) Read(p []byte) (int, error) {
 
 // head reads the status line and the headers of the answer to a request with this method. It skips
 // informational (1xx) answers.
-func (a *answer) head(method string) (*http.Response, error) {
+func (a *answer) head(method string) (*http.Response, error) { return a.headFrom(a.buf, method, false) }
+
+func (a *answer) headFrom(r *bufio.Reader, method string, sloppy bool) (*http.Response, error) {
 	for range 5 {
-		resp, err := readHead(a.buf)
+		resp, err := readHead(r, sloppy)
 		if err != nil {
 			return nil, err
 		}
 		if resp.StatusCode >= 200 || resp.StatusCode == http.StatusSwitchingProtocols {
-			a.left = 2 * maxBody // twice the limit, because chunked encoding adds bytes
-			resp.Body = io.NopCloser(bodyOf(resp, method, a.buf))
+			a.left = 2 * a.limit // twice the limit, because chunked encoding adds bytes
+			resp.Body = io.NopCloser(bodyOf(resp, method, r, sloppy))
 			return resp, nil
 		}
 	}
@@ -97,16 +101,16 @@ func (a *answer) readBuffered(body io.Reader) {
 	}
 }
 
-// readBody reads the body up to its end or up to maxBody. It stores all of that if keep is true,
+// readBody reads the body up to its end or up to a.limit. It stores all of that if keep is true,
 // else only the beginning. If sum is not nil, it reads the whole body and writes it to sum.
 func (a *answer) readBody(body io.Reader, keep bool, sum hash.Hash) (cut bool, err error) {
 	if sum != nil {
 		a.left, body = math.MaxInt, io.TeeReader(body, sum)
 	}
-	for a.size < maxBody {
+	for a.size < a.limit {
 		if len(a.body) == cap(a.body) {
 			if keep {
-				a.body = append(make([]byte, 0, min(4*cap(a.body), maxBody)), a.body...)
+				a.body = append(make([]byte, 0, min(4*cap(a.body), a.limit)), a.body...)
 			} else {
 				a.body = a.body[:maxSample]
 			}
@@ -129,13 +133,13 @@ func (a *answer) readBody(body io.Reader, keep bool, sum hash.Hash) (cut bool, e
 	return true, err
 }
 
-// gunzip replaces the stored body by up to maxBody bytes of its content. Some servers compress
+// gunzip replaces the stored body by up to a.limit bytes of its content. Some servers compress
 // although the check doesn't ask for it.
 func (a *answer) gunzip() (cut bool) {
 	if r, err := gzip.NewReader(bytes.NewReader(a.body)); err == nil {
-		a.body, _ = io.ReadAll(io.LimitReader(r, maxBody)) // of a damaged body, the beginning counts
+		a.body, _ = io.ReadAll(io.LimitReader(r, int64(a.limit))) // of a damaged body, the beginning counts
 	}
-	return len(a.body) == maxBody
+	return len(a.body) == a.limit
 }
 
 // statusSet is a set of HTTP status codes, such as "200-299,304": ranges with both ends.

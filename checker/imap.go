@@ -19,6 +19,9 @@ func checkIMAP(_ context.Context, s *session) Result {
 	if status != "* OK" && status != "* PREAUTH" {
 		s.refuse(greeting)
 	}
+	if s.spec.Ldirectord && s.spec.Login == "" {
+		return s.greeted(greeting, "a1 LOGOUT")
+	}
 	if s.spec.StartTLS {
 		s.commandIMAP("a1", "STARTTLS")
 		s.tlsHandshake()

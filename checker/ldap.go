@@ -115,7 +115,11 @@ func (d *ldapDialogue) search(base string) Result {
 	r := good("found " + name)
 	if d.receive != nil {
 		r = bad("found " + name + ", but it lacks " + quote(d.spec.Receive))
-		if slices.ContainsFunc(entries[0].lines, d.receive.MatchString) {
+		lines := entries[0].lines
+		if d.spec.Ldirectord {
+			lines = lines[:1]
+		}
+		if slices.ContainsFunc(lines, d.receive.MatchString) {
 			r = good("found " + name + ", has " + quote(d.spec.Receive))
 		}
 	}

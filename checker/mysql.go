@@ -82,6 +82,9 @@ func (s *session) askMySQL(ctx context.Context) Result {
 	if err != nil {
 		return s.failMySQL("query", err)
 	}
+	if s.spec.Ldirectord && len(rows.Columns()) == 0 { // such as UPDATE
+		return good("the statement ran")
+	}
 	values := make([]driver.Value, len(rows.Columns()))
 	r, err := s.rows(func() (string, error) {
 		err := rows.Next(values)

@@ -22,6 +22,7 @@ type database struct {
 	rows     []string
 	refuse   string      // of the query
 	secure   *tls.Config // nil: no TLS
+	update   bool        // it answers a query without columns
 	endless  bool        // rows without an end
 	stop     string      // after "login" or "query" it says nothing more
 }
@@ -129,6 +130,10 @@ func (d database) serve(conn net.Conn) {
 }
 
 func (d database) answer(conn net.Conn) {
+	if d.update {
+		_, _ = conn.Write(mysqlPacket(1, mysqlOK))
+		return
+	}
 	if d.refuse != "" {
 		_, _ = conn.Write(mysqlPacket(1, mysqlErr(1146, d.refuse)))
 		return
@@ -258,4 +263,13 @@ func TestMySQLReady(t *testing.T) {
 		{name: "blocked", serve: hangsUp(string(mysqlPacket(0, "\xff\x69\x04Host 'x' is blocked"))), reason: "login refused: Host 'x' is blocked (1129)"},
 	})
 	tryHostile(t, base)
+}
+
+func TestMySQLUpdateForLdirectord(t *testing.T) {
+	server := database{plugin: "mysql_native_password", update: true}
+	spec := Spec{Type: MySQL, Login: "probe", Request: "UPDATE alive SET seen = NOW()"}
+	tryAll(t, spec, []trial{
+		{name: "ipvsd.toml", serve: server.serve, reason: "the query found no row"},
+		{name: "ldirectord.cf", serve: server.serve, with: func(s *Spec) { s.Ldirectord = true }, ok: true, reason: "the statement ran"},
+	})
 }

@@ -14,9 +14,22 @@ func matches(pattern *regexp.Regexp, answer []byte) bool {
 	if utf8.Valid(answer) {
 		return false
 	}
-	var text []byte
+	return pattern.Match(fromLatin1(answer))
+}
+
+// matches is like the function matches. ldirectord compares bytes, so for it a dot is a part of a character.
+func (s *Spec) matches(pattern *regexp.Regexp, answer []byte) bool {
+	ascii := utf8.RuneCountInString(pattern.String()) == len(pattern.String())
+	if s.Ldirectord && ascii {
+		return pattern.Match(fromLatin1(answer))
+	}
+	return matches(pattern, answer)
+}
+
+func fromLatin1(answer []byte) []byte {
+	text := make([]byte, 0, len(answer))
 	for _, c := range answer {
 		text = utf8.AppendRune(text, rune(c))
 	}
-	return pattern.Match(text)
+	return text
 }

@@ -176,7 +176,9 @@ func (s *session) securePg() {
 	case 'S':
 		s.tlsHandshake()
 	case 'N':
-		s.fail(unexpectedReply("the server offers no TLS"))
+		if !s.spec.Ldirectord { // libpq only prefers TLS
+			s.fail(unexpectedReply("the server offers no TLS"))
+		}
 	case 'E':
 		s.fail(unexpectedReply("the server refuses before TLS"))
 	default:

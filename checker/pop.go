@@ -19,14 +19,21 @@ func checkPOP(_ context.Context, s *session) Result {
 		s.tlsHandshake()
 	}
 	success := "answers QUIT"
+	if s.spec.Ldirectord {
+		success = "greeting received"
+	}
 	if s.spec.Login != "" {
 		success = "logged in, STAT works"
 		s.commandPOP("USER "+s.spec.Login, "")
 		s.commandPOP("PASS ", s.password())
 		s.commandPOP("STAT", "")
 	}
-	s.commandPOP("QUIT", "")
-	s.awaitClose()
+	if s.spec.Ldirectord { // it ignores the answer
+		s.quit("QUIT")
+	} else {
+		s.commandPOP("QUIT", "")
+		s.awaitClose()
+	}
 	return good(success).withSample(greeting)
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 )
 
@@ -41,6 +42,9 @@ func checkRADIUS(_ context.Context, d *datagrams) Result {
 	q, err := newRADIUSQuestion(d.spec.Login, password, []byte(secret))
 	if err != nil {
 		return void("password file: " + err.Error())
+	}
+	if d.spec.Ldirectord { // a server may know the director by it
+		q.addNASAddress(d.local().Addr().Unmap())
 	}
 	d.private = true // the packets contain a password and data that helps to guess the secret
 	d.t.note("%s", radiusCode(q.packet[0]))
@@ -98,6 +102,7 @@ func (c radiusCode) String() string {
 const (
 	attrUserName             = 1
 	attrUserPassword         = 2
+	attrNASIPAddress         = 4
 	attrReplyMessage         = 18
 	attrNASIdentifier        = 32
 	attrMessageAuthenticator = 80
@@ -138,9 +143,24 @@ func newRADIUSQuestion(login, password string, secret []byte) (radiusQuestion, e
 		p = appendAttr(p, attrUserPassword, hidePassword(password, secret, authenticator))
 	}
 	p = appendAttr(p, attrNASIdentifier, []byte("ipvsd"))
-	binary.BigEndian.PutUint16(p[2:], uint16(len(p)))
-	copy(p[radiusHead+2:], messageAuthenticator(p, secret))
-	return radiusQuestion{p, secret}, nil
+	q := radiusQuestion{p, secret}
+	q.sign()
+	return q, nil
+}
+
+// sign sets the length and the Message-Authenticator.
+func (q radiusQuestion) sign() {
+	signature := q.packet[radiusHead+2:][:md5.Size]
+	clear(signature)
+	binary.BigEndian.PutUint16(q.packet[2:], uint16(len(q.packet)))
+	copy(signature, messageAuthenticator(q.packet, q.secret))
+}
+
+func (q *radiusQuestion) addNASAddress(addr netip.Addr) {
+	if addr.Is4() {
+		q.packet = appendAttr(q.packet, attrNASIPAddress, addr.AsSlice())
+		q.sign()
+	}
 }
 
 func appendAttr(p []byte, kind byte, value []byte) []byte {

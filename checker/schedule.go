@@ -197,11 +197,8 @@ func keepsState(spec *Spec) bool { return spec.Ratio != 0 || spec.Type == Proces
 // check runs in the goroutine of the check.
 func (s *schedule) check(j *sharedCheck, p probe) Result {
 	if j.spec.Type == External {
-		select {
-		case s.commands <- struct{}{}: // waits while Options.Commands run
-			defer func() { <-s.commands }()
-		case <-s.ctx.Done():
-		}
+		defer awaitTurn(s.ctx, j.spec.Queue)()
+		defer acquire(s.ctx, s.commands)() // waits while Options.Commands run
 		if j.unwatched.Load() {
 			return void("not needed any more")
 		}

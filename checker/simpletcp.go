@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,7 +19,7 @@ var simpleTCPKind = kind{
 	typ: SimpleTCP, keys: keysOf("send", "expect", "tls"),
 	valid: (*problems).exchange,
 	build: func(s *Spec, with buildContext) (probe, error) {
-		expect, err := expectation(s.Expect, with)
+		expect, err := s.expectation(with)
 		if err != nil {
 			return nil, err
 		}
@@ -40,8 +41,9 @@ func (v *problems) exchange(s Spec) {
 
 // expectation returns a function that reports whether an answer contains the expected
 // bytes or matches the expected pattern. In the pattern, ^ and $ match at each line, with
-// any line ending. If text is "", any non-empty answer matches.
-func expectation(text string, with buildContext) (func(answer []byte) bool, error) {
+// any line ending. If Expect is "", any non-empty answer matches.
+func (s *Spec) expectation(with buildContext) (func(answer []byte) bool, error) {
+	text := s.Expect
 	if raw, hex, err := unhex(text); hex {
 		return func(b []byte) bool { return bytes.Contains(b, raw) }, err
 	}
@@ -49,8 +51,13 @@ func expectation(text string, with buildContext) (func(answer []byte) bool, erro
 		return func(b []byte) bool { return len(b) > 0 }, nil
 	}
 	pattern, err := with.pattern("(?m)" + text)
+	if s.Ldirectord { // it compares each line alone, with its CR
+		return func(b []byte) bool {
+			return slices.ContainsFunc(slices.Collect(bytes.Lines(b)), func(line []byte) bool { return s.matches(pattern, line) })
+		}, err
+	}
 	return func(b []byte) bool {
-		return matches(pattern, bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")))
+		return matches(pattern, b) || matches(pattern, bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")))
 	}, err
 }
 

@@ -69,7 +69,7 @@ func TestExpectation(t *testing.T) {
 		{"hex:0d0a", "a\r\n", true},
 		{"hex:0d0a", "a\n", false},
 	} {
-		has, err := expectation(tt.pattern, buildContext{})
+		has, err := (&Spec{Expect: tt.pattern}).expectation(buildContext{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +80,7 @@ func TestExpectation(t *testing.T) {
 	for _, wrong := range []string{"hex:0", "hex:", "hex:zz", "a("} {
 		var v problems
 		v.exchange(Spec{Expect: wrong})
-		if _, err := expectation(wrong, buildContext{}); err == nil || len(v) != 1 {
+		if _, err := (&Spec{Expect: wrong}).expectation(buildContext{}); err == nil || len(v) != 1 {
 			t.Errorf("%q: %v, %v", wrong, err, v)
 		}
 	}

@@ -84,7 +84,9 @@ func (p *sipProbe) options(transport string, local netip.AddrPort) sipOptions {
 	default:
 		uri = "sip:" + netip.AddrPortFrom(p.spec.Target.Addr().Unmap().WithZone(""), p.spec.Target.Port()).String()
 	}
-	return newSIPOptions(transport, uri, p.spec.Login, local)
+	q := newSIPOptions(transport, uri, p.spec.Login, local)
+	q.anyHeaders = p.spec.Ldirectord
+	return q
 }
 
 func (p *sipProbe) ask(_ context.Context, d *datagrams) Result {
@@ -147,6 +149,8 @@ type sipOptions struct {
 	branch    string         // identifies the transaction; the answer repeats it
 	callID    string         // random Call-ID; the answer repeats it
 	tag       string
+
+	anyHeaders bool // only the status line of an answer counts
 }
 
 // newSIPOptions returns an OPTIONS request with random identifiers, so that a late answer
@@ -211,6 +215,10 @@ func (q sipOptions) read(r *bufio.Reader) (sipAnswer, error) {
 		return sipAnswer{}, errNotSIP
 	}
 	fields, err := lines.ReadMIMEHeader()
+	a := sipAnswer{code: code, phrase: phrase, head: first + "\n" + sipHead(fields)}
+	if q.anyHeaders {
+		return a, nil
+	}
 	if errors.As(err, new(textproto.ProtocolError)) {
 		err = errNotSIP
 	}
@@ -220,7 +228,7 @@ func (q sipOptions) read(r *bufio.Reader) (sipAnswer, error) {
 	if !q.answeredBy(fields) {
 		return sipAnswer{}, errOtherSIP
 	}
-	return sipAnswer{code: code, phrase: phrase, head: first + "\n" + sipHead(fields)}, nil
+	return a, nil
 }
 
 // answeredBy reports whether an answer with these headers belongs to q. It also accepts

@@ -25,6 +25,9 @@ func mailKind(typ Type, port uint16, mode tlsMode, check dialogueFunc) kind {
 }
 
 func checkSMTP(_ context.Context, s *session) Result {
+	if s.spec.Ldirectord {
+		return checkSMTPAsLdirectord(s)
+	}
 	greeting := s.readStatusReply("220")
 	hello := s.hello()
 	if s.spec.StartTLS {
@@ -42,6 +45,15 @@ func checkSMTP(_ context.Context, s *session) Result {
 	}
 	s.quit("QUIT")
 	return good(success).withSample(greeting.last)
+}
+
+// checkSMTPAsLdirectord has the name and the codes of Perl's Net::SMTP.
+func checkSMTPAsLdirectord(s *session) Result {
+	greeting := s.readStatusReply("2")
+	if strings.HasPrefix(s.command("EHLO localhost.localdomain", "2", "5").code, "5") {
+		s.command("HELO localhost.localdomain", "2")
+	}
+	return s.greeted(greeting.last, "QUIT")
 }
 
 // hello sends EHLO, or HELO if needed, with the local address (RFC 5321, 4.1.3). A host name

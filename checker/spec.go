@@ -17,13 +17,15 @@
 //   - add_and_remove_checks.go: which results a reload keeps; checker.go: the results for other packages, and how
 //     much of an answer they quote
 //   - http_redirect.go: how many redirects are followed, and where to; http_response.go: how much of an answer is
-//     read, and the meaning of status = "200-299,304"; http_json_answer.go: json_field
+//     read, and the meaning of status = "200-299,304"; http_json_answer.go: json_field; http_ldirectord.go: what
+//     is different with an ldirectord.cf
 //   - text_protocol.go: what all checks over one TCP connection share (mail, databases, simpletcp …): how long
 //     answers may be, how passwords are hidden, who closes first; numeric_reply.go: replies such as "220 ready"
 //   - udp.go: also how often the checks dns, sip and radius repeat a lost packet; simpletcp.go: also send and expect
 //     of udp; ping.go: also connect checks of UDP services; connect.go: also connect_ratio, which replaces most runs
 //     of an expensive check by a TCP connect
-//   - tls.go: for all types: TLS versions and curves, certificates, and for how long they must still be valid
+//   - tls.go: for all types: TLS versions and curves, certificates, and for how long they must still be valid;
+//     authorities.go: which certificate authorities count
 //   - external.go: what check programs are told, how many run at once, and what their exit status means; package
 //     command starts and kills them; process_check.go: whether a program runs on this machine, for [[cluster.track]]
 //   - agent.go: the words and percentages with which a real server sets its own weight, also for file_check.go
@@ -100,6 +102,9 @@ type Spec struct {
 	Own  netip.Addr `json:"-"`
 	Near string     `json:"-"`
 
+	// Ldirectord makes the check ask and judge as ldirectord does, where that can lead to another verdict.
+	Ldirectord bool `json:",omitempty"`
+
 	// Used by several types; the keys in each type's kind say which.
 	Request  string // HTTP: path and query string; other types: a name, a file or a query
 	Receive  string // RE2 pattern that the answer must match; "" matches any answer
@@ -153,6 +158,8 @@ type Spec struct {
 	Virtual string // address or firewall mark of the virtual service; like VPort and RPort an argument that ldirectord passes
 	VPort   uint16 // port of the virtual service; 0 for a firewall mark
 	RPort   uint16 // port of the real server, not of the check; 0 if it has none
+
+	Queue string `json:",omitempty"` // commands with the same Queue run one at a time; "": it waits for no other
 
 	// DynamicWeight makes exit statuses from 2 on a weight. Capabilities lets the command
 	// keep the director's capabilities. Like File, they are omitted from JSON when unset, so

@@ -298,9 +298,9 @@ func trySecureAfter(t *testing.T, base Spec, server func(*tls.Config) func(net.C
 	}{
 		{name: "by address", cert: ca.sign(t, soon), ok: true},
 		{name: "by name", cert: named, with: func(s *Spec) { s.ServerName = "a.example" }, ok: true},
-		{name: "wrong name", cert: named, with: func(s *Spec) { s.ServerName = "b.example" }, reason: "certificate is valid for a.example, not b.example"},
+		{name: "wrong name", cert: named, with: func(s *Spec) { s.ServerName = "b.example" }, reason: "certificate is valid for a.example, not b.example; set server_name…"},
 		{name: "expired", cert: ca.sign(t, expired), reason: "certificate expired on …"},
-		{name: "self-signed", cert: (*authority)(nil).sign(t, soon), reason: "certificate is self-signed"},
+		{name: "self-signed", cert: (*authority)(nil).sign(t, soon), reason: "certificate is self-signed; add the issuer…"},
 		{name: "not verified", cert: (*authority)(nil).sign(t, soon, "x"), with: func(s *Spec) { s.Insecure, s.CAFile = true, "" }, ok: true},
 		{name: "client certificate", cert: named, server: asks, ok: true, with: func(s *Spec) {
 			s.ServerName, s.ClientCert, s.ClientKey = "a.example", cert, key

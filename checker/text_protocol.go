@@ -9,7 +9,9 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -56,6 +58,13 @@ type dialogueProbe struct {
 
 func (p *dialogueProbe) check(ctx context.Context, t *transcript) Result {
 	s := &session{dialogueProbe: p, t: t, until: time.Now().Add(p.spec.Timeout), expecting: "the greeting"}
+	if p.spec.timesEachStep() {
+		steps, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		s.stepTimer = time.AfterFunc(p.spec.Timeout, func() { cancel(os.ErrDeadlineExceeded) })
+		defer s.stepTimer.Stop()
+		ctx, s.until = steps, time.Now().Add(maxSteps*p.spec.Timeout)
+	}
 	// FTP servers require that a data connection resumes the TLS session of the control
 	// connection, so that no other client can fetch the file.
 	if p.spec.Type == FTP && p.tls != nil {
@@ -84,12 +93,22 @@ func (p *dialogueProbe) check(ctx context.Context, t *transcript) Result {
 	return r
 }
 
+// maxSteps is the limit of a check whose timeout is for each step, as a multiple of the timeout.
+const maxSteps = 10
+
+// timesEachStep reports whether the timeout begins again with each request, as in the libraries of ldirectord.
+func (s *Spec) timesEachStep() bool {
+	return s.Ldirectord && slices.Contains([]Type{FTP, IMAP, IMAPS, MySQL, PgSQL, POP, POPS, SMTP, Submission}, s.Type)
+}
+
 // session is the state of one dialogue.
 type session struct {
 	*dialogueProbe
 	resume tls.ClientSessionCache
 	t      *transcript // may be nil
 	until  time.Time   // deadline of the check, already set on the connection
+
+	stepTimer *time.Timer // nil unless timesEachStep
 
 	plain    *socket
 	conn     *limitedConn // over plain, or over its TLS connection
@@ -207,6 +226,9 @@ func (s *session) await(what string) {
 		s.expecting = what
 		s.conn.await()
 	}
+	if s.stepTimer != nil {
+		s.stepTimer.Reset(s.spec.Timeout)
+	}
 }
 
 // line reads one line and returns it without its line ending.
@@ -252,6 +274,12 @@ func (s *session) quit(line string) {
 	if _, err := io.WriteString(s.conn, line+"\r\n"); err == nil {
 		s.awaitClose()
 	}
+}
+
+// greeted ends a check that needs no more than the greeting.
+func (s *session) greeted(greeting, quit string) Result {
+	s.quit(quit)
+	return good("greeting received").withSample(greeting)
 }
 
 // awaitClose waits up to closeTimeout for the server to close the connection.
@@ -338,7 +366,7 @@ func (s *session) matched(text []byte, what, success string) Result {
 	switch {
 	case s.receive == nil:
 		return good(success)
-	case matches(s.receive, text):
+	case s.spec.matches(s.receive, text):
 		return good(success + ", has " + quote(s.spec.Receive))
 	}
 	return bad(what + " lacks " + quote(s.spec.Receive))

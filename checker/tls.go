@@ -19,6 +19,8 @@ type tlsClient struct {
 	files  *fileCache
 	config *tls.Config
 	shown  *tls.Certificate // client certificate in config
+
+	verifies bool // the issuer of the certificate counts
 }
 
 func (v *problems) tls(s Spec) {
@@ -62,8 +64,9 @@ func newTLSClient(spec *Spec, env *env) *tlsClient {
 	if spec.HTTP2 || spec.Type == GRPC {
 		c.config.NextProtos = []string{"h2"}
 	}
-	if spec.AnyName && !c.config.InsecureSkipVerify {
-		c.config.InsecureSkipVerify, c.config.VerifyConnection = true, verifyChain
+	c.verifies = !c.config.InsecureSkipVerify
+	if spec.AnyName && c.verifies {
+		c.config.InsecureSkipVerify, c.config.VerifyConnection = true, c.verifyChain
 	}
 	return c
 }
@@ -80,13 +83,13 @@ func cipherSuites(broken bool) (ids []uint16) {
 	return ids
 }
 
-// verifyChain verifies a certificate with the system's authorities, whichever name it has.
-func verifyChain(state tls.ConnectionState) error {
+// verifyChain verifies a certificate with the current authorities, whichever name it has.
+func (c *tlsClient) verifyChain(state tls.ConnectionState) error {
 	sent := x509.NewCertPool()
 	for _, cert := range state.PeerCertificates[1:] {
 		sent.AddCert(cert)
 	}
-	if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Intermediates: sent}); err != nil {
+	if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: c.config.RootCAs, Intermediates: sent}); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 	}
 	return nil
@@ -98,7 +101,7 @@ func (s *Spec) serverName() string {
 	switch {
 	case s.ServerName != "":
 		return s.ServerName
-	case s.VirtualHost != "":
+	case s.VirtualHost != "" && !s.Ldirectord:
 		if host, _, err := net.SplitHostPort(s.VirtualHost); err == nil {
 			return host
 		}
@@ -110,15 +113,13 @@ func (s *Spec) serverName() string {
 // current returns the TLS configuration with the current content of the certificate
 // files.
 func (c *tlsClient) current() (*tls.Config, error) {
-	if file := c.spec.CAFile; file != "" && !c.spec.Insecure {
-		pool, err := cached(c.files, file, "", func() (*x509.CertPool, error) { return readCA(file) })
-		if err != nil {
-			return nil, localError("CA file: " + err.Error())
-		}
-		if c.config.RootCAs != pool {
-			c.config = c.config.Clone()
-			c.config.RootCAs = pool
-		}
+	pool, err := c.roots()
+	if err != nil {
+		return nil, localError("CA file: " + err.Error())
+	}
+	if c.config.RootCAs != pool {
+		c.config = c.config.Clone()
+		c.config.RootCAs = pool
 	}
 	if file, key := c.spec.ClientCert, c.spec.ClientKey; file != "" {
 		cert, err := cached(c.files, file, key, func() (*tls.Certificate, error) { return readPair(file, key) })
@@ -131,6 +132,17 @@ func (c *tlsClient) current() (*tls.Config, error) {
 		}
 	}
 	return c.config, nil
+}
+
+// roots returns the certificate authorities that count now.
+func (c *tlsClient) roots() (*x509.CertPool, error) {
+	switch file := c.spec.CAFile; {
+	case !c.verifies:
+		return nil, nil
+	case file != "":
+		return cached(c.files, file, "", func() (*x509.CertPool, error) { return readCA(file) })
+	}
+	return c.spec.trustStore().current()
 }
 
 // handshake makes a TLS handshake over s. If resume is not nil, it stores the session for
@@ -255,7 +267,7 @@ var tlsKind = kind{typ: TLS, port: 443, tls: alwaysTLS, build: dialogue(checkTLS
 func checkTLS(_ context.Context, s *session) Result {
 	left := time.Until(s.plain.certUntil)
 	if left <= 0 { // with verify = false the handshake accepts expired certificates
-		return bad("certificate expired on " + s.plain.certUntil.UTC().Format(time.DateTime) + " UTC")
+		return bad("certificate expired on " + s.plain.certUntil.UTC().Format(time.DateTime) + " UTC; renew it")
 	}
 	return good("certificate valid for " + days(left) + " more")
 }

@@ -129,16 +129,16 @@ func TestHTTPS(t *testing.T) {
 		{name: "good, by address", cert: ca.sign(t, soon), spec: Spec{CAFile: caFile}, ok: true, reason: `status 200, body has "Test Page"`},
 		{name: "good, by virtual host", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile, VirtualHost: "a.example:8443"}, ok: true, reason: `status 200, body has "Test Page"`, sni: "a.example"},
 		{name: "server name wins", cert: ca.sign(t, soon, "b.example"), spec: Spec{CAFile: caFile, VirtualHost: "a.example", ServerName: "b.example"}, ok: true, reason: `status 200, body has "Test Page"`, sni: "b.example"},
-		{name: "wrong name", cert: ca.sign(t, soon, "a.example", "b.example"), spec: Spec{CAFile: caFile, VirtualHost: "c.example"}, reason: "certificate is valid for a.example, b.example, not c.example", sni: "c.example"},
-		{name: "no address in it", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile}, reason: "certificate is valid for a.example, not 127.0.0.1"},
-		{name: "expired", cert: ca.sign(t, expired), spec: Spec{CAFile: caFile}, reason: "certificate expired on " + expired.UTC().Format(time.DateTime) + " UTC"},
-		{name: "unknown authority", cert: ca.sign(t, soon), reason: "certificate signed by unknown authority"},
-		{name: "self-signed", cert: (*authority)(nil).sign(t, soon), reason: "certificate is self-signed"},
+		{name: "wrong name", cert: ca.sign(t, soon, "a.example", "b.example"), spec: Spec{CAFile: caFile, VirtualHost: "c.example"}, reason: "certificate is valid for a.example, b.example, not c.example; set server_name…", sni: "c.example"},
+		{name: "no address in it", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile}, reason: "certificate is valid for a.example, not 127.0.0.1; set server_name…"},
+		{name: "expired", cert: ca.sign(t, expired), spec: Spec{CAFile: caFile}, reason: "certificate expired on " + expired.UTC().Format(time.DateTime) + " UTC; renew it"},
+		{name: "unknown authority", cert: ca.sign(t, soon), reason: "certificate signed by unknown authority; if the server sends its whole chain, add the issuer…"},
+		{name: "self-signed", cert: (*authority)(nil).sign(t, soon), reason: "certificate is self-signed; add the issuer…"},
 		{name: "not verified", cert: (*authority)(nil).sign(t, expired, "x"), spec: Spec{Insecure: true}, ok: true, reason: `status 200, body has "Test Page"`},
-		{name: "too old", cert: ca.sign(t, soon), max: tls.VersionTLS12, spec: Spec{CAFile: caFile, MinTLS: tls.VersionTLS13}, reason: "server refuses the TLS handshake: protocol version not supported"},
+		{name: "too old", cert: ca.sign(t, soon), max: tls.VersionTLS12, spec: Spec{CAFile: caFile, MinTLS: tls.VersionTLS13}, reason: "server refuses the TLS handshake: protocol version not supported; enable a newer TLS version…"},
 		{name: "old, allowed", cert: ca.sign(t, soon), max: tls.VersionTLS11, spec: Spec{CAFile: caFile, MinTLS: tls.VersionTLS10}, ok: true, reason: `status 200, body has "Test Page"`},
 		{name: "follow", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile, VirtualHost: "a.example", Follow: true}, ok: true, reason: `status 200, body has "Test Page"`, sni: "a.example"},
-		{name: "follow, wrong name", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile, VirtualHost: "c.example", Follow: true}, reason: "certificate is valid for a.example, not c.example", sni: "c.example"},
+		{name: "follow, wrong name", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile, VirtualHost: "c.example", Follow: true}, reason: "certificate is valid for a.example, not c.example; set server_name…", sni: "c.example"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -147,7 +147,7 @@ func TestHTTPS(t *testing.T) {
 			spec.Target, names = secureServer(t, tt.cert, tt.max)
 			spec.Type, spec.Receive = HTTPS, "Test Page"
 			inBothWays(t, spec, func(t *testing.T, r Result) {
-				if r.OK != tt.ok || r.Void || r.Reason != tt.reason {
+				if r.OK != tt.ok || r.Void || !reads(r.Reason, tt.reason) {
 					t.Errorf("got %+v, want %t %q", r, tt.ok, tt.reason)
 				}
 				if sni := <-names; sni != tt.sni {
@@ -181,15 +181,15 @@ func TestHTTPSOverSomethingElse(t *testing.T) {
 		{"plain http", func(c net.Conn) {
 			_, _ = c.Read(make([]byte, 2048))
 			_, _ = io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n\r\n")
-		}, `the server doesn't use TLS: its answer begins with "HTTP/"`},
-		{"closes", func(c net.Conn) { _, _ = c.Read(make([]byte, 2048)) }, "connection closed in the TLS handshake"},
+		}, `the server doesn't use TLS: its answer begins with "HTTP/"; check another port…`},
+		{"closes", func(c net.Conn) { _, _ = c.Read(make([]byte, 2048)) }, "connection closed in the TLS handshake; the server's log…"},
 		{"silent", mute, "timeout after 300ms in the TLS handshake"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			spec := Spec{Type: HTTPS, Target: rawServer(t, tt.serve), Timeout: quickTimeout}
 			inBothWays(t, spec, func(t *testing.T, r Result) {
-				if r.OK || r.Reason != tt.reason {
+				if r.OK || !reads(r.Reason, tt.reason) {
 					t.Errorf("got %+v, want %q", r, tt.reason)
 				}
 			})
@@ -210,11 +210,11 @@ func TestCAFileChanges(t *testing.T) {
 	}
 	want := func(ok bool, reason string) {
 		t.Helper()
-		if r := run(context.Background(), p, nil); r.OK != ok || r.Reason != reason {
+		if r := run(context.Background(), p, nil); r.OK != ok || !reads(r.Reason, reason) {
 			t.Errorf("got %+v, want %t %q", r, ok, reason)
 		}
 	}
-	want(false, "certificate signed by unknown authority")
+	want(false, "certificate signed by unknown authority; if the server sends its whole chain, add the issuer…")
 	two.write(t, path)
 	want(true, "status 200")
 	if err := os.WriteFile(path, []byte("oops"), 0o644); err != nil {

@@ -16,7 +16,7 @@ var udpKind = kind{
 	keys:  keysOf("send", "expect"),
 	valid: (*problems).udp,
 	build: func(s *Spec, with buildContext) (probe, error) {
-		expect, err := expectation(s.Expect, with)
+		expect, err := s.expectation(with)
 		if err != nil {
 			return nil, err
 		}

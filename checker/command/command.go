@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -24,10 +25,15 @@ const (
 	pipeGrace = 100 * time.Millisecond // how long to wait for output after the program has exited
 )
 
+// termGrace is how long a program has between SIGTERM and SIGKILL.
+const termGrace = time.Second
+
 // End describes how a program ended.
 type End struct {
 	State  *os.ProcessState
 	Output string // last 4 KiB of standard output and standard error
+
+	Stopped bool // its time was over
 }
 
 // Status returns the wait status of the program.
@@ -41,6 +47,11 @@ type Command struct {
 	Argv         []string
 	Env          []string // added to the environment of this process
 	Capabilities bool     // keep the ambient capabilities of this process, which are dropped otherwise
+	Input        string   // standard input
+
+	// Gentle is for programs that were written for ldirectord. They get SIGTERM before SIGKILL, so that they can remove
+	// a lock, and what they start in the background continues.
+	Gentle bool
 }
 
 // Run runs a program in the root directory and in its own session and process group. When ctx ends,
@@ -53,8 +64,22 @@ func Run(ctx context.Context, c Command) (End, error) {
 	cmd.Env = append(environ(), c.Env...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, it can't type into the shell of root
-	cmd.Cancel = func() error { return killGroup(cmd) }
+	cmd.Cancel = func() error { return signalGroup(cmd, syscall.SIGKILL) }
 	cmd.WaitDelay = pipeGrace
+	if c.Input != "" {
+		cmd.Stdin = strings.NewReader(c.Input)
+	}
+	awaitOutput := func() {}
+	if c.Gentle {
+		w, wait, err := lastingPipe(&out)
+		if err != nil {
+			return End{}, err
+		}
+		defer w.Close()
+		cmd.Stdout, cmd.Stderr, awaitOutput = w, w, wait
+		cmd.Cancel = func() error { return signalGroup(cmd, syscall.SIGTERM) }
+		cmd.WaitDelay = termGrace
+	}
 	start := cmd.Start
 	if !c.Capabilities {
 		start = func() error { return startWithoutCapabilities(cmd) }
@@ -62,10 +87,38 @@ func Run(ctx context.Context, c Command) (End, error) {
 	if err := start(); err != nil {
 		return End{}, err
 	}
-	if err := cmd.Wait(); errors.Is(err, exec.ErrWaitDelay) {
-		_ = killGroup(cmd) // a remaining child process holds the output open; kill it, so that such processes do not accumulate
+	err := cmd.Wait()
+	end := End{State: cmd.ProcessState}
+	end.Stopped = ctx.Err() != nil && (c.Gentle || end.Status().Signaled())
+	awaitOutput()
+	// With ErrWaitDelay, a remaining child process holds the output open; kill it, so that such processes do not accumulate.
+	if errors.Is(err, exec.ErrWaitDelay) || c.Gentle && end.Stopped {
+		_ = signalGroup(cmd, syscall.SIGKILL)
 	}
-	return End{State: cmd.ProcessState, Output: out.text()}, nil
+	end.Output = out.text()
+	return end, nil
+}
+
+// lastingPipe returns a pipe that is copied to out for as long as any process writes to it. wait closes w, and waits
+// a short time for the rest of the output.
+func lastingPipe(out io.Writer) (w *os.File, wait func(), _ error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	copied := make(chan struct{})
+	go func() {
+		defer close(copied)
+		defer r.Close()
+		_, _ = io.Copy(out, r)
+	}()
+	return w, func() {
+		_ = w.Close()
+		select {
+		case <-copied:
+		case <-time.After(pipeGrace):
+		}
+	}, nil
 }
 
 // startWithoutCapabilities starts a program without ambient capabilities. A program
@@ -87,8 +140,8 @@ func startWithoutCapabilities(cmd *exec.Cmd) error {
 	return <-started
 }
 
-func killGroup(cmd *exec.Cmd) error {
-	err := syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+func signalGroup(cmd *exec.Cmd, sig syscall.Signal) error {
+	err := syscall.Kill(-cmd.Process.Pid, sig)
 	if errors.Is(err, syscall.ESRCH) {
 		return os.ErrProcessDone
 	}

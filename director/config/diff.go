@@ -352,6 +352,8 @@ func checkSettings(r Check) []setting {
 		out = append(out, setting{"check " + f.Key, checkValue(&c, f)})
 	}
 	return append(out, []setting{
+		{"check as ldirectord", fmt.Sprint(c.Ldirectord)},
+		{"check's queue", strconv.Quote(c.Queue)},
 		{"check's virtual service", c.VirtualName},
 		{"check's virtual address", c.Virtual},
 		{"check's virtual port", fmt.Sprint(c.VPort)},
