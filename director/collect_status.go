@@ -100,6 +100,7 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 		DiskError: d.disk.problem(),
 	}
 	s.Config.Trial, s.Config.Notes = d.overrides.Trial.Load(), slices.Concat(v.config.Notes, *d.fileNotes.Load())
+	s.Config.Notes = append(s.Config.Notes, sysctlNotes(v.cfg, d.opts.SysctlRoot)...)
 	if err != nil {
 		s.Kernel.ReadError = err.Error()
 	}
@@ -280,6 +281,9 @@ func traffic(c table.Counters) status.Traffic {
 // interval after its end and take as long. grace allows for a busy machine.
 func overdue(spec checker.Spec, last checker.Result, now time.Time) bool {
 	const grace = 5 * time.Second
+	if spec.Queue != "" { // it waits for other commands
+		return false
+	}
 	return !last.Start.IsZero() && spec.Type != checker.On && spec.Type != checker.Off &&
 		now.Sub(last.Start) > spec.Interval+2*spec.Timeout+grace
 }

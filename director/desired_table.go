@@ -68,7 +68,7 @@ func Desired(cfg *config.Config, verdicts Verdicts, adopted map[table.Pair]table
 		if d[key].Waiting {
 			want.Waiting[key] = true
 		}
-		if p := decide.Pool(&v, f, time.Time{}); p.Fallback || p.Notable() {
+		if p := decide.Pool(cfg, &v, f, time.Time{}); p.Fallback || p.Notable() {
 			want.Decisions[key] = p
 		}
 	}

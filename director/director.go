@@ -110,7 +110,8 @@ type Options struct {
 	SysctlRoot string // "": /proc/sys
 	FileError  string // why a reload would refuse the configuration that New gets; "": it would not
 
-	// KeepZeroWeights makes the director keep a weight of 0 that another program sets, as ldirectord does.
+	// KeepZeroWeights makes the director keep what another program changes in its table, such as a weight of 0, as
+	// ldirectord does.
 	KeepZeroWeights bool
 
 	// WatchNetwork lets the director use packet sockets to find out whether clients are served, and whether

@@ -16,7 +16,8 @@ type facts struct {
 
 func newFacts(checks Checks) *facts {
 	return &facts{checks: checks, Facts: decide.Facts{
-		Verdicts: map[checker.ID]checker.State{}, DownHere: map[table.Pair]decide.DownHere{}, ManualZeros: map[table.Pair]bool{},
+		Verdicts: map[checker.ID]checker.State{}, DownHere: map[table.Pair]decide.DownHere{},
+		ManualChanges: map[table.Pair]decide.ManualChange{},
 	}}
 }
 

@@ -134,7 +134,7 @@ func (l *loop) adopt(have table.Have) {
 // discovered real servers.
 func (l *loop) applyReload(file *config.Config, why string) {
 	l.recorder.recordReload(file, why)
-	l.endManualZeros("the file was reloaded", func(table.Pair) bool { return true })
+	l.endManualChanges("the file was reloaded", func(table.Pair) bool { return true })
 	l.opts.Discovery.Set(file) // gives new sources their first list
 	cfg, refused := l.opts.Discovery.Lists().Merge(file)
 	l.refused = refused
@@ -161,7 +161,7 @@ func (l *loop) replaceConfig(cfg *config.Config) {
 		for pair, id := range before.watches {
 			if l.run.watches[pair] == "" {
 				l.notifier.forget(id)
-				l.recorder.add(l.facts.endManualZeros(before, "it left the configuration", pair)...)
+				l.recorder.add(l.facts.endManualChanges(before, "it left the configuration", pair)...)
 			}
 		}
 		have, err := l.opts.Kernel.Read(context.Background())
@@ -211,7 +211,7 @@ func (l *loop) updateFacts() (news []table.Pair, changed map[table.ServiceKey]bo
 	l.facts.updateRefusing(l.run)
 	news = slices.SortedFunc(maps.Keys(before), table.Pair.Compare)
 	l.recorder.recordVerdicts(l.facts, news, before)
-	l.recorder.add(l.facts.endManualZeros(l.run, "it has a new verdict", news...)...)
+	l.recorder.add(l.facts.endManualChanges(l.run, "it has a new verdict", news...)...)
 	news = append(news, l.facts.updatePercents()...)
 
 	l.health.Publish(l.run.cfg, states, len(news) > 0)
@@ -235,7 +235,6 @@ func (l *loop) updateFacts() (news []table.Pair, changed map[table.ServiceKey]bo
 
 // decide replaces the last decision about the virtual services in only, or about all if only is nil. It returns their table.
 func (l *loop) decide(have table.Have, only map[table.ServiceKey]bool) table.State {
-	l.findManualZeros(have.State)
 	l.facts.Ours = l.reconciler.owned.owned
 	before := l.facts.Last
 	d := decide.Table(l.run.cfg, &l.facts.Facts, have, time.Now(), only)
@@ -262,6 +261,9 @@ func (l *loop) programAll(ctx context.Context) error {
 	}
 	snatErr := l.reconciler.applySNAT(snat.Rules(l.run.cfg)) // before a new virtual service forwards connections
 	have, readErr := l.reconciler.readAll(ctx, l.run, l.mayFinish)
+	if readErr == nil {
+		l.findManualChanges(have.State, nil)
+	}
 	want := l.decide(have, nil)
 	err := readErr
 	if readErr == nil {
@@ -302,6 +304,9 @@ func (l *loop) mayFinish(p table.Pair) bool {
 // programServices is like programAll for some virtual services.
 func (l *loop) programServices(ctx context.Context, keys map[table.ServiceKey]bool) error {
 	have, err := l.reconciler.readServices(ctx, keys)
+	if err == nil {
+		l.findManualChanges(have.State, keys)
+	}
 	want := l.decide(have, keys)
 	if err == nil {
 		var a applied
@@ -314,28 +319,17 @@ func (l *loop) programServices(ctx context.Context, keys map[table.ServiceKey]bo
 	return err
 }
 
-// findManualZeros must run before the reconciler sees have, or it would repair these weights.
-func (l *loop) findManualZeros(have table.State) {
-	if !l.opts.KeepZeroWeights {
-		return
-	}
-	for _, e := range l.facts.findManualZeros(l.run, l.reconciler.programmed, have) {
-		l.reconciler.accept(e.Pair, have[e.Pair.Service].Reals[e.Pair.Real].Weight)
-		l.recorder.add(e)
-	}
-}
-
-// endManualZeros ends the weights of 0 that other programs gave to real servers, also those that no round has seen yet.
-func (l *loop) endManualZeros(why string, selected func(table.Pair) bool) {
+// endManualChanges ends what other programs have changed, also if no round has seen it yet.
+func (l *loop) endManualChanges(why string, selected func(table.Pair) bool) {
 	if !l.opts.KeepZeroWeights {
 		return
 	}
 	if have, err := l.opts.Kernel.ReadState(context.Background()); err == nil { // otherwise the next round reports the error
-		l.findManualZeros(have)
+		l.findManualChanges(have, nil)
 	}
-	for _, pair := range slices.SortedFunc(maps.Keys(l.facts.ManualZeros), table.Pair.Compare) {
+	for _, pair := range slices.SortedFunc(maps.Keys(l.facts.ManualChanges), table.Pair.Compare) {
 		if selected(pair) {
-			l.recorder.add(l.facts.endManualZeros(l.run, why, pair)...)
+			l.recorder.add(l.facts.endManualChanges(l.run, why, pair)...)
 		}
 	}
 }

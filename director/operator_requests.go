@@ -19,7 +19,7 @@ func (d *Director) Override(ctx context.Context, w override.Request) override.Re
 			l.overrides.Add(w, key, l.run.directorName())
 		}
 		if w.Wish == override.Enable {
-			l.endManualZeros("ipvsd enable", func(p table.Pair) bool { return slices.Contains(pairs, p) })
+			l.endManualChanges("ipvsd enable", func(p table.Pair) bool { return slices.Contains(pairs, p) })
 		}
 		return pairs, err
 	})

@@ -66,7 +66,7 @@ func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides 
 		return nil, false, fmt.Errorf("read the director's facts: %v", err)
 	}
 	maps.Copy(f.Overrides, overridesOf(overrides, nil))
-	f.ManualZeros = nil // a reload ends them
+	f.ManualChanges = nil // a reload ends them
 	for key, e := range sent.Hashed {
 		e.Hashed = append([]table.Hashed{}, e.Hashed...) // gob makes nil of an empty list
 		sent.Hashed[key] = e

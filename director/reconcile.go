@@ -11,6 +11,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/internal/locate"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -116,14 +117,22 @@ func (rc *reconciler) apply(ctx context.Context, cfg *config.Config, before, hav
 	return a, nil
 }
 
-// accept takes a weight that another program has set as programmed, so that it is no drift.
-func (rc *reconciler) accept(p table.Pair, weight uint32) {
+// accept takes the change of another program as programmed, so that it is no drift.
+func (rc *reconciler) accept(p table.Pair, c decide.ManualChange) {
 	e := rc.programmed[p.Service]
-	if real, ok := e.Reals[p.Real]; ok {
-		real.Weight, e.Reals = weight, maps.Clone(e.Reals)
-		e.Reals[p.Real] = real
-		rc.programmed[p.Service] = e
+	e.Reals = maps.Clone(e.Reals)
+	switch {
+	case !p.Real.IsValid() && c.Removed:
+		delete(rc.programmed, p.Service)
+		return
+	case !p.Real.IsValid():
+		e.Service = c.Service
+	case c.Removed:
+		delete(e.Reals, p.Real)
+	default:
+		e.Reals[p.Real] = c.Real
 	}
+	rc.programmed[p.Service] = e
 }
 
 // removeAll deletes our virtual services from the kernel, except for those that stay.

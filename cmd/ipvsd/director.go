@@ -70,7 +70,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	p, load := &directorProcess{log: log, file: o.file, socket: o.socket}, config.Load
 	if isLdirectordFile(o.file) {
 		p.cf = e.newCFDirector(o.file, log)
-		load = p.cf.load
+		load = p.cf.loadAtStart
 	}
 	cfg, warnings, unusable := load(o.file)
 	if cfg == nil && awaitOwnAddress(stop, o.file, log) {

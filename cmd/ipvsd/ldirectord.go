@@ -222,9 +222,9 @@ func (c *ldirectordCall) checkSyntax(resolve bool) (settings *config.Ldirectord,
 	return settings, c.exit(err)
 }
 
-// load keeps root's rights, as the daemon does.
+// load keeps root's rights, as the daemon does. It returns what a start would use, possibly with an error.
 func (c *ldirectordCall) load() (*config.Config, error) {
-	cfg, _, err := ldirectord.Loader{}.Load(c.Path)
+	cfg, _, err := ldirectord.Loader{Starting: true}.Load(c.Path)
 	return cfg, err
 }
 
@@ -256,6 +256,9 @@ func (c *ldirectordCall) status(daemon instance.Process, stale bool) int {
 func (c *ldirectordCall) prepareFor(ctx context.Context, daemon instance.Process) (status int) {
 	cfg, err := c.load()
 	reload := strings.HasSuffix(c.action, "reload")
+	if cfg != nil && daemon.PID == 0 { // there is no daemon that could do better
+		err = nil
+	}
 	if err == nil && !c.debug {
 		err = ldlog.CheckFiles(cfg)
 	}
@@ -283,7 +286,7 @@ func serviceIDs(cfg *config.Config) (services []string) {
 // cleanUpAfterKill removes the pid files of a killed daemon, and ends its workers, which a start no longer looks for then.
 func (c *ldirectordCall) cleanUpAfterKill() {
 	if instance.OriginalRuns() { // otherwise a stop need not wait for DNS
-		if cfg, err := c.load(); err == nil {
+		if cfg, _ := c.load(); cfg != nil {
 			instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
 		}
 	}
@@ -336,7 +339,7 @@ func (c *ldirectordCall) stop(ctx context.Context, daemon instance.Process) erro
 // removeServices does what a killed daemon has not done.
 func (c *ldirectordCall) removeServices(ctx context.Context) error {
 	cfg, err := c.load()
-	if err != nil {
+	if cfg == nil {
 		return err
 	}
 	kernel, err := ipvs.Open(ctx)

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
 )
 
 // detachedVar tells a process that it is the daemon. Its value is the action of the command that waits for it.
@@ -155,18 +156,25 @@ func (c *ldirectordCall) runDaemon(ctx context.Context, s *starter) int {
 	}
 	withoutHugePages()
 	cf := &cfDirector{file: c.Abs, stateDir: c.StateDir(), log: log, own: own, needsFiles: !c.debug, greeting: greeting, action: c.action}
-	cfg, warnings, err := cf.load(c.Abs)
-	if err != nil {
-		return c.exit(err)
+	cfg, warnings, unusable := cf.loadAtStart(c.Abs)
+	if cfg == nil {
+		return c.exit(unusable)
 	}
 	log.Use(cfg.Ldirectord)
 	for _, w := range warnings {
 		own.Warn("configuration", "warning", w.String())
 	}
-	if s != nil {
-		cf.started = func() { s.answer(0, nil) }
-	}
 	p := &directorProcess{log: own, file: c.Abs, socket: c.Socket(), cfg: cfg, cf: cf}
+	var said string
+	if unusable != nil {
+		const despite = "starting in spite of these errors; a reload is refused until they are fixed"
+		own.Error(despite, "err", unusable)
+		p.fileError = unusable.Error()
+		said = strings.Join(append(ldlog.Problems(c.Path, unusable), despite), "\n") + "\n"
+	}
+	if s != nil {
+		cf.started = func() { s.answer(0, []byte(said)) }
+	}
 	return c.exit(p.run(ctx))
 }
 

@@ -55,21 +55,33 @@ type besideFile struct {
 	}
 }
 
-// load reads the configuration file, and the settings in the file beside it.
+// load reads the configuration file for a reload.
 func (cf *cfDirector) load(path string) (*config.Config, []config.Warning, error) {
+	return cf.read(path, false)
+}
+
+// loadAtStart is like load, but may return a configuration with an error; see ldirectord.Loader.Starting.
+func (cf *cfDirector) loadAtStart(path string) (*config.Config, []config.Warning, error) {
+	return cf.read(path, true)
+}
+
+// read reads the configuration file, and the settings in the file beside it.
+func (cf *cfDirector) read(path string, starting bool) (*config.Config, []config.Warning, error) {
 	beside, besideErr := readBesideFile(path + ".toml")
 	if besideErr == nil {
 		cf.beside = beside
 	}
-	cfg, warnings, err := ldirectord.Loader{StateDir: cf.stateDir, Listen: cf.beside.HTTP.Listen}.Load(path)
+	cfg, warnings, err := ldirectord.Loader{StateDir: cf.stateDir, Listen: cf.beside.HTTP.Listen, Starting: starting}.Load(path)
 	if besideErr != nil { // clients don't need metrics
 		warnings = append(warnings, config.Warning{File: path + ".toml", Text: "not used: " + besideErr.Error()})
 	}
-	if watch := cf.beside.Director.Watch; err == nil && watch != nil && !*watch {
+	if watch := cf.beside.Director.Watch; cfg != nil && watch != nil && !*watch {
 		cfg.Director.OnlyChecks = true
 	}
-	if err == nil && cf.needsFiles {
-		err = ldlog.CheckFiles(cfg)
+	if cfg != nil && cf.needsFiles {
+		if err := ldlog.CheckFiles(cfg); err != nil {
+			return nil, warnings, err
+		}
 	}
 	return cfg, warnings, err
 }

@@ -27,7 +27,7 @@ var mayLoad = map[string]string{
 	"director.go runDirector":           "daemon",
 	"config.go isLdirectordFile":        "daemon",
 	"late_address.go awaitOwnAddress":   "daemon",
-	"ldirectord_file.go load":           "daemon",
+	"ldirectord_file.go read":           "daemon",
 	"ldirectord_file.go readBesideFile": "daemon",
 	"ldirectord.go checkSyntax":         "the file of a daemon",
 	"ldirectord.go load":                "the file of a daemon",

@@ -19,6 +19,7 @@ type Ldirectord struct {
 	Supervised bool
 	Execute    []string // the files of other instances
 	Callback   string   // the program that runs when the file has changed
+	Sendmail   bool     // the file names no mail server
 
 	Monitors map[table.Pair]Monitor    // the real servers that have a monitorfile
 	Stays    map[table.ServiceKey]bool // the virtual services that a clean stop leaves in the kernel

@@ -24,6 +24,7 @@ type MailSettings struct {
 	Password func() (string, error) // reads PasswordFile; called for each message
 	Director string                 // name of this director
 	Version  string
+	Sendmail bool // use the program sendmail if the mail server accepts no connection
 }
 
 // Mailer sends mail when real servers and virtual services go down or come back, and

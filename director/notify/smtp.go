@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/checker/command"
 	"github.com/ipvsd/ipvsd/director/config"
 )
 
@@ -60,7 +61,9 @@ func deliver(ctx context.Context, s MailSettings, m message) error {
 		return permanentError{err}
 	}
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", s.SMTP)
-	if err != nil {
+	if err != nil && s.Sendmail {
+		return m.sendByProgram(ctx, err)
+	} else if err != nil {
 		return fmt.Errorf("connect: %v", err)
 	}
 	defer tcp.Close()
@@ -87,6 +90,23 @@ func deliver(ctx context.Context, s MailSettings, m message) error {
 		return err
 	}
 	_ = c.Quit() // the server has already accepted the message
+	return nil
+}
+
+// sendByProgram gives the message to this machine's mail program. noServer is why SMTP has failed.
+func (m message) sendByProgram(ctx context.Context, noServer error) error {
+	const sendmail = "/usr/sbin/sendmail"
+	end, err := command.Run(ctx, command.Command{
+		Argv:   append([]string{sendmail, "-i", "--"}, m.to...),
+		Input:  strings.ReplaceAll(string(m.data), "\r\n", "\n"),
+		Gentle: true, // it may deliver in the background
+	})
+	if err != nil {
+		return fmt.Errorf("connect: %v; %v", noServer, err)
+	}
+	if !end.State.Success() {
+		return fmt.Errorf("%s: %s: %s", sendmail, end.State, strings.TrimSpace(end.Output))
+	}
 	return nil
 }
 

@@ -71,7 +71,8 @@ func runCallback(ctx context.Context, program, file string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
 	defer cancel()
-	end, err := command.Run(ctx, command.Command{Argv: []string{"/usr/bin/env", program, file}}) // env also runs a script without #!
+	argv := []string{"/usr/bin/env", program, file} // env also runs a script without #!
+	end, err := command.Run(ctx, command.Command{Argv: argv, Gentle: true})
 	if err == nil && !end.State.Success() {
 		err = fmt.Errorf("%s: %s", end.State, end.Output)
 	}

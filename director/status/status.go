@@ -42,8 +42,8 @@ type Config struct {
 
 	Trial *Trial `json:"trial,omitempty"` // the trial of the running configuration; nil: the configuration is confirmed
 
-	// Notes say which real servers of the file an operator has removed, and which
-	// directors did not end the last "ipvsd apply --all" like this one.
+	// Notes say which real servers of the file an operator has removed, which
+	// directors did not end the last "ipvsd apply --all" like this one, and which sysctls an ldirectord.cf needs.
 	Notes []string `json:"notes,omitempty"`
 
 	Reloads map[string]uint64 `json:"reloads"` // number of reloads by result: ok, refused

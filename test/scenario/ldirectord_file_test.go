@@ -70,7 +70,7 @@ virtual=192.168.0.105:80
 %[5]s`, autoreload, tell, check, testPage, more))
 	}
 	file := edit("yes", "\treceive=\"(?!down)\"\n")
-	for _, command := range [][]string{{"director"}, {"config", "check"}, {"plan"}, {"probe", "192.168.0.105:80"}, {"doctor"}} {
+	for _, command := range [][]string{{"config", "check"}, {"plan"}, {"probe", "192.168.0.105:80"}, {"doctor"}} {
 		out, code := f.try(append(command, "-c", file)...)
 		if code == 0 || !strings.Contains(out, file+":19") || strings.Contains(f.table(), vip4) {
 			t.Fatalf("%s: exit status %d, %s\n%s", command, code, out, f.table())

@@ -12,7 +12,7 @@
 //  5. Hash order. All directors give sh, mh and dh the same list of real servers.
 //  6. Leaving. A real server that left the configuration serves until another has its first verdict, and then
 //     finishes its connections at weight 0. It goes at once when its check fails.
-//  7. Manual zero. A weight of 0 that another program has set stays.
+//  7. Manual change. What another program has changed stays.
 //
 // This decides whether the virtual service serves. The last two rules concern this director alone, and never take
 // the last weight away:
@@ -66,7 +66,7 @@ func (in input) virtual(v *config.Virtual) *Service {
 	in.fillEntry(s, v, servers, d)   // 3 and 4
 	in.orderHashes(s, v, d)          // 5
 	in.keepLeaving(s, v)             // 6
-	in.keepManualZeros(s, v)         // 7
+	in.keepManualChanges(s, v)       // 7
 	s.judge(v, servers, d)
 	in.applyRole(s, v)  // 8
 	in.suspend(s, v, d) // 9
@@ -78,8 +78,8 @@ func (in input) virtual(v *config.Virtual) *Service {
 }
 
 // Pool returns the result of the first two rules.
-func Pool(v *config.Virtual, f *Facts, now time.Time) pool.Decision {
-	in := input{Facts: f, now: now}
+func Pool(cfg *config.Config, v *config.Virtual, f *Facts, now time.Time) pool.Decision {
+	in := input{cfg: cfg, Facts: f, now: now}
 	return in.applyPool(&Service{}, v, in.servers(v))
 }
 
@@ -111,6 +111,9 @@ func (in input) applyPool(s *Service, v *config.Virtual, servers []pool.Server) 
 	rules := pool.Rules{
 		Policy: v.Pool, Fallback: v.Fallback != nil, FineWeights: v.FineWeights(),
 		Scheduler: v.Service.Scheduler, Quiescent: v.Quiescent,
+	}
+	if in.cfg.Ldirectord != nil { // weights that fit the buckets better would move the clients of ldirectord
+		rules.Scheduler = ""
 	}
 	d := pool.Decide(rules, servers, s.History, in.now)
 	s.FailOpen = d.FailOpen
@@ -198,17 +201,6 @@ func (in input) orderHashes(s *Service, v *config.Virtual, d pool.Decision) {
 	s.Entry.Hashed = list
 }
 
-// ManualZeroReason is why a real server has the rule ManualZero.
-const ManualZeroReason = `another program, such as ipvsadm, set weight 0; "ipvsd enable" ends it`
-
-func (in input) keepManualZeros(s *Service, v *config.Virtual) {
-	for pair := range in.ManualZeros {
-		if pair.Service == v.Service.ServiceKey && s.Entry.Reals[pair.Real].Weight > 0 {
-			s.zero(pair.Real, ManualZero, ManualZeroReason)
-		}
-	}
-}
-
 // judge decides whether the virtual service serves, and says why no real server does.
 func (s *Service) judge(v *config.Virtual, servers []pool.Server, d pool.Decision) {
 	s.Serving = s.Entry.Live() > 0
@@ -228,6 +220,8 @@ func (s *Service) judge(v *config.Virtual, servers []pool.Server, d pool.Decisio
 		}
 	}
 	switch {
+	case !s.Wanted:
+		s.Why = s.WhyEntry
 	case len(servers) == 0:
 		s.Why = "it has no real server"
 	case held > 0:

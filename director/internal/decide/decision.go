@@ -45,7 +45,7 @@ const (
 	StandIn                // it left the configuration, and serves until another has its first verdict
 	Leaving                // it left the configuration, and finishes its connections
 	Gone                   // only the kernel has it
-	ManualZero             // by another program
+	Manual                 // by another program
 	Standby                // this director is a standby and a real server
 	OtherRole              // it is another director, which could balance the packets again
 	Suspended              // it accepts no connections

@@ -26,7 +26,8 @@ type Facts struct {
 	Unresponsive map[table.Pair]liveness.Failure // found to accept no connections, whatever the verdict is
 	DownHere     map[table.Pair]DownHere
 	Overrides    map[table.Pair]Override
-	ManualZeros  map[table.Pair]bool // another program has set weight 0
+
+	ManualChanges map[table.Pair]ManualChange // Real is zero for the settings of a virtual service
 
 	Roles []cluster.GroupRole
 	Own   map[netip.Addr]bool       // addresses of this machine

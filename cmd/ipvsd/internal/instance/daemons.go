@@ -66,6 +66,7 @@ func (p Process) describe() Daemon {
 	if !filepath.IsAbs(d.Path) {
 		d.Path = filepath.Join(d.Directory, d.Path)
 	}
+	d.Path = filepath.Clean(d.Path)
 	for line := range strings.Lines(p.read("cgroup")) {
 		if group, ok := strings.CutPrefix(line, "0::"); ok {
 			d.Cgroup = strings.TrimSuffix(group, "\n")

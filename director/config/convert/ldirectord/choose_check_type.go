@@ -189,7 +189,7 @@ func (pl *checkChoice) times(mode string) {
 	if i := cmp.Or(pl.v.own(short), pl.v.own(long), pl.global(short), pl.global(long)); i != nil {
 		pl.timeout = secondsOf(i.num)
 	}
-	if i := pl.either(pl.v, "checkcount"); i != nil && mode == "ping" {
+	if i := pl.either(pl.v, "checkcount"); i != nil && pl.kind == checker.Ping {
 		pl.timeout = secondsOf(int64(pl.timeout.Seconds()) * min(i.num, 1000))
 	}
 }

@@ -1,15 +1,17 @@
 package ldirectord
 
 import (
+	"cmp"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
 )
 
 var (
-	// parts matches $, and escapes and classes, in which $ has another meaning.
-	parts     = convert.Pattern(`(?s)\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|\$`)
+	// parts matches $ and {,N}, and escapes and classes, in which they have another meaning.
+	parts     = convert.Pattern(`(?s)\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|\$|\{,\d+\}`)
 	multiline = convert.Pattern(`\(\?[a-z]*m`)
 )
 
@@ -39,6 +41,11 @@ func fromLatin1(bytes string) string {
 	return string(runes)
 }
 
+// perlEscapes are those that RE2 lacks, or for which it has another meaning.
+var perlEscapes = map[string]string{
+	`\v`: `[\n-\r]`, `\V`: `[^\n-\r]`, `\h`: `[ \t]`, `\H`: `[^ \t]`, `\R`: `(?:\r\n|[\n-\r])`, `\N`: `[^\n]`, `\e`: `\x1b`,
+}
+
 // pattern converts a Perl regular expression to RE2. text says that the answer
 // consists of lines, where Perl and RE2 treat the end differently. problem says
 // why a pattern can't be converted, or is "".
@@ -48,7 +55,10 @@ func pattern(perl string, text bool) (re2, problem string) {
 		if part == "$" && !multi || part == `\Z` {
 			return `\n?\z` // Perl also matches before a final newline
 		}
-		return part
+		if most, ok := strings.CutPrefix(part, "{,"); ok {
+			return "{0," + most
+		}
+		return cmp.Or(perlEscapes[part], part)
 	})
 	return re2, convert.PatternProblem(re2)
 }

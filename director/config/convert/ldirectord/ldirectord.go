@@ -17,8 +17,8 @@
 //   - write_general_sections.go: [director], the most common times in [check], and what counts if several files differ
 //   - unsupported.go: directives without a counterpart
 //
-// A director can also run with the old file. load.go converts it in memory, and adds what has no key; notes.go decides
-// which notes are errors then.
+// A director can also run with the old file. load.go converts it in memory, and adds what has no key, with
+// complete_check.go for the checks; notes.go decides which notes are errors then.
 package ldirectord
 
 import (

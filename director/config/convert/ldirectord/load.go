@@ -42,6 +42,10 @@ type Loader struct {
 	Listen       string // address of the HTTP server; "": there is none
 	OtherMachine bool   // don't look for the programs that the file names
 
+	// Starting is for a director that has no running configuration to keep. If ldirectord would start with a file that has
+	// errors, Load returns them together with a configuration for as much as can work.
+	Starting bool
+
 	lookups *convert.Options // nil: those of this machine
 }
 
@@ -63,17 +67,31 @@ func (l Loader) LoadText(path string, text []byte) (*config.Config, []config.War
 	if len(p.rejected) > 0 {
 		return nil, nil, config.Errors(byLine(p.rejected))
 	}
-	b := build([]*parsed{p}, opts)
+	cfg, warnings, problems := l.convert(p, text)
+	unusable := problems
+	for l.Starting && p.leaveOutLines(problems) {
+		cfg, warnings, problems = l.convert(p, text)
+		unusable = append(unusable, problems...)
+	}
+	if len(p.unrunnable) > 0 && !l.Starting {
+		return nil, byLine(p.warnings), config.Errors(byLine(p.unrunnable))
+	}
+	if unusable = append(unusable, p.unrunnable...); len(unusable) > 0 {
+		return cfg, warnings, config.Errors(byLine(unusable))
+	}
+	return cfg, warnings, nil
+}
+
+// convert returns the configuration of a parsed file, or the problems that director/config has with it.
+func (l Loader) convert(p *parsed, text []byte) (*config.Config, []config.Warning, []config.Problem) {
+	b := build([]*parsed{p}, p.opts)
 	l.addSettings(b.doc)
 	if !l.OtherMachine {
 		b.findPrograms(p)
 	}
-	if len(p.unrunnable) > 0 {
-		return nil, byLine(p.warnings), config.Errors(byLine(p.unrunnable))
-	}
 	tables := b.doc.Tables()
 	cfg, warnings, err := config.ParseConverted(config.Converted{
-		File: path, Text: text, TOML: b.doc.Bytes(),
+		File: p.name, Text: text, TOML: b.doc.Bytes(),
 		Line:  func(line int) int { return b.places[tables[min(line, len(tables)-1)]].Line },
 		Check: func(virtual int, real netip.AddrPort, s *checker.Spec) { b.plans[virtual].complete(real, s) },
 	})
@@ -83,13 +101,27 @@ func (l Loader) LoadText(path string, text []byte) (*config.Config, []config.War
 	warnings = byLine(append(withoutKeys(warnings), p.warnings...))
 	if err != nil {
 		problems, _ := errors.AsType[config.Errors](err)
-		return nil, warnings, config.Errors(byLine(withoutKeys(problems)))
+		return nil, warnings, withoutKeys(problems)
 	}
 	cfg.Ldirectord = p.settings()
 	for i, v := range cfg.Virtuals {
 		b.plans[i].serviceSettings(v, cfg.Ldirectord)
 	}
 	return cfg, warnings, nil
+}
+
+// leaveOutLines removes the virtual services and real servers that have a problem. It reports whether there were any.
+func (p *parsed) leaveOutLines(problems []config.Problem) (found bool) {
+	unusable := func(i *item) bool {
+		has := slices.ContainsFunc(problems, func(problem config.Problem) bool { return problem.Line == i.line })
+		found = found || has
+		return has
+	}
+	p.virtuals = slices.DeleteFunc(p.virtuals, func(v *virtual) bool { return unusable(v.item) })
+	for _, v := range p.virtuals {
+		v.lines = slices.DeleteFunc(v.lines, func(l realLine) bool { return unusable(l.item) })
+	}
+	return found
 }
 
 // ownWords replaces what messages about ipvsd's file say by the words of ldirectord's.
@@ -184,6 +216,7 @@ func (p *parsed) settings() *config.Ldirectord {
 	if i := p.global("callback"); i != nil {
 		s.Callback = i.text
 	}
+	s.Sendmail = p.global("smtp") == nil && !slices.ContainsFunc(p.virtuals, func(v *virtual) bool { return v.own("smtp") != nil })
 	return s
 }
 
@@ -234,26 +267,4 @@ func (pl *checkChoice) monitorID(r real) string {
 	id := fmt.Sprintf("%s:%s:%s:%d:%s:%s:%s:%s:/%s:%s", check, cmp.Or(pl.v.protocol, "fwm"), checker.HostText(r.addr), r.written,
 		text("virtualhost"), text("checkport"), weightOf(r.server), r.server.forward, strings.TrimPrefix(request, "/"), receive)
 	return strings.ReplaceAll(colons().ReplaceAllString(id, " "), `\`, "")
-}
-
-// complete adds to the check of a real server what no key can say.
-func (pl *checkChoice) complete(real netip.AddrPort, s *checker.Spec) {
-	secret := func(name string) (string, checker.Secret) {
-		i := pl.v.own(name)
-		file, _ := filepath.Abs(pl.name) // it is only shown
-		return file, checker.Secret(i.bytes(i.text))
-	}
-	if s.PasswordFile != "" {
-		s.PasswordFile, s.Password = secret("passwd")
-	}
-	if s.SecretFile != "" {
-		s.SecretFile, s.Secret = secret("secret")
-	}
-	s.AnyName = s.Uses("verify") && !s.Insecure
-	if r, ok := pl.servers[real]; ok && s.Type == checker.External {
-		s.RPort = r.written
-	}
-	if pl.forShell {
-		s.Command = "/bin/sh\x00" + s.Command
-	}
 }

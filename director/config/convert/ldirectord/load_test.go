@@ -67,6 +67,12 @@ func TestLoadRefuses(t *testing.T) {
 		if _, ok := errors.AsType[config.Errors](err); !ok || cfg != nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", more, err, want)
 		}
+		// A start has the same errors, and goes on if ldirectord does.
+		cfg, _, err = Loader{Starting: true, lookups: new(testOptions())}.LoadText("x.cf", []byte(web+more))
+		_, accepted := Accepts(convert.File{Name: "x", Data: []byte(web + more)}, testOptions())
+		if !strings.Contains(fmt.Sprint(err), want) || accepted != (cfg != nil) || accepted && len(cfg.Virtuals[0].Reals) == 0 {
+			t.Errorf("%q at a start: %v, with a configuration: %t", more, err, cfg != nil)
+		}
 	}
 }
 
@@ -77,7 +83,14 @@ func TestLoadChecks(t *testing.T) {
 	}{
 		{"real=web01:8080 gate", func(s checker.Spec) bool { return s.Target.String() == "10.0.0.11:8080" }},
 		{"real=my_web01 gate", func(s checker.Spec) bool { return s.Target.String() == "10.0.0.11:80" }},
-		{`real=web01 gate "/a", "b"`, func(s checker.Spec) bool { return s.Request == "/a" && s.Receive == "b" }},
+		{`real=web01 gate "a", "b"`, func(s checker.Spec) bool { return s.Request == "/a" && s.Receive == "b" }},
+		{`real=web01 gate "/a", "b"`, func(s checker.Spec) bool { return s.Request == "/" && s.Receive == "" }},
+		{"service=pops", func(s checker.Spec) bool { return s.Insecure && !s.AnyName }},
+		{"service=ftp\n\trequest=\"a\"\n\treceive=\"b\"", func(s checker.Spec) bool { return s.Request == "/a" }},
+		{"service=pgsql\n\tlogin=\"a\"\n\trequest=\"b\"", func(s checker.Spec) bool { return s.StartTLS && s.Insecure }},
+		{"protocol=udp\n\tchecktype=connect\n\tcheckcount=3", func(s checker.Spec) bool { return s.Timeout.Seconds() == 15 }},
+		{"checktype=external", func(s checker.Spec) bool { return s.Queue == "all" }},
+		{"checktype=external\nfork=yes", func(s checker.Spec) bool { return s.Queue == "192.0.2.1-80" }},
 		{`real=web01 gate "http://web02:81/a?b","c"`, func(s checker.Spec) bool {
 			return s.Target.String() == "10.0.0.12:81" && s.Request == "/a?b" && s.VirtualHost == "10.0.0.11"
 		}},
@@ -192,6 +205,11 @@ func TestLoadGenerated(t *testing.T) {
 			t.Fatalf("file %d: ldirectord accepts it: %t; %v\n%s", n, accepts, err, data)
 		} else if err == nil {
 			started++
+		}
+		if _, accepts := Accepts(convert.File{Name: "x", Data: data}, testOptions()); accepts && cfg == nil {
+			if cfg, _, err := (Loader{Starting: true, lookups: new(testOptions())}).LoadText("x.cf", data); cfg == nil {
+				t.Errorf("file %d doesn't start: %v\n%s", n, err, data)
+			}
 		}
 		problems, _ := errors.AsType[config.Errors](err)
 		for _, m := range append(messages, problems...) {

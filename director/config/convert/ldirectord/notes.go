@@ -25,12 +25,12 @@ func (p *parsed) noteDropped(line int, format string, args ...any) {
 	p.notes.Dropped(p.at(line), "%s", p.note(line, false, format, args))
 }
 
-// cannotRun is like noteDropped, for something without which a director must not start.
+// cannotRun is like noteDropped, for something that is an error for a director; see Loader.Starting.
 func (p *parsed) cannotRun(line int, format string, args ...any) {
 	p.notes.Dropped(p.at(line), "%s", p.note(line, true, format, args))
 }
 
-// neverUp is like remark, for a check that an import repairs, and with which a director must not start.
+// neverUp is like remark, for a check that an import repairs, and that is an error for a director.
 func (p *parsed) neverUp(line int, format string, args ...any) {
 	p.notes.Info(p.at(line), "%s", p.note(line, true, format, args))
 }

@@ -154,11 +154,11 @@ func (p *parsed) real(i *item, v *virtual) (server, bool) {
 }
 
 // asLdirectord returns the server that a director gets for a line that ldirectord misreads: the same one as ldirectord,
-// because that has the clients now. Only the check is the one that is written.
+// because that has the clients now.
 func (p *parsed) asLdirectord(line int, strict, meant server) server {
 	if strict.request == "" && strings.HasPrefix(meant.request, "/") {
-		strict.request, strict.receive, strict.lower, strict.upper = meant.request, meant.receive, meant.lower, meant.upper
-		p.remark(line, "ldirectord ignores the rest of the line from a request on that begins with /; ipvsd uses it as it is written")
+		p.remark(line, "ldirectord ignores the rest of the line from a request on that begins with /, and so does ipvsd; leave out the /")
+		return strict
 	}
 	if !same(strict, meant) {
 		p.remark(line, "ldirectord reads %s, and so does ipvsd; did you mean %s?", strict, meant)

@@ -166,7 +166,7 @@ func (pl *checkChoice) request(i *item, text string, own bool) string {
 	}
 	var b strings.Builder
 	for _, c := range []byte(i.bytes(text)) {
-		if c <= ' ' || c > '~' {
+		if c <= ' ' || c > '~' || strings.IndexByte("\"<>[\\]^`{|}", c) >= 0 {
 			fmt.Fprintf(&b, "%%%02X", c)
 		} else {
 			b.WriteByte(c)
@@ -285,7 +285,7 @@ func (w *virtualWriter) command(c *emit.Table) {
 		w.noteDropped(i.line, "|%s", convert.NeedsRoot)
 	}
 	if kind := w.v.own("checktype"); kind.text == "external-perl" {
-		w.remark(kind.line, "|checktype: ldirectord runs the file in its own process; the output starts perl for each check")
+		w.remark(kind.line, "|checktype: ldirectord runs the file in its own process; the output starts perl for each check, so the file must load its modules, read @ARGV and end with exit")
 		put(c, "command", []string{perl, text}, i)
 		return
 	}

@@ -30,7 +30,7 @@ func (b *builder) notifications(p *parsed) {
 			b.once(p, "email", "to", list, i)
 		}
 		if p.global("smtp") == nil {
-			p.remark(i.line, "emailalert: ldirectord runs this machine's mail program; ipvsd sends mail by SMTP to localhost:25, so check that a mail server listens there")
+			p.remark(i.line, "|emailalert: ldirectord runs this machine's mail program; ipvsd sends mail by SMTP to localhost:25, so check that a mail server listens there")
 		}
 	}
 	if i := p.global("emailalertfrom"); i != nil {
@@ -151,8 +151,8 @@ func (w *virtualWriter) hooks() {
 	h := w.t.Table("hooks")
 	w.places[h] = w.at(i.line)
 	command := shell(i.text)
-	if w.loading { // also for a script without #!
-		command = throughShell(i.text)
+	if w.loading { // also for a script without #!; a process that kept the output of a hook open would be killed
+		command = throughShell("exec >/dev/null 2>&1; " + i.text)
 	}
 	arguments := func(word string) []string { return append(slices.Clone(command), word, where, protocol) }
 	put(h, "virtual_down", arguments("start"), i)

@@ -68,7 +68,7 @@ func TestManualZeroStays(t *testing.T) {
 					t.Errorf("status: %+v", s)
 				}
 				log := b.log.String()
-				if strings.Count(log, "weight 0 of another program stays") != 1 || !strings.Contains(log, `reason="`+why) {
+				if strings.Count(log, "change of another program stays") != 1 || !strings.Contains(log, `reason="`+why) {
 					t.Errorf("the log lacks the start or the end:\n%s", log)
 				}
 			})
@@ -86,14 +86,30 @@ func TestManualZeroEndsBeforeItWasSeen(t *testing.T) {
 	})
 }
 
-func TestOtherManualWeightsAreRepaired(t *testing.T) {
+func TestManualWeightAndRemovalStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := runWithManualZeros(t)
 		b.ipvsadm(web1, 99)
+		b.kernel.Do(t.Context(), []table.Step{{Op: table.DeleteReal, Service: table.Service{ServiceKey: webKey}, Real: table.Real{Addr: web2}}})
+		time.Sleep(time.Minute)
+		b.want("a minute later", map[string]uint32{"192.168.0.101:80": 99})
+		b.checks.say(pair(web2), checker.Down, "status 503")
+		b.want("the removed one is down", map[string]uint32{"192.168.0.101:80": 99, "192.168.0.102:80": 0})
+		b.checks.say(pair(web2), checker.Up, "status 200")
+		b.want("and up", map[string]uint32{"192.168.0.101:80": 99, "192.168.0.102:80": 5})
+		b.d.Override(t.Context(), override.Request{Wish: override.Disable, Real: web1.String()})
 		time.Sleep(5 * time.Second)
-		b.want("with the option", bothServe)
+		if r := b.virtual().Reals[0]; r.Weight != 0 {
+			t.Errorf("a disabled real server has the weight %d", r.Weight)
+		}
+		b.d.Override(t.Context(), override.Request{Wish: override.Enable, Real: web1.String()})
+		b.want("enabled", bothServe)
+	})
+}
 
-		b = runBench(t, ipvstest.New(), webConfig(true))
+func TestManualZeroIsRepairedWithoutTheOption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := runBench(t, ipvstest.New(), webConfig(true))
 		b.checks.say(pair(web1), checker.Up, "status 200")
 		b.checks.say(pair(web2), checker.Up, "status 200")
 		synctest.Wait()
