@@ -59,7 +59,11 @@ func (l digest) message(now time.Time) message {
 	var shown []string
 	for _, text := range l.to {
 		if a, err := mail.ParseAddress(text); err == nil {
-			m.to, shown = append(m.to, a.Address), append(shown, a.String())
+			header := a.String()
+			if l.settings.Sendmail && a.Name == "" { // as ldirectord writes it, for local filters
+				header = strings.Trim(header, "<>")
+			}
+			m.to, shown = append(m.to, a.Address), append(shown, header)
 		}
 	}
 	_, domain, _ := strings.Cut(from.Address, "@")
