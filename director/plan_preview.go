@@ -78,7 +78,7 @@ func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides 
 	}
 	f := &sent.Facts
 	maps.Copy(f.Overrides, overridesOf(overrides, nil))
-	f.ManualZeros = nil // a reload ends them
+	f.ManualChanges = nil // a reload ends them
 	for key, e := range sent.Hashed {
 		e.Hashed = append([]table.Hashed{}, e.Hashed...) // gob makes nil of an empty list
 		sent.Hashed[key] = e
