@@ -114,32 +114,42 @@ func changedChecks(before fingerprints, cfg *config.Config) (changed []TriedChec
 func runChecks(ctx context.Context, checks []TriedCheck, path checker.PathCheck) {
 	ctx, cancel := context.WithTimeout(ctx, rehearsalLimit)
 	defer cancel()
-	results, shared := map[checker.Spec]*checker.Result{}, make([]*checker.Result, len(checks))
+	results := map[checker.Spec]*checker.Result{}
+	var rows [][]checker.Spec // the checks of a row run one after the other
+	rowOf := map[string]int{}
+	for _, c := range checks {
+		if results[c.Spec] != nil {
+			continue
+		}
+		results[c.Spec] = new(notTried)
+		if i, ok := rowOf[c.Spec.Queue]; ok && c.Spec.Queue != "" {
+			rows[i] = append(rows[i], c.Spec)
+		} else {
+			rowOf[c.Spec.Queue], rows = len(rows), append(rows, []checker.Spec{c.Spec})
+		}
+	}
 	slots := make(chan struct{}, triedAtOnce)
 	var runs sync.WaitGroup
-	for i, c := range checks {
-		if shared[i] = results[c.Spec]; shared[i] != nil {
-			continue
-		}
-		result := new(notTried)
-		shared[i], results[c.Spec] = result, result
-		if slots <- struct{}{}; ctx.Err() != nil {
-			<-slots
-			continue
-		}
+	for _, row := range rows {
+		slots <- struct{}{}
 		runs.Go(func() {
 			defer func() { <-slots }()
-			*result = runCheck(ctx, c.Spec, path)
+			for _, spec := range row {
+				*results[spec] = runCheck(ctx, spec, path)
+			}
 		})
 	}
 	runs.Wait()
-	for i, result := range shared {
-		checks[i].Result = *result
+	for i, c := range checks {
+		checks[i].Result = *results[c.Spec]
 	}
 }
 
 // runCheck counts a check as failed that ctx ends after it has had most of the time.
 func runCheck(ctx context.Context, spec checker.Spec, path checker.PathCheck) checker.Result {
+	if ctx.Err() != nil {
+		return notTried
+	}
 	began := time.Now()
 	r := checker.OnceVia(ctx, spec, path, io.Discard)
 	switch took := time.Since(began); {

@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
+	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/internal/served"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -21,13 +22,13 @@ import (
 type clientFailures map[string]*status.ClientFailure
 
 // Troubles returns for each virtual service why its clients aren't served by real servers, or "". It leaves out
-// those that wait for a first verdict.
+// those that wait for a first verdict, and those that the file or an operator has switched off.
 func (d *Director) Troubles() map[string]string {
 	v, failures := d.snapshot.Load(), *d.clientFailures.Load()
 	troubles := map[string]string{}
 	for key, virtual := range v.virtuals {
 		switch s, failure := v.decision[key], failures[virtual.Name]; {
-		case s == nil || s.Waiting:
+		case s == nil || s.Waiting || switchedOff(&virtual, s):
 		case !s.Up():
 			troubles[key.String()] = virtual.Name + ": " + s.Why
 		case failure != nil:
@@ -37,6 +38,11 @@ func (d *Director) Troubles() map[string]string {
 		}
 	}
 	return troubles
+}
+
+func switchedOff(v *config.Virtual, s *decide.Service) bool {
+	wanted := func(r config.Real) bool { return r.Weight > 0 && s.Of(r.Addr).Rule != decide.Overridden }
+	return v.Discover == nil && !slices.ContainsFunc(v.Reals, wanted)
 }
 
 // watchClients publishes and records the virtual services whose clients fail, until ctx ends.

@@ -49,7 +49,11 @@ func (d *Director) Rehearse(ctx context.Context, file *config.Config) (tried boo
 
 // openCheckPaths gives the kernel what the checks with path = "vip" of the next configuration need.
 func (l *loop) openCheckPaths(next *config.Config) {
-	l.facts.Rehearsed = next.CheckServices
+	l.facts.Rehearsed = maps.Clone(next.CheckServices)
+	// A running check whose mark now leads elsewhere has no result meanwhile. With another method it could fail.
+	maps.DeleteFunc(l.facts.Rehearsed, func(key table.ServiceKey, e table.Entry) bool {
+		return slices.Equal(e.Addrs(), l.run.cfg.CheckServices[key].Addrs())
+	})
 	both := *l.run.cfg
 	both.CheckServices, both.Virtuals = next.CheckServices, slices.Concat(both.Virtuals, next.Virtuals)
 	l.keepSettingsFor(&both)
@@ -99,10 +103,10 @@ func refusal(cfg *config.Config, f *decide.Facts, checks []TriedCheck) error {
 			continue
 		}
 		v.Pool.FailOpen = pool.FailOpen{} // it only delays the loss
-		failed, others := losses(&v, decide.Pool(&v, &intended, time.Now()), results)
+		failed, others := losses(&v, decide.Pool(cfg, &v, &intended, time.Now()), results)
 		switch {
 		case len(failed) == 0:
-		case decide.Pool(&v, &rehearsed, time.Now()).Fallback:
+		case decide.Pool(cfg, &v, &rehearsed, time.Now()).Fallback:
 			problems = append(problems, refusalOf(cfg, &v, "fall to its fallback", failed))
 		case others == 0:
 			problems = append(problems, refusalOf(cfg, &v, "lose all real servers that serve", failed))

@@ -110,18 +110,21 @@ func TestFingerprint(t *testing.T) {
 func TestRehearseTakeOver(t *testing.T) {
 	for _, c := range []struct {
 		scheduler string
-		held      [2]uint32 // weights in the kernel
+		held      []uint32 // weights in the kernel; nil: it is a standby
 		reals     []string
 		want      string
 	}{
-		{"rr", [2]uint32{1, 1}, []string{"1:up", "2:up"}, ""},
-		{"rr", [2]uint32{1, 0}, []string{"1:up", "2:down"}, ""},
-		{"rr", [2]uint32{5, 0}, []string{"1:up", "2:up"}, ""},
-		{"rr", [2]uint32{0, 0}, []string{"1:down", "2:down"}, ""},
-		{"rr", [2]uint32{1, 1}, []string{"1:up", "2:down"}, "take out 192.0.2.2:80, because its check fails"},
-		{"rr", [2]uint32{1, 1}, []string{"1:up"}, "take out 192.0.2.2:80"},
-		{"sh", [2]uint32{1, 1}, []string{"1:up", "2:up"}, ""},
-		{"sh", [2]uint32{1, 3}, []string{"1:up", "2:up"}, "move clients of the scheduler sh"},
+		{"rr", []uint32{1, 1}, []string{"1:up", "2:up"}, ""},
+		{"rr", []uint32{1, 0}, []string{"1:up", "2:down"}, ""},
+		{"rr", []uint32{5, 1}, []string{"1:up", "2:up"}, ""},
+		{"rr", []uint32{1, 0}, []string{"1:up", "2:up"}, "give clients to 192.0.2.2:80"},
+		{"rr", nil, []string{"1:up", "2:down"}, ""},
+		{"rr", nil, []string{"1:down", "2:down"}, "after a failover ipvsd would use no real server"},
+		{"rr", []uint32{0, 0}, []string{"1:down", "2:down"}, ""},
+		{"rr", []uint32{1, 1}, []string{"1:up", "2:down"}, "take out 192.0.2.2:80, because its check fails"},
+		{"rr", []uint32{1, 1}, []string{"1:up"}, "take out 192.0.2.2:80"},
+		{"sh", []uint32{1, 1}, []string{"1:up", "2:up"}, ""},
+		{"sh", []uint32{1, 3}, []string{"1:up", "2:up"}, "move clients of the scheduler sh"},
 	} {
 		cfg := fileWithReals(t, t.TempDir(), fmt.Sprintf("scheduler = %q", c.scheduler), c.reals...)
 		kernel, service := ipvstest.New(), cfg.Virtuals[0].Service
@@ -130,10 +133,26 @@ func TestRehearseTakeOver(t *testing.T) {
 			addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), 80)
 			steps = append(steps, table.Step{Op: table.AddReal, Service: service, Real: table.Real{Addr: addr, Forward: table.DR, Weight: weight}})
 		}
-		kernel.Do(t.Context(), steps)
+		if c.held != nil {
+			kernel.Do(t.Context(), steps)
+		}
 		err := RehearseTakeOver(t.Context(), cfg, kernel)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+}
+
+func TestTakeOverWithMaintenance(t *testing.T) {
+	dir := t.TempDir()
+	cfg := fileWithReals(t, t.TempDir(), "", "1:up", "2:up")
+	cfg.Director.MaintenanceDir = dir
+	if err := os.WriteFile(filepath.Join(dir, "192.0.2.2"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	kernel, v := ipvstest.New(), cfg.Virtuals[0]
+	kernel.Do(t.Context(), []table.Step{{Op: table.AddService, Service: v.Service}, {Op: table.AddReal, Service: v.Service, Real: v.Reals[0].Real}})
+	if err := RehearseTakeOver(t.Context(), cfg, kernel); err != nil {
+		t.Error(err)
 	}
 }

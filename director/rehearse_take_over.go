@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -17,13 +18,14 @@ func RehearseTakeOver(ctx context.Context, cfg *config.Config, kernel table.Kern
 	if err != nil {
 		return fmt.Errorf("read the kernel's table: %w", err)
 	}
+	_, maintenance, err := override.Set{}.Applied(cfg)
+	if err != nil {
+		return err
+	}
 	var checks []TriedCheck
 	for _, v := range cfg.Virtuals {
 		for _, r := range v.Reals {
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-			if held := have.State[pair.Service]; held.Reals[r.Addr].Weight == 0 && !held.Service.Hashes() {
-				continue // it has no clients, and would take none from another one
-			}
 			for _, c := range r.Checks() {
 				checks = append(checks, TriedCheck{Pair: pair, Virtual: v.Name, Spec: c.Spec})
 			}
@@ -35,7 +37,7 @@ func RehearseTakeOver(ctx context.Context, cfg *config.Config, kernel table.Kern
 		verdicts[pair] = c.Verdict()
 	}
 	var problems config.Errors
-	for _, step := range Preview(cfg, have, verdicts, nil, nil) {
+	for _, step := range Preview(cfg, have, verdicts, maintenance, nil) {
 		harm := harmOf(step.Step, have.State[step.Service.ServiceKey])
 		if harm == "" {
 			continue
@@ -45,10 +47,35 @@ func RehearseTakeOver(ctx context.Context, cfg *config.Config, kernel table.Kern
 		}
 		problems = append(problems, config.Problem{File: cfg.File, Text: fmt.Sprintf("%s: ipvsd would %s", step.Service.ServiceKey, harm)})
 	}
+	for _, v := range cfg.Virtuals {
+		if _, runs := have.State[v.Service.ServiceKey]; runs {
+			continue
+		}
+		if c, ok := allRejected(&v, results); ok {
+			text := fmt.Sprintf("%s: after a failover ipvsd would use no real server; the check of %s says: %s",
+				v.Service.ServiceKey, c.Pair.Real, c.Result.Reason)
+			problems = append(problems, config.Problem{File: cfg.File, Text: text})
+		}
+	}
 	if len(problems) == 0 {
 		return ctx.Err()
 	}
 	return slices.Compact(problems)
+}
+
+// allRejected reports whether all real servers fail their checks, and returns one that has answered. A standby has no
+// table to compare with, and may not reach them at all.
+func allRejected(v *config.Virtual, results map[table.Pair]TriedCheck) (answered TriedCheck, ok bool) {
+	for _, r := range v.Reals {
+		c := results[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
+		if c.Verdict() != checker.Down {
+			return c, false
+		}
+		if !c.Result.NoAnswer && !c.Result.Refused {
+			answered, ok = c, true
+		}
+	}
+	return answered, ok
 }
 
 // harmOf says what clients would notice of a step on the virtual service held, or returns "".
@@ -61,6 +88,8 @@ func harmOf(step table.Step, held table.Entry) string {
 	case held.Live() == 0:
 	case before > 0 && after == 0:
 		return fmt.Sprintf("take out %s", step.Real.Addr)
+	case before == 0 && after > 0:
+		return fmt.Sprintf("give clients to %s, which has no weight now", step.Real.Addr)
 	case held.Service.Hashes() && before != after:
 		return fmt.Sprintf("move clients of the scheduler %s: it would give %s the weight %d instead of %d",
 			held.Service.Scheduler, step.Real.Addr, after, before)

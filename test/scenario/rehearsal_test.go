@@ -167,6 +167,13 @@ func TestTrialEndsWhenClientsFail(t *testing.T) {
 	f.says("confirm", 0)
 	noneFailed(t, load.Stop())
 
+	t.Log("a service that the file switches off is no failure")
+	f.write(quick("", rs1+"\nweight = 0") + down)
+	f.says("apply --confirm 1h", 0)
+	time.Sleep(10 * time.Second)
+	f.says("rollback", 0)
+	f.awaitState("web", "192.168.0.102:80", "up")
+
 	f.write(quick(`forward = "nat"`, rs1, rs2) + down)
 	f.says("apply --confirm 1h", 0)
 	f.proc.Kill()

@@ -104,7 +104,7 @@ func (in input) whyUnconfigured(s *Service, v *config.Virtual, p table.Pair) *Re
 
 // addOthers decides about the virtual services that carry health checks, and about those of ours that left the configuration.
 func (in input) addOthers(d Decision) {
-	for _, services := range []table.State{in.Rehearsed, in.cfg.CheckServices} {
+	for _, services := range []table.State{in.cfg.CheckServices, in.Rehearsed} {
 		for key, entry := range services {
 			d[key] = in.checkService(entry)
 		}
