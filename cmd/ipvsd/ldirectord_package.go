@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
 	"github.com/ipvsd/ipvsd/director"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 )
 
@@ -28,9 +28,11 @@ func newDaemonsCommand(e *env) *cobra.Command {
 		Use:  "end PID...",
 		RunE: func(_ *cobra.Command, pids []string) error { return e.endDaemons(pids) },
 	}, &cobra.Command{
-		Use:  "rehearse FILE",
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return e.rehearseTakeOver(cmd.Context(), args[0]) },
+		Use:  "rehearse running|standby FILE",
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return e.rehearseTakeOver(cmd.Context(), readConfig(args[1]), args[0] == "running")
+		},
 	}, &cobra.Command{
 		Use:  "mark-stale",
 		Args: cobra.NoArgs,
@@ -53,10 +55,17 @@ func listDaemons(dir string) (err error) {
 }
 
 // rehearseTakeOver fails if a director with this file would change which real server a client gets.
-func (e *env) rehearseTakeOver(ctx context.Context, file string) error {
-	cfg, _, err := ldirectord.Loader{}.Load(file)
+func (e *env) rehearseTakeOver(ctx context.Context, f configFile, running bool) error {
+	if running { // root's daemon runs these checks already
+		f.author = nil
+	}
+	cfg, _, err := f.load()
 	if err != nil {
 		return err
+	}
+	if !running && (f.author != nil || len(writersOfChecks(filesOfChecks(cfg.Virtuals...))) > 0) {
+		fmt.Fprintf(e.stderr, "note: the checks of %s are not tried, because other users than root can change them\n", f.path)
+		return nil
 	}
 	kernel, err := ipvs.Open(ctx)
 	if err != nil {

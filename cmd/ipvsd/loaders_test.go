@@ -29,6 +29,7 @@ var mayLoad = map[string]string{
 	"late_address.go awaitOwnAddress":   "daemon",
 	"ldirectord_file.go read":           "daemon",
 	"ldirectord_file.go readBesideFile": "daemon",
+	"probe.go noteOtherFile":            "daemon",
 	"ldirectord.go checkSyntax":         "the file of a daemon",
 	"ldirectord.go load":                "the file of a daemon",
 }

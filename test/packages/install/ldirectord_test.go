@@ -137,6 +137,23 @@ func TestOverLdirectord(t *testing.T) {
 	step("the way back to that one", perl, func() { m.dpkg("-r", "ipvsd-ldirectord") })
 }
 
+// TestStandbyOverLdirectord has a file that no daemon runs, and whose check would take all real servers out.
+func TestStandbyOverLdirectord(t *testing.T) {
+	m, _ := bootWithoutLdirectord(t, "standby")
+	m.dpkg("-i", debians("ldirectord"))
+	m.write("/etc/ha.d/managed.cf", strings.Replace(managedFile, "connect", "external\n\tcheckcommand=/usr/local/bin/check", 1))
+	m.sh("root", `printf '#!/bin/sh\ntouch /run/ran\nexit 1\n' | install /dev/stdin /usr/local/bin/check`)
+	out, err := m.try("dpkg", "-i", deb(newer), dropIn(newer))
+	if err == nil || !strings.Contains(out, "after a failover ipvsd would use no real server") {
+		t.Errorf("dpkg: %v\n%s", err, out)
+	}
+	t.Log("root runs no program that another user can change")
+	out = m.sh("root", "rm /run/ran; chown nobody /usr/local/bin/check; dpkg --configure ipvsd-ldirectord 2>&1; test ! -e /run/ran")
+	if !strings.Contains(out, "are not tried") || !strings.Contains(out, "expire_nodest_conn=1") {
+		t.Errorf("dpkg:\n%s", out)
+	}
+}
+
 // TestWithoutLdirectord is the life of ipvsd-ldirectord on a machine that never had ldirectord.
 func TestWithoutLdirectord(t *testing.T) {
 	m, client := bootWithoutLdirectord(t, "without")
