@@ -136,7 +136,10 @@ func TestRehearseTakeOver(t *testing.T) {
 		if c.held != nil {
 			kernel.Do(t.Context(), steps)
 		}
-		err := RehearseTakeOver(t.Context(), cfg, kernel)
+		if err := RehearseTakeOver(t.Context(), cfg, kernel, false); err != nil && c.held != nil {
+			t.Errorf("%+v, as an unused copy of the file: %v", c, err)
+		}
+		err := RehearseTakeOver(t.Context(), cfg, kernel, c.held != nil)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -152,7 +155,7 @@ func TestTakeOverWithMaintenance(t *testing.T) {
 	}
 	kernel, v := ipvstest.New(), cfg.Virtuals[0]
 	kernel.Do(t.Context(), []table.Step{{Op: table.AddService, Service: v.Service}, {Op: table.AddReal, Service: v.Service, Real: v.Reals[0].Real}})
-	if err := RehearseTakeOver(t.Context(), cfg, kernel); err != nil {
+	if err := RehearseTakeOver(t.Context(), cfg, kernel, true); err != nil {
 		t.Error(err)
 	}
 }

@@ -12,11 +12,19 @@ import (
 )
 
 // RehearseTakeOver runs the checks of cfg, while another program keeps the kernel's table. It returns an error if a
-// director in its place would take out a real server that has weight, or send clients to other ones.
-func RehearseTakeOver(ctx context.Context, cfg *config.Config, kernel table.Kernel) error {
+// director in its place would take out a real server that has weight, or send clients to other ones. running says that
+// the other program uses this file. Otherwise the virtual services that the kernel has are those of another file.
+func RehearseTakeOver(ctx context.Context, cfg *config.Config, kernel table.Kernel, running bool) error {
 	have, err := kernel.Read(ctx)
 	if err != nil {
 		return fmt.Errorf("read the kernel's table: %w", err)
+	}
+	if !running {
+		cfg = new(*cfg)
+		cfg.Virtuals = slices.DeleteFunc(slices.Clone(cfg.Virtuals), func(v config.Virtual) bool {
+			_, taken := have.State[v.Service.ServiceKey]
+			return taken
+		})
 	}
 	_, maintenance, err := override.Set{}.Applied(cfg)
 	if err != nil {

@@ -72,7 +72,7 @@ func (e *env) rehearseTakeOver(ctx context.Context, f configFile, running bool) 
 		return err
 	}
 	defer kernel.Close()
-	_, err = e.report(cfg, nil, director.RehearseTakeOver(ctx, cfg, kernel))
+	_, err = e.report(cfg, nil, director.RehearseTakeOver(ctx, cfg, kernel, running))
 	return err
 }
 
