@@ -256,13 +256,14 @@ func TestBusyDirector(t *testing.T) {
 		fmt.Sprintf("[[virtual]]\naddress = \"%s:81\"\ncheck = { type = \"on\" }\nreal = [{ address = \"10.9.1.11\" }]\n", vip4))
 	via, to := f.director.MAC(), netip.MustParseAddrPort(vip4+":81")
 
+	total := 0 // of all floods, so that no flood has the clients of an earlier one
 	// flood returns the share of the time in which a packet socket gets IPv4 packets.
 	flood := func(lasts time.Duration, clients int) float64 {
 		began, listening, rounds := time.Now(), 0, 0
 		for sent := 0; time.Since(began) < lasts; {
 			due := int(12_000*time.Since(began).Seconds())/100*100 - sent
-			f.client.Flood(lab.Flood{Via: via, To: to, Flags: lab.SYN, First: sent % clients, N: min(clients, due/5), Packets: due})
-			sent += due
+			f.client.Flood(lab.Flood{Via: via, To: to, Flags: lab.SYN, First: total % clients, N: min(clients, due/5), Packets: due})
+			sent, total = sent+due, total+due
 			for range 7 {
 				time.Sleep(10 * time.Millisecond)
 				sockets, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/packet", f.proc.PID()))

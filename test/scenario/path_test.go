@@ -100,7 +100,9 @@ func pathLife(t *testing.T, method string, ipv6 bool) {
 		if left := f.checkLines(); left != "" {
 			t.Errorf("with path direct the kernel still has\n%s", left)
 		}
-		f.reload(through)
+		f.write(through)
+		f.says("apply", 1, "would lose all real servers")
+		f.says("apply --force", 0)
 		state(one, status.StateDown)
 		state(two, status.StateDown)
 		f.nodes[0].AddAddr(device, address)
