@@ -79,8 +79,7 @@ test-long: deps-long
 	$(GO) test -timeout 30m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOW))")
 	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GO) test -count=1 -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
 	$(GO) test -count=1 -timeout 90m ./test/scenario
-	$(GO) test -count=1 -timeout 60m ./test/packages/... ./test/releases
-	$(GO) test -count=1 -timeout 60m ./test/ansible
+	$(GO) test -count=1 -timeout 60m ./test/packages/... ./test/releases ./test/ansible
 
 # The part of test-long with lintian, dpkg, apt and systemd.
 test-packages: deps-programs

@@ -25,7 +25,7 @@ type Keeper struct {
 	log      *slog.Logger
 	nftables worker.Signal // the kernel has it, so watching loads no module
 	changed  worker.Signal
-	took     atomic.Int64 // the time.Duration of the last review
+	rested   atomic.Pointer[time.Time] // when the next review after a change may begin
 
 	seen      inputs
 	review    time.Time
@@ -43,7 +43,9 @@ type inputs struct {
 
 // NewKeeper returns a Keeper.
 func NewKeeper(log *slog.Logger) *Keeper {
-	return &Keeper{log: log, nftables: worker.NewSignal(), changed: worker.NewSignal()}
+	k := &Keeper{log: log, nftables: worker.NewSignal(), changed: worker.NewSignal()}
+	k.rested.Store(new(time.Time))
+	return k
 }
 
 // Keep compares our rules with those that cfg needs behind the present firewall and
@@ -60,7 +62,7 @@ func (k *Keeper) Keep(cfg *config.Config) (conntrack bool) {
 	}
 	err := k.update(cfg, now.conntrack)
 	took := time.Since(start)
-	k.took.Store(int64(took))
+	k.rested.Store(new(start.Add(10 * took))) // a large rule set that changes often stays cheap
 	k.review = start.Add(max(reviewInterval, 1000*took))
 	// A policy of iptables-legacy may follow its rules, and changes no size.
 	if now.legacy != k.seen.legacy || err != nil && k.failure == "" {
@@ -121,7 +123,7 @@ func (k *Keeper) Watch(ctx context.Context) {
 	var due time.Time
 	for err == nil || errors.Is(err, unix.ENOBUFS) || errors.Is(err, unix.EINTR) {
 		if now := time.Now(); now.After(due) {
-			pause := max(settleTime, 10*time.Duration(k.took.Load())) // a large rule set that changes often stays cheap
+			pause := max(settleTime, k.rested.Load().Sub(now))
 			due = now.Add(pause)
 			time.AfterFunc(pause, k.changed.Set)
 		}
