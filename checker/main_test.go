@@ -18,6 +18,7 @@ import (
 func TestMain(m *testing.M) {
 	switch os.Getenv("CHECKER_HELPER") {
 	case "":
+		_, _ = new(Spec).trustStore().current() // no test of a time limit waits for it
 		goleak.VerifyTestMain(m)
 	case "server":
 		serveForBench()
