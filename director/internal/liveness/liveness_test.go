@@ -49,7 +49,9 @@ func (f *farm) SendSYN(ctx context.Context, _ netip.Addr, _ netip.AddrPort, wait
 }
 
 func (f *farm) SendEcho(ctx context.Context, _, _ netip.Addr, timeout time.Duration) checker.Result {
-	if r, delay := f.next(); r != silent && delay < timeout && !f.noEchoes {
+	var echoes bool
+	f.do(func() { echoes = !f.noEchoes })
+	if r, delay := f.next(); r != silent && delay < timeout && echoes {
 		return accepts
 	}
 	worker.Sleep(ctx, timeout)
@@ -260,7 +262,7 @@ func TestBudgetOfOneServer(t *testing.T) {
 		for _, answer := range []checker.Result{accepts, refuses, silent} {
 			synctest.Test(t, func(t *testing.T) {
 				f := runFarm(t, 1, checkOf(80, interval), checker.Up, answer)
-				f.noEchoes = true
+				f.do(func() { f.noEchoes = true })
 				time.Sleep(5 * time.Minute)
 				f.do(func() {
 					if most := mostWithin(f.syns, limitWindow); most > allowed || most == 0 && allowed > 0 {
