@@ -113,7 +113,7 @@ func TestCheckMutations(t *testing.T) {
 	noneFailed(t, load.Stop())
 }
 
-// TestTypoInCheck follows an operator who has mistyped the path of a check.
+// TestTypoInCheck runs plan, probe, apply and a trial with a file that has a wrong path in its check.
 func TestTypoInCheck(t *testing.T) {
 	f, webs := drFarm(t, 2)
 	good := quick(`scheduler = "rr"`, rs1, rs2)

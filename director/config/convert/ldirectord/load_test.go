@@ -67,7 +67,7 @@ func TestLoadRefuses(t *testing.T) {
 		if _, ok := errors.AsType[config.Errors](err); !ok || cfg != nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", more, err, want)
 		}
-		// A start has the same errors, and goes on if ldirectord does.
+		// With Starting, the loader reports the same errors. It also returns a configuration if ldirectord accepts the file.
 		cfg, _, err = Loader{Starting: true, lookups: new(testOptions())}.LoadText("x.cf", []byte(web+more))
 		_, accepted := Accepts(convert.File{Name: "x", Data: []byte(web + more)}, testOptions())
 		if !strings.Contains(fmt.Sprint(err), want) || accepted != (cfg != nil) || accepted && len(cfg.Virtuals[0].Reals) == 0 {
