@@ -153,6 +153,7 @@ const (
 
 // Real is one real server of a virtual service.
 type Real struct {
+	Name       string `json:"name,omitempty"` // the name that the configuration gives it, if any
 	Address    string `json:"address"`        // address and port; with a firewall mark, port 0 means that packets keep their port
 	Forward    string `json:"forward"`        // forwarding method: dr, nat, tun
 	State      string `json:"state"`          // one of the states below
