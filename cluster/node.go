@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -214,6 +215,9 @@ func (n *Node) Publish(b []byte) error { return n.gossip.SetMeta(b) }
 func (n *Node) Request(ctx context.Context, name string, question []byte) ([]byte, error) {
 	return n.gossip.Request(ctx, name, question)
 }
+
+// Dial opens a stream to the Gossip.Serve of another director.
+func (n *Node) Dial(name string) (net.Conn, error) { return n.gossip.Dial(name) }
 
 // Rotate changes the encryption key on all directors, see gossip.Gossip.Rotate.
 func (n *Node) Rotate(ctx context.Context, anew bool) (gossip.Rotation, error) {

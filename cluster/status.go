@@ -47,7 +47,21 @@ type Member struct {
 	Reals  *RealCount `json:"reals,omitempty"`  // number of its real servers; nil: not reported, or a real server has no verdict yet
 	Faults string     `json:"faults,omitempty"` // what lowers its priority, as the director itself reports
 
+	Sync *MemberSync `json:"sync,omitempty"` // whether it has the connections of the active directors; nil: it isn't alive, sync is off, or it needs none
+
+	Streams   bool   `json:"-"` // whether Dial can reach it
 	Published []byte `json:"-"` // data that the director sent with Publish; must not be changed
+}
+
+// MemberSync says whether a director has the connections of the others.
+type MemberSync struct {
+	State  string `json:"state"`            // complete: it has all; receiving: the table is on its way; failing: it gets none; unknown: an earlier release takes part, whose multicast nobody acknowledges
+	Reason string `json:"reason,omitempty"` // why it isn't complete
+}
+
+// Lacks reports whether the director is known to lack connections. s may be nil.
+func (s *MemberSync) Lacks() bool {
+	return s != nil && (s.State == "receiving" || s.State == "failing")
 }
 
 // RealCount is the number of real servers that a director checks.
@@ -104,18 +118,18 @@ type Failover struct {
 type Sync struct {
 	Enabled   bool   `json:"enabled"`         // whether the configuration enables it
 	Running   bool   `json:"running"`         // whether the kernel runs it
-	ID        int    `json:"id"`              // syncid of the kernel's sync daemons; only directors with the same one exchange connections
-	Interface string `json:"interface"`       // network interface that it uses
+	ID        int    `json:"id"`              // syncid of the kernel's sync daemons; only directors with the same one exchange connections by multicast
+	Interface string `json:"interface"`       // network interface that multicast uses
+	Multicast bool   `json:"multicast"`       // whether connections also travel by multicast, for an earlier release or keepalived
 	Error     string `json:"error,omitempty"` // why it does not run
 
 	Known *SyncShare `json:"known,omitempty"` // how many connections of the other directors are known here; nil: there is nothing to compare, or it can't be measured
 }
 
-// SyncShare is how much of the other directors' established connections this
-// director knows. Connections that are too new to be synchronized do not count.
+// SyncShare is how much of the other directors' connections this director is sure to have.
 type SyncShare struct {
-	Share  float64 `json:"share"`  // share of the connections that is known here, from 0 to 1
-	Holder string  `json:"holder"` // active director that the share refers to: the one with the lowest share
+	Share  float64 `json:"share"`  // 1 if it has all connections, otherwise 0
+	Holder string  `json:"holder"` // an active director that the share refers to
 }
 
 // view is the state that the loop publishes. It is immutable.
@@ -243,7 +257,7 @@ func (v *view) members(known []gossip.Member, self string) []Member {
 	for _, k := range known {
 		out = append(out, Member{
 			Name: k.Name, Address: k.Addr.String(), Self: k.Name == self, State: k.State.String(), Since: k.Since,
-			Published: k.Meta, Error: k.Err,
+			Streams: k.Streams, Published: k.Meta, Error: k.Err,
 		})
 	}
 	me := find(self)

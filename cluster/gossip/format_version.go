@@ -6,7 +6,7 @@ package gossip
 const version = 1
 
 // For tests, future_version_for_tests.go replaces these functions to simulate a later version.
-func extendEnvelope(head []byte) []byte    { return head }
-func extendMeta(head []byte, _ int) []byte { return head }
+func extendEnvelope(head []byte) []byte { return head }
+func extendMeta(fields []byte) []byte   { return fields }
 
 func variants(k kind, payload []byte) []envelope { return []envelope{{kind: k, payload: payload}} }

@@ -14,13 +14,7 @@ func extendEnvelope(head []byte) []byte {
 	return append(append(head, byte(len(laterFields))), laterFields...)
 }
 
-func extendMeta(head []byte, room int) []byte {
-	if room <= len(laterFields) {
-		return head
-	}
-	head[9] |= extended
-	return append(append(head, byte(len(laterFields))), laterFields...)
-}
+func extendMeta(fields []byte) []byte { return append(fields, laterFields...) }
 
 // variants makes an election message one of a later version, with unknown flags and
 // fields. It adds two extra messages: an envelope of an unknown kind, and an election

@@ -15,6 +15,7 @@
 //   - join.go: how often a director that is not connected is called, and the warning if its TCP port is closed
 //   - send.go: messages to all directors, how often the number of healthy real servers is sent, and the message of a
 //     director that leaves; ask_other_director.go: questions that are repeated until the answer comes
+//   - streams.go: long, encrypted TCP connections between two directors, on the same port
 //   - keyring.go: the keys in use, and their fingerprints; key_file.go: the key file and warnings about its rights
 //   - rotate_keys_leader.go: `ipvsd cluster rotate`: its steps, which directors must take part, and the time for each
 //   - rotate_keys_member.go: what each director does then or refuses, and how the new key is encrypted on its way
@@ -64,6 +65,10 @@ type Options struct {
 	// goroutine answers all requests, so a slow Answer delays the others.
 	Answer func(ctx context.Context, from string, question []byte) []byte
 
+	// Serve gets each stream that another director opens with Dial, in a goroutine of its own.
+	// The stream is closed when Serve returns, and when Run ends.
+	Serve func(from string, stream net.Conn)
+
 	// Transport replaces the network in tests.
 	Transport memberlist.Transport
 }
@@ -85,7 +90,8 @@ type Gossip struct {
 	metaWake worker.Signal
 
 	list     atomic.Pointer[memberlist.Memberlist]
-	rotating sync.Mutex // held by Rotate
+	network  atomic.Pointer[network] // nil: not listening, or Options.Transport is set
+	rotating sync.Mutex              // held by Rotate
 
 	leave sync.Mutex // held while leaving and while shutting down
 	down  bool       // guarded by leave

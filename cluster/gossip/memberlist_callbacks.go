@@ -22,7 +22,7 @@ func (d *delegate) NodeMeta(int) []byte {
 	if m := d.meta.Load(); m != nil {
 		user = *m
 	}
-	return encodeMeta(d.opts.BootID, user)
+	return metadata{boot: d.opts.BootID, streams: d.opts.Serve != nil, user: user}.encode()
 }
 
 func (d *delegate) NotifyMsg(b []byte) {

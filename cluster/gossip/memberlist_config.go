@@ -25,10 +25,12 @@ const (
 func (g *Gossip) create(ctx context.Context) (*memberlist.Memberlist, error) {
 	transport := g.opts.Transport
 	if transport == nil {
-		var err error
-		if transport, err = listenNet(ctx, g.opts.Listen, g.opts.Interfaces); err != nil {
+		n, err := listenNet(ctx, g.opts.Listen, g.opts.Interfaces, g.serveStream)
+		if err != nil {
 			return nil, err
 		}
+		g.network.Store(n)
+		transport = n
 	}
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.opts.Name

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -44,17 +45,18 @@ type network struct {
 	tcp     *net.TCPListener
 	packets chan *memberlist.Packet
 	streams chan net.Conn
+	serve   func(*stream) // gets the streams that aren't memberlist's
 	done    context.Context
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 }
 
-func listenNet(ctx context.Context, at netip.AddrPort, near []string) (*network, error) {
+func listenNet(ctx context.Context, at netip.AddrPort, near []string, serve func(*stream)) (*network, error) {
 	vrf, err := host.VRFWith(at.Addr(), near)
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Err: err}
 	}
-	n := &network{addr: at.Addr(), near: near, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+	n := &network{addr: at.Addr(), near: near, serve: serve, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
 	n.vrf.Store(&vrf)
 	lc := net.ListenConfig{Control: n.control}
 	l, err := lc.Listen(ctx, "tcp", at.String())
@@ -79,15 +81,17 @@ func listenNet(ctx context.Context, at netip.AddrPort, near []string) (*network,
 
 // control sets the VRF and the DSCP of a socket. If the second fails, the packets
 // are sent without it.
-func (n *network) control(network, _ string, c syscall.RawConn) error {
+func (n *network) control(_, _ string, c syscall.RawConn) error {
 	if err := host.BindToDevice(c, n.vrf.Load().Name); err != nil {
 		return err
 	}
+	return setClass(c, classControl)
+}
+
+func setClass(c syscall.RawConn, class int) error {
 	return c.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, classControl)
-		if network[len(network)-1] == '6' {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_TCLASS, classControl)
-		}
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, class)
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_TCLASS, class) // fails for IPv4
 	})
 }
 
@@ -136,10 +140,10 @@ func (n *network) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 // accept passes on the streams that others open. It closes a stream that is still
-// open after maxInbound later ones: it is more likely to come from a stranger than
-// from a director.
+// open after maxInbound later ones, unless it has shown the key: it is more likely
+// to come from a stranger than from a director.
 func (n *network) accept() {
-	var latest []net.Conn
+	var latest []*stream
 	for {
 		c, err := n.tcp.Accept()
 		switch {
@@ -150,36 +154,57 @@ func (n *network) accept() {
 			continue
 		}
 		if len(latest) == maxInbound {
-			_ = latest[0].Close()
+			if !latest[0].trusted.Load() {
+				_ = latest[0].Close()
+			}
 			latest = slices.Delete(latest, 0, 1)
 		}
-		c = n.newStream(c)
-		latest = append(latest, c)
+		s := n.newStream(c)
+		latest = append(latest, s)
+		n.wg.Go(func() { n.dispatch(s) })
+	}
+}
+
+// dispatch tells by the first byte whom a stream is for.
+func (n *network) dispatch(s *stream) {
+	_ = s.SetDeadline(time.Now().Add(streamTimeout))
+	first, err := s.in.Peek(1)
+	switch {
+	case err != nil:
+		_ = s.Close()
+	case first[0] == tlsHandshake:
+		n.serve(s)
+		_ = s.Close()
+	default:
 		select {
-		case n.streams <- c:
+		case n.streams <- s:
 		case <-n.done.Done():
-			return
 		}
 	}
 }
 
-// stream is a connection that Shutdown closes. It returns an error after
-// maxStreamBytes.
+// stream is a connection that Shutdown closes. Unless it is trusted, it returns an
+// error after maxStreamBytes.
 type stream struct {
 	net.Conn
-	left   int
-	closed func() bool // ends the wait for Shutdown
+	in      *bufio.Reader
+	left    int
+	trusted atomic.Bool
+	closed  func() bool // ends the wait for Shutdown
 }
 
 func (n *network) newStream(c net.Conn) *stream {
-	return &stream{c, maxStreamBytes, context.AfterFunc(n.done, func() { _ = c.Close() })}
+	return &stream{Conn: c, in: bufio.NewReaderSize(c, 1), left: maxStreamBytes, closed: context.AfterFunc(n.done, func() { _ = c.Close() })}
 }
 
 func (s *stream) Read(p []byte) (int, error) {
+	if s.trusted.Load() {
+		return s.in.Read(p)
+	}
 	if s.left == 0 {
 		return 0, fmt.Errorf("more than %d bytes", maxStreamBytes)
 	}
-	n, err := s.Conn.Read(p[:min(len(p), s.left)])
+	n, err := s.in.Read(p[:min(len(p), s.left)])
 	s.left -= n
 	return n, err
 }

@@ -37,6 +37,7 @@ type Member struct {
 	Since      time.Time // when State last changed
 	Boot       uint64    // boot ID of its running process
 	Meta       []byte    // metadata from its SetMeta; read-only
+	Streams    bool      // Dial can reach it: it has Options.Serve
 	Heard      time.Time // of its last message or answer to a probe; only good for time.Since
 	Self       bool
 	Configured bool   // its address is in Join, or Self is true
@@ -96,6 +97,7 @@ func (v *memberTable) alive(n *memberlist.Node, joined bool) {
 		v.set(m, Left, now)
 	}
 	m.Addr, m.Boot, m.Meta = addr, meta.boot, bytes.Clone(meta.user)
+	m.Streams = meta.streams
 	v.dropRenamed(addr)
 }
 

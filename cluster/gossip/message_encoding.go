@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -124,16 +125,24 @@ func cutField(b []byte) (field, rest []byte, ok bool) {
 //
 //	version 1 | boot ID 8 | number of keys 1, fingerprint 4 each | later fields | the caller's metadata
 //
-// Only the first versions sent fingerprints.
+// Only the first versions sent fingerprints. The first of the later fields is a byte of flags.
 type metadata struct {
-	boot uint64
-	user []byte
+	boot    uint64
+	streams bool
+	user    []byte
 }
 
-func encodeMeta(boot uint64, user []byte) []byte {
-	b := append(make([]byte, 0, metaHead+len(user)), version)
-	b = append(binary.BigEndian.AppendUint64(b, boot), 0)
-	return append(extendMeta(b, memberlist.MetaMaxSize-len(b)-len(user)), user...)
+const flagStreams = 1 // the director accepts streams
+
+func (m metadata) encode() []byte {
+	var flags byte
+	if m.streams {
+		flags = flagStreams
+	}
+	fields := extendMeta([]byte{flags})
+	b := binary.BigEndian.AppendUint64([]byte{version}, m.boot)
+	b = append(b, extended, byte(len(fields)))
+	return slices.Concat(b, fields, m.user)
 }
 
 // decodeMeta parses metadata. The field user shares the memory of b.
@@ -151,10 +160,11 @@ func decodeMeta(b []byte) (metadata, error) {
 	}
 	m.user = b[start:]
 	if more {
-		var ok bool
-		if _, m.user, ok = cutField(m.user); !ok {
+		fields, user, ok := cutField(m.user)
+		if !ok {
 			return metadata{}, errShort
 		}
+		m.user, m.streams = user, len(fields) > 0 && fields[0]&flagStreams != 0
 	}
 	return m, nil
 }

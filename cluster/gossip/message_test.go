@@ -163,7 +163,7 @@ func FuzzEnvelope(f *testing.F) {
 }
 
 func FuzzMeta(f *testing.F) {
-	f.Add(encodeMeta(5, []byte("meta")))
+	f.Add(metadata{boot: 5, streams: true, user: []byte("meta")}.encode())
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := decodeMeta(b)

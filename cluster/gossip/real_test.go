@@ -101,7 +101,7 @@ func TestLoopback(t *testing.T) {
 // TestInboundLimits: without the key nobody can have a director keep more than a
 // bounded number of streams and bytes, and a new stream always gets through.
 func TestInboundLimits(t *testing.T) {
-	n, err := listenNet(t.Context(), netip.MustParseAddrPort("127.0.0.1:0"), nil)
+	n, err := listenNet(t.Context(), netip.MustParseAddrPort("127.0.0.1:0"), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestInboundLimits(t *testing.T) {
 
 func TestPackets(t *testing.T) {
 	for _, ip := range []string{"127.0.0.1", "::1"} {
-		n, err := listenNet(t.Context(), netip.AddrPortFrom(netip.MustParseAddr(ip), 0), nil)
+		n, err := listenNet(t.Context(), netip.AddrPortFrom(netip.MustParseAddr(ip), 0), nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/status"
 )
@@ -17,26 +22,82 @@ func newFailoverCommand(e *env) *cobra.Command {
 		Short: "Move the virtual addresses to another director",
 		Long: `Moves the virtual addresses to another director by a planned failover: the new
 director adds them before the old one removes them. Can be run on any director.
-It warns if the new director lacks the connections of the old one.
+It waits up to a minute for a director that is still receiving the connections.
+If connections would break, it says why, and moves 5 s later unless you stop it.
 Exit status: 0 moved, 1 not moved, with the reason.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var a status.FailoverResult
-			if err := api.NewClient(socket).Post(cmd.Context(), "/v1/failover", request, &a); err != nil {
-				return err
-			}
-			if !a.OK {
-				return fmt.Errorf("failover: %s", a.Reason)
-			}
-			_, err := fmt.Fprintf(e.stdout, "%s; no director held the addresses for %.0f ms\n", a.Reason, 1000*a.Downtime)
-			if a.Warning != "" {
-				fmt.Fprintln(e.stderr, "warning:", a.Warning)
-			}
-			return err
+			return failover(cmd.Context(), e, api.NewClient(socket), request)
 		},
 	}
 	c.Flags().StringVar(&request.To, "to", "", "the director that takes them (default: the best)")
 	c.Flags().StringVar(&request.Group, "group", "", "move only this group of addresses")
 	socketFlag(c, &socket)
 	return c
+}
+
+const (
+	tableWait    = time.Minute
+	timeToCancel = 5 * time.Second
+)
+
+func failover(ctx context.Context, e *env, client *api.Client, request api.FailoverRequest) error {
+	before := awaitTables(ctx, e, client, request.To)
+	lacking := lackingDirectors(before, request.To)
+	for _, m := range lacking {
+		fmt.Fprintf(e.stderr, "warning: connections break if %s takes over:\n  %s\n", m.Name, m.Sync.Reason)
+	}
+	if len(lacking) > 0 {
+		fmt.Fprintf(e.stderr, "moving in %.0f s; Ctrl-C leaves the addresses where they are\n", timeToCancel.Seconds())
+		if !worker.Sleep(ctx, timeToCancel) {
+			return ctx.Err()
+		}
+	}
+	var a status.FailoverResult
+	if err := client.Post(ctx, "/v1/failover", request, &a); err != nil {
+		return err
+	}
+	if !a.OK {
+		return fmt.Errorf("failover: %s", a.Reason)
+	}
+	if a.Warning != "" && len(lacking) == 0 {
+		fmt.Fprintln(e.stderr, "warning:", a.Warning)
+	}
+	moves := func(g cluster.GroupStatus) bool {
+		return !g.Shared() && g.Holder != request.To && (request.Group == "" || request.Group == g.Name)
+	}
+	outcome := "the addresses were served all the time"
+	if a.Downtime > 0 {
+		outcome = fmt.Sprintf("no director held the addresses for %.0f ms", 1000*a.Downtime)
+	} else if request.To != "" && len(before.Groups) > 0 && !slices.ContainsFunc(before.Groups, moves) {
+		outcome = "nothing had to move"
+	}
+	_, err := fmt.Fprintf(e.stdout, "%s; %s\n", a.Reason, outcome)
+	return err
+}
+
+// awaitTables returns the cluster when no director that may take over is receiving a table, or after tableWait. Without
+// a status it returns an empty one: the addresses must be able to leave a director whose kernel hangs.
+func awaitTables(ctx context.Context, e *env, client *api.Client, to string) cluster.Status {
+	receives := func(m cluster.Member) bool { return m.Sync.State == "receiving" }
+	for began, said := time.Now(), false; ; {
+		st, err := client.Status(ctx)
+		if err != nil || st.Cluster == nil {
+			return cluster.Status{}
+		}
+		lacking := lackingDirectors(*st.Cluster, to)
+		i := slices.IndexFunc(lacking, receives)
+		if i < 0 || time.Since(began) > tableWait || !worker.Sleep(ctx, 250*time.Millisecond) {
+			return *st.Cluster
+		}
+		if !said && time.Since(began) > time.Second {
+			fmt.Fprintf(e.stderr, "waiting until %s has all connections, for a minute at most\n", lacking[i].Name)
+			said = true
+		}
+	}
+}
+
+// lackingDirectors returns the directors that may take over and lack connections.
+func lackingDirectors(c cluster.Status, to string) []cluster.Member {
+	return slices.DeleteFunc(slices.Clone(c.Members), func(m cluster.Member) bool { return !m.Sync.Lacks() || to != "" && to != m.Name })
 }

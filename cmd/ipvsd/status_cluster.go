@@ -46,7 +46,7 @@ func (r *renderer) cluster(st *status.Status) {
 	}
 	moves := func(g cluster.GroupStatus) bool { return !g.Shared() }
 	if !onlyAddresses(st) && (c.Sync.Enabled || slices.ContainsFunc(c.Groups, moves)) { // otherwise there is nothing to synchronize
-		r.sync(&c.Sync)
+		r.sync(c)
 	}
 	for _, p := range c.Problems {
 		r.labelled("problem", terminal.Red, p)
@@ -157,19 +157,38 @@ func phases(f *cluster.Failover) string {
 	return text
 }
 
-func (r *renderer) sync(s *cluster.Sync) {
-	where := fmt.Sprintf("id %d on %s", s.ID, cmp.Or(s.Interface, "no interface"))
-	if k := s.Known; k != nil {
-		where += fmt.Sprintf("; %.0f %% of the connections of %s are known here", 100*k.Share, k.Holder)
+func (r *renderer) sync(c *cluster.Status) {
+	s, color, parts := c.Sync, terminal.Plain, []string{"daemon running"}
+	for _, m := range c.Members {
+		if m.Sync != nil {
+			parts = append(parts, connectionsOf(m))
+		}
+		if m.Sync.Lacks() {
+			color = terminal.Yellow
+		}
+	}
+	if s.Multicast {
+		parts = append(parts, fmt.Sprintf("also by multicast, id %d on %s", s.ID, s.Interface))
 	}
 	switch {
 	case s.Running && s.Error == "":
-		r.labelled("sync", terminal.Plain, "daemon running, "+where)
+		r.labelled("sync", color, strings.Join(parts, "; "))
 	case s.Running:
-		r.labelled("sync", terminal.Red, "daemon running, "+where+": "+s.Error)
+		r.labelled("sync", terminal.Red, "daemon running: "+s.Error)
 	case s.Enabled || s.Error != "":
-		r.labelled("sync", terminal.Red, "daemon not running, "+where+": "+cmp.Or(s.Error, "no reason known"))
+		r.labelled("sync", terminal.Red, "daemon not running: "+cmp.Or(s.Error, "no reason known"))
 	default:
 		r.labelled("sync", terminal.Dim, "off; a failover breaks established connections")
 	}
+}
+
+// connectionsOf says whether a director has the connections of the active ones.
+func connectionsOf(m cluster.Member) string {
+	switch {
+	case m.Sync.Lacks():
+		return m.Name + " lacks connections: " + m.Sync.Reason
+	case m.Sync.Reason != "":
+		return m.Name + " may lack connections: " + m.Sync.Reason
+	}
+	return m.Name + " has all connections"
 }

@@ -127,6 +127,7 @@ type Sync struct {
 	Enabled   bool   `toml:"enabled"`
 	ID        int    `toml:"id"`        // 1 to 255; a backup with ID 0 would accept the connections of every sync ID
 	Interface string `toml:"interface"` // "": the interface that has the address of Cluster.Listen
+	Multicast bool   `toml:"multicast"` // also if all directors have the stream
 }
 
 const (

@@ -31,6 +31,7 @@ func warnUnused(r *diagnostics, raw *rawFile, cfg *Config) {
 		sync := raw.get("cluster").get("sync")
 		r.unusedIf(!c.Sync.Enabled && c.Sync.ID != 1, sync, "id", "with enabled = false")
 		r.unusedIf(!c.Sync.Enabled, sync, "interface", "with enabled = false")
+		r.unusedIf(!c.Sync.Enabled && c.Sync.Multicast, sync, "multicast", "with enabled = false")
 	}
 	for _, f := range checker.Fields() {
 		if raw.get("check").has(f.Key) {

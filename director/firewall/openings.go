@@ -65,7 +65,7 @@ func clusterOpenings(cfg *config.Config) (out []opening) {
 		}
 		out = append(out, o)
 	}
-	if synchronizes(cfg) {
+	if synchronizes(cfg) && c.Sync.Multicast {
 		out = append(out, opening{
 			about: "connection sync", family: table.IPv4, protocol: table.UDP, dst: syncGroup.Addr(), dstPort: syncGroup.Port(),
 			device: c.Sync.Interface,

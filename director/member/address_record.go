@@ -16,6 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/relay"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -25,7 +26,8 @@ import (
 // removes those that left the configuration meanwhile, and none that a stopped director with another state directory has left.
 type addressRecord struct {
 	Addresses []netip.Addr `json:"addresses"`
-	SyncID    uint8        `json:"sync_id,omitempty"` // of the sync daemons, which outlive the process; 0: it runs none
+	SyncID    uint8        `json:"sync_id,omitempty"`   // of the sync daemons, which may outlive the process; 0: it runs none
+	Streaming []string     `json:"streaming,omitempty"` // the addresses of the other directors that need no multicast
 }
 
 func addressRecordIn(stateDir string) string { return filepath.Join(stateDir, "addresses.json") }
@@ -70,16 +72,22 @@ func markedAddresses() (list []netip.Addr) {
 	return list
 }
 
+func (m *Member) record() {
+	_, _, streaming := m.sync.multicast.state()
+	recordAddresses(&m.addressRecord, m.cfg.Load(), streaming...)
+}
+
 // recordAddresses writes the record if it has changed.
-func recordAddresses(disk *worker.Task, cfg *config.Config) {
-	dir, record := cfg.Director.StateDir, addressRecord{Addresses: managedAddresses(cfg)}
+func recordAddresses(disk *worker.Task, cfg *config.Config, streaming ...string) {
+	dir, record := cfg.Director.StateDir, addressRecord{Addresses: managedAddresses(cfg), Streaming: streaming}
 	if cfg.Cluster != nil && wantsSync(cfg) {
 		record.SyncID = uint8(cfg.Cluster.Sync.ID)
 	}
 	// The director reports a state directory that it can't write. The addresses in the file are adopted without the record, too.
 	_ = disk.Do(worker.DiskWait, func() error {
 		recorded, err := readAddressRecord(dir)
-		unchanged := err == nil && slices.Equal(recorded.Addresses, record.Addresses) && recorded.SyncID == record.SyncID
+		unchanged := err == nil && slices.Equal(recorded.Addresses, record.Addresses) && recorded.SyncID == record.SyncID &&
+			slices.Equal(recorded.Streaming, record.Streaming)
 		if dir == "" || unchanged {
 			return nil
 		}
@@ -109,7 +117,14 @@ func StopSync(stateDir string, out io.Writer) error {
 	if record.SyncID == 0 {
 		return nil
 	}
-	kernel := syncd.Linux{}
+	steps, err := relay.Clean()
+	for _, step := range steps {
+		fmt.Fprintln(out, step)
+	}
+	if err != nil {
+		return err
+	}
+	kernel := syncd.Linux{} // an earlier release has run them on the network
 	have, err := kernel.Read(syncd.Want{})
 	if errors.Is(err, table.ErrNoIPVS) {
 		return nil

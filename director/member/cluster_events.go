@@ -221,7 +221,7 @@ func syncChanges(old, now cluster.Sync) []event.Event {
 	case "off":
 		e.Text = "connections are no longer synchronized, as configured."
 	case "running":
-		e.Text = "connections are synchronized on " + now.Interface + "."
+		e.Text = "connections are synchronized."
 	default:
 		e.Text = "connections are not synchronized: " + now.Error + "."
 	}

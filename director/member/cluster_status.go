@@ -9,7 +9,6 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -107,17 +106,9 @@ func (m *Member) addresses(s cluster.Status) []status.Address {
 
 // complete fills in what package cluster does not know.
 func (m *Member) complete(s *cluster.Status) {
-	sync := m.sync.Snapshot()
-	s.Sync = cluster.Sync{
-		Enabled: sync.Want != syncd.Want{}, Running: len(sync.Running) == 2, ID: int(sync.Want.SyncID), Interface: sync.Want.Interface,
-		Error: strings.Join(sync.Problems, "; "), Known: m.syncProgress.knownShare.Load(),
-	}
+	m.completeSync(s)
 	if why := m.transfer.Problem(); why != "" {
 		s.Problems = append(slices.Clone(s.Problems), "a planned failover to this director may reset new connections: "+why)
-	}
-	s.Problems = append(slices.Clip(s.Problems), m.syncProgress.delivery.texts()...)
-	if waits := m.syncProgress.waitReason(); waits != "" {
-		s.Notes = append(slices.Clone(s.Notes), waits)
 	}
 	for i := range s.Members {
 		p := &s.Members[i]

@@ -3,10 +3,8 @@ package member
 import (
 	"context"
 	"net/netip"
-	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
-	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
@@ -27,14 +25,38 @@ func (m *Member) onTransition(t core.Transition) {
 		phase = transfer.Active
 	}
 	m.transfer.SetPhase(t.Group, phase)
+	if t.To.Holds() {
+		m.sync.stream.Hold(t.Group)
+	} else if t.From.Holds() {
+		m.sync.stream.Release(t.Group, t.From == core.Releasing)
+	}
+}
+
+// prepareMove calls ready when the other directors have all connections. It must not block.
+func (m *Member) prepareMove(group string, ready func()) {
+	m.transfer.Prepare(group, func() {
+		go func() {
+			m.awaitConnections(context.Background())
+			ready()
+		}()
+	})
+}
+
+func (m *Member) awaitConnections(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	m.sync.stream.Await(ctx)
 }
 
 // handoverSettings returns the settings for the handover of new connections,
 // those that the kernel has not synchronized yet. It is only active if
 // connection synchronization is.
-func handoverSettings(cfg *config.Config, want syncd.Want) transfer.Settings {
-	s := transfer.Settings{Sync: want, Groups: make(map[string][]netip.Addr)}
-	s.SloppyTCP = want != syncd.Want{} && cfg.Sysctl.Manage && len(sysctl.ByRole(cfg)) > 0
+func handoverSettings(cfg *config.Config) transfer.Settings {
+	s := transfer.Settings{Groups: make(map[string][]netip.Addr)}
+	if wantsSync(cfg) {
+		s.Sync = syncd.Want{Interface: "lo", SyncID: uint8(cfg.Cluster.Sync.ID)}
+		s.SloppyTCP = cfg.Sysctl.Manage && len(sysctl.ByRole(cfg)) > 0
+	}
 	for _, g := range cfg.Groups {
 		if g.Holders != config.AllHolders { // such addresses never move
 			s.Groups[g.Name] = g.VIPs
@@ -55,25 +77,13 @@ func handoverSettings(cfg *config.Config, want syncd.Want) transfer.Settings {
 
 // configureSync passes the running configuration to the sync daemons and the handover.
 func (m *Member) configureSync() {
-	m.configuring.Lock()
-	defer m.configuring.Unlock()
 	cfg := m.cfg.Load()
-	want := syncWant(cfg)
-	m.sync.Set(want)
-	m.transfer.Set(handoverSettings(cfg, want))
-}
-
-// followSyncInterface looks for the interface again while connections are not synchronized.
-// By default it is the one with the listen address, which may appear late or move.
-func (m *Member) followSyncInterface(ctx context.Context) error {
-	for worker.Sleep(ctx, 2*time.Second) {
-		if s := m.sync.Snapshot(); len(s.Problems) > 0 {
-			if now := syncWant(m.cfg.Load()); now.Interface != "" && now != s.Want {
-				m.configureSync()
-			}
-		}
+	m.transfer.Set(handoverSettings(cfg))
+	m.sync.settings.Set()
+	m.sync.wake.Set()
+	if !wantsSync(cfg) {
+		m.Node.ConnectionsSynced() // none will ever arrive
 	}
-	return nil
 }
 
 // vipInterfaces returns the interfaces that the configuration names for virtual addresses.

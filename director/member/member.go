@@ -1,10 +1,9 @@
 // Package member connects the director with package cluster. Without a cluster, it only adds the virtual addresses.
 //   - member.go: which settings must be the same on all directors (cluster/node.go: which ones need a restart)
 //   - health.go: tells the other directors how many real servers are up here, and compares them (fewer_reals)
-//   - synced_connections.go: on which interface connections are synchronized; which share of them a standby has, which
-//     ones count for it, and for how long it waits for them before it takes back its role
-//   - handover_of_new_connections.go: whether package transfer sends the newest connections before a planned move, and
-//     for which services; messages_between_directors.go: questions and answers
+//   - sync.go: connects the kernel's connections (package relay) with the other directors (package stream);
+//     sync_multicast.go: when multicast is used, too; sync_status.go: what the status says about it
+//   - handover_of_new_connections.go: what a planned move waits for; messages_between_directors.go: questions and answers
 //   - priority_conditions.go: [[cluster.track]]: what lowers this director's priority now, such as a number in a file
 //   - cluster_events.go: the sentences in the journal and the log about directors, failovers, and addresses that were
 //     added, lost or repaired
@@ -26,7 +25,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"sync"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -35,7 +33,6 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
 	"github.com/ipvsd/ipvsd/director/notify"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -46,20 +43,17 @@ import (
 // decides which director holds the addresses, and the kernel's connection
 // synchronization. It replaces the address keeper of a single director.
 type Member struct {
-	requests     // with the node, the log and the running configuration, which all parts use
-	sync         *syncd.Keeper
-	syncProgress *syncProgress
-	faults       ownFaults
+	requests // with the node, the log and the running configuration, which all parts use
+	sync     *connectionSync
+	faults   ownFaults
 
 	addressRecord, keyFile worker.Task // the disk may hang
 
-	transfer *transfer.Keeper // of connections that are too new to be synchronized
+	transfer *transfer.Keeper // of connections in their handshake
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them
 
 	// OnRoleChange, if it is set before Run, is called by the election when the role has changed. It must not block.
 	OnRoleChange func(cluster.RoleChange)
-
-	configuring sync.Mutex // see configureSync
 
 	journal *event.Journal
 	updated worker.Signal
@@ -71,13 +65,12 @@ type Member struct {
 func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *slog.Logger) (*Member, error) {
 	m := &Member{journal: j, updated: worker.NewSignal(), Hooks: notify.NewHooks(log)}
 	m.log = log
-	m.transfer = transfer.New(log, &transfer.Linux{Kernel: kernel, Interfaces: m.vipInterfaces})
-	m.sync = syncd.New(log, syncd.Linux{}, m.updated.Set)
 	m.cfg.Store(cfg)
-	m.history.read = kernel.Read
-	m.syncProgress = m.newSyncProgress()
+	m.sync = m.newConnectionSync(kernel, log)
+	m.transfer = transfer.New(log, m.sync.tables)
 	o := ClusterOptions(cfg)
 	o.Log, o.Gossip.Answer, o.Gossip.KeyFile = log, m.answer, cfg.Cluster.KeyFile
+	o.Gossip.Serve = m.sync.stream.Serve
 	if o.Gossip.KeyFile != "" {
 		keys, warnings, err := gossip.ReadKeyFile(o.Gossip.KeyFile)
 		m.warn(warnings)
@@ -95,10 +88,10 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 			}
 		}
 	}
-	o.OnTransition, o.OnPrepare = m.onTransition, m.transfer.Prepare
+	o.OnTransition, o.OnPrepare = m.onTransition, m.prepareMove
 	o.OnChange = func() {
 		m.updated.Set()
-		m.syncProgress.wake.Set()
+		m.sync.wake.Set()
 	}
 	node, err := cluster.New(o)
 	if err != nil {
@@ -108,9 +101,6 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 	node.Claim(managedAddresses(cfg), earlierAddresses(cfg.Director.StateDir))
 	return m, nil
 }
-
-// WakeSync makes the synchronization look at the kernel soon, because the connection table is filling.
-func (m *Member) WakeSync() { m.sync.Wake() }
 
 func (m *Member) warn(keyFile []string) {
 	for _, w := range keyFile {
@@ -136,7 +126,7 @@ func ClusterOptions(cfg *config.Config) cluster.Options {
 			SyncTimeout:  preemptTimeout,
 			Fingerprint:  fingerprint(cfg),
 
-			PrepareTimeout: transfer.PrepareTime,
+			PrepareTimeout: moveTimeout,
 		},
 		Groups:    clusterGroups(cfg),
 		Shared:    sharedGroups(cfg),
@@ -208,7 +198,7 @@ func fingerprint(cfg *config.Config) uint64 {
 func (m *Member) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	runs := []func(context.Context) error{m.Node.Run, m.sync.Run, m.transfer.Run, m.syncProgress.run, m.followSyncInterface}
+	runs := []func(context.Context) error{m.Node.Run, m.runSync, m.transfer.Run}
 	ends := make(chan error, len(runs))
 	for _, run := range runs {
 		go func() { ends <- run(ctx) }()
@@ -227,7 +217,7 @@ func (m *Member) Failover(ctx context.Context, group, to string) (status.Failove
 	if err := m.checkFailover(group); err != nil {
 		return status.FailoverResult{}, err
 	}
-	holders := m.holdersOf(group)
+	lacking := m.lackingDirectors(ctx)
 	a, err := m.Node.Failover(ctx, group, to)
 	answer := status.FailoverResult{OK: a.OK, Reason: a.Reason.String(), Holder: a.Reason.Node, Downtime: a.Downtime.Seconds()}
 	m.journal.Record(operatorFailover(group, to, answer, err))
@@ -235,7 +225,7 @@ func (m *Member) Failover(ctx context.Context, group, to string) (status.Failove
 		return status.FailoverResult{}, err
 	}
 	if a.OK {
-		answer.Warning = m.syncProgress.delivery.warning(ctx, holders, answer.Holder)
+		answer.Warning = lacking[answer.Holder]
 	}
 	return answer, nil
 }
@@ -246,7 +236,7 @@ func (m *Member) Set(cfg *config.Config) {
 	o := ClusterOptions(cfg)
 	o.Log = m.log
 	m.Node.Claim(managedAddresses(cfg), nil)
-	recordAddresses(&m.addressRecord, cfg)
+	m.record()
 	if err := m.Node.Reload(o); err != nil {
 		m.log.Error("new cluster settings refused, the previous ones stay in use", "err", err)
 	}
@@ -266,7 +256,7 @@ func (m *Member) loadKeys(path string) {
 
 // Ping returns nil once all loops of the member have responded.
 func (m *Member) Ping(ctx context.Context) error {
-	return errors.Join(m.Node.Ping(ctx), m.sync.Ping(ctx))
+	return errors.Join(m.Node.Ping(ctx), m.sync.relay.Ping(ctx))
 }
 
 // Snapshot is the cluster's part of a Status at one moment.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
@@ -14,17 +13,13 @@ import (
 	"github.com/ipvsd/ipvsd/director/override"
 )
 
-// msgConnections requests the connection counts of another director.
-const msgConnections = 'c'
-
 // requests sends requests to the other directors and replies to theirs.
 type requests struct {
 	*cluster.Node
 	log      *slog.Logger
 	cfg      atomic.Pointer[config.Config] // the running configuration
-	history  connectionHistory
-	handlers sync.Map // first byte of a request -> func(context.Context, []byte) []byte, see HandleRequests
-	locks    sync.Map // director's name -> chan struct{}, see Request
+	handlers sync.Map                      // first byte of a request -> func(context.Context, []byte) []byte, see HandleRequests
+	locks    sync.Map                      // director's name -> chan struct{}, see Request
 }
 
 // HandleRequests sets the function that answers requests that begin with the
@@ -60,16 +55,6 @@ func (r *requests) Request(ctx context.Context, director string, question []byte
 	return r.Node.Request(ctx, director, question)
 }
 
-func (r *requests) requestConnections(ctx context.Context, director string) (connections, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	b, err := r.Request(ctx, director, []byte{msgConnections})
-	if err != nil {
-		return connections{}, err
-	}
-	return decodeConnections(b)
-}
-
 // answer returns the reply to another director's request. Gossip calls it from
 // a single goroutine.
 func (r *requests) answer(ctx context.Context, _ string, question []byte) []byte {
@@ -79,13 +64,5 @@ func (r *requests) answer(ctx context.Context, _ string, question []byte) []byte
 	if answer, ok := r.handlers.Load(question[0]); ok {
 		return answer.(func(context.Context, []byte) []byte)(ctx, question)
 	}
-	if question[0] != msgConnections {
-		return nil
-	}
-	c, err := r.history.sample(ctx, r.cfg.Load())
-	if err != nil {
-		r.log.Warn("reading the connection counts for another director failed", "err", err)
-		return nil
-	}
-	return c.encode()
+	return nil
 }

@@ -37,6 +37,8 @@ func ForSync(services []table.Service) []Setting {
 		{"net/ipv4/vs/sync_threshold", "3 0", "sync: slow connections are synchronized too, not only those with 50 packets"},
 		{"net/ipv4/vs/sync_refresh_period", "10", "sync: connections are sent again every 10 s, so that they don't expire on the standby"},
 		{"net/ipv4/vs/sync_retries", "3", "sync: messages can get lost, so they are repeated"},
+		{"net/ipv4/vs/sync_ports", "1", "sync: the director reads one port"},
+		{"net/ipv4/vs/sync_version", "1", "sync: the director reads only this format"},
 	}
 	for _, s := range sloppy(benefit(services), sloppyReason) {
 		if s.Key != sloppyTCP || !dependsOnRole(services) {

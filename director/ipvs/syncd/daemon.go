@@ -1,13 +1,13 @@
 // Package syncd keeps the kernel's connection synchronization running, so that established connections survive a
 // failover. The master daemon multicasts the connections of this director. The backup daemon receives those of the
-// other directors.
+// other directors. A director runs both on lo, and carries their messages itself: see director/internal/relay.
 //
 // Both daemons always run on every director, with one sync ID for the cluster. This way nothing has to be done when
 // an address moves: switching daemons at that moment costs time and loses what the master has not sent yet.
 //
 // The goroutine of Keeper.Run owns the daemons of the process's network namespace. The kernel allows one daemon of
 // each role there; daemons that another program started are replaced.
-//   - daemon.go: the settings of the daemons: multicast group, port, size of the packets (interface: director/member)
+//   - daemon.go: the settings of the daemons: multicast group, port, size of the packets
 //   - plan_daemon_changes.go: which daemons must start or stop, and the reasons why connections are not synchronized
 //   - reconcile.go: starts and stops them, also if one of them fails, and logs it; kernel.go: only the
 //     messages to the kernel, and the texts of its errors
@@ -67,10 +67,23 @@ type Want struct {
 	// ManageSysctl allows the package to set backup_only to 0. Without it, no
 	// backup daemon runs while backup_only is 1: see Problems.
 	ManageSysctl bool
+
+	// The groups and ports of the daemons, and the size of the master's messages. They are set
+	// together. Zero: the kernel's defaults.
+	Master, Backup netip.AddrPort
+	MaxLen         uint16
 }
 
 // Daemon returns the wanted daemon of a role. The settings that Want doesn't have
 // are the kernel's defaults. For a backup, MaxLen is the minimum.
 func (w Want) Daemon(r Role) Daemon {
-	return Daemon{r, w.Interface, w.SyncID, 1472, netip.AddrFrom4([4]byte{224, 0, 0, 81}), 8848, 1}
+	d := Daemon{r, w.Interface, w.SyncID, 1472, netip.AddrFrom4([4]byte{224, 0, 0, 81}), 8848, 1}
+	switch {
+	case w.MaxLen == 0:
+	case r == Master:
+		d.Group, d.Port, d.MaxLen = w.Master.Addr(), w.Master.Port(), w.MaxLen
+	default:
+		d.Group, d.Port = w.Backup.Addr(), w.Backup.Port()
+	}
+	return d
 }

@@ -131,13 +131,20 @@ func request(cmd uint8, flags int, daemon *nl.RtAttr) ([][]byte, error) {
 	return msgs, err
 }
 
-// encode returns the netlink attribute for a daemon whose other settings are the
-// kernel's defaults. To stop a daemon, the kernel uses only the role.
+// encode returns the netlink attribute for a daemon. The size of a backup's buffer
+// follows the interface. To stop a daemon, the kernel uses only the role.
 func encode(d Daemon) *nl.RtAttr {
 	a := nl.NewRtAttr(attrDaemon|unix.NLA_F_NESTED, nil)
 	a.AddRtAttr(daemonState, nl.Uint32Attr(uint32(d.Role)))
 	a.AddRtAttr(daemonInterface, nl.ZeroTerminated(d.Interface))
 	a.AddRtAttr(daemonSyncID, nl.Uint32Attr(uint32(d.SyncID)))
+	if d.Group.Is4() {
+		a.AddRtAttr(daemonGroup, d.Group.AsSlice())
+		a.AddRtAttr(daemonPort, nl.Uint16Attr(d.Port))
+	}
+	if d.Role == Master {
+		a.AddRtAttr(daemonMaxLen, nl.Uint16Attr(d.MaxLen))
+	}
 	return a
 }
 
@@ -209,9 +216,11 @@ func readLink(name string) (Link, error) {
 		return Link{}, err
 	}
 	link := Link{Index: l.Attrs().Index, Up: l.Attrs().RawFlags&unix.IFF_UP != 0}
+	loopback := l.Attrs().RawFlags&unix.IFF_LOOPBACK != 0 // it can send from every address of the machine
+	link.Usable = loopback
 	addrs, err := host.ReadAddrs()
 	for _, a := range addrs {
-		if a.LinkIndex == link.Index && a.Addr().Is4() {
+		if (a.LinkIndex == link.Index || loopback) && a.Addr().Is4() {
 			link.Addrs = append(link.Addrs, a.Addr())
 			link.Usable = link.Usable || a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE
 		}

@@ -43,9 +43,13 @@ var states = map[table.Protocol]map[string]state{
 	},
 }
 
-func (c conn) established() bool {
-	s, ok := states[c.proto]["ESTABLISHED"]
-	return ok && !c.template && c.state == s.number
+// halfOpen reports whether a connection is in its handshake.
+func (c conn) halfOpen() bool {
+	named := states[c.proto]
+	if c.proto == table.SCTP {
+		return !c.template && c.state < named["ESTABLISHED"].number
+	}
+	return c.active && c.state != named["ESTABLISHED"].number
 }
 
 // templateStates are the states of persistence templates (IP_VS_CTPL_S_*).
@@ -67,12 +71,8 @@ func connOf(e conns.Entry) (c conn, ok bool) {
 	return c, ok
 }
 
-// The layout of messages, version 1 (ip_vs_sync.c): a header, followed by the
-// connections.
+// The layout of a record, version 1 (ip_vs_sync.c).
 const (
-	headerSize = 8
-	version    = 1
-
 	connSize4 = 36
 	connSize6 = 72
 
@@ -83,27 +83,14 @@ const (
 	flagTemplate = 0x1000
 )
 
-// message collects connections until a datagram is full.
-type message struct {
-	syncID uint8
-	buf    []byte
-	count  uint8
-}
-
-// full reports whether there may be no room for another connection.
-func (m *message) full() bool { return len(m.buf)+connSize6 > datagram }
-
-func (m *message) add(c conn, to target) {
-	if len(m.buf) == 0 {
-		m.buf = append(m.buf, make([]byte, headerSize)...)
-	}
+func (c conn) append(b []byte, to target) []byte {
 	size, kind := connSize4, byte(0)
 	if c.client.Addr().Is6() {
 		size, kind = connSize6, typeIPv6
 	}
 	// The receiver takes the forwarding method from its real server. If it finds none, the
 	// flags count: 0 is nat, and the kernel's code for tunnels can't do without a real server.
-	flags, timeout := uint32(0), c.left
+	flags, timeout := uint32(0), max(c.left, 1) // 0 would mean the full time
 	if to.real.Forward == table.DR {
 		flags = uint32(table.DR) | flagNoOutput
 	}
@@ -115,7 +102,7 @@ func (m *message) add(c conn, to target) {
 		flags |= flagInactive
 	}
 	be := binary.BigEndian
-	b := append(m.buf, kind, byte(c.proto))
+	b = append(b, kind, byte(c.proto))
 	b = be.AppendUint16(b, uint16(size)) // the version in the upper 4 bits is 0
 	b = be.AppendUint32(b, flags)
 	b = be.AppendUint16(b, c.state)
@@ -127,19 +114,5 @@ func (m *message) add(c conn, to target) {
 	for _, a := range []netip.Addr{c.client.Addr(), c.virtual.Addr(), c.real.Addr()} {
 		b = append(b, a.AsSlice()...)
 	}
-	m.buf = b
-	m.count++
-}
-
-// take returns the message, or nil if it is empty, and begins a new one.
-func (m *message) take() []byte {
-	b := m.buf
-	if m.count == 0 {
-		return nil
-	}
-	b[1] = m.syncID
-	binary.BigEndian.PutUint16(b[2:], uint16(len(b)))
-	b[4], b[5] = m.count, version
-	m.buf, m.count = b[:0:0], 0
 	return b
 }

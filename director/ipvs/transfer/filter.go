@@ -4,22 +4,17 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
-	"time"
 
+	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // Filter selects connections and finds their services.
 type Filter struct {
-	// ownOnly leaves out the connections that other directors have synchronized to this one. Sent back to a
-	// director that already serves, they would count as established again although they have ended there.
-	ownOnly bool
-
-	// halfOpenFrom is the time from which only half-open connections are selected; zero: never. The sync daemon
-	// doesn't send them at all. It is about to send the others.
-	halfOpenFrom time.Time
+	halfOpen bool // selects only the handshakes of this director
 
 	vips    []netip.Addr
+	others  []netip.Addr            // are not selected even if they fit a firewall mark
 	targets map[netip.Addr][]target // by the address of the real server
 }
 
@@ -49,23 +44,28 @@ func NewFilter(services []Service, vips []netip.Addr) *Filter {
 // server. Connections to the addresses of another group are not selected; the director
 // that holds that group sends them.
 //
-// The kernel's list doesn't show firewall marks. If a connection fits several, and is
-// established, it is left to the sync daemon, which knows its mark; its client waits. In
-// the wrong service, a drain would not wait for it. Others can't wait, so they get the first.
+// The kernel's list doesn't show firewall marks. A connection that fits several gets the first.
 func (p *Filter) wants(c conn) (best target, ok bool) {
-	bestFit, several := none, false
+	bestFit := none
 	for _, t := range p.targets[c.real.Addr()] {
-		switch fit := t.fit(c); {
-		case fit > bestFit:
-			best, bestFit, several = t, fit, false
-		case fit == bestFit && t.mark != best.mark:
-			several = true
+		if fit := t.fit(c); fit > bestFit {
+			best, bestFit = t, fit
 		}
 	}
-	if bestFit == none || several && c.established() {
-		return best, false
+	vip := c.virtual.Addr()
+	return best, bestFit != none && (slices.Contains(p.vips, vip) || best.mark != 0 && !slices.Contains(p.others, vip))
+}
+
+// appendRecord appends an entry in the format of the sync daemons, if it is selected.
+func (p *Filter) appendRecord(b []byte, e conns.Entry) []byte {
+	c, ok := connOf(e)
+	if !ok || p.halfOpen && (e.Synced || !c.halfOpen()) {
+		return b
 	}
-	return best, best.mark != 0 || slices.Contains(p.vips, c.virtual.Addr())
+	if to, ok := p.wants(c); ok {
+		return c.append(b, to)
+	}
+	return b
 }
 
 // How well a connection fits a target, from worst to best.

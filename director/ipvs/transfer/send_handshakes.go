@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"context"
-	"io"
 	"net/netip"
 	"slices"
 	"time"
@@ -17,51 +16,47 @@ import (
 
 const (
 	handshakePause = 5 * time.Millisecond   // between two reads of the packets
+	drainTime      = 30 * time.Millisecond  // at most, for the packets that wait at the end
 	neighborsPause = 100 * time.Millisecond // at least, between two reads of the neighbor table
 )
 
 // watchHandshakes sends each TCP connection that begins from now on, until stop is called. The kernel never sends one in
 // the middle of its handshake, and a large table can't be searched for them in time. stop returns their number.
-func (l *Linux) watchHandshakes(s Settings) (stop func() (int, error), err error) {
-	var vips []netip.Addr
-	for _, addrs := range s.Groups {
-		vips = append(vips, addrs...)
-	}
+func (l *Linux) watchHandshakes(s Settings) (stop func() int, err error) {
 	tunnels := slices.ContainsFunc(s.Services, func(s Service) bool {
 		return slices.ContainsFunc(s.Reals, func(r table.Real) bool { return r.Forward == table.Tun })
 	})
-	daemon := s.Sync.Daemon(syncd.Master)
-	out, err := dial(context.Background(), daemon)
+	publish, closeWay, err := l.open(s.Sync.Daemon(syncd.Master))
 	if err != nil {
 		return nil, err
 	}
 	watch, err := served.WatchHandshakes(tunnels)
 	if err != nil {
-		out.Close()
+		closeWay()
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	h := handshakeSender{out: out, syncID: daemon.SyncID}
-	done := make(chan error)
+	h := handshakeSender{publish: publish}
+	done := make(chan struct{})
 	go func() {
-		defer out.Close()
+		defer closeWay()
 		defer watch.Close()
-		h.pick = NewFilter(s.Services, vips)
+		h.pick = NewFilter(s.Services, s.addresses())
 		soon, forget := context.WithTimeout(context.Background(), PrepareTime)
 		defer forget()
 		h.timeouts, _ = l.Kernel.Timeouts(soon) // on an error they are 0, and the receiver uses its own
-		done <- h.run(ctx, watch)
+		h.run(ctx, watch)
+		close(done)
 	}()
-	return func() (int, error) {
+	return func() int {
 		cancel()
-		err := <-done
-		return h.begun, err
+		<-done
+		return h.begun
 	}, nil
 }
 
 type handshakeSender struct {
-	out      io.Writer
-	syncID   uint8
+	publish  func(records []byte)
 	pick     *Filter
 	timeouts table.Timeouts
 	begun    int
@@ -70,47 +65,39 @@ type handshakeSender struct {
 	neighborsRead time.Time
 }
 
-// run sends each change in two rounds, because a datagram may be lost. When ctx ends, it sends what has happened until then.
-func (h *handshakeSender) run(ctx context.Context, watch *served.Handshakes) error {
-	var again []*served.Handshake
+// run sends each change. When ctx ends, it sends what has happened until then.
+func (h *handshakeSender) run(ctx context.Context, watch *served.Handshakes) {
 	var stopped time.Time
 	for {
 		if stopped.IsZero() && ctx.Err() != nil {
 			stopped = time.Now()
 		}
-		fresh, more := watch.Receive()
-		if _, err := h.send(again); err != nil {
-			return err
-		}
-		n, err := h.send(fresh)
-		h.begun, again = h.begun+n, fresh
-		if err != nil {
-			return err
+		changed, more := watch.Receive()
+		h.send(changed)
+		if !stopped.IsZero() && (!more || time.Since(stopped) > drainTime) {
+			return
 		}
 		if !more {
 			time.Sleep(handshakePause)
 		}
-		if !stopped.IsZero() && (!more || time.Since(stopped) > repeatInterval) {
-			_, err := h.send(again)
-			return err
-		}
 	}
 }
 
-// send returns how many open connections it has sent.
-func (h *handshakeSender) send(list []*served.Handshake) (open int, err error) {
-	_, err = sendSelected(func(yield func(conns.Entry, error) bool) {
-		for _, c := range list {
-			e, ok := h.entry(c)
-			if ok && !c.Ended {
-				open++
-			}
-			if ok && !yield(e, nil) {
-				return
-			}
+func (h *handshakeSender) send(list []*served.Handshake) {
+	var records []byte
+	for _, c := range list {
+		e, ok := h.entry(c)
+		if !ok {
+			continue
 		}
-	}, h.out, h.syncID, h.pick, table.Timeouts{})
-	return open, err
+		records = h.pick.appendRecord(records, e)
+		if !c.Ended {
+			h.begun++
+		}
+	}
+	if records != nil {
+		h.publish(records)
+	}
 }
 
 // entry returns a connection as the kernel would list it. An open one gets the time of an established one, which it may be

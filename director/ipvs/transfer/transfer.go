@@ -1,22 +1,16 @@
-// Package transfer preserves new connections when an address moves to another director as planned. The kernel's sync
-// daemons take 2 to 3 s to send a new connection. Without this package, the new director would not know such a
-// connection and would reset it.
+// Package transfer sends the connections that the kernel's sync daemon doesn't: those in their handshake when an address
+// moves as planned, and the whole table for a director that lacks it.
 //
-// The old director reads its connections before and when it offers a group, and again after it has removed the
-// addresses. Meanwhile it watches the SYNs that it forwards, because a large table can't be read in time. It sends
-// both in the message format of the sync daemons, so the backup daemon of the new director accepts them.
-// Packets may arrive at the new director before the connections do, and the kernel would answer them with a reset. A
-// director therefore blocks resets from addresses that it doesn't hold, and for a moment longer; the client
-// retransmits. Meanwhile sloppy_tcp is off, or the kernel would pass such a packet to any real server, whose reset no
-// filter here can block.
+// Before a move, the old director reads the half-open connections from the kernel's list. From then on it watches the
+// SYNs that it forwards. Packets may arrive at the new director before the connections do, and the kernel would answer
+// them with a reset. A director therefore blocks resets from addresses that it doesn't hold, and for a moment longer; the
+// client retransmits. Meanwhile sloppy_tcp is off, or the kernel would pass such a packet to any real server, whose reset
+// no filter here can block.
 //
-// The goroutine of Keeper.Run owns the filters, and two others send the connections. Only Prepare delays a
-// move; established connections that come too late are sent by the sync daemon.
-//   - transfer.go: at which moments of a move connections are sent, how long resets stay blocked, and when sloppy_tcp
-//     is off; sender.go: that all are sent twice, and the time limits for it
+// The goroutine of Keeper.Run owns the filters, and two others send the handshakes.
+//   - transfer.go: at which moments of a move handshakes are sent, how long resets stay blocked, and when sloppy_tcp is off
 //   - filter.go: to which addresses and services connections belong
-//   - send_connections.go: how many packets at once and the pause between them, and which idle or closed ones are left
-//     out; connection_format.go: encodes them
+//   - send_connections.go: reads the kernel's list; connection_format.go: encodes its entries
 //   - send_handshakes.go: with which real server, state and timeout a watched connection is sent
 //   - block_resets.go: the filters (tc), and on which interfaces
 //
@@ -70,6 +64,13 @@ type Settings struct {
 	SloppyTCP bool // set net.ipv4.vs.sloppy_tcp, except while a planned takeover needs it off
 }
 
+func (s Settings) addresses() (vips []netip.Addr) {
+	for _, addrs := range s.Groups {
+		vips = append(vips, addrs...)
+	}
+	return vips
+}
+
 // Service is a virtual service with its real servers, including the fallback.
 type Service struct {
 	Key   table.ServiceKey
@@ -98,7 +99,7 @@ type Keeper struct {
 	wake worker.Signal
 
 	sloppyTCP       func(on bool) (changed bool, err error)
-	watchHandshakes func(Settings) (stop func() (int, error), err error) // nil: sys can't
+	watchHandshakes func(Settings) (stop func() int, err error) // nil: sys can't
 
 	mu       sync.Mutex
 	settings Settings
@@ -112,8 +113,8 @@ type Keeper struct {
 	repairAt     time.Time // of the next comparison
 	clean        bool      // the kernel is known to have no filters of ours
 	sloppyFailed bool
-	sender       sender
-	stopWatch    func() // nil: no move is under way
+	stopWatch    func()        // nil: no move is under way
+	listed       chan struct{} // is closed when the handshakes from before the watch have been sent
 }
 
 type phaseChange struct {
@@ -126,7 +127,6 @@ type group struct {
 	phase  Phase
 	silent []netip.Addr // addresses whose resets are blocked: in phase Standby, and for resetHoldTime in phase TakenOver
 	until  time.Time    // in phase TakenOver: end of the blocking
-	left   time.Time    // when the group was last offered to another director
 
 	prepared time.Time // until when an offer is expected
 }
@@ -134,7 +134,7 @@ type group struct {
 // New returns a Keeper. It does nothing until Run is called.
 func New(log *slog.Logger, sys System) *Keeper {
 	k := &Keeper{
-		log: log, sys: sys, sloppyTCP: setSloppyTCP, wake: worker.NewSignal(), groups: make(map[string]*group), sender: sender{log: log, sys: sys},
+		log: log, sys: sys, sloppyTCP: setSloppyTCP, wake: worker.NewSignal(), groups: make(map[string]*group),
 	}
 	if l, ok := sys.(*Linux); ok {
 		k.watchHandshakes = l.watchHandshakes
@@ -153,8 +153,8 @@ func (k *Keeper) Set(s Settings) {
 // SetPhase reports the current phase of a group. It never blocks.
 func (k *Keeper) SetPhase(name string, p Phase) { k.post(phaseChange{group: name, phase: p}) }
 
-// Prepare reports that a group is about to be offered, and calls ready when its present connections have been sent.
-// With a large table that takes longer than PrepareTime, or never happens. Prepare never blocks.
+// Prepare reports that a group is about to be offered, and calls ready when the present handshakes have been sent, or
+// after PrepareTime. Prepare never blocks.
 func (k *Keeper) Prepare(name string, ready func()) { k.post(phaseChange{group: name, ready: ready}) }
 
 func (k *Keeper) post(c phaseChange) {
@@ -171,8 +171,7 @@ func (k *Keeper) Problem() string {
 	return k.failed
 }
 
-// Run works until ctx ends. It then sends the connections of groups that were
-// released by the shutdown, and removes the reset filters.
+// Run works until ctx ends. It then removes the reset filters.
 func (k *Keeper) Run(ctx context.Context) error {
 	for {
 		next := time.After(k.turn())
@@ -180,7 +179,6 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			k.turn()
 			k.endWatch()
-			k.sender.stop()
 			k.mu.Lock()
 			s := k.settings
 			k.mu.Unlock()
@@ -243,24 +241,49 @@ func (k *Keeper) turn() time.Duration {
 	return next
 }
 
-// beginWatch begins to send the connections that are opened from now on.
+// beginWatch sends the connections that are opened from now on, and those that are half-open now.
 func (k *Keeper) beginWatch(s Settings) {
-	if k.stopWatch != nil || k.watchHandshakes == nil || s.Sync == (syncd.Want{}) {
+	if k.stopWatch != nil {
 		return
 	}
-	const failed = "connections that begin during the failover may not be sent to the next director"
-	stop, err := k.watchHandshakes(s)
+	stop := k.watchNew(s) // before the list is read, so that each handshake is in one of them
+	listed := make(chan struct{})
+	go func() {
+		defer close(listed)
+		k.sendHalfOpen(s)
+	}()
+	k.listed, k.stopWatch = listed, func() {
+		stop()
+		<-listed
+	}
+}
+
+const handshakesFailed = "connections that begin during the failover may not be sent to the next director"
+
+func (k *Keeper) watchNew(s Settings) (stop func()) {
+	if k.watchHandshakes == nil {
+		return func() {}
+	}
+	end, err := k.watchHandshakes(s)
 	if err != nil {
-		k.log.Warn(failed, "err", err)
-		k.stopWatch = func() {}
-		return
+		k.log.Warn(handshakesFailed, "err", err)
+		return func() {}
 	}
-	k.stopWatch = func() {
-		if n, err := stop(); err != nil {
-			k.log.Warn(failed, "sent", n, "err", err)
-		} else if n > 0 {
+	return func() {
+		if n := end(); n > 0 {
 			k.log.Info("connections that began during the failover sent to the next director", "connections", n)
 		}
+	}
+}
+
+// sendHalfOpen gives up on a large table after PrepareTime.
+func (k *Keeper) sendHalfOpen(s Settings) {
+	ctx, cancel := context.WithTimeout(context.Background(), PrepareTime)
+	defer cancel()
+	pick := NewFilter(s.Services, s.addresses())
+	pick.halfOpen = true
+	if _, err := k.sys.Send(ctx, s.Sync.Daemon(syncd.Master), pick); err != nil && ctx.Err() == nil {
+		k.log.Warn(handshakesFailed, "err", err)
 	}
 }
 
@@ -329,27 +352,26 @@ func (k *Keeper) applyPhase(s Settings, w phaseChange) {
 		k.groups[w.group] = g
 	}
 	now := time.Now()
-	if w.ready != nil {
-		g.prepared = now.Add(2 * PrepareTime)
-		k.beginWatch(s) // before the list is read, so that each connection is in one of them
-		k.sender.send(s, w.group, true, w.ready)
-		return
-	}
-	was := *g
-	*g = group{phase: w.phase, left: was.left}
-	switch w.phase {
-	case Standby:
-		g.silent = k.resettable(s.Groups[w.group])
-	case TakenOver:
-		g.silent, g.until = was.silent, now.Add(resetHoldTime)
-	case Releasing:
-		g.left = now
+	syncs := s.Sync != syncd.Want{}
+	switch {
+	case w.ready != nil && !syncs:
+		w.ready()
+	case w.ready != nil:
+		g.prepared = now.Add(syncd.Delay + PrepareTime) // the offer may wait for acknowledgments, too
 		k.beginWatch(s)
+		go func(listed <-chan struct{}) {
+			<-listed
+			w.ready()
+		}(k.listed)
+	case w.phase == Standby:
+		*g = group{phase: w.phase, silent: k.resettable(s.Groups[w.group])}
+	case w.phase == TakenOver:
+		*g = group{phase: w.phase, silent: g.silent, until: now.Add(resetHoldTime)}
+	default:
+		*g = group{phase: w.phase}
 	}
-	// Releasing may already be over when this director learns that a slow successor
-	// has taken the addresses. Send the connections in that case, too.
-	if w.phase == Releasing || w.phase == Standby && was.phase != Standby && now.Before(was.left.Add(resetHoldTime)) {
-		k.sender.send(s, w.group, w.phase == Releasing, func() {})
+	if w.phase == Releasing && syncs {
+		k.beginWatch(s)
 	}
 }
 

@@ -1,0 +1,65 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
+)
+
+// The kernel's default, which earlier releases and keepalived use.
+var networkGroup = netip.MustParseAddrPort("224.0.0.81:8848")
+
+// Multicast exchanges records with sync daemons that other machines run on the network.
+type Multicast struct {
+	socket *net.UDPConn
+	syncID uint8
+}
+
+// OpenMulticast joins the group on an interface.
+func OpenMulticast(link int, syncID uint8) (*Multicast, error) {
+	socket, err := listenGroup(networkGroup, link, func(fd int) error {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer)
+		return errors.Join(
+			unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), // the backup of an earlier release may still run
+			unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BINDTOIFINDEX, link),
+			unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_LOOP, 0))
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listen on %s: %w", networkGroup, err)
+	}
+	return &Multicast{socket, syncID}, nil
+}
+
+// Close leaves the group.
+func (m *Multicast) Close() { _ = m.socket.Close() }
+
+// Send never blocks. What the network doesn't take is lost, as with the kernel's own multicast.
+func (m *Multicast) Send(records []byte) {
+	to := &unix.SockaddrInet4{Addr: networkGroup.Addr().As4(), Port: int(networkGroup.Port())}
+	for message := range pack(records, m.syncID, maxMessage) {
+		_ = control(m.socket, func(fd int) error { return unix.Sendto(fd, message, unix.MSG_DONTWAIT, to) })
+	}
+}
+
+// Receive passes what arrives to the kernel. When ctx ends, it closes the socket and returns.
+func (m *Multicast) Receive(ctx context.Context, r *Relay) {
+	defer context.AfterFunc(ctx, m.Close)()
+	defer m.Close()
+	buf := make([]byte, 64<<10)
+	for ctx.Err() == nil {
+		n, err := m.socket.Read(buf)
+		if err != nil || n < headerSize || buf[1] != m.syncID {
+			continue
+		}
+		// While the backup is being replaced, the socket keeps what follows.
+		for r.Write(body(buf[:n])) != nil && worker.Sleep(ctx, 50*time.Millisecond) {
+		}
+	}
+}

@@ -1,0 +1,254 @@
+// Package relay exchanges connections with the kernel of this machine. Both sync daemons run on lo: the relay reads
+// what the master sends, and writes to the backup what other directors have sent. Firewalls let lo pass.
+//
+// Connections are passed as records in the kernel's format, one after the other.
+//   - relay.go: starts and stops the daemons, and says what doesn't work
+//   - sockets.go: the two sockets, and how a lost message is noticed; guard.go: keeps local users from the backup
+//   - push.go: makes the master send at once what it would keep for 2 to 3 s
+//   - records.go: messages and records; multicast.go: the same messages on the network, for other programs
+//
+// Source: net/netfilter/ipvs/ip_vs_sync.c of the kernel (6.1). docs/inside/connections.md has the reasons.
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+const checkInterval = time.Second
+
+// Settings are the values from the configuration.
+type Settings struct {
+	SyncID       uint8
+	ManageSysctl bool
+	Family       table.Family // of any virtual service: IPVS looks only at the packets of such a family
+}
+
+// Relay is made with New. The functions in its fields must not block.
+type Relay struct {
+	Read    func(records []byte) // gets the connections of this kernel; it may keep the slice
+	Lost    func()               // records may have been lost, in either direction
+	Changed func()               // the result of Status may have changed
+	Serves  func() bool          // whether this director has connections that others wait for
+
+	log     *slog.Logger
+	keeper  *syncd.Keeper
+	running sync.Mutex // held by Run
+	sockets atomic.Pointer[sockets]
+	pusher  pusher
+
+	failure, unguarded, unpushed atomic.Pointer[string]
+}
+
+// New returns a Relay that does nothing until Run is called.
+func New(log *slog.Logger) *Relay {
+	r := &Relay{log: log, pusher: pusher{wake: worker.NewSignal()}}
+	r.keeper = syncd.New(log, daemons{relay: r}, func() { r.Changed() })
+	return r
+}
+
+// Run relays until ctx ends, and then stops the daemons. A second Run waits for the end of the first.
+func (r *Relay) Run(ctx context.Context, s Settings) {
+	r.running.Lock()
+	defer r.running.Unlock()
+	worker.Retry(ctx, func(ctx context.Context) error { return r.run(ctx, s) }, func(err error) { r.note(&r.failure, err) })
+}
+
+func (r *Relay) run(ctx context.Context, s Settings) error {
+	so, err := openSockets(s.SyncID, r.Lost)
+	if err != nil {
+		return err
+	}
+	// The kernel reads sync_ports only while no daemon runs.
+	if _, err := stopDaemons(func(syncd.Daemon) bool { return true }); err != nil {
+		so.close()
+		return err
+	}
+	r.sockets.Store(so)
+	r.keeper.Set(syncd.Want{
+		Interface: "lo", SyncID: s.SyncID, ManageSysctl: s.ManageSysctl, Master: so.master, Backup: so.backup, MaxLen: messageSize,
+	})
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = r.keeper.Run(ctx) })
+	tasks.Go(func() { so.read(r.received) })
+	tasks.Go(func() { r.push(ctx, so, s.Family) })
+	for ok := true; ok; ok = worker.Sleep(ctx, checkInterval) {
+		r.check(so)
+	}
+	r.sockets.Store(nil)
+	so.close()
+	tasks.Wait()
+	if _, err := Clean(); err != nil {
+		r.log.Warn("the sync daemons may still run", "err", err)
+	}
+	return nil
+}
+
+// check wakes the keeper if a daemon is missing, and looks whether the way to the kernel is open.
+func (r *Relay) check(so *sockets) {
+	seen, err := so.inspect()
+	switch {
+	case err != nil:
+	case !seen.complete():
+		r.keeper.Wake()
+	case so.blocked.Load():
+		err = so.write(emptyMessage(so.syncID))
+	}
+	for _, key := range []host.Sysctl{"net/ipv4/vs/sync_ports", "net/ipv4/vs/sync_version"} {
+		if value, _ := key.Get(host.ProcSys); value != "1" && value != "" {
+			err = fmt.Errorf("%s is %s; set it to 1 and restart ipvsd", key, value)
+		}
+	}
+	r.note(&r.failure, err)
+}
+
+// note keeps the text of an error, and logs it once.
+func (r *Relay) note(place *atomic.Pointer[string], err error) {
+	if err == nil {
+		if place.Swap(nil) != nil {
+			r.Changed()
+		}
+		return
+	}
+	text := err.Error()
+	if old := place.Swap(&text); old == nil || *old != text {
+		r.log.Warn("connection sync is impaired", "problem", text)
+		r.Changed()
+	}
+}
+
+func (r *Relay) received(messages [][]byte) {
+	var records []byte
+	var mark uint32
+	for _, m := range messages {
+		for record := range split(body(m)) {
+			if n, ok := markerNumber(record); ok {
+				mark = n
+			} else {
+				records = append(records, record...)
+			}
+		}
+	}
+	if len(records) > 0 {
+		r.Read(records)
+	}
+	if mark != 0 {
+		r.pusher.saw(mark)
+	}
+}
+
+var errNoBackup = errors.New("the kernel's backup daemon isn't running")
+
+// Write passes records to the kernel.
+func (r *Relay) Write(records []byte) error {
+	so := r.sockets.Load()
+	if so == nil {
+		return errNoBackup
+	}
+	return so.writeRecords(records)
+}
+
+// Settle returns when the kernel has read all that was written. If it has dropped any, Lost has been called by then.
+func (r *Relay) Settle() error {
+	so := r.sockets.Load()
+	if so == nil {
+		return errNoBackup
+	}
+	return so.settle()
+}
+
+// Status is the state of a Relay.
+type Status struct {
+	Running  bool     // both daemons run
+	Problems []string // why connections don't pass
+	Warnings []string // what else an operator should mend
+}
+
+// Status returns the state.
+func (r *Relay) Status() (s Status) {
+	if r.sockets.Load() != nil {
+		k := r.keeper.Snapshot()
+		s.Running, s.Problems = len(k.Running) == 2, k.Problems
+	}
+	if text := r.failure.Load(); text != nil {
+		s.Problems = append(s.Problems, *text)
+	}
+	for _, text := range []*string{r.unguarded.Load(), r.unpushed.Load()} {
+		if text != nil {
+			s.Warnings = append(s.Warnings, *text)
+		}
+	}
+	return s
+}
+
+// Wake makes the relay look at the kernel soon.
+func (r *Relay) Wake() { r.keeper.Wake() }
+
+// Ping returns nil when the loop of the daemons responds.
+func (r *Relay) Ping(ctx context.Context) error { return r.keeper.Ping(ctx) }
+
+// daemons is the kernel, with what the relay has to do around a daemon's start.
+type daemons struct {
+	syncd.Linux
+	relay *Relay
+}
+
+func (d daemons) Read(want syncd.Want) (syncd.Have, error) {
+	d.relay.note(&d.relay.unguarded, guard())
+	have, err := d.Linux.Read(want)
+	if so := d.relay.sockets.Load(); so != nil {
+		seen, _ := so.inspect() // check reports the error
+		for i, r := range have.Running {
+			if r.Role == syncd.Master {
+				have.Running[i].Source = seen.source.Addr()
+			}
+		}
+	}
+	return have, err
+}
+
+func (d daemons) Do(s syncd.Step) error {
+	if so := d.relay.sockets.Load(); so != nil && s.Op == syncd.Start && s.Daemon.Role == syncd.Backup {
+		so.sharePort(true)
+		defer so.sharePort(false)
+	}
+	return d.Linux.Do(s)
+}
+
+// Clean removes what a relay has left in the kernel, and returns the steps that stopped daemons.
+func Clean() ([]syncd.Step, error) {
+	steps, err := stopDaemons(func(d syncd.Daemon) bool { return d.Group == masterGroup || d.Group == backupGroup })
+	if err != nil {
+		return steps, err // the guard stays as long as the backup
+	}
+	return steps, removeGuard()
+}
+
+func stopDaemons(which func(syncd.Daemon) bool) (steps []syncd.Step, err error) {
+	have, err := syncd.Linux{}.Read(syncd.Want{})
+	if errors.Is(err, table.ErrNoIPVS) {
+		return nil, nil
+	}
+	for _, r := range slices.Backward(have.Running) {
+		if !which(r.Daemon) {
+			continue
+		}
+		step := syncd.Step{Op: syncd.Stop, Daemon: r.Daemon}
+		if err := (syncd.Linux{}).Do(step); err != nil {
+			return steps, fmt.Errorf("%s: %w", step, err)
+		}
+		steps = append(steps, step)
+	}
+	return steps, err
+}

@@ -1,0 +1,285 @@
+package relay
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/ipv4"
+	"golang.org/x/sys/unix"
+)
+
+var (
+	masterGroup = netip.MustParseAddr("239.255.81.1")
+	backupGroup = netip.MustParseAddr("239.255.81.2")
+
+	// writerAddr is the source of the messages to the backup. No machine has it (RFC 7600), so only root can send from it.
+	writerAddr = netip.MustParseAddr("192.0.0.8")
+)
+
+const (
+	loopback   = 1        // the index of lo
+	readBuffer = 16 << 20 // some seconds of the master's messages at the highest rates
+	writeSize  = 16 << 10
+
+	// The backup's socket has room for about 200 KB, counted with what the kernel adds to each message.
+	writeWindow, messageOverhead = 100 << 10, 1 << 10
+	kernelPatience               = 2 * time.Second
+)
+
+// sockets are the relay's ends on lo. Each has the port of its daemon to itself, so no local user can listen there.
+type sockets struct {
+	master, backup netip.AddrPort
+	syncID         uint8
+	from, to       *net.UDPConn // from the master; to the backup
+	toInode        string
+	lost           func()
+	blocked        atomic.Bool // the last message to the backup didn't arrive
+
+	writing   sync.Mutex
+	unsettled int // bytes written since the backup's socket was last empty
+
+	inspecting sync.Mutex
+	last       seen
+}
+
+func openSockets(syncID uint8, lost func()) (*sockets, error) {
+	so := &sockets{syncID: syncID, lost: lost}
+	var err error
+	so.from, err = listenGroup(netip.AddrPortFrom(masterGroup, 0), loopback, func(fd int) error {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer) // a loss is noticed
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listen on lo: %w", err)
+	}
+	so.to, err = listenGroup(netip.AddrPortFrom(backupGroup, 0), loopback, func(fd int) error {
+		var stat unix.Stat_t
+		err := unix.Fstat(fd, &stat)
+		so.toInode = strconv.FormatUint(stat.Ino, 10)
+		return errors.Join(err, unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TRANSPARENT, 1))
+	})
+	if err != nil {
+		_ = so.from.Close()
+		return nil, fmt.Errorf("listen on lo: %w", err)
+	}
+	so.master, so.backup = so.from.LocalAddr().(*net.UDPAddr).AddrPort(), so.to.LocalAddr().(*net.UDPAddr).AddrPort()
+	if err := so.acceptOnly(netip.MustParseAddrPort("127.0.0.1:1")); err != nil { // nobody, until the master runs
+		so.close()
+		return nil, fmt.Errorf("listen on lo: %w", err)
+	}
+	return so, nil
+}
+
+// listenGroup opens a socket that gets only what is sent to a group. Package net would bind it to all addresses.
+func listenGroup(group netip.AddrPort, link int, prepare func(fd int) error) (*net.UDPConn, error) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), "udp")
+	defer file.Close()
+	membership := &unix.IPMreqn{Multiaddr: group.Addr().As4(), Ifindex: int32(link)}
+	if err := errors.Join(prepare(fd),
+		unix.Bind(fd, &unix.SockaddrInet4{Addr: group.Addr().As4(), Port: int(group.Port())}),
+		unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_ADD_MEMBERSHIP, membership),
+		unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, membership),
+	); err != nil {
+		return nil, err
+	}
+	c, err := net.FilePacketConn(file)
+	if err != nil {
+		return nil, err
+	}
+	return c.(*net.UDPConn), nil
+}
+
+func control(c *net.UDPConn, f func(fd int) error) (failed error) {
+	raw, err := c.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) { failed = f(int(fd)) })
+	}
+	return errors.Join(err, failed)
+}
+
+// acceptOnly makes the kernel drop what others than the master send to the master's group.
+func (so *sockets) acceptOnly(source netip.AddrPort) error {
+	return control(so.from, func(fd int) error {
+		return unix.Connect(fd, &unix.SockaddrInet4{Addr: source.Addr().As4(), Port: int(source.Port())})
+	})
+}
+
+// sharePort lets another socket bind to the backup's port, or ends that. If it fails, the backup's start does.
+func (so *sockets) sharePort(share bool) {
+	value := 0
+	if share {
+		value = 1
+	}
+	_ = control(so.to, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, value) })
+}
+
+func (so *sockets) close() {
+	_ = so.from.Close()
+	_ = so.to.Close()
+}
+
+// read passes on the master's messages until the sockets are closed.
+func (so *sockets) read(f func(messages [][]byte)) {
+	batch := make([]ipv4.Message, 32)
+	for i := range batch {
+		batch[i].Buffers = [][]byte{make([]byte, maxMessage)}
+	}
+	var messages [][]byte
+	for from := ipv4.NewPacketConn(so.from); ; {
+		n, err := from.ReadBatch(batch, 0)
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		messages = messages[:0]
+		for _, m := range batch[:max(n, 0)] {
+			messages = append(messages, m.Buffers[0][:m.N])
+		}
+		f(messages)
+	}
+}
+
+func (so *sockets) writeRecords(records []byte) error {
+	for m := range pack(records, so.syncID, writeSize) {
+		if err := so.write(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write sends a message to the backup. The socket gets a copy, which shows that no firewall has dropped it.
+func (so *sockets) write(message []byte) error {
+	so.writing.Lock()
+	defer so.writing.Unlock()
+	if so.unsettled > writeWindow || so.lastSeen().backup == "" {
+		if err := so.awaitBackup(); err != nil {
+			return err
+		}
+	}
+	so.unsettled += 2*len(message) + messageOverhead
+	source := unix.PktInfo4(&unix.Inet4Pktinfo{Ifindex: loopback, Spec_dst: writerAddr.As4()})
+	_, _, err := so.to.WriteMsgUDPAddrPort(message, source, so.backup)
+	if err == nil {
+		_ = so.to.SetReadDeadline(time.Now().Add(kernelPatience))
+		_, err = so.to.Read(make([]byte, 1))
+	}
+	so.blocked.Store(err != nil)
+	if err != nil {
+		return errors.New("messages to the kernel's backup daemon don't arrive; let the firewall accept all packets on the interface lo")
+	}
+	return nil
+}
+
+func (so *sockets) settle() error {
+	so.writing.Lock()
+	defer so.writing.Unlock()
+	if so.unsettled == 0 {
+		return nil
+	}
+	return so.awaitBackup()
+}
+
+// awaitBackup waits until the backup's socket is empty.
+func (so *sockets) awaitBackup() error {
+	for began := time.Now(); time.Since(began) < kernelPatience; time.Sleep(time.Millisecond) {
+		switch now, err := so.inspect(); {
+		case err != nil:
+			return err
+		case now.backup == "":
+			return errNoBackup
+		case !now.queued:
+			so.unsettled = 0
+			return nil
+		}
+	}
+	return errors.New("the kernel's backup daemon doesn't read its messages")
+}
+
+// seen is what the kernel says about the sockets on both groups.
+type seen struct {
+	continuity
+	queued bool // the backup has unread messages
+}
+
+// continuity stays the same as long as no message is lost.
+type continuity struct {
+	source                   netip.AddrPort // of the master; invalid: it isn't running
+	backup                   string         // the inode of its socket; "": it isn't running
+	backupDrops, readerDrops string
+}
+
+func (s seen) complete() bool { return s.source.IsValid() && s.backup != "" }
+
+func (so *sockets) lastSeen() seen {
+	so.inspecting.Lock()
+	defer so.inspecting.Unlock()
+	return so.last
+}
+
+// inspect reads the state of the sockets. It follows a new master, and reports a loss.
+func (so *sockets) inspect() (now seen, err error) {
+	so.inspecting.Lock()
+	defer so.inspecting.Unlock()
+	for range 3 { // the list skips a line if another socket is closed meanwhile
+		list, err := os.ReadFile("/proc/thread-self/net/udp")
+		if err != nil {
+			return now, err
+		}
+		if now = so.find(string(list)); now.continuity == so.last.continuity {
+			return now, nil
+		}
+	}
+	if now.source.IsValid() {
+		if err := so.acceptOnly(now.source); err != nil {
+			return now, fmt.Errorf("listen to the kernel's master daemon at %s: %w", now.source, err)
+		}
+	}
+	so.last = now
+	so.lost()
+	return now, nil
+}
+
+// find reads lines such as
+//
+//	77: 0251FFEF:C350 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 4711 2 0000000000000000 0
+func (so *sockets) find(list string) (s seen) {
+	const local, remote, queues, uid, inode, drops = 1, 2, 4, 7, 9, 12
+	master, backup := formatSocket(so.master), formatSocket(so.backup)
+	for line := range strings.Lines(list) {
+		f := strings.Fields(line)
+		switch {
+		case len(f) <= drops || f[uid] != "0" && f[uid] != strconv.Itoa(os.Geteuid()):
+		case f[remote] == master:
+			s.source = parseSocket(f[local])
+		case f[local] == master:
+			s.readerDrops = f[drops]
+		case f[local] == backup && f[inode] != so.toInode:
+			s.backup, s.backupDrops, s.queued = f[inode], f[drops], !strings.HasSuffix(f[queues], ":00000000")
+		}
+	}
+	return s
+}
+
+func formatSocket(a netip.AddrPort) string {
+	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(a.Addr().AsSlice()), a.Port())
+}
+
+func parseSocket(text string) netip.AddrPort {
+	var addr uint32
+	var port uint16
+	_, _ = fmt.Sscanf(text, "%X:%X", &addr, &port)
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(binary.NativeEndian.AppendUint32(nil, addr))), port)
+}

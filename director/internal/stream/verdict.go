@@ -1,0 +1,101 @@
+package stream
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// State says whether a director has the connections of the active ones.
+type State string
+
+// The states. With several active directors, the last one in this list that applies counts.
+const (
+	Unneeded  State = "" // no other director is active
+	Complete  State = "complete"
+	Unknown   State = "unknown" // an earlier release takes part
+	Receiving State = "receiving"
+	Failing   State = "failing"
+)
+
+var order = []State{Unneeded, Complete, Unknown, Receiving, Failing}
+
+// Verdict is a state with its reason, which all directors show in the same words.
+type Verdict struct {
+	State  State  `json:"state,omitempty"`
+	Reason string `json:"reason,omitempty"`
+}
+
+func verdict(s State, format string, args ...any) Verdict {
+	return Verdict{s, fmt.Sprintf(format, args...)}
+}
+
+// Verdict returns the state of another director, or with "" of this one.
+func (s *Stream) Verdict(director string) Verdict {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p, present := s.view.peer(director)
+	switch in := s.fresh(director); {
+	case director == "":
+		return s.ownVerdict()
+	case !present:
+		return Verdict{}
+	case !p.Streams:
+		return verdict(Unknown, "it runs an earlier release, which gets them by multicast and doesn't acknowledge them")
+	case in == nil:
+		return s.silence(director)
+	default:
+		return in.last.Verdict
+	}
+}
+
+// fresh returns the session from a director, if its last report still counts.
+func (s *Stream) fresh(director string) *receiver {
+	if in := s.receivers[director]; in != nil && in.last.Number > 0 && time.Since(s.heard[director]) < staleAfter {
+		return in
+	}
+	return nil
+}
+
+func (s *Stream) ownVerdict() (worst Verdict) {
+	if s.view.Problem != "" {
+		return Verdict{Failing, s.view.Problem}
+	}
+	for _, p := range s.view.Peers {
+		if v := s.verdictAbout(p); slices.Index(order, v.State) > slices.Index(order, worst.State) {
+			worst = v
+		}
+	}
+	return worst
+}
+
+// verdictAbout says whether this director has the connections of p.
+func (s *Stream) verdictAbout(p Peer) Verdict {
+	in := s.fresh(p.Name)
+	lacks := func(group string) bool { return !s.whole[group] && !s.held[group] }
+	switch {
+	case !p.Active:
+		return Verdict{}
+	case !p.Streams:
+		return verdict(Unknown, "%s runs an earlier release, whose multicast leaves out resting connections", p.Name)
+	case in == nil:
+		return s.silence(p.Name)
+	case in.last.Problem != "":
+		return verdict(Failing, "%s can't send them: %s", p.Name, in.last.Problem)
+	case s.view.Starting || in.last.Starting || len(in.last.Holds) == 0 || slices.ContainsFunc(in.last.Holds, lacks):
+		return verdict(Receiving, "the table of %s is on its way", p.Name)
+	}
+	return Verdict{State: Complete}
+}
+
+// silence explains why there is no report from a director. A session that has just ended is expected to begin again.
+func (s *Stream) silence(director string) Verdict {
+	if time.Since(s.heard[director]) < staleAfter {
+		return verdict(Receiving, "the stream with %s is being opened", director)
+	}
+	why := "nothing arrives"
+	if err := s.failures[director]; err != nil && s.receivers[director] == nil {
+		why = err.Error()
+	}
+	return verdict(Failing, "the stream with %s is broken (%s); let the cluster's TCP port pass between the directors", director, why)
+}

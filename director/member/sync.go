@@ -1,0 +1,186 @@
+package member
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/relay"
+	"github.com/ipvsd/ipvsd/director/internal/stream"
+	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const (
+	preemptTimeout = time.Minute // after its start, a director waits so long for the connections before it preempts
+	moveTimeout    = syncd.Delay // a planned move waits so long for the acknowledgment
+)
+
+// connectionSync connects the kernel's connections with the other directors.
+type connectionSync struct {
+	relay     *relay.Relay
+	stream    *stream.Stream
+	multicast multicast
+	tables    *transfer.Linux
+
+	started    time.Time
+	programmed atomic.Bool   // connections need their real servers in the kernel
+	settings   worker.Signal // those of the relay may have changed
+	wake       worker.Signal // the cluster or the relay has changed
+	verdicts   worker.Signal // may have changed
+
+	sharing map[string]bool // the groups of all directors that this one has; only followCluster uses it
+}
+
+func (m *Member) newConnectionSync(kernel table.Kernel, log *slog.Logger) *connectionSync {
+	c := &connectionSync{
+		relay: relay.New(log), started: time.Now(), settings: worker.NewSignal(), wake: worker.NewSignal(), verdicts: worker.NewSignal(),
+	}
+	c.multicast.init(m.cfg.Load())
+	c.stream = &stream.Stream{Log: log, Kernel: c.relay, Dial: func(name string) (net.Conn, error) { return m.Node.Dial(name) }, Changed: c.verdicts.Set, Table: m.sendTable}
+	c.stream.Init()
+	publish := func(records []byte) {
+		c.stream.Publish(records)
+		c.multicast.send(records)
+	}
+	c.tables = &transfer.Linux{Kernel: kernel, Interfaces: m.vipInterfaces, Publish: publish}
+	c.relay.Read, c.relay.Lost, c.relay.Changed = publish, c.stream.Restart, c.wake.Set
+	c.relay.Serves = func() bool { return c.stream.Serves() || c.multicast.open() && m.Active() }
+	return c
+}
+
+// wantsSync reports whether connections are synchronized. They are not without virtual
+// services, which have the connections, or on loopback, where no other director exists.
+func wantsSync(cfg *config.Config) bool {
+	return len(cfg.Virtuals) > 0 && cfg.Cluster.Sync.Enabled && !cfg.Cluster.Listen.Addr().IsLoopback()
+}
+
+// Programmed reports that the IPVS table was programmed for the first time.
+func (m *Member) Programmed() {
+	m.Node.Programmed()
+	m.sync.programmed.Store(true)
+	m.sync.settings.Set()
+}
+
+// WakeSync makes the synchronization look at the kernel soon, because the connection table is filling.
+func (m *Member) WakeSync() { m.sync.relay.Wake() }
+
+func (m *Member) runSync(ctx context.Context) error {
+	c := m.sync
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { worker.ForEach(ctx, c.settings, m.relaySettings, c.relay.Run) })
+	tasks.Go(func() { c.stream.Run(ctx) })
+	tasks.Go(func() { worker.ForEach(ctx, c.multicast.changed, c.multicast.wanted, m.runMulticast) })
+	tick := time.NewTicker(time.Second) // reports grow old, and interfaces appear
+	defer tick.Stop()
+	shown := map[string]stream.Verdict{}
+	for names := m.followCluster(); ; {
+		now := map[string]stream.Verdict{"": c.stream.Verdict("")}
+		for _, name := range names {
+			now[name] = c.stream.Verdict(name)
+		}
+		if !maps.Equal(now, shown) {
+			m.updated.Set()
+		}
+		if now[""].State == stream.Complete && shown[""].State != stream.Complete {
+			m.log.Info("connection sync is complete")
+			m.Node.ConnectionsSynced()
+		}
+		shown = now
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-c.verdicts:
+		case <-c.wake:
+			m.updated.Set()
+			names = m.followCluster()
+		case <-tick.C:
+			names = m.followCluster()
+		}
+	}
+}
+
+// relaySettings returns the settings of the relay, or none if it shall not run.
+func (m *Member) relaySettings() []relay.Settings {
+	cfg := m.cfg.Load()
+	if !wantsSync(cfg) || !m.sync.programmed.Load() {
+		return nil
+	}
+	s := relay.Settings{SyncID: uint8(cfg.Cluster.Sync.ID), ManageSysctl: cfg.Sysctl.Manage, Family: table.IPv6}
+	if slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.Service.Family == table.IPv4 }) {
+		s.Family = table.IPv4
+	}
+	return []relay.Settings{s}
+}
+
+// followCluster passes on who the other directors are, and returns the names of the living ones.
+func (m *Member) followCluster() (names []string) {
+	c, cfg, s := m.sync, m.cfg.Load(), m.Node.Snapshot()
+	view := stream.View{Problem: "[cluster.sync] is off there"}
+	if wantsSync(cfg) {
+		kernel := c.relay.Status()
+		view.Problem, view.Starting = strings.Join(kernel.Problems, "; "), !kernel.Running
+		for _, p := range s.Members {
+			if !p.Self && present(p) {
+				view.Peers = append(view.Peers, stream.Peer{Name: p.Name, Streams: !earlierRelease(p), Active: len(p.Active) > 0})
+				names = append(names, p.Name)
+			}
+		}
+	}
+	c.stream.SetView(view)
+	if c.multicast.follow(cfg, s.Members, m.Active()) {
+		m.record()
+	}
+	sharing := map[string]bool{}
+	for _, g := range s.Groups {
+		if slices.Contains(g.Holders, s.Name) {
+			sharing[g.Name+" "+s.Name] = true // each director has connections of its own; no name has a space
+		}
+	}
+	for group := range c.sharing {
+		if !sharing[group] {
+			c.stream.Release(group, false)
+		}
+	}
+	for group := range sharing {
+		if !c.sharing[group] {
+			c.stream.Hold(group)
+		}
+	}
+	c.sharing = sharing
+	return names
+}
+
+func present(p cluster.Member) bool {
+	return p.Name != "" && !slices.Contains([]string{gossip.Absent.String(), gossip.Dead.String(), gossip.Left.String()}, p.State)
+}
+
+// earlierRelease reports whether a director has joined, and has not offered the stream.
+func earlierRelease(p cluster.Member) bool { return len(p.Published) > 0 && !p.Streams }
+
+// sendTable sends the connections of some groups.
+func (m *Member) sendTable(ctx context.Context, groups []string, send func(records []byte) error) error {
+	var vips, others []netip.Addr
+	cfg := m.cfg.Load()
+	for _, g := range cfg.Groups {
+		if slices.Contains(groups, g.Name) || slices.Contains(groups, g.Name+" "+cfg.Cluster.Name) {
+			vips = append(vips, g.VIPs...)
+		} else {
+			others = append(others, g.VIPs...)
+		}
+	}
+	return m.sync.tables.SendTable(ctx, vips, others, send)
+}

@@ -1,0 +1,168 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/relay"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// multicast exchanges connections in the kernel's way, as long as another director may need that.
+type multicast struct {
+	changed worker.Signal // the result of wanted
+	joined  worker.Signal // an earlier release has started
+	socket  atomic.Pointer[relay.Multicast]
+
+	mu        sync.Mutex
+	streaming []string // the addresses of the directors that had the stream when they were last seen
+	earlier   []string // the names of the living earlier releases, while this director is active
+	name      string   // of the interface
+	want      []multicastPlace
+	problem   string
+}
+
+type multicastPlace struct {
+	link   int
+	syncID uint8
+}
+
+func (u *multicast) init(cfg *config.Config) {
+	record, _ := readAddressRecord(cfg.Director.StateDir)
+	u.changed, u.joined, u.streaming = worker.NewSignal(), worker.NewSignal(), record.Streaming
+}
+
+// follow decides whether multicast is needed: unless all other directors are known to have the stream. One that
+// has never been seen may still be keepalived. It reports whether what is known has changed.
+func (u *multicast) follow(cfg *config.Config, members []cluster.Member, active bool) (learned bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	var streaming, earlier []string
+	needed := cfg.Cluster.Sync.Multicast || len(members) == 1
+	for _, p := range members {
+		switch {
+		case p.Self:
+		case p.Streams || slices.Contains(u.streaming, p.Address) && !earlierRelease(p):
+			streaming = append(streaming, p.Address)
+		default:
+			needed = true
+			if active && present(p) && earlierRelease(p) {
+				earlier = append(earlier, p.Name)
+			}
+		}
+	}
+	if slices.ContainsFunc(earlier, func(name string) bool { return !slices.Contains(u.earlier, name) }) {
+		u.joined.Set()
+	}
+	slices.Sort(streaming)
+	streaming = slices.Compact(streaming)
+	learned = !slices.Equal(streaming, u.streaming)
+	u.streaming, u.earlier = streaming, earlier
+	u.place(cfg, needed && wantsSync(cfg))
+	return learned
+}
+
+// place finds the interface. By default it is the one with the listen address, which may appear late or move.
+func (u *multicast) place(cfg *config.Config, needed bool) {
+	var want []multicastPlace
+	if c := cfg.Cluster; needed || u.name == "" || c.Sync.Interface != "" {
+		u.name = c.Sync.Interface
+		if u.name == "" {
+			links, _ := host.ReadInterfaces()
+			link, _ := links.With(c.Listen.Addr(), cfg.Interfaces())
+			u.name = link.Name
+		}
+	}
+	if !needed {
+		u.problem = ""
+	} else if link, err := net.InterfaceByName(u.name); err != nil {
+		u.problem = "there is no interface " + cmp.Or(u.name, "with the address of [cluster] listen") + " for multicast"
+	} else {
+		want = []multicastPlace{{link.Index, uint8(cfg.Cluster.Sync.ID)}}
+	}
+	if !slices.Equal(want, u.want) {
+		u.want = want
+		u.changed.Set()
+	}
+}
+
+func (u *multicast) wanted() []multicastPlace {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.want
+}
+
+func (u *multicast) state() (name, problem string, streaming []string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.name, u.problem, u.streaming
+}
+
+func (u *multicast) setProblem(text string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.problem = text
+}
+
+func (u *multicast) open() bool { return u.socket.Load() != nil }
+
+func (u *multicast) send(records []byte) {
+	if socket := u.socket.Load(); socket != nil {
+		socket.Send(records)
+	}
+}
+
+// runMulticast keeps the port open until ctx ends. An earlier release that starts gets the table once.
+func (m *Member) runMulticast(ctx context.Context, at multicastPlace) {
+	u := &m.sync.multicast
+	worker.Retry(ctx, func(ctx context.Context) error {
+		socket, err := relay.OpenMulticast(at.link, at.syncID)
+		if err != nil {
+			return err
+		}
+		u.setProblem("")
+		u.socket.Store(socket)
+		m.log.Info("connections also travel by multicast")
+		m.updated.Set()
+		var tasks sync.WaitGroup
+		tasks.Go(func() { socket.Receive(ctx, m.sync.relay) })
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-u.joined:
+				m.multicastTable(ctx, socket)
+			}
+		}
+		tasks.Wait()
+		u.socket.CompareAndSwap(socket, nil)
+		m.log.Info("the multicast port is closed")
+		m.updated.Set()
+		return nil
+	}, func(err error) { u.setProblem(fmt.Sprintf("multicast: %v", err)) })
+}
+
+func (m *Member) multicastTable(ctx context.Context, socket *relay.Multicast) {
+	var groups []string
+	for _, g := range m.Node.Snapshot().Groups {
+		if g.Active() {
+			groups = append(groups, g.Name)
+		}
+	}
+	err := m.sendTable(ctx, groups, func(records []byte) error {
+		socket.Send(records)
+		time.Sleep(time.Millisecond) // nothing tells when the receiver's buffer is full
+		return nil
+	})
+	if err != nil && ctx.Err() == nil {
+		m.log.Warn("sending the connection table by multicast failed", "err", err)
+	}
+}

@@ -1,0 +1,82 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/internal/stream"
+)
+
+// completeSync fills in the state of the synchronization, and of each director that needs connections.
+func (m *Member) completeSync(s *cluster.Status) {
+	cfg := m.cfg.Load()
+	if !wantsSync(cfg) {
+		return
+	}
+	kernel := m.sync.relay.Status()
+	name, problem, _ := m.sync.multicast.state()
+	if problem != "" {
+		kernel.Problems = append(kernel.Problems, problem)
+	}
+	s.Sync = cluster.Sync{
+		Enabled: true, Running: kernel.Running, ID: cfg.Cluster.Sync.ID, Interface: name, Multicast: m.sync.multicast.open(),
+		Error: strings.Join(kernel.Problems, "; "),
+	}
+	s.Problems = append(slices.Clip(s.Problems), kernel.Warnings...)
+	for i := range s.Members {
+		p := &s.Members[i]
+		holder := slices.IndexFunc(s.Members, func(o cluster.Member) bool { return o.Name != p.Name && len(o.Active) > 0 && present(o) })
+		if holder < 0 || p.State != gossip.Alive.String() {
+			continue
+		}
+		v := m.sync.stream.Verdict(p.Name)
+		if p.Self {
+			v = m.sync.stream.Verdict("")
+			m.explainOwn(s, v, s.Members[holder].Name)
+		}
+		if v.State != stream.Unneeded {
+			p.Sync = &cluster.MemberSync{State: string(v.State), Reason: v.Reason}
+		}
+		if v.State == stream.Failing && !(p.Self && s.Sync.Error != "") {
+			s.Problems = append(s.Problems, lacksText(*p))
+		}
+	}
+}
+
+func (m *Member) explainOwn(s *cluster.Status, v stream.Verdict, holder string) {
+	switch v.State {
+	case stream.Complete:
+		s.Sync.Known = &cluster.SyncShare{Share: 1, Holder: holder}
+	case stream.Receiving, stream.Failing:
+		s.Sync.Known = &cluster.SyncShare{Share: 0, Holder: holder}
+	}
+	if v.Reason != "" && m.cfg.Load().Cluster.Preempt && time.Since(m.sync.started) < preemptTimeout {
+		s.Notes = append(slices.Clip(s.Notes), fmt.Sprintf("preempt is delayed, %v at most: %s", preemptTimeout, v.Reason))
+	}
+}
+
+func lacksText(p cluster.Member) string {
+	return fmt.Sprintf("%s lacks connections, which a failover to it breaks: %s", p.Name, p.Sync.Reason)
+}
+
+// lackingDirectors returns for each director that lacks connections what to say if it takes over. It waits a moment
+// for those that are receiving them.
+func (m *Member) lackingDirectors(ctx context.Context) map[string]string {
+	for deadline := time.Now().Add(time.Second); ; {
+		texts, receiving := map[string]string{}, false
+		for _, p := range m.Snapshot().Cluster.Members {
+			if p.Sync.Lacks() {
+				texts[p.Name], receiving = lacksText(p), receiving || p.Sync.State == string(stream.Receiving)
+			}
+		}
+		if !receiving || time.Now().After(deadline) || !worker.Sleep(ctx, 50*time.Millisecond) {
+			return texts
+		}
+	}
+}
