@@ -113,9 +113,9 @@ test-servers: deps-servers
 test-nftables: deps-nftables
 	test/lab/debian-kernel 'TestSNAT|TestDebian.*'
 
-# A planned failover with a million connections on Debian's own kernel: four minutes.
+# On Debian's own kernel, a planned failover with a million connections, and a standby that gets 100,000: ten minutes.
 test-million: deps-nftables
-	test/lab/debian-kernel TestMillionConnections
+	test/lab/debian-kernel 'TestMillion.*'
 
 # The demo and the package tests in a Debian 13 root, or other TARGETS. It needs root. For any command: deploy/in-debian13.
 TARGETS ?= demo test-packages

@@ -113,6 +113,9 @@ func TestInboundLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { client.Close() })
+		if _, err := client.Write([]byte{0}); err != nil { // tells whom the stream is for
+			t.Fatal(err)
+		}
 		return client, <-n.StreamCh()
 	}
 	oldest, _ := open()

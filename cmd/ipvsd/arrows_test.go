@@ -53,11 +53,13 @@ var arrows = map[string][]string{
 		"director/table", "realserver", "realserver/host",
 	},
 	"director/event":          {"cluster/worker", "director/table", "realserver/host"},
-	"director/internal/conns": {"director/table", "realserver/host"},
+	"director/internal/conns": {"cluster/worker", "director/table", "realserver/host"},
 	"director/internal/liveness": {
 		"checker", "cluster/vip", "cluster/worker", "director/config", "director/internal/conns", "director/internal/served", "director/table",
 	},
 	"director/internal/locate":      {"director/internal/conns", "director/status", "director/table"},
+	"director/internal/relay":       {"cluster/worker", "director/internal/conns", "director/ipvs/syncd", "director/table", "realserver/host"},
+	"director/internal/stream":      {"cluster/worker"},
 	"director/internal/served":      {"cluster/vip", "cluster/worker", "director/internal/conns", "director/table", "realserver/host"},
 	"director/firewall":             {"cluster/worker", "director/config", "director/internal/nft", "director/table", "realserver/host"},
 	"director/internal/nft":         {"director/table", "realserver/host"},
@@ -66,11 +68,11 @@ var arrows = map[string][]string{
 	"director/ipvs/syncd":           {"cluster/worker", "director/internal/conns", "director/table", "realserver/host"},
 	"director/ipvs/syncd/syncdtest": {"director/ipvs/syncd"},
 	"director/ipvs/transfer": {
-		"cluster/worker", "director/internal/conns", "director/internal/served", "director/ipvs/syncd", "director/table", "realserver/host",
+		"cluster/worker", "director/internal/conns", "director/internal/relay", "director/internal/served", "director/ipvs/syncd", "director/table", "realserver/host",
 	},
 	"director/member": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
-		"director/internal/conns", "director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
+		"director/internal/relay", "director/internal/stream", "director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
 		"director/table", "realserver/host",
 	},
 	"director/notify": {"checker/command", "cluster/worker", "director/config", "director/table"},

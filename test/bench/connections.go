@@ -16,8 +16,8 @@ import (
 // tables, then with a million connections in each. The lab has room for two.
 func benchConnections(b *bench) {
 	const million = 1_000_000
-	d := b.segment(lab.New(b.stage), "large", 1).duo(kinds[0])
-	b.unloadIPVS(d.client) // ipvsd loads it with its own size
+	d := b.segment(lab.New(b.stage), "large", 1).duo(kind{name: "ipvsd", sync: "multicast = true"}) // for FillTables
+	b.unloadIPVS(d.client)                                                                          // ipvsd loads it with its own size
 	d.start()
 	d.settled()
 	none := d.moves()

@@ -65,8 +65,10 @@ func measurements() []measurement {
 		{name: "idle", run: benchIdle, debian: true},
 		{name: "scale", run: benchScale, clocked: true},
 		{name: "connections", run: benchConnections, clocked: true},
+		{name: "survival", run: benchSurvival, clocked: true},
 		{name: "forwarding", run: benchForwarding},
-		{name: "path", run: benchPacketPath, debian: true},
+		{name: "path/packets", run: benchPacketPath, debian: true},
+		{name: "path/stream", run: benchStreamCost, debian: true},
 		{name: "partition", run: benchPartition},
 		{name: "haproxy", run: benchHAProxy},
 	}

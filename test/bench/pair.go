@@ -64,6 +64,7 @@ type kind struct {
 	name    string
 	profile string // ipvsd's; "": its default
 	quorum  string // ipvsd's; "": its default
+	sync    string // ipvsd's keys in [cluster.sync]
 	advert  string // keepalived's, in seconds; "": it is ipvsd
 	beside  string // keepalived's: the kind of ours that it is compared with
 }
@@ -156,6 +157,7 @@ func (d *duo) ipvsdFile(i int) string {
 	} else {
 		line("witnesses = [%q]", clientAddr) // there is no gateway
 	}
+	line("[cluster.sync]\n%s", d.sync)
 	for _, port := range []int{80, 7} {
 		line("[[virtual]]\nname = \"port%d\"\naddress = \"%s:%d\"\nscheduler = \"rr\"", port, shared, port)
 		if len(d.webs) == 0 {

@@ -15,6 +15,7 @@ import (
 const (
 	SYN = 0x02
 	ACK = 0x10
+	FIN = 0x01
 )
 
 // Flood is a series of small TCP packets from clients that don't exist. They are numbered, and
@@ -25,6 +26,9 @@ type Flood struct {
 	Flags    byte
 	First, N int // the packets come from the N clients that begin with number First, in a mixed order
 	Packets  int // rounded up to a multiple of 100
+
+	Then      []byte // the flags of further packets that follow each one
+	PerSecond int    // 0: as fast as possible. The time of the pauses doesn't count
 }
 
 // Flood sends the packets from eth0 as fast as it can, and returns how long that took. The kernel
@@ -60,15 +64,9 @@ func (h *Host) Flood(f Flood) time.Duration {
 		vectors[i].SetLen(size)
 		messages[i].SetIovlen(1)
 	}
-	began := time.Now()
-	for n := 0; n < f.Packets; {
+	send := func(flags byte) {
 		for i := range frames {
-			ip, client := frames[i][14:], f.First+n*stride%f.N
-			be.PutUint32(ip[12:], 198<<24|18<<16|uint32(client&0x1ffff))
-			be.PutUint16(ip[20:], uint16(1024+client>>17))
-			be.PutUint16(ip[10:], 0)
-			be.PutUint16(ip[10:], internetChecksum(ip[:20]))
-			n++
+			frames[i][14+20+13] = flags
 		}
 		for rest := messages[:]; len(rest) > 0; {
 			sent, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), 0, 0, 0)
@@ -79,5 +77,25 @@ func (h *Host) Flood(f Flood) time.Duration {
 			}
 		}
 	}
-	return time.Since(began)
+	began, paused := time.Now(), time.Duration(0)
+	for n := 0; n < f.Packets; {
+		for i := range frames {
+			ip, client := frames[i][14:], f.First+n*stride%f.N
+			be.PutUint32(ip[12:], 198<<24|18<<16|uint32(client&0x1ffff))
+			be.PutUint16(ip[20:], uint16(1024+client>>17))
+			be.PutUint16(ip[10:], 0)
+			be.PutUint16(ip[10:], internetChecksum(ip[:20]))
+			n++
+		}
+		send(f.Flags)
+		for _, flags := range f.Then {
+			send(flags)
+		}
+		if f.PerSecond > 0 {
+			from := time.Now()
+			time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / time.Duration(f.PerSecond))))
+			paused += time.Since(from)
+		}
+	}
+	return time.Since(began) - paused
 }

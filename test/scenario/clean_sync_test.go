@@ -9,7 +9,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestCleanStopsSyncDaemons: the daemons outlive the director, but not `ipvsd clean`, which a removal of the package runs.
+// TestCleanStopsSyncDaemons: the daemons and the filters on lo outlive a killed director, but not `ipvsd clean`, which a removal of the package runs.
 func TestCleanStopsSyncDaemons(t *testing.T) {
 	c := newCluster(t, 2)
 	c.startServices(onBothNodes("echo", echoService))
@@ -19,12 +19,23 @@ func TestCleanStopsSyncDaemons(t *testing.T) {
 		lb.host.Run(os.Getenv(binaryVar), "clean", "--state-dir", filepath.Join(lb.dir, "state"), "--socket", lb.socket())
 	}
 	lab.Eventually(t, "both daemons run", func() bool { return daemons() == 2 })
-	lb.stop()
-	if n := daemons(); n != 2 {
-		t.Errorf("%d daemons after the stop, want 2", n)
+	left := func() bool {
+		return daemons() != 0 || strings.Contains(lb.host.Run("tc", "qdisc", "show", "dev", "lo"), "clsact")
 	}
-	if clean(); daemons() != 0 {
-		t.Error("ipvsd clean left a sync daemon")
+	if lb.stop(); left() {
+		t.Error("a stop left a sync daemon or a filter")
+	}
+	lb.start(mustRead(t, lb.config()))
+	lab.Eventually(t, "both daemons run again", func() bool { return daemons() == 2 })
+	if lb.proc.Kill(); !left() {
+		t.Error("nothing is left to clean")
+	}
+	if clean(); left() {
+		t.Error("ipvsd clean left a sync daemon or a filter")
+	}
+	lb.host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "1") // as an earlier release left it
+	if clean(); left() {
+		t.Error("ipvsd clean left the daemon of an earlier release")
 	}
 	lb.host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "99")
 	if clean(); daemons() != 1 {

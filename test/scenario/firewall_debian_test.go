@@ -99,7 +99,7 @@ func (w *walled) everyMode(format string, start, reload func(), open func(rules 
 	everything := w.clusterFile(0, all...)
 	found, _ := w.findings(w.save("all.toml", everything), w.socket())
 	for _, want := range append(w.each("firewall", named...),
-		"firewall cluster 7946/tcp", "firewall cluster 7946/udp", "firewall connection sync 8848/udp") {
+		"firewall cluster 7946/tcp", "firewall cluster 7946/udp") {
 		if !slices.Contains(found, want) {
 			t.Errorf("the ports are closed, but the doctor lacks %q: %q", want, found)
 		}

@@ -96,7 +96,7 @@ func TestFlood(t *testing.T) {
 	const room, packets, portion = 128 * megabyte, 240_000, 5000
 	c := newCluster(t, 2)
 	file := func(i int) string {
-		return c.head(i) + "[http]\nlisten = \"127.0.0.1:9117\"\n" + onBothNodes("echo", echoService) +
+		return c.head(i) + withMulticast + "[http]\nlisten = \"127.0.0.1:9117\"\n" + onBothNodes("echo", echoService) +
 			quick("scheduler = \"mh\"\n"+mhFlags, rs1, rs2)
 	}
 	c.startWith(file)

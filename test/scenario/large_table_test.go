@@ -15,7 +15,7 @@ import (
 // within a second.
 func TestLargeTable(t *testing.T) {
 	c := newCluster(t, 2)
-	c.startAll(witnessed)
+	c.startAll(witnessed + "\n" + withMulticast)
 	c.client.FillTables(netip.MustParseAddrPort("192.168.0.105:80"), netip.MustParseAddrPort("192.168.0.101:80"), func() bool {
 		return !slices.ContainsFunc(c.lbs, func(l *lb) bool {
 			return real(l.status(), "web", "192.168.0.101:80").Active < 100_000
@@ -29,7 +29,6 @@ func TestLargeTable(t *testing.T) {
 	noneFailed(t, load.Stop())
 	c.oneHolder("loadb2")
 
-	// Without other traffic, the kernel keeps new connections for 2 to 3 s before it sends them.
 	var held []*lab.Hold
 	for range 20 {
 		held = append(held, c.client.Hold("tcp", "192.168.0.105:7", 500*time.Millisecond))

@@ -143,20 +143,15 @@ func (c *cluster) failoverAndWait(to string) {
 }
 
 // lateFailover moves the address under new connections, which the successor receives only
-// from the kernel, as with a large table. None may break.
+// after the move has stopped waiting for it. None may break.
 func (c *cluster) lateFailover(when string, to *lb) {
 	c.t.Helper()
-	drop := func(op string) {
-		for _, l := range c.lbs { // the kernel's own packets have no owner
-			l.host.Run("iptables", op, "OUTPUT", "-p", "udp", "--dport", "8848", "-m", "owner", "--uid-owner", "0", "-j", "DROP")
-		}
-	}
-	drop("-I")
+	undo := to.dropStream()
 	held := c.holdMany(20, "192.168.0.105:7")
 	c.failoverAndWait(to.name)
+	undo()
 	time.Sleep(8 * time.Second)
 	noneBroken(c.t, when, held)
-	drop("-D")
 }
 
 // TestPersistenceBesideOtherServices has a persistent and a hashed service, which want
@@ -174,7 +169,7 @@ func TestPersistenceBesideOtherServices(t *testing.T) {
 	time.Sleep(3 * time.Second)
 	c.lateFailover("planned", c.lbs[1])
 
-	c.lbs[0].host.Run("iptables", "-I", "INPUT", "-p", "udp", "--dport", "8848", "-j", "DROP")
+	c.lbs[0].dropStream()
 	held := c.holdMany(20, "192.168.0.105:8")
 	c.lbs[1].die()
 	time.Sleep(5 * time.Second)

@@ -415,27 +415,21 @@ func TestClusterProblems(t *testing.T) {
 	noise.Cut()
 	awaitProblem(t, one.host, one.socket(), hasConflict)
 
-	for range 5 { // the standby knows these closed connections for two minutes
-		if _, err := c.client.Get("http://"+vip4+"/", 2*time.Second); err != nil {
-			t.Error(err)
-		}
-	}
-	time.Sleep(syncDelay)
-	two.host.Run("iptables", "-I", "INPUT", "-p", "udp", "--dport", "8848", "-j", "DROP")
-	hold := c.client.Hold("tcp", vip4+":7", 500*time.Millisecond)
+	undo := two.dropStream()
 	for _, l := range c.lbs {
-		awaitProblem(t, l.host, l.socket(), unsynced, "loadb2 knows next to none of the connections of loadb1", "8848")
+		awaitProblem(t, l.host, l.socket(), unsynced, "loadb2 lacks connections", "TCP port")
 	}
-	if out := failover(two); !strings.Contains(out, "warning: loadb2 knows next to none") {
-		t.Errorf("failover doesn't warn: %s", out)
+	out := failover(two)
+	if warning := strings.Index(out, "warning: connections break if loadb2"); warning < 0 || warning > strings.Index(out, "took over") {
+		t.Errorf("failover doesn't warn before it moves: %s", out)
 	}
-	hold.Stop()
-	two.host.Run("iptables", "-F")
+	undo()
+	lab.Eventually(t, "loadb1 has all connections", one.hasAll)
 
 	load := c.client.Load("http://"+vip4+"/", lab.Every(500*time.Millisecond))
 	time.Sleep(time.Second)
 	if out := failover(one); strings.Contains(out, "warning") {
-		t.Errorf("failover warns although only the newest connections are missing: %s", out)
+		t.Errorf("failover warns although nothing is missing: %s", out)
 	}
 	time.Sleep(6 * time.Second)
 	for _, l := range c.lbs {

@@ -77,7 +77,7 @@ func TestSlowHandshakesInLargeTable(t *testing.T) {
 	c := clusterOf(f, 2)
 	far := c.distantClient()
 	c.mark("iptables", 83, 5)
-	c.startServices(onBothNodes("web", "address = \"192.168.0.105:80\"\nscheduler = \"rr\"") +
+	c.startServices(withMulticast + onBothNodes("web", "address = \"192.168.0.105:80\"\nscheduler = \"rr\"") +
 		onBothNodes("tun", "address = \"[fd00::105]:81\"\nforward = \"tun\"") +
 		onBothNodes("nat", "address = \""+gateway+":82\"\nforward = \"nat\"") +
 		onBothNodes("mark", "fwmark = 5\nfamily = \"ipv4\""))

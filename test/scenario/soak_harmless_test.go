@@ -18,6 +18,7 @@ var harmlessFaults = []struct {
 	{"the real servers limit the connections of each address", (*soak).limitSources},
 	{"another program takes all memory", (*soak).takeMemory},
 	{"the active director's disk hangs during a drain and a failure", (*soak).freezeDisk},
+	{"the directors reboot in turn under resting connections", (*soak).rebootInTurn},
 }
 
 const harmlessEvery = 5
@@ -29,6 +30,25 @@ name = "ssh"
 address = "192.168.0.105:22"
 check = { type = "connect", interval = "10s", timeout = "5s" }
 `
+
+// restingService has no check, so its connections depend on nothing but the directors.
+const restingService = `
+[[virtual]]
+name = "resting"
+address = "192.168.0.105:9"
+check = { type = "on" }
+`
+
+// rebootInTurn spares the last director, which must show leaks.
+func (s *soak) rebootInTurn(*rand.Rand) {
+	resting := s.client.Rest(20, vip4+":9")
+	time.Sleep(12 * time.Second) // the kernel no longer repeats them
+	for _, l := range s.lbs[:len(s.lbs)-1] {
+		l.reboot()
+		s.failoverWhenReady(l)
+	}
+	atMostBroken(s.t, "reboots", resting, 0)
+}
 
 func (s *soak) limitSources(r *rand.Rand) {
 	var counters []func() int

@@ -205,8 +205,9 @@ func (s *soak) file(l *lb) string {
 	for _, a := range soakReals {
 		reals = append(reals, fmt.Sprintf("address = %q", a))
 	}
+	all := "real = [{ " + strings.Join(reals, " }, { ") + " }]\n"
 	return text + "[[vip]]\naddress = \"" + vip4 + "/24\"\ninterface = \"eth0\"\n" + quick(`scheduler = "rr"`, reals...) +
-		sshService + "real = [{ " + strings.Join(reals, " }, { ") + " }]\n"
+		sshService + all + restingService + all
 }
 
 // TestSoak hurts a cluster under traffic in random ways, one after the other and
@@ -235,6 +236,7 @@ func newSoak(t *testing.T) *soak {
 	}
 	for _, h := range f.nodes {
 		h.Echo("tcp", ":22", h.Name)
+		h.QuietServer(":9")
 	}
 	s.startDHCP()
 	s.startWith(func(i int) string { return s.file(s.lbs[i]) })

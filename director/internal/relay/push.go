@@ -116,21 +116,21 @@ type demand struct {
 	last  conns.Traffic
 	at    time.Time
 	until time.Time // of the handshakes
-	owed  bool      // the last push had no markers to reset
+	owed  bool      // a record may wait although no packet has come since
 }
 
 func (d *demand) next(now time.Time, t conns.Traffic) (due bool, pause time.Duration) {
 	begun, moved, span := t.Connections-d.last.Connections, t != d.last, now.Sub(d.at)
-	due, d.owed = d.owed, false
+	owed := d.owed
 	d.last, d.at = t, now
 	if begun > 0 {
 		d.until = now.Add(handshakeTime)
 	}
 	fills := begun > recordsPerMessage*uint64(max(span/busyInterval, 1))
-	if fills || now.After(d.until) {
-		return due, quietInterval
+	if d.owed = fills; fills || now.After(d.until) {
+		return false, quietInterval
 	}
-	return due || moved, busyInterval
+	return owed || moved, busyInterval
 }
 
 // markers are the connections and packets that fill one message.

@@ -113,7 +113,8 @@ type Keeper struct {
 	repairAt     time.Time // of the next comparison
 	clean        bool      // the kernel is known to have no filters of ours
 	sloppyFailed bool
-	stopWatch    func()        // nil: no move is under way
+	stopWatch    func() // nil: no move is under way
+	lists        sync.WaitGroup
 	listed       chan struct{} // is closed when the handshakes from before the watch have been sent
 }
 
@@ -179,6 +180,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			k.turn()
 			k.endWatch()
+			k.lists.Wait()
 			k.mu.Lock()
 			s := k.settings
 			k.mu.Unlock()
@@ -248,14 +250,11 @@ func (k *Keeper) beginWatch(s Settings) {
 	}
 	stop := k.watchNew(s) // before the list is read, so that each handshake is in one of them
 	listed := make(chan struct{})
-	go func() {
+	k.lists.Go(func() {
 		defer close(listed)
 		k.sendHalfOpen(s)
-	}()
-	k.listed, k.stopWatch = listed, func() {
-		stop()
-		<-listed
-	}
+	})
+	k.listed, k.stopWatch = listed, stop
 }
 
 const handshakesFailed = "connections that begin during the failover may not be sent to the next director"

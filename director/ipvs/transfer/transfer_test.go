@@ -136,57 +136,23 @@ func TestSuccessor(t *testing.T) {
 	})
 }
 
+// The list is read once for all groups of a move, and a large one delays no filter.
 func TestPredecessor(t *testing.T) {
-	run(t, func(t *testing.T, k *Keeper, _ *fake, did func(...string)) {
-		k.SetPhase("a", Active)
-		did()
-		k.SetPhase("a", Releasing)
-		did("carry 1 by eth0")
-		k.SetPhase("a", Standby)
-		did("carry 1 by eth0", "silence [192.0.2.100]")
-		time.Sleep(repeatInterval)
-		did("carry 1 by eth0")
-		time.Sleep(time.Minute)
-		did()
-		// A successor that answers after the offer was taken back.
-		k.SetPhase("a", Active)
-		k.SetPhase("a", Releasing)
-		k.SetPhase("a", Active)
-		did("carry 1 by eth0", "silence []")
-		k.SetPhase("a", Standby)
-		did("carry 1 by eth0", "silence [192.0.2.100]")
-	})
-}
-
-// A table that is too large to be read in time is read once for all groups after their move, and delays no filter.
-func TestLargeTable(t *testing.T) {
 	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
 		sys.slow = true
+		k.SetPhase("a", Active)
+		did()
 		k.SetPhase("a", Releasing)
-		time.Sleep(repeatInterval)
-		k.SetPhase("a", Standby)
-		did("carry 1 by eth0", "silence [192.0.2.100]")
 		k.SetPhase("b", Releasing)
-		did("carry 1 by eth0")
-		time.Sleep(searchTime)
+		did()
+		k.SetPhase("a", Standby)
+		k.SetPhase("b", Standby)
+		did("silence [192.0.2.100 2001:db8::100]")
+		time.Sleep(PrepareTime)
 		did("carry 2 by eth0")
 		time.Sleep(time.Minute)
 		did()
 	})
-}
-
-// A stop tells of what it gave away, though nobody waits for it.
-func TestStop(t *testing.T) {
-	var sys *fake
-	run(t, func(t *testing.T, k *Keeper, s *fake, did func(...string)) {
-		sys = s
-		k.SetPhase("a", Releasing)
-		did("carry 1 by eth0")
-		k.SetPhase("a", Standby)
-	})
-	if diff := cmp.Diff([]string{"carry 1 by eth0", "carry 1 by eth0", "silence [192.0.2.100]", "silence []"}, sendsFirst(sys.did)); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
 }
 
 // A director that is a real server, too, sends resets of its own.
@@ -286,27 +252,28 @@ func TestSloppyByRole(t *testing.T) {
 // The watch lasts from before the list is read until the addresses are gone, or until no offer is expected anymore.
 func TestPrepare(t *testing.T) {
 	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
-		k.watchHandshakes = func(Settings) (func() (int, error), error) {
-			return func() (int, error) { return 0, sys.note("end") }, sys.note("watch")
+		k.watchHandshakes = func(Settings) (func() int, error) {
+			return func() int { _ = sys.note("end"); return 0 }, sys.note("watch")
 		}
 		ready := func() { _ = sys.note("carry is done") }
 		k.SetPhase("a", Active)
 		k.Prepare("a", ready)
-		did("watch", "carry 1 by eth0", "carry is done")
-		time.Sleep(2 * PrepareTime)
-		did("carry 1 by eth0", "end")
+		did("watch", "carry 2 by eth0", "carry is done")
+		time.Sleep(syncd.Delay)
+		did()
+		time.Sleep(PrepareTime)
+		did("end")
 
 		sys.slow = true
 		k.Prepare("a", ready)
-		time.Sleep(PrepareTime)
 		did("watch")
+		time.Sleep(PrepareTime)
+		did("carry 2 by eth0", "carry is done")
 		k.SetPhase("a", Releasing)
-		time.Sleep(2 * PrepareTime)
-		did("carry 1 by eth0")
-		k.SetPhase("a", Standby)
-		did("carry 1 by eth0", "silence [192.0.2.100]", "end")
 		time.Sleep(time.Minute)
-		did("carry 1 by eth0", "carry is done")
+		did()
+		k.SetPhase("a", Standby)
+		did("silence [192.0.2.100]", "end")
 
 		k.Set(Settings{})
 		k.Prepare("b", ready)

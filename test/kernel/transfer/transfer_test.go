@@ -132,23 +132,6 @@ func TestNoCarrier(t *testing.T) {
 	})
 }
 
-// TestClosed: closed connections stay in the table for two minutes, so a busy web site has
-// more of them than of others. The kernel has sent them, and a move leaves them out.
-func TestClosed(t *testing.T) {
-	p := newPair(t)
-	p.dirs[0].Run("ipvsadm", "--start-daemon", "master", "--mcast-interface", "eth0", "--syncid", "5")
-	for _, h := range p.hold() {
-		h.Stop()
-	}
-	time.Sleep(15 * time.Second)
-	for _, d := range p.dirs {
-		if list := d.Run("ipvsadm", "-Lnc"); strings.Count(list, "_WAIT") != 2 {
-			t.Errorf("%s doesn't have both connections:\n%s", d.Name, list)
-		}
-	}
-	p.carry(t, 0)
-}
-
 // TestSilence: the client of a connection that isn't known yet is not reset,
 // and goes on as soon as it is known. Without silence it is reset at once.
 func TestSilence(t *testing.T) {

@@ -1,0 +1,76 @@
+package relay
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/internal/conns"
+)
+
+func connection(n byte) []byte {
+	return append([]byte{0, 6, 0, minRecord, 0, 0, 0, 0, 0, 1, 4, n, 0, 80}, make([]byte, minRecord-14)...)
+}
+
+func FuzzRecords(f *testing.F) {
+	f.Add(bytes.Repeat(connection(1), 300))
+	f.Add((&markers{addr: netip.IPv6Loopback()}).record(1, 7))
+	f.Fuzz(func(t *testing.T, records []byte) {
+		var got []byte
+		for m := range pack(records, 9, writeSize) {
+			n := 0
+			for record := range split(body(m)) {
+				markerNumber(record)
+				got, n = append(got, record...), n+1
+			}
+			if size := int(m[2])<<8 | int(m[3]); m[1] != 9 || int(m[4]) != n || size != len(m)&0xffff {
+				t.Fatalf("the header % x for %d records in %d bytes", m[:headerSize], n, len(m))
+			}
+		}
+		if want := slices.Concat(slices.Collect(split(records))...); !bytes.Equal(got, want) {
+			t.Errorf("%d bytes of %d", len(got), len(want))
+		}
+	})
+}
+
+// Markers stay on this machine, and the kernel sends the last one of a message without its padding.
+func TestMarkersAreNotPassedOn(t *testing.T) {
+	for _, addr := range []string{"127.0.0.1", "::1"} {
+		marker := (&markers{addr: netip.MustParseAddr(addr)}).record(1, 7)
+		var got []byte
+		r := &Relay{Read: func(records []byte) { got = records }}
+		r.received([][]byte{slices.Concat(emptyMessage(1), connection(1), marker, connection(2), marker[:len(marker)-2])})
+		if !bytes.Equal(got, append(connection(1), connection(2)...)) || !r.pusher.reached(7) || r.pusher.reached(8) {
+			t.Errorf("%s: % x, round %d", addr, got, r.pusher.arrived.Load())
+		}
+	}
+}
+
+func TestDemand(t *testing.T) {
+	var d demand
+	var traffic conns.Traffic
+	now := time.Now()
+	for _, tt := range []struct {
+		name                 string
+		after                time.Duration
+		connections, packets uint64
+		due                  bool
+		pause                time.Duration
+	}{
+		{"no traffic", quietInterval, 0, 0, false, quietInterval},
+		{"only old connections", quietInterval, 0, 1000, false, quietInterval},
+		{"a SYN", quietInterval, 1, 1, true, busyInterval},
+		{"its client is far away", busyInterval, 0, 0, false, busyInterval},
+		{"its ACK", busyInterval, 0, 1, true, busyInterval},
+		{"a later packet", 2 * handshakeTime, 0, 1, false, quietInterval},
+		{"the connections fill the messages", quietInterval, 1000, 5000, false, quietInterval},
+		{"they have stopped", quietInterval, 0, 0, true, busyInterval},
+	} {
+		now, traffic = now.Add(tt.after), conns.Traffic{Connections: traffic.Connections + tt.connections, Packets: traffic.Packets + tt.packets}
+		if due, pause := d.next(now, traffic); due != tt.due || pause != tt.pause {
+			t.Errorf("%s: due %t, pause %v", tt.name, due, pause)
+		}
+	}
+}

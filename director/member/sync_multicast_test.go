@@ -1,0 +1,41 @@
+package member
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/director/config"
+)
+
+func TestWhenMulticastIsNeeded(t *testing.T) {
+	cfg := &config.Config{Virtuals: make([]config.Virtual, 1), Cluster: &config.Cluster{
+		Listen: netip.MustParseAddrPort("192.0.2.1:7946"), Sync: config.Sync{Enabled: true, ID: 1, Interface: "lo"},
+	}}
+	const address = "192.0.2.2:7946"
+	absent := cluster.Member{Address: address, State: "absent"}
+	current := cluster.Member{Name: "b", Address: address, State: "alive", Streams: true}
+	earlier := cluster.Member{Name: "b", Address: address, State: "alive", Published: []byte{1}}
+	var u multicast
+	u.init(cfg)
+	for _, tt := range []struct {
+		name        string
+		others      []cluster.Member
+		asked, want bool
+	}{
+		{"no other director is known", nil, false, true},
+		{"it may be keepalived", []cluster.Member{absent}, false, true},
+		{"it has the stream", []cluster.Member{current}, false, false},
+		{"the file asks for it", []cluster.Member{current}, true, true},
+		{"it had the stream", []cluster.Member{absent}, false, false},
+		{"a third one is new", []cluster.Member{current, {Address: "192.0.2.3:7946", State: "absent"}}, false, true},
+		{"it was downgraded", []cluster.Member{earlier}, false, true},
+		{"and is away", []cluster.Member{absent}, false, true},
+	} {
+		cfg.Cluster.Sync.Multicast = tt.asked
+		u.follow(cfg, append(tt.others, cluster.Member{Self: true}), false)
+		if got := len(u.wanted()) > 0; got != tt.want {
+			t.Errorf("%s: multicast %t", tt.name, got)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// benchStreamCost compares what the active director needs for connections with the stream, and with the kernel's own
+// multicast in its place. A connection has only three packets, which makes the difference as large as it gets.
+func benchStreamCost(b *bench) {
+	w := b.wire()
+	w.client.Run(b.ipvsd, "cluster", "keygen", "-o", w.dir+"/key")
+	file := func(name, addr, sync string) string {
+		return fmt.Sprintf("[director]\nstate_dir = %q\n[cluster]\nname = %q\nlisten = \"%s:7946\"\njoin = [\"192.0.2.1\", \"192.0.2.2\"]\n"+
+			"key_file = %q\ninterface = \"eth0\"\n[cluster.sync]\n%s\n[ipvs]\ntcpfin_timeout = \"5s\"\n[[virtual]]\naddress = %q\nscheduler = \"rr\"\n"+
+			"check = { type = \"on\" }\nreal = [{ address = %q }]\n", w.dir+"/"+name, name, addr, w.dir+"/key", sync, wireService, wireReal)
+	}
+	w.director.DelAddr("eth0", wireService.Addr().String()+"/32")
+	first := 1 << 20
+	measure := func(sync string) (each [2]time.Duration) {
+		active := w.start(file("active", "192.0.2.1", sync), b.ipvsd, "director", "--socket", w.dir+"/active.sock", "-c")
+		time.Sleep(10 * time.Second)
+		b.stage.must(os.WriteFile(w.dir+"/standby.toml", []byte(file("standby", "192.0.2.2", sync)), 0o600))
+		standby := w.client.Start(b.ipvsd, "director", "--socket", w.dir+"/standby.sock", "-c", w.dir+"/standby.toml")
+		time.Sleep(10 * time.Second)
+		if sync != "" { // the stream has set the sysctls
+			w.director.Run("ipvsadm", "--start-daemon", "master", "--mcast-interface", "eth0", "--syncid", "1")
+		}
+		for i, rate := range []int{10_000, 100} {
+			f := lab.Flood{Via: w.director.MAC(), To: wireService, Flags: lab.SYN, Then: []byte{lab.ACK, lab.FIN | lab.ACK}, PerSecond: rate}
+			f.First, f.N, f.Packets = first, 8*rate, 8*rate
+			first += f.N
+			before := runTime(active.PID())
+			forwarding := w.floodAlone(f)
+			each[i] = runTime(active.PID()) - before + forwarding
+			f.Via, f.PerSecond = []byte{2, 0, 0, 0, 0, 1}, 0 // nobody's address: what the sender and the cable need
+			each[i] = (each[i] - w.floodAlone(f)) / time.Duration(f.N)
+		}
+		b.stop(standby)
+		b.stop(active)
+		w.director.ForgetIPVS()
+		w.client.ForgetIPVS()
+		return each
+	}
+	stream, multicast := measure(""), measure("enabled = false")
+	ratio := quotient(stream[0], multicast[0])
+	b.report.row(row{
+		what: "instructions of the active director for a connection of 3 packets, 10,000 a second",
+		ours: fmt.Sprint(int(stream[0] / 2)), peer: fmt.Sprint("with the kernel's multicast ", int(multicast[0]/2)), ratio: ratio, bar: "≤ 1.1", pass: ratio <= 1.1,
+	})
+	b.report.note("at 100 connections a second: %d instructions each, %d with the kernel's multicast", stream[1]/2, multicast[1]/2)
+}
+
+// runTime returns the processor time of a process and of the kernel's master daemons.
+func runTime(pid int) (sum time.Duration) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	names, _ := filepath.Glob("/proc/[0-9]*/comm")
+	for _, name := range names {
+		if comm, _ := os.ReadFile(name); strings.HasPrefix(string(comm), "ipvs-m") {
+			files = append(files, filepath.Dir(name)+"/schedstat")
+		}
+	}
+	for _, file := range files {
+		var ns time.Duration
+		text, _ := os.ReadFile(file) // a thread may have ended
+		_, _ = fmt.Sscan(string(text), &ns)
+		sum += ns
+	}
+	return sum
+}

@@ -1,0 +1,263 @@
+package scenario
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// withMulticast lets a test fill the tables of the directors by multicast.
+const withMulticast = "[cluster.sync]\nmulticast = true\n"
+
+// hasAll reports whether a director says that it has all connections.
+func (l *lb) hasAll() bool {
+	if c := l.status().Cluster; c != nil {
+		for _, m := range c.Members {
+			if m.Self && m.Sync != nil {
+				return m.Sync.State == "complete"
+			}
+		}
+	}
+	return false
+}
+
+// reboot stops a director, empties its kernel and starts it again.
+func (l *lb) reboot() {
+	l.t.Helper()
+	l.stop()
+	l.host.ForgetIPVS()
+	l.start(mustRead(l.t, l.config()))
+}
+
+// failoverWhenReady repeats the command until the director, which may have just started, can take over.
+func (c *cluster) failoverWhenReady(to *lb) {
+	c.t.Helper()
+	lab.Eventually(c.t, to.name+" takes over", func() bool {
+		out, code := tryOn(c.t, to.host, "failover", "--to", to.name, "--socket", to.socket())
+		if strings.Contains(out, "warning") {
+			c.t.Errorf("failover to %s: %s", to.name, out)
+		}
+		return code == 0
+	})
+}
+
+// dropStream drops the packets of the cluster's TCP port on a director, until the result is called.
+func (l *lb) dropStream() (undo func()) {
+	rules := func(op string) {
+		for _, port := range []string{"--dport", "--sport"} {
+			l.host.Run("iptables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
+		}
+	}
+	rules("-I")
+	return func() { rules("-D") }
+}
+
+func atMostBroken(t *testing.T, when string, r *lab.Resting, limit int) {
+	t.Helper()
+	broken, all := r.Broken()
+	t.Logf("%s: %d of %d connections broke", when, broken, all)
+	if broken > limit || all == 0 {
+		t.Errorf("%s: want at most %d", when, limit)
+	}
+}
+
+// TestEveryConnectionSurvives has three directors in a network without multicast, with dr and nat for IPv4 and IPv6.
+func TestEveryConnectionSurvives(t *testing.T) {
+	c := newCluster(t, 3)
+	for i, l := range c.lbs {
+		l.host.Attach("inside", "eth1", fmt.Sprintf("10.0.0.%d/24", 111+i), fmt.Sprintf("fd01::%d/64", 111+i))
+		l.host.Run("iptables", "-A", "INPUT", "!", "-i", "lo", "-d", "224.0.0.0/4", "-j", "DROP")
+	}
+	for i, h := range c.nodes {
+		h.Run(os.Getenv(binaryVar), "realserver", "setup", "--method", "dr", "--vip", vip4, "--vip", vip6)
+		h.QuietServer(":9")
+		h.QuietServer(":11")
+		inner := c.net.Bare(fmt.Sprint("inner", i+1)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.10%d/24", i+1), fmt.Sprintf("fd01::10%d/64", i+1))
+		inner.Route("default", "10.0.0.254")
+		inner.Route("default", "fd01::254")
+		inner.QuietServer(":10")
+	}
+	inside := strings.NewReplacer(`"192.168.0.101"`, `"10.0.0.101"`, `"192.168.0.102"`, `"10.0.0.102"`, `"fd00::10`, `"fd01::10`)
+	addrs := []string{vip4 + ":9", "[" + vip6 + "]:9", vip4 + ":10", "[" + vip6 + "]:10"}
+	services := "[[vip]]\naddress = \"10.0.0.254\"\ninterface = \"eth1\"\n[[vip]]\naddress = \"fd01::254\"\ninterface = \"eth1\"\n" +
+		onBothNodes("sticky", "address = \""+vip4+":11\"\nscheduler = \"rr\"\npersistence = \"1h\"")
+	for i, addr := range addrs {
+		if name := fmt.Sprint("s", i); strings.HasSuffix(addr, ":9") {
+			services += onBothNodes(name, fmt.Sprintf("address = %q", addr))
+		} else {
+			services += inside.Replace(onBothNodes(name, fmt.Sprintf("address = %q\nforward = \"nat\"", addr)))
+		}
+	}
+	c.startWith(func(i int) string { return strings.Replace(c.head(i), witnessed, "", 1) + services })
+	one, two, three := c.lbs[0], c.lbs[1], c.lbs[2]
+
+	// With rr, a director that has forgotten the clients would give the first one that comes the same server as before.
+	clients := []*lab.Host{c.client, c.net.Host("client2", "192.168.0.2/24")}
+	serverOf := func(client *lab.Host) string {
+		conn, err := client.Dial("tcp", vip4+":11", 3*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		var name string
+		fmt.Fprintln(conn)
+		_, _ = fmt.Fscanln(conn, &name)
+		return name
+	}
+	first, second := serverOf(clients[0]), serverOf(clients[1])
+
+	resting := c.client.Rest(15, addrs...)
+	time.Sleep(15 * time.Second) // the kernel no longer repeats them
+	for _, l := range []*lb{three, two} {
+		l.reboot()
+		lab.Within(t, 10*time.Second, l.name+" has all connections", l.hasAll)
+	}
+	c.failoverWhenReady(two)
+	one.reboot()
+	c.failoverWhenReady(one)
+	atMostBroken(t, "all directors rebooted", resting, 0)
+	if b, a := serverOf(clients[1]), serverOf(clients[0]); a != first || b != second || a == b {
+		t.Errorf("the persistent clients had %s and %s, and now have %s and %s", first, second, a, b)
+	}
+
+	atMostBroken(t, "the stream is lost for 2 s around a planned failover", c.client.RestSteadily(func() {
+		undo := two.dropStream()
+		defer time.AfterFunc(2*time.Second, undo).Stop()
+		time.Sleep(300 * time.Millisecond)
+		c.failoverWhenReady(two)
+		time.Sleep(200 * time.Millisecond)
+	}, addrs...), 0)
+
+	resting = c.client.Rest(5, addrs...)
+	young := c.client.RestSteadily(func() {
+		time.Sleep(time.Second)
+		two.die()
+	}, addrs...)
+	lab.Eventually(t, "another director takes over", func() bool { return one.hasVIP() || three.hasVIP() })
+	atMostBroken(t, "death, connections of the last second", young, 3)
+	atMostBroken(t, "death, resting connections", resting, 0)
+}
+
+// TestStreamIsPrivate: the connections can be neither read nor forged, on the network or on a director.
+func TestStreamIsPrivate(t *testing.T) {
+	c := newCluster(t, 2)
+	c.startServices(onBothNodes("echo", echoService))
+	active, standby := c.lbs[0], c.lbs[1]
+	lab.Eventually(t, "the standby has all connections, and multicast is closed", func() bool {
+		return standby.hasAll() && !active.status().Cluster.Sync.Multicast && !standby.status().Cluster.Sync.Multicast
+	})
+	clientAndVIP := string([]byte{192, 168, 0, 1, 192, 168, 0, 105, 192, 168, 0}) // as in a record
+	clear := standby.host.Capture(func(frame []byte) bool { return strings.Contains(string(frame), clientAndVIP) })
+	held := c.holdMany(3, vip4+":7")
+	lab.Within(t, 300*time.Millisecond, "the standby has them", func() bool { n, _ := standby.counts("echo"); return n == 3 })
+	if n := len(clear.Stop()); n > 0 {
+		t.Errorf("%d packets show connections", n)
+	}
+
+	forged := lab.SyncMessage(0, 1, "192.168.0.105:7", "192.168.0.101:7")
+	send := func(h *lab.Host, from, to string) {
+		socket, err := h.ListenPacket("udp4", from+":0") // the source address selects the interface
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer socket.Close()
+		group, _ := net.ResolveUDPAddr("udp4", to)
+		if _, err := socket.WriteTo(forged, group); err != nil {
+			t.Fatal(err)
+		}
+	}
+	send(c.client, "192.168.0.1", "224.0.0.81:8848")
+	daemons := regexp.MustCompile(`group=([\d.]+), port=(\d+)`)
+	for _, l := range c.lbs {
+		found := daemons.FindAllStringSubmatch(l.host.Run("ipvsadm", "-L", "--daemon"), -1)
+		if len(found) != 2 {
+			t.Fatalf("%s has the daemons %q", l.name, found)
+		}
+		for _, d := range found {
+			send(l.host, "127.0.0.1", d[1]+":"+d[2])
+			if socket, err := l.host.ListenPacket("udp4", d[1]+":"+d[2]); err == nil { // with SO_REUSEADDR
+				socket.Close()
+				t.Errorf("%s: another program can listen on %s", l.name, d[0])
+			}
+		}
+	}
+	time.Sleep(time.Second)
+	for _, l := range c.lbs {
+		if n, _ := l.counts("echo"); n != 3 {
+			t.Errorf("%s has %d connections, want 3", l.name, n)
+		}
+	}
+
+	// The standby remembers that the other one needs no multicast.
+	active.stop()
+	standby.stop()
+	standby.start(mustRead(t, standby.config()))
+	lab.Eventually(t, "loadb2 is active", func() bool { return standby.status().Active })
+	if standby.status().Cluster.Sync.Multicast {
+		t.Error("multicast is open while the other director is away")
+	}
+	for _, h := range held {
+		h.Stop()
+	}
+}
+
+// TestStreamAfterInterference: other programs stop the daemons, remove the filters and close lo.
+func TestStreamAfterInterference(t *testing.T) {
+	c := newCluster(t, 2)
+	for _, h := range c.nodes {
+		h.QuietServer(":9")
+	}
+	c.startServices(onBothNodes("quiet", `address = "192.168.0.105:9"`))
+	active, standby := c.lbs[0], c.lbs[1]
+	want := uint32(0)
+	catchesUp := func(what string, hurt, heal func()) {
+		t.Helper()
+		lab.Eventually(t, "the standby has all connections", standby.hasAll)
+		hurt()
+		r := c.client.Rest(5, vip4+":9")
+		t.Cleanup(func() { r.Broken() })
+		heal()
+		want += 5
+		lab.Within(t, 12*time.Second, "the standby catches up after "+what, func() bool { n, _ := standby.counts("quiet"); return n == want })
+	}
+	run := func(l *lb, argv ...string) func() { return func() { l.host.Run(argv...) } }
+	catchesUp("a stop of the master", run(active, "ipvsadm", "--stop-daemon", "master"), func() {})
+	catchesUp("a stop of the backup", run(standby, "ipvsadm", "--stop-daemon", "backup"), run(standby, "tc", "qdisc", "del", "dev", "lo", "clsact"))
+	catchesUp("a firewall on lo", run(standby, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
+		lab.Eventually(t, "the active director has the reason", func() bool {
+			return strings.Contains(strings.Join(active.status().Cluster.Problems, "\n"), "on the interface lo")
+		})
+		standby.host.Run("iptables", "-F")
+	})
+	lab.Eventually(t, "the filters are back", func() bool {
+		return strings.Contains(standby.host.Run("tc", "filter", "show", "dev", "lo", "ingress"), "pref 7763")
+	})
+}
+
+// TestWholeTableWhileEntriesExpire: the kernel's list skips entries when others expire during the read.
+func TestWholeTableWhileEntriesExpire(t *testing.T) {
+	c := newCluster(t, 2)
+	c.startServices(withMulticast + onBothNodes("web", `address = "192.168.0.105:80"`) + onBothNodes("echo", echoService))
+	active, standby := c.lbs[0], c.lbs[1]
+	c.client.FillTables(netip.MustParseAddrPort(vip4+":80"), netip.MustParseAddrPort(web1+":80"), func() bool { return true }) // 10,000
+	time.Sleep(time.Second)
+	standby.stop()
+	standby.host.ForgetIPVS()
+	want, _ := active.counts("web")
+	done := make(chan struct{})
+	defer close(done)
+	go c.client.ChurnTables("192.168.0.105:7", "192.168.0.101:7", done)
+	time.Sleep(2 * time.Second)
+	standby.start(mustRead(t, standby.config()))
+	lab.Eventually(t, "the standby has all connections", standby.hasAll)
+	if got, _ := standby.counts("web"); got != want {
+		t.Errorf("the standby says that it has all, and has %d of %d", got, want)
+	}
+}
