@@ -16,7 +16,7 @@ import (
 )
 
 func newConfigCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "config", Short: "Check the configuration file, import another program's, or print all keys"}
+	c := &cobra.Command{Use: "config", Short: "Check the file, import another program's, or print all keys"}
 	var file string
 	var other bool
 	check := &cobra.Command{

@@ -21,7 +21,7 @@ func newDirectorCommand(e *env) *cobra.Command {
 	var o daemonOptions
 	c := &cobra.Command{
 		Use:   "director",
-		Short: "Run the daemon: it checks the real servers and controls IPVS and the addresses",
+		Short: "Run the daemon, which checks real servers and controls IPVS",
 		Long: `Runs in the foreground and logs to standard error. Signals:
   SIGHUP           read the file again; if it has errors, the running one stays
   SIGTERM, SIGINT  stop: remove the virtual addresses, so that another director takes

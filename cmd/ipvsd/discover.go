@@ -11,7 +11,7 @@ import (
 func newDiscoverCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "discover SETTINGS [FILE]",
-		Short: "List the real servers of Docker, Swarm, Nomad, Marathon, Kubernetes or AWS",
+		Short: "List the real servers of Docker, Nomad, Kubernetes, AWS and others",
 		Long: `Asks an orchestrator for its real servers, and prints the list in the format that
 [virtual.discover] reads. With FILE, it writes the list there every few seconds until
 it is stopped, and removes FILE while the orchestrator fails. The director then keeps

@@ -59,6 +59,7 @@ Exit status: 0 nothing found (notes don't count), 2 problems found, 1 error.`,
 	socketFlag(c, &o.socket)
 	c.Flags().BoolVar(&o.fix, "fix", false, "fix what can be fixed at run time")
 	c.Flags().BoolVar(&o.asJSON, "json", false, "print the result as JSON")
+	c.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "also print the commands that let programs on a director connect to a VIP")
 	c.Flags().BoolVar(&helper, helperFlag, false, "do root's part for another doctor")
 	_ = c.Flags().MarkHidden(helperFlag) // fails only if the flag does not exist
 	return c
@@ -70,6 +71,7 @@ type doctorOptions struct {
 	file, socket string
 	named        bool // the operator named the file
 	fix, asJSON  bool
+	verbose      bool
 }
 
 // report is the output of `ipvsd doctor --json`.
@@ -90,7 +92,7 @@ func (e *env) doctor(ctx context.Context, o doctorOptions) error {
 	sources := doctor.ThisMachine
 	asked, file, unseen := o.ask(ctx)
 	if file.author != nil && file.err == nil {
-		helper, stop, err := startRootHelper(e.stderr)
+		helper, stop, err := startRootHelper(terminal.Unfolded(e.stderr))
 		if err != nil {
 			return fmt.Errorf("start the process that keeps root's rights: %v", err)
 		}
@@ -123,7 +125,7 @@ func (e *env) doctor(ctx context.Context, o doctorOptions) error {
 		err = printJSON(e.stdout, out)
 	} else {
 		r := &renderer{opts: renderFor(e.stdout)}
-		r.examination(out, o.fix)
+		r.examination(out, o)
 		_, err = e.stdout.Write(r.out.Bytes())
 	}
 	if err == nil && doctor.Count(out.Findings) > 0 {
@@ -221,8 +223,12 @@ func machine(file string, f doctor.Facts) string {
 	return strings.Join(parts, ", and ") + "; Linux " + f.Release
 }
 
-func (r *renderer) examination(x report, fix bool) {
-	fmt.Fprintf(&r.out, "This is %s.\n", x.Machine)
+// localClientsNote replaces a long note that nearly every healthy director has.
+const localClientsNote = `programs on the active director itself, such as curl, can't connect to it; test from another machine. ` +
+	`If they must, see "ipvsd doctor -v"`
+
+func (r *renderer) examination(x report, o doctorOptions) {
+	r.title("", "This is "+x.Machine+".")
 	for _, s := range x.Fixed {
 		r.labelled("fixed", terminal.Green, s)
 	}
@@ -239,14 +245,19 @@ func (r *renderer) examination(x report, fix bool) {
 		}
 		r.newline()
 		r.write(styles[f.Severity], fmt.Sprintf("%-*s", labelWidth, f.Severity))
-		r.write(terminal.Bold, f.Check)
-		fmt.Fprintf(&r.out, ": %s\n", terminal.Clean(f.Object))
+		for i, line := range terminal.Wrap(f.Check+": "+terminal.Clean(f.Object), r.opts.width-labelWidth) {
+			r.out.WriteString(strings.Repeat(" ", min(i, 1)*labelWidth))
+			r.write(terminal.Bold, line)
+			r.newline()
+		}
+		if f.Check == "local-clients" && !o.verbose {
+			f.Reason, f.Fix = localClientsNote, ""
+		}
 		if f.Reason != "" {
 			r.labelled("", terminal.Plain, f.Reason)
 		}
-		for line := range strings.Lines(f.Fix) { // not wrapped, so that it can be copied
-			r.write(terminal.Dim, fmt.Sprintf("%-*s", labelWidth, "cure"))
-			fmt.Fprintf(&r.out, "%s\n", terminal.Clean(line))
+		for line := range strings.Lines(f.Fix) {
+			r.labelledLines("cure", terminal.Plain, terminal.Fold(terminal.Clean(line), r.opts.width-labelWidth))
 		}
 	}
 	for _, s := range x.Skipped {
@@ -267,15 +278,15 @@ func (r *renderer) examination(x report, fix bool) {
 		tally = "nothing found for clients on other machines" + tally
 	}
 	r.newline()
-	r.write(terminal.Bold, strings.TrimPrefix(tally, ", "))
-	if fixable > 0 && !fix {
-		fmt.Fprintf(&r.out, "; `ipvsd doctor --fix` fixes %d of them", fixable)
+	advice := ""
+	if fixable > 0 && !o.fix {
+		advice = fmt.Sprintf("; `ipvsd doctor --fix` fixes %d of them", fixable)
 	}
-	r.newline()
+	r.title(strings.TrimPrefix(tally, ", "), advice)
 	if len(x.Lasting) > 0 {
 		r.out.WriteString("What was fixed lasts until the next boot. To keep it:\n")
 		for _, line := range slices.Compact(slices.Sorted(slices.Values(x.Lasting))) {
-			fmt.Fprintf(&r.out, "  %s\n", line)
+			fmt.Fprintln(terminal.Folding(&r.out, r.opts.width), "  "+line)
 		}
 	}
 }

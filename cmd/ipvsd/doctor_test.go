@@ -24,8 +24,9 @@ func TestDoctorText(t *testing.T) {
 		},
 		Lasting: []string{"b", "a", "b"},
 		Skipped: []string{"clock: not permitted"},
-	}, false)
-	want := `This is a director by /a.toml, pid 7; Linux 6.1.0.
+	}, doctorOptions{})
+	want := `This is a director by /a.toml, pid 7;
+Linux 6.1.0.
 fixed    net.ipv4.ip_forward: 0 -> 1
 failed   modprobe ip_vs: no
 
@@ -33,7 +34,8 @@ error    forwarding: net.ipv4.ip_forward
          is 0,?[2J not 1: answers of
          real servers pass through the
          director
-cure     ` + cure + `
+cure     echo \
+           ` + strings.TrimPrefix(cure, "echo ") + `
 
 note     tunnel-mtu: eth1
          small
@@ -42,7 +44,7 @@ cure     two
 
 unseen   clock: not permitted
 
-1 error, 1 note; ` + "`ipvsd doctor --fix` fixes 1 of them" + `
+1 error, 1 note; ` + "`ipvsd doctor --fix`\nfixes 1 of them" + `
 What was fixed lasts until the next boot. To keep it:
   a
   b
@@ -59,5 +61,19 @@ func TestDoctorFile(t *testing.T) {
 	code := run(&env{stdout: &out, stderr: &errs}, []string{"doctor", "-c", missing, "--socket", missing + ".sock"})
 	if code != 1 || !strings.Contains(errs.String(), missing+": no such file") || out.Len() > 0 {
 		t.Errorf("exit %d, %q, %q", code, out.String(), errs.String())
+	}
+}
+
+// Nearly every director with direct routing has this note, and few need its commands.
+func TestDoctorShortensLocalClients(t *testing.T) {
+	healthy := report{Machine: "a director", Findings: []doctor.Finding{
+		{Check: "local-clients", Severity: doctor.Note, Object: "192.0.2.10:80", Reason: "run these commands", Fix: "ip rule add"},
+	}}
+	for _, verbose := range []bool{false, true} {
+		r := &renderer{opts: renderOptions{width: 80}}
+		r.examination(healthy, doctorOptions{verbose: verbose})
+		if got := r.out.String(); strings.Contains(got, "ip rule add") != verbose || strings.Count(got, "\n") > 8 {
+			t.Errorf("verbose %v:\n%s", verbose, got)
+		}
 	}
 }

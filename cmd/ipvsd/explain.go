@@ -26,13 +26,15 @@ func newExplainCommand(e *env) *cobra.Command {
 	var asJSON, asClient bool
 	c := &cobra.Command{
 		Use:   "explain [REAL | VIRTUAL | CLIENT | failover | reload]",
-		Short: "Explain what happened last, why, and what happens next",
-		Long: `Explains the last changes from the director's journal: first the cause, then what
-changed in the kernel and how soon, the current state, and what will happen next.
+		Short: "Explain what is wrong now, what happened, and what happens next",
+		Long: `Begins with what is wrong now. For a real server or a virtual service, the last
+changes in the director's journal follow: the cause, what changed in the kernel
+and how soon, the current state, and what will happen next.
 
-  ipvsd explain                  the last changes
+  ipvsd explain                  what is wrong, and the last changes; --since
+                                 has all of them, with the kernel's changes
   ipvsd explain 192.168.0.101    a real server, in all its virtual services;
-                                 address, address:port or host name
+                                 its name, address, address:port or host name
   ipvsd explain web              a virtual service: its name, address or mark
   ipvsd explain 203.0.113.7      a client, by any other address or address:port: its
                                  real server, why, for how long, its connections
@@ -63,6 +65,7 @@ Exit status: 0 explained, 1 nothing is known about it.`,
 			journals, err := loadJournals(cmd.Context(), list, file, timeout)
 			for _, s := range journals {
 				s.since, s.about, s.asClient = since, about, asClient
+				s.brief = about == "" && since == 0 && !asJSON && s.status != nil
 				s.lookup = func(host string) []string { return lookupHost(cmd.Context(), host) }
 			}
 			return errors.Join(err, e.explain(journals, asJSON))

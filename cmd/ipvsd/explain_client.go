@@ -108,7 +108,7 @@ func (s *explainer) clientConnections(v status.ClientService) {
 			ports += " …"
 		}
 		line := fmt.Sprintf("%d %s on %s, from port %s, kept for %v more without packets",
-			c.Count, c.State, c.Real, ports, inSeconds(c.Seconds))
+			c.Count, c.State, s.realLabel(place{v.Virtual, c.Real}), ports, inSeconds(c.Seconds))
 		if hint := stateHints[c.State]; hint != "" {
 			line += " (" + hint + ")"
 		}

@@ -11,6 +11,55 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
+// problemsNow explains the matching problems, the critical ones first. A cure stands once.
+func (s *explainer) problemsNow(match func(status.Problem) bool) {
+	if s.status == nil {
+		return
+	}
+	list := slices.DeleteFunc(distinctProblems(s.status), func(p status.Problem) bool { return !match(p) })
+	slices.SortStableFunc(list, func(a, b status.Problem) int { return cmp.Compare(a.Severity, b.Severity) }) // critical < warning
+	const most = 10
+	told := map[string]bool{"": true}
+	for _, p := range list[:min(len(list), most)] {
+		var cure []string
+		if !told[p.Cure] {
+			cure, told[p.Cure] = []string{p.Cure}, true
+		}
+		switch {
+		case p.Code == "clients_fail" && (s.status.Cluster == nil || p.Director == s.status.Cluster.Name):
+			s.quote(cure, "Clients of %s have failed since %s: %s.", p.Virtual, s.when(p.Since), p.Reason)
+		case p.Since.IsZero():
+			s.quote(cure, "Problem now, at %s: %s.", s.clock(s.now), open(p.Text))
+		default:
+			s.quote(cure, "Problem since %s: %s.", s.when(p.Since), open(p.Text))
+		}
+	}
+	if len(list) > most {
+		s.say("At %s `ipvsd status` lists %d more.", s.clock(s.now), len(list)-most)
+	}
+}
+
+// concerns reports whether a problem is about a real server.
+func (s *explainer) concerns(p status.Problem, at place) bool {
+	if r := findReal(s.status, at.virtual, at.real); r != nil && p.Code == "clients_fail" {
+		return p.Virtual == at.virtual && r.ClientsFail
+	}
+	return p.Virtual == at.virtual && p.Real == at.real
+}
+
+// farmNow explains the virtual services and the cluster. A brief answer only counts many virtual services.
+func (s *explainer) farmNow() {
+	if s.brief && len(s.status.Virtuals) > 4 {
+		services, servers := tally(s.status)
+		s.say("Now, at %s, there are %s; and %s.", s.clock(s.now), services, servers)
+	} else {
+		for i := range s.status.Virtuals {
+			s.virtualNow(&s.status.Virtuals[i])
+		}
+	}
+	s.clusterNow()
+}
+
 // realNow explains the current state of a real server and what happens next.
 func (s *explainer) realNow(virtual, addr string) {
 	if s.status == nil {
@@ -21,7 +70,7 @@ func (s *explainer) realNow(virtual, addr string) {
 		s.say("At %s the running file has no %s in %s any more.", s.clock(s.now), addr, virtual)
 		return
 	}
-	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Address, virtual, stateWords(r.State))
+	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), virtual, stateWords(r.State))
 	if !r.Since.IsZero() {
 		text += ", since " + s.when(r.Since)
 	}
@@ -48,9 +97,6 @@ func (s *explainer) realNow(virtual, addr string) {
 	if c := r.Check.Last; c != nil {
 		result := map[bool]string{true: "succeeded", false: "failed"}[c.OK]
 		s.say("Its last check, at %s, %s: %s.", s.when(c.At), result, open(c.Reason))
-	}
-	if i := slices.IndexFunc(s.status.Virtuals, func(v status.Virtual) bool { return v.Name == virtual }); i >= 0 {
-		s.clientsNow(&s.status.Virtuals[i], addr)
 	}
 	s.next(r)
 }
@@ -121,7 +167,7 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 		if r.Weight > 0 {
 			serving++
 		} else {
-			out = append(out, fmt.Sprintf("%s is %s: %s", r.Address, stateWords(r.State), open(r.Reason)))
+			out = append(out, fmt.Sprintf("%s is %s: %s", r.Label(), stateWords(r.State), open(r.Reason)))
 		}
 	}
 	text := fmt.Sprintf("Now, at %s, %d of %s of %s serve", s.clock(s.now), serving, table.Count(all, "real server"), v.Name)
@@ -133,6 +179,8 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 		text += "; its fallback has the traffic"
 	case serving == 0 && !v.Serving:
 		text += "; clients are refused"
+	case v.ClientsFail != nil:
+		text += ", but clients fail"
 	}
 	if v.FailOpen != "" {
 		text += "; " + open(v.FailOpen)
@@ -142,16 +190,8 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 		out = append(out[:most], fmt.Sprintf("and %d more", more))
 	}
 	s.quote(out, "%s.", text)
-	s.clientsNow(v, "")
 	if d := v.Discovery; d != nil && !(d.Read.IsZero() && d.Failed.IsZero()) {
 		s.discoveryNow(d)
-	}
-}
-
-// clientsNow explains why the clients of a virtual service fail; with real, only if they fail on that real server.
-func (s *explainer) clientsNow(v *status.Virtual, real string) {
-	if f := v.ClientsFail; f != nil && (real == "" || slices.Contains(f.Reals, real)) {
-		s.quote([]string{f.Cure}, "Clients of %s have failed since %s: %s.", v.Name, s.when(f.Since), f.Reason)
 	}
 }
 

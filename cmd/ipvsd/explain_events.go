@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -19,6 +20,7 @@ type explainer struct {
 	now     time.Time                  // when the question was asked; ages refer to it
 	about   string                     // the question; "": everything
 	since   time.Duration              // 0: only the last changes
+	brief   bool                       // the answer about everything should fit on one screen
 	entries []event.Event              // the whole journal
 	status  *status.Status             // nil: no director is running
 	dir     string                     // without a director: the folder of the journal
@@ -37,6 +39,7 @@ type explainer struct {
 const (
 	lastChanges = 4  // of a real server
 	lastOfAll   = 12 // of a virtual service, or of everything
+	lastBrief   = 3  // of everything, in a brief answer
 )
 
 // explain builds the sentences. It returns an error if the question cannot be answered.
@@ -91,18 +94,18 @@ func (s *explainer) events(n int, none string, about func(event.Event) bool) {
 }
 
 func (s *explainer) everything() {
-	s.events(lastOfAll, "Nothing has happened", func(event.Event) bool { return true })
 	if s.status != nil {
-		for i := range s.status.Virtuals {
-			s.virtualNow(&s.status.Virtuals[i])
+		if len(s.status.Problems) == 0 {
+			s.say("Now, at %s, nothing is wrong.", s.clock(s.now))
 		}
-		for _, a := range s.status.Addresses {
-			if a.Conflict != "" {
-				s.quote([]string{status.ConflictCure}, "Now, at %s, another machine answers for %s, too: %s.", s.clock(s.now), a.Address, a.Conflict)
-			}
-		}
+		s.problemsNow(func(status.Problem) bool { return true })
+		s.farmNow()
 	}
-	s.clusterNow()
+	last := lastOfAll
+	if s.brief {
+		last = lastBrief
+	}
+	s.events(last, "Nothing has happened", func(event.Event) bool { return true })
 }
 
 // noEvents adds that no event is known, and for which period.
@@ -126,6 +129,7 @@ func (s *explainer) explainObject() error {
 	}
 	places := s.places()
 	if v != nil {
+		s.problemsNow(func(p status.Problem) bool { return p.Virtual == v.Name })
 		s.virtual(v.Name, v)
 		return nil
 	}
@@ -134,23 +138,29 @@ func (s *explainer) explainObject() error {
 		return nil
 	}
 	names := []string{s.about}
-	if _, err := netip.ParseAddr(strings.Trim(s.about, "[]")); err != nil && !strings.Contains(s.about, ":") && s.lookup != nil {
+	named := slices.ContainsFunc(places, func(p place) bool { return s.realName(p) == s.about })
+	if _, err := netip.ParseAddr(strings.Trim(s.about, "[]")); err != nil && !named && !strings.Contains(s.about, ":") && s.lookup != nil {
 		names = append(names, s.lookup(s.about)...)
 	}
 	var virtuals, reals []string
-	found := false
+	var found []place
 	for _, p := range places {
-		switch {
+		switch name := s.realName(p); {
 		case p.real == "":
 			virtuals = append(virtuals, p.virtual)
-		case slices.ContainsFunc(names, func(n string) bool { return event.MatchesReal(n, p.real) }):
-			found = true
-			s.real(p)
-		case !slices.Contains(reals, p.real):
-			reals = append(reals, p.real)
+		case name == s.about || slices.ContainsFunc(names, func(n string) bool { return event.MatchesReal(n, p.real) }):
+			found = append(found, p)
+		case !slices.Contains(reals, cmp.Or(name, p.real)):
+			reals = append(reals, cmp.Or(name, p.real))
 		}
 	}
-	if found {
+	if len(found) > 0 {
+		s.problemsNow(func(p status.Problem) bool {
+			return slices.ContainsFunc(found, func(at place) bool { return s.concerns(p, at) })
+		})
+		for _, p := range found {
+			s.real(p)
+		}
 		return nil
 	}
 	known := slices.Concat(virtuals, reals, []string{"failover", "reload"})
@@ -170,6 +180,18 @@ func (s *explainer) explainObject() error {
 
 // place is a real server in a virtual service, or with real == "" the virtual service.
 type place struct{ virtual, real string }
+
+// realName returns the name that the running file gives to a real server, or "".
+func (s *explainer) realName(p place) string {
+	if r := findReal(s.status, p.virtual, p.real); r != nil {
+		return r.Name
+	}
+	return ""
+}
+
+func (s *explainer) realLabel(p place) string {
+	return (&status.Real{Name: s.realName(p), Address: p.real}).Label()
+}
 
 // places returns the virtual services and real servers in the current status and in the
 // journal.
@@ -215,7 +237,7 @@ func (s *explainer) findVirtual() (*status.Virtual, error) {
 }
 
 func (s *explainer) real(p place) {
-	s.events(lastChanges, fmt.Sprintf("Nothing has happened to %s of %s", p.real, p.virtual), func(e event.Event) bool {
+	s.events(lastChanges, fmt.Sprintf("Nothing has happened to %s of %s", s.realLabel(p), p.virtual), func(e event.Event) bool {
 		return e.Virtual == p.virtual && e.Real == p.real || e.Kind == event.Verdict && e.Real == ""
 	})
 	s.realNow(p.virtual, p.real)
@@ -253,12 +275,12 @@ func (s *explainer) verdict(e event.Event) {
 	} else if e.Checks > 1 {
 		said += fmt.Sprintf(" %d times in a row", e.Checks)
 	}
-	s.say("At %s the check of %s in %s %s: %s.", s.when(e.Time), e.Real, e.Virtual, said, open(e.Cause))
+	s.say("At %s the check of %s in %s %s: %s.", s.when(e.Time), s.realLabel(place{e.Virtual, e.Real}), e.Virtual, said, open(e.Cause))
 }
 
 // steps explains the kernel changes of an event and how long they took.
 func (s *explainer) steps(e event.Event) {
-	if len(e.Steps) == 0 {
+	if len(e.Steps) == 0 || s.brief {
 		return
 	}
 	end := e.Time.Add(e.Took)
@@ -276,7 +298,11 @@ func (s *explainer) steps(e event.Event) {
 	default:
 		text = fmt.Sprintf("its weight in the kernel went from %d to %d", c.Before, c.After)
 	}
-	s.quote(lines, "%.1f ms later, at %s, %s.", 1000*e.Took.Seconds(), s.exact(end), text)
+	took := fmt.Sprintf("%.1f", 1000*e.Took.Seconds())
+	if took == "0.0" {
+		took = "Less than 0.1"
+	}
+	s.quote(lines, "%s ms later, at %s, %s.", took, s.exact(end), text)
 }
 
 // reload explains the last reload, and which file is running now.

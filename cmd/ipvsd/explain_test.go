@@ -139,6 +139,13 @@ func TestExplain(t *testing.T) {
 		change      func(*explainer)
 	}{
 		{"everything", "", nil},
+		{"brief", "", func(s *explainer) { s.brief = true }},
+		{"brief-clients-fail", "", func(s *explainer) { s.brief, s.status = true, clientsFail() }},
+		{"brief-healthy", "", func(s *explainer) {
+			healthy := states()["all-up"].status
+			s.brief, s.status, s.entries = true, &healthy, s.entries[:3]
+		}},
+		{"real-name", "web2", func(s *explainer) { s.status = clientsFail() }},
 		{"everything-within-a-minute", "", func(s *explainer) { s.since = time.Minute }},
 		{"everything-from-disk", "", alone},
 		{"nothing-yet", "", func(s *explainer) { s.entries = nil }},
@@ -172,6 +179,9 @@ func TestExplain(t *testing.T) {
 			s.lookup = func(host string) []string { return map[string][]string{"web1": {"192.168.0.101"}}[host] }
 			if tt.change != nil {
 				tt.change(s)
+			}
+			if s.status != nil {
+				s.status.Complete(statusNow)
 			}
 			if err := s.explain(); err != nil {
 				t.Fatal(err)

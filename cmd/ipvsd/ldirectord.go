@@ -45,24 +45,25 @@ to ipvsd with the name ldirectord does the same.
 
 FILE is searched in /etc/ha.d, in /etc/ha.d/conf, and then as it is written; the
 default is ldirectord.cf. Each file has a daemon of its own. ACTION is one of:
-  start         start the daemon, and return when the kernel's table is programmed
+  start         start the daemon; return when the kernel's table is programmed
   stop          end the daemon, which removes its virtual services
   restart       replace the daemon, also the original one; traffic continues
   try-restart   restart, if the daemon is running
   reload        make the daemon read the file again; force-reload is the same
   status        print the state of the daemon, and errors of the file
 
-With -d or --debug the daemon stays in the foreground and logs to standard error.
-For metrics and the dashboard, write listen = "127.0.0.1:9117" below [http] into a
-file with the name of FILE and .toml, such as /etc/ha.d/ldirectord.cf.toml.
+With -d or --debug the daemon stays in the foreground and logs to standard
+error. For metrics and the dashboard, write listen = "127.0.0.1:9117" below
+[http] into a file with the name of FILE and .toml, such as
+/etc/ha.d/ldirectord.cf.toml.
 
-Exit status: 0 done; 1 failed, no such file, or a stale pid file; 2 the file has an
-error; 3 the daemon is stopped (status); 255 wrong arguments.`
+Exit status: 0 done; 1 failed, no such file, or a stale pid file; 2 the file has
+an error; 3 the daemon is stopped (status); 255 wrong arguments.`
 
 func newLdirectordCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use:                   instance.Program + " [-d] [FILE] ACTION",
-		Short:                 "Start, stop or ask a daemon for ldirectord.cf, as the command ldirectord does",
+		Short:                 "Start, stop or ask a daemon for ldirectord.cf, as ldirectord does",
 		Long:                  ldirectordHelp,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,

@@ -3,7 +3,7 @@
 // The files are named after the commands and have their flags, help, exit statuses and what they print; the director
 // carries most of them out (packages api and director). director.go loads the file of the daemon and
 // formats its log, real.go changes real servers at run time, and realserver.go prepares a web server. The others:
-//   - main.go: the list of commands, and errors about wrong arguments
+//   - main.go: the list of commands, and errors about wrong arguments; help.go: its groups, and the layout of each help text
 //   - init_farm.go: how init reads its answers, and its warnings; init_text.go: its file, and the commands that it prints
 //   - apply.go: also confirm and rollback; withdraw.go: also announce
 //   - config.go: config check and reference, and how errors of the file are printed
@@ -40,6 +40,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -52,6 +53,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -89,6 +91,7 @@ func run(e *env, args []string) int {
 	if !slices.Contains(orderlyStop, c.Name()) {
 		defer exitAfterSignal(ctx)()
 	}
+	e.foldOutput(c)
 	err := unknownCommand(root, args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
@@ -111,6 +114,21 @@ func run(e *env, args []string) int {
 	return code
 }
 
+// printsText matches the commands whose standard output is plain text for people. The others print files, rules or
+// log lines, or lay out their text themselves.
+var printsText = regexp.MustCompile(`^ipvsd (explain|probe|drain|disable|enable|real|init|config check|plan|apply|confirm|rollback|` +
+	`failover|withdraw|announce|cluster|realserver)\b`)
+
+// foldOutput makes what a command prints for people fit the terminal.
+func (e *env) foldOutput(c *cobra.Command) {
+	if printsText.MatchString(c.CommandPath()) {
+		e.stdout = terminal.Folding(e.stdout, terminal.Width(e.stdout))
+	}
+	if logs := c.Hidden || c.Name() == "director" || c.Name() == "discover"; !logs {
+		e.stderr = terminal.Folding(e.stderr, terminal.Width(e.stderr))
+	}
+}
+
 // orderlyStop are the commands that need time to stop after a signal, or must not be left half done.
 var orderlyStop = []string{"director", "demo", "init", "setup", "teardown", lab.Command}
 
@@ -128,7 +146,7 @@ func exitAfterSignal(ctx context.Context) (cancel func()) {
 }
 
 func printJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(terminal.Unfolded(w))
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)
 }
@@ -143,6 +161,7 @@ func newRootCommand(e *env) *cobra.Command {
 	}
 	root.SetOut(e.stdout)
 	root.SetErr(e.stderr)
+	root.SetHelpFunc(printHelp)
 	root.AddCommand(
 		newInitCommand(e),
 		newDirectorCommand(e),

@@ -9,10 +9,12 @@ import (
 	"github.com/ipvsd/ipvsd/realserver"
 )
 
+const packagedRecord = "/var/lib/ipvsd-realserver/realserver.json"
+
 func newRealserverCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "realserver",
-		Short: "Prepare this machine as a real server, or undo that",
+		Short: "Prepare this machine to serve the VIPs, or undo that",
 		Long: `Prepares a real server for the method by which the director forwards packets:
 
   dr   the VIP on lo, arp_ignore=1 and arp_announce=2 set before it comes up, so
@@ -28,8 +30,10 @@ func newRealserverCommand(e *env) *cobra.Command {
        the director's inside address. Routes are not changed, because a wrong one
        could cut your connection. With --gateway ADDR, status checks the route.
 
-The previous settings are kept in ` + realserver.RecordFile + `, or in
-/var/lib/ipvsd-realserver if that exists, as with the package; teardown restores them.`,
+teardown restores the previous settings from ` + packagedRecord + `,
+or without the package from ` + realserver.RecordFile + `.
+
+"ipvsd real" is another command: it changes a director's list of real servers.`,
 	}
 	c.AddCommand(realserverSetup(e), realserverStatus(e), realserverTeardown(e))
 	return c
@@ -136,7 +140,8 @@ func realserverFlags(c *cobra.Command, opts *realserver.Options, n *realserver.N
 
 // recordFlag adds flags for tests and for hosts that are namespaces of one machine.
 func recordFlag(c *cobra.Command, n *realserver.Node) {
-	c.Flags().StringVar(&n.RecordFile, "record", realserver.RecordFile, "`FILE` with the old settings")
+	c.Flags().StringVar(&n.RecordFile, "record", realserver.RecordFile, "`FILE` with the old settings; without the package, "+realserver.RecordFile)
+	c.Flags().Lookup("record").DefValue = packagedRecord // for the help; RecordFile stands for both
 	c.Flags().StringVar(&n.Root, "root", "", "directory in front of every file except those in /proc")
 	_ = c.Flags().MarkHidden("root") // fails only if the flag does not exist
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +21,7 @@ func newStatusCommand(e *env) *cobra.Command {
 	arranged := viewOptions{order: byFile}
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show virtual services, real servers and the cluster: state, weight, connections, why",
+		Short: "Show virtual services, real servers, directors and their problems",
 		Long: `Shows the state of the running director, and of each instance of "ipvsd ldirectord".
 --socket chooses one of them.
 
@@ -30,14 +29,14 @@ WEIGHT is the one in the kernel; 0/1 is 0 now and 1 in the file (quiescent), -/1
 not in the kernel. ACTIVE are established connections, INACT all others. SINCE is
 how long the state has lasted, CHECK the time since the last check. A real server
 that an operator took out of service is draining, drained, disabled or in
-maintenance, and doesn't count as down.
+maintenance, and doesn't count as down. A narrow terminal gets fewer columns.
 
 --sort chooses what is at the top: trouble, load (active connections) or name.
 --watch is like top(1): s changes the order, / types a filter (Enter keeps it, Esc
 removes it), arrows, space and b scroll, q quits.
 
 With a [cluster] the output also has its directors, which of them holds each group
-of addresses, and when each phase of the last failover to this director ended, in
+of addresses and in which election it won that, and when each phase of the last failover to this director ended, in
 milliseconds since the last message from the failed one. An address with the state
 elsewhere is on another director, as expected.
 
@@ -123,9 +122,12 @@ func (e *env) status(ctx context.Context, ask statusFunc, asJSON bool, arranged 
 }
 
 func findReal(st *status.Status, virtual, address string) *status.Real {
-	for i := range st.Virtuals {
+	for i := 0; st != nil && i < len(st.Virtuals); i++ {
+		if st.Virtuals[i].Name != virtual {
+			continue
+		}
 		for j := range st.Virtuals[i].Reals {
-			if r := &st.Virtuals[i].Reals[j]; st.Virtuals[i].Name == virtual && r.Address == address {
+			if r := &st.Virtuals[i].Reals[j]; r.Address == address {
 				return r
 			}
 		}
@@ -136,13 +138,9 @@ func findReal(st *status.Status, virtual, address string) *status.Real {
 // renderFor returns the options for w: color and limited width on a terminal, the full text
 // elsewhere.
 func renderFor(w io.Writer) renderOptions {
-	o := renderOptions{now: time.Now()}
-	f, ok := terminal.File(w)
-	if !ok {
-		o.width, _ = strconv.Atoi(os.Getenv("COLUMNS")) // set only if the user exported it
-		return o
+	o := renderOptions{now: time.Now(), width: terminal.Width(w)}
+	if _, ok := terminal.File(w); ok {
+		o.color = os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	}
-	o.width, _ = terminal.Size(f)
-	o.color = os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	return o
 }

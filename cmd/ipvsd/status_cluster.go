@@ -27,13 +27,13 @@ func (r *renderer) cluster(st *status.Status) {
 	}
 	r.labelled("CLUSTER", terminal.Plain, fmt.Sprintf("%s; this is %s",
 		countStates("director", states, []string{"alive", "suspect", "silent", "dead", "absent", "left"}), c.Name))
-	rows := [][]cell{heading("MEMBER", "ADDRESS", "STATE", "PRIO", "ACTIVE FOR", "SINCE", "PROBLEM")}
+	rows := [][]cell{heading("MEMBER", "ADDRESS", "STATE", "PRIO", "HOLDS", "SINCE", "PROBLEM")}
 	for i := range c.Members {
 		rows = append(rows, r.memberRow(&c.Members[i]))
 	}
 	r.rows(2, rows)
 	if len(c.Groups) > 0 {
-		rows = [][]cell{heading("GROUP", "STATE", "HOLDER", "TERM", "SINCE", "WHY")}
+		rows = [][]cell{heading("GROUP", "STATE", "HOLDER", "ELECTION", "SINCE", "WHY")}
 		for i := range c.Groups {
 			rows = append(rows, r.groupRow(&c.Groups[i]))
 		}
@@ -61,7 +61,10 @@ func (r *renderer) lastFailover(group string, f *cluster.Failover) {
 	if f.From != "" {
 		what = "of " + group + " from " + f.From + " to this director"
 	} else if f.Suspected == 0 { // as at the first start: no director has failed
-		label, what = "became", "active for "+group
+		if r.opts.width > 0 {
+			return // rows are scarce, and that of the group says since when and why
+		}
+		label, what = "takeover", "of "+group+" by this director"
 	}
 	r.labelled(label, terminal.Plain, fmt.Sprintf("%s %s ago, %s: %s", what, r.age(f.At), f.Reason, phases(f)))
 }

@@ -51,7 +51,7 @@ func (a viewOptions) arrange(all []status.Virtual) []status.Virtual {
 		if !contains(filter, v.Name, v.Service, v.Comment, v.Scheduler) {
 			var reals []status.Real
 			for _, r := range v.Reals {
-				if contains(filter, r.Address, r.State, r.Forward, r.Reason, r.WeightReason) {
+				if contains(filter, r.Name, r.Address, r.State, r.Forward, r.Reason, r.WeightReason) {
 					reals = append(reals, r)
 				}
 			}
@@ -79,7 +79,7 @@ type rank struct {
 }
 
 func rankOf(r *status.Real) rank {
-	return rank{severity(r.State), uint64(r.Active), r.Address}
+	return rank{realSeverity(r), uint64(r.Active), r.Label()}
 }
 
 // serviceRank returns the rank of a virtual service. One that no real server serves is worse

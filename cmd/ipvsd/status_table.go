@@ -38,7 +38,7 @@ func (r *renderer) table(st *status.Status) {
 			reals = append(reals, r.realRow(&v.Reals[j], st.Kernel.ReadError == ""))
 		}
 	}
-	virtualWidths, realWidths := widths(virtuals), widths(reals)
+	virtualWidths, realWidths := r.fit(0, virtuals), r.fit(2, reals)
 	r.row(0, virtuals[0], virtualWidths)
 	r.row(2, reals[0], realWidths)
 	next := 1
@@ -68,6 +68,9 @@ func (r *renderer) virtualRow(v *status.Virtual) []cell {
 	}
 	if state.text != status.StateUnchecked {
 		state.text += fmt.Sprintf(", %d of %d", up, all)
+	}
+	if v.ClientsFail != nil || slices.ContainsFunc(v.Reals, func(r status.Real) bool { return r.ClientsFail }) {
+		state = cell{text: state.text + ", clients fail", style: terminal.Red}
 	}
 	row := []cell{{text: v.Name, style: terminal.Bold}, {text: v.Service}, {text: v.Scheduler}, state}
 	if strings.HasPrefix(v.Service, v.Name+"/") || v.Name == v.Service { // the file gives it no name
@@ -100,7 +103,7 @@ func (r *renderer) realRow(real *status.Real, kernelRead bool) []cell {
 	if real.Check.Last != nil {
 		check = r.age(real.Check.Last.At)
 	}
-	s := stateStyle(real.State)
+	s := severityStyles[realSeverity(real)]
 	look := reasonStyle(s)
 	source := real.Source // an operator's command, or what found the real server
 	if kind, _, _ := strings.Cut(source, " "); kind != "" && kind != "ipvsd" {
@@ -108,15 +111,18 @@ func (r *renderer) realRow(real *status.Real, kernelRead bool) []cell {
 	}
 	cert, soon := r.certificate(real)
 	why := []string{real.Reason, real.WeightReason, cert, source}
-	if real.State == status.StateUp { // the less common reasons first, because the line may be cut
+	if real.State == status.StateUp { // the less common reasons first
 		why = []string{real.WeightReason, real.Reason, cert, source}
 		if soon {
 			why, look = []string{cert, real.WeightReason, real.Reason, source}, terminal.Yellow
 		}
 	}
+	if real.ClientsFail {
+		why, look = slices.Insert(why, 0, "clients fail"), reasonStyle(s)
+	}
 	why = slices.DeleteFunc(why, func(text string) bool { return text == "" })
 	return []cell{
-		{text: real.Address},
+		{text: real.Name + " " + real.Address},
 		{text: real.Forward},
 		{text: real.State, style: s},
 		{text: weight(real, kernelRead), right: true},
@@ -181,6 +187,14 @@ func severity(state string) int {
 	return sevNeutral
 }
 
+// realSeverity rates a real server. One whose clients fail is as bad as one that is down.
+func realSeverity(r *status.Real) int {
+	if r.ClientsFail {
+		return sevFailed
+	}
+	return severity(r.State)
+}
+
 var severityStyles = map[int]terminal.Style{
 	sevNeutral: terminal.Plain, sevGood: terminal.Green, sevIdle: terminal.Dim, sevUnsettled: terminal.Yellow, sevFailed: terminal.Red,
 }
@@ -222,30 +236,62 @@ func widths(rows [][]cell) []int {
 	return list
 }
 
-func (r *renderer) rows(indent int, rows [][]cell) {
+// dispensable are the columns that a table loses, in this order, until its last column has room for a short reason.
+var dispensable = []string{"CHECK", "INACT", "FWD", "ELECTION", "PRIO", "SCHEDULER", "SINCE"}
+
+// fit removes the columns for which there is no room, and returns the widths of the others.
+func (r *renderer) fit(indent int, rows [][]cell) []int {
 	columns := widths(rows)
+	for _, name := range dispensable {
+		needed := indent + len("connection refused")
+		for _, width := range columns[:len(rows[0])-1] {
+			needed += width + 1
+		}
+		i := slices.IndexFunc(rows[0], func(c cell) bool { return c.text == name })
+		if r.opts.width <= 0 || needed <= r.opts.width || i < 0 {
+			continue
+		}
+		columns = slices.Delete(columns, i, i+1)
+		for j := range rows {
+			rows[j] = slices.Delete(rows[j], i, i+1)
+		}
+	}
+	return columns
+}
+
+func (r *renderer) rows(indent int, rows [][]cell) {
+	columns := r.fit(indent, rows)
 	for _, row := range rows {
 		r.row(indent, row, columns)
 	}
 }
 
-// row writes one line. The last column gets the remaining width.
+// row writes one line. What doesn't fit follows in full on the next lines.
 func (r *renderer) row(indent int, row []cell, widths []int) {
-	r.out.WriteString(strings.Repeat(" ", indent))
-	used := indent
+	end, start := 0, indent // of the previous text, and of this column
 	for i, c := range row {
-		switch {
-		case i == len(row)-1:
-			if r.opts.width > 0 {
-				c.text = terminal.Cut(c.text, r.opts.width-used)
-			}
-		case c.right:
-			c.text = fmt.Sprintf("%*s ", widths[i], c.text)
-		default:
-			c.text = fmt.Sprintf("%-*s ", widths[i], c.text)
+		if c.right {
+			c.text = fmt.Sprintf("%*s", widths[i], c.text)
 		}
+		length := utf8.RuneCountInString(c.text)
+		if r.opts.width > 0 && i > 0 && length > 0 && start+length > r.opts.width {
+			r.below(indent+4, row[i:])
+			break
+		}
+		r.out.WriteString(strings.Repeat(" ", start-end))
 		r.write(c.style, c.text)
-		used += widths[i] + 1
+		end = start + length
+		start += widths[i] + 1
 	}
 	r.newline()
+}
+
+// below writes cells on lines of their own.
+func (r *renderer) below(indent int, cells []cell) {
+	for _, c := range cells {
+		for _, line := range terminal.Wrap(c.text, r.opts.width-indent) {
+			r.out.WriteString("\n" + strings.Repeat(" ", indent))
+			r.write(c.style, line)
+		}
+	}
 }

@@ -32,7 +32,7 @@ func ago(d time.Duration) time.Time { return statusNow.Add(-d) }
 func real(address, state, reason string, weight, active, inactive uint32) status.Real {
 	ok := state == status.StateUp
 	return status.Real{
-		Address: address, Forward: "dr", State: state, Reason: reason,
+		Address: address, Forward: "dr", State: state, Verdict: state, Reason: reason,
 		Weight: weight, Configured: 1, InKernel: true, Active: active, Inactive: inactive,
 		Since: ago(3 * time.Hour),
 		Check: status.Check{
@@ -93,6 +93,7 @@ func states() map[string]struct {
 		"one-down":    {statusOf(web(up1, down2)), 2},
 		"long-reason": {statusOf(web(down1, up2)), 2},
 	}
+	out["clients-fail"] = state{*clientsFail(), 2}
 
 	local := real("127.0.0.1:80", status.StateFallback, "no real server is up", 1, 4, 9)
 	local.Since, local.Check = time.Time{}, status.Check{}
@@ -234,7 +235,7 @@ func TestRenderStatus(t *testing.T) {
 					t.Fatal(err)
 				}
 				golden(t, filepath.Join("testdata", "status", name+"."+variant.name+".txt"), got.String())
-				if variant.name == "80" && name != "ipv6-and-fwmark" {
+				if variant.name == "80" {
 					for line := range strings.Lines(got.String()) {
 						if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 80 {
 							t.Errorf("%d columns: %s", n, line)

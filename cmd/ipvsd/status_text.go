@@ -18,7 +18,7 @@ import (
 // renderOptions describe how to format a status.
 type renderOptions struct {
 	now   time.Time // reference time for ages
-	width int       // number of columns; longer text is cut; 0: no limit
+	width int       // number of columns; longer text is wrapped; 0: no limit
 	color bool
 
 	arranged viewOptions // selection and order of the table
@@ -67,9 +67,16 @@ func (r *renderer) write(s terminal.Style, text string) {
 
 func (r *renderer) newline() { r.out.WriteByte('\n') }
 
+// title writes a paragraph that begins in bold.
+func (r *renderer) title(bold, rest string) {
+	text := strings.Join(terminal.Wrap(bold+rest, r.opts.width), "\n")
+	end := min(len(bold), len(text))
+	r.write(terminal.Bold, text[:end])
+	r.out.WriteString(text[end:] + "\n")
+}
+
 func (r *renderer) head(st *status.Status) {
-	r.write(terminal.Bold, "ipvsd "+terminal.Clean(st.Version))
-	fmt.Fprintf(&r.out, ", %s, pid %d, running %s\n", role(st), st.PID, r.age(st.Started))
+	r.title("ipvsd "+terminal.Clean(st.Version), fmt.Sprintf(", %s, pid %d, running %s", role(st), st.PID, r.age(st.Started)))
 
 	r.labelled("file", terminal.Plain, fmt.Sprintf("%s, loaded %s ago", st.Config.File, r.age(st.Config.Loaded)))
 	if t := st.Config.Trial; t != nil {
@@ -166,7 +173,11 @@ const labelWidth = 9
 
 // labelled writes a paragraph with a label in front, wrapped at the width.
 func (r *renderer) labelled(label string, s terminal.Style, text string) {
-	for _, line := range terminal.Wrap(terminal.Clean(text), r.opts.width-labelWidth) {
+	r.labelledLines(label, s, terminal.Wrap(terminal.Clean(text), r.opts.width-labelWidth))
+}
+
+func (r *renderer) labelledLines(label string, s terminal.Style, lines []string) {
+	for _, line := range lines {
 		r.write(terminal.Dim, fmt.Sprintf("%-*s", labelWidth, label))
 		r.write(s, line)
 		r.newline()
@@ -203,15 +214,14 @@ func (r *renderer) addresses(list []status.Address) {
 	r.rows(0, rows)
 }
 
-// held lists the real servers with an operator's override and the full reason, which does not
-// fit into the last column of the table.
+// held lists the real servers with an operator's override, which are hard to find in a long table.
 func (r *renderer) held(st *status.Status) {
 	var list []cell
 	for i := range st.Virtuals {
 		v := &st.Virtuals[i]
 		for j := range v.Reals {
 			if real := &v.Reals[j]; real.Hold != nil {
-				text := fmt.Sprintf("%s of %s is %s: %s", real.Address, v.Name, stateWords(real.State), real.Reason)
+				text := fmt.Sprintf("%s of %s is %s: %s", real.Label(), v.Name, stateWords(real.State), real.Reason)
 				lines := terminal.Wrap(terminal.Clean(text), r.opts.width-4)
 				list = append(list, cell{text: strings.Join(lines, "\n    "), style: stateStyle(real.State)})
 			}
@@ -247,7 +257,7 @@ func (r *renderer) problems(st *status.Status) {
 		lines := terminal.Wrap(terminal.Clean(p.Text), r.opts.width-4)
 		if p.Cure != "" && !cures[p.Cure] {
 			cures[p.Cure] = true
-			lines = append(lines, terminal.Wrap(terminal.Clean(p.Cure), r.opts.width-4)...)
+			lines = append(lines, terminal.Fold(terminal.Clean(p.Cure), r.opts.width-4)...)
 		}
 		list = append(list, cell{text: strings.Join(lines, "\n    "), style: terminal.Red})
 	}

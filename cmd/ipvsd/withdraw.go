@@ -16,7 +16,7 @@ import (
 
 func newWithdrawCommand(e *env) *cobra.Command {
 	q := override.DirectorRequest{Wish: override.Withdraw}
-	c := e.newDirectorRequestCommand(&q, "withdraw [DIRECTOR]", "Take a director out of service for maintenance, if several are active",
+	c := e.newDirectorRequestCommand(&q, "withdraw [DIRECTOR]", "Take one of several active directors out of service",
 		`Removes the addresses of all groups with holders = "all" from a director: this one,
 unless another one is named. Routers then send their clients to the other directors.
 The director continues to forward what still arrives.

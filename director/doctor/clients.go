@@ -1,6 +1,9 @@
 package doctor
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 const clientsCheck, changesCheck = "clients", "changes"
 
@@ -17,11 +20,14 @@ func failingChanges(f *Facts) []Finding {
 	return []Finding{x}
 }
 
+// runDoctor matches the part of a cure that its reader has just followed.
+var runDoctor = regexp.MustCompile(`; (run )?"ipvsd doctor"[^.;]*`)
+
 // failingClients repeats what the running director has found out about its clients.
 func failingClients(f *Facts) (out []Finding) {
 	for _, v := range f.running {
 		if c := v.ClientsFail; c != nil {
-			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: c.Cure})
+			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: runDoctor.ReplaceAllString(c.Cure, "")})
 		}
 	}
 	return out

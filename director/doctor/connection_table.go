@@ -70,7 +70,7 @@ func (t tableFacts) resize() Finding {
 		Reason: fmt.Sprintf("the kernel has %d hash buckets for %s, so the chain that it searches for each packet has %.1f entries",
 			t.Buckets, table.Count(int(t.Entries), "connection"), t.Chain()),
 		Fix: fmt.Sprintf("echo 'options ip_vs conn_tab_bits=%d' >/etc/modprobe.d/ip_vs.conf\n", max(packageBits, bits.Len64(t.Entries))) +
-			"# then reboot this director while it is a standby, or see \"The size of the hash table\" in connections.md",
+			"# then reboot this director while it is a standby, or see \"The size of the hash table\" in connection-table.md",
 	}
 }
 

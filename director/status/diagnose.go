@@ -60,6 +60,14 @@ func (s *Status) Diagnose(now time.Time) {
 func (s *Status) AddProblems(director string, problems []Problem, leftOut int) {
 	d := diagnosis{Status: s, director: director}
 	s.Problems = append(s.Problems, slices.DeleteFunc(slices.Clone(problems), lacksHolder)...)
+	for _, p := range problems {
+		if p.Code != "clients_fail" {
+			continue
+		}
+		if i := slices.IndexFunc(s.Virtuals, func(v Virtual) bool { return v.Name == p.Virtual }); i >= 0 {
+			s.Virtuals[i].markFailing(strings.FieldsFunc(p.Reason, separatesAddresses)) // only the reason names them
+		}
+	}
 	if leftOut > 0 {
 		d.add(Problem{Code: "more_problems"}, leftOut)
 	}
@@ -67,6 +75,8 @@ func (s *Status) AddProblems(director string, problems []Problem, leftOut int) {
 		d.add(Problem{Code: "problems_unknown"}, director)
 	}
 }
+
+func separatesAddresses(c rune) bool { return strings.ContainsRune(" ,()", c) }
 
 // lacksHolder reports whether a problem says that a group has no holder. Each director sees that for itself, and
 // the answer of another one may be from before the failover.
@@ -218,6 +228,7 @@ func (d diagnosis) virtual(v *Virtual) {
 	}
 	if f := v.ClientsFail; f != nil {
 		add(Problem{Code: "clients_fail", Reason: f.Reason, Cure: f.Cure, Since: f.Since})
+		v.markFailing(f.Reals)
 	}
 	if v.FailOpen != "" && v.Up {
 		add(Problem{Code: "fail_open", Reason: v.FailOpen})
@@ -250,7 +261,7 @@ func (d diagnosis) virtual(v *Virtual) {
 func (d diagnosis) real(v *Virtual, r *Real) {
 	add := func(code, reason string, args ...any) {
 		p := Problem{Code: code, Reason: reason, Virtual: v.Name, Real: r.Address, Since: r.Since}
-		d.add(p, append([]any{v.Name, r.Address}, args...)...)
+		d.add(p, append([]any{v.Name, r.Label()}, args...)...)
 	}
 	switch {
 	case r.Damped:
@@ -288,6 +299,15 @@ func (v *Virtual) State() string {
 		return StateUnknown
 	}
 	return StateDown
+}
+
+// markFailing sets ClientsFail of the real servers with these addresses.
+func (v *Virtual) markFailing(addresses []string) {
+	for i := range v.Reals {
+		if slices.Contains(addresses, v.Reals[i].Address) {
+			v.Reals[i].ClientsFail = true
+		}
+	}
 }
 
 func (v *Virtual) has(match func(*Real) bool) bool {

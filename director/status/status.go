@@ -175,6 +175,8 @@ type Real struct {
 
 	Damped bool `json:"damped,omitempty"` // whether the real server is up but gets no traffic because it flaps
 
+	ClientsFail bool `json:"clients_fail,omitempty"` // whether its clients fail, on this director or on another one
+
 	// UpOn names the other directors if only this one sees the real server down.
 	// Directors compare that for groups with holders = "all".
 	UpOn []string `json:"up_on,omitempty"`
@@ -200,6 +202,14 @@ type Real struct {
 	Source string    `json:"source,omitempty"` // where the real server or its weight comes from: as in Discovery, or "ipvsd real add by ben on lb1"; absent: the file
 	Added  time.Time `json:"added,omitzero"`   // when the source first listed it, or an operator added or changed it
 	Until  time.Time `json:"until,omitzero"`   // when it will be removed, because it vanished from the list with more than half of the others
+}
+
+// Label returns the address for a text that people read, after the name if there is one: web1 (192.0.2.11:80).
+func (r *Real) Label() string {
+	if r.Name == "" {
+		return r.Address
+	}
+	return r.Name + " (" + r.Address + ")"
 }
 
 // Override is an override: an operator or a file in maintenance_dir takes a

@@ -37,6 +37,9 @@ const EraseLine = "\x1b[K"
 
 // File returns w as a file if it is a terminal.
 func File(w any) (*os.File, bool) {
+	if f, ok := w.(*folder); ok {
+		w = f.to
+	}
 	f, ok := w.(*os.File)
 	return f, ok && term.IsTerminal(int(f.Fd()))
 }
@@ -48,27 +51,6 @@ func Size(f *os.File) (width, height int) {
 		return 80, 24
 	}
 	return width, height
-}
-
-// Wrap splits text into lines at spaces; a width below 20 means no limit.
-func Wrap(text string, width int) []string {
-	if width < 20 {
-		return []string{text}
-	}
-	var lines []string
-	line := ""
-	for word := range strings.FieldsSeq(text) {
-		switch {
-		case line == "":
-			line = word
-		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) <= width:
-			line += " " + word
-		default:
-			lines = append(lines, line)
-			line = word
-		}
-	}
-	return append(lines, line)
 }
 
 // Clean removes control characters that a terminal would interpret. Reasons can quote responses

@@ -1,0 +1,183 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
+	"github.com/ipvsd/ipvsd/director/doctor"
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/realserver"
+)
+
+func fits80(t *testing.T, what, text string) {
+	t.Helper()
+	if text == "" {
+		t.Errorf("%s prints nothing", what)
+	}
+	for line := range strings.SplitSeq(text, "\n") {
+		if n := utf8.RuneCountInString(line); n > 80 {
+			t.Errorf("%s: %d columns: %s", what, n, line)
+		}
+	}
+}
+
+// printed returns both outputs of a command line.
+func printed(args ...string) string {
+	var out bytes.Buffer
+	run(&env{stdout: &out, stderr: &out}, args)
+	return out.String()
+}
+
+func TestHelpFits(t *testing.T) {
+	var walk func(c *cobra.Command)
+	walk = func(c *cobra.Command) {
+		path := strings.Fields(c.CommandPath())[1:]
+		fits80(t, c.CommandPath()+" -h", printed(append(path, "-h")...))
+		help := printed(append([]string{"help"}, path...)...)
+		fits80(t, "help of "+c.CommandPath(), help)
+		if words := strings.Join(strings.Fields(help), " "); !strings.Contains(words, strings.Join(strings.Fields(c.Long), " ")) {
+			t.Errorf("the help of %s has lost words:\n%s", c.CommandPath(), help)
+		}
+		for _, sub := range c.Commands() {
+			if !sub.Hidden {
+				walk(sub)
+			}
+		}
+	}
+	for _, columns := range []string{"", "200"} {
+		t.Setenv("COLUMNS", columns)
+		walk(commandTree())
+	}
+}
+
+func TestHelpHasEachCommandOnce(t *testing.T) {
+	help := printed("--help")
+	for _, c := range commandTree().Commands() {
+		if n := strings.Count(help, "\n  "+c.Name()+" "); n != 1 && !c.Hidden {
+			t.Errorf("%s stands %d times in commandGroups", c.Name(), n)
+		}
+	}
+	if _, rest, _ := strings.Cut(help, "\n  "); !strings.HasPrefix(rest, "status ") {
+		t.Errorf("status is not the first command:\n%s", help)
+	}
+}
+
+func TestHelpNamesTheRecordOfThePackage(t *testing.T) {
+	root := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(root, "var/lib/ipvsd-realserver"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if help := printed("realserver", "setup", "-h"); !strings.Contains(help, realserver.DefaultRecord(root)) {
+		t.Errorf("it lacks %s:\n%s", realserver.DefaultRecord(root), help)
+	}
+}
+
+// Text fits the width that the user has set, and stays on one line in a pipe.
+func TestErrorsFit(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ipvsd.toml")
+	if err := os.WriteFile(file, []byte("[[virtual]]\naddress = \"192.0.2.10:80\"\nsheduler = \"rr\"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{
+		{"config", "check", "-c", file},
+		{"config", "import"},
+		{"status", "--socket", file + ".sock"},
+		{"drain", "192.0.2.1", "--deadline", "30"},
+		{"restart"},
+	} {
+		t.Setenv("COLUMNS", "")
+		whole := printed(args...)
+		t.Setenv("COLUMNS", "80")
+		folded := printed(args...)
+		fits80(t, fmt.Sprint(args), folded)
+		if whole == folded || !slices.Equal(strings.Fields(whole), strings.Fields(folded)) {
+			t.Errorf("%q in a pipe:\n%sand with 80 columns:\n%s", args, whole, folded)
+		}
+	}
+}
+
+func TestOutputForProgramsIsNotFolded(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ipvsd.toml")
+	if err := os.WriteFile(file, []byte("[[virtual]]\naddress = \"192.0.2.10:80\"\nreal = [{ address = \"192.0.2.11\" }]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{
+		{"config", "reference"},
+		{"completion", "bash"},
+		{"firewall", "-c", file, "--format", "nftables"},
+		{"status", "--nagios", "--socket", file + ".sock"},
+		{"realserver", "status", "--json", "--vip", "192.0.2.10", "--root", t.TempDir()},
+	} {
+		t.Setenv("COLUMNS", "")
+		whole := printed(args...)
+		t.Setenv("COLUMNS", "30")
+		if got := printed(args...); got != whole || slices.Contains(args, "--json") && !json.Valid([]byte(got)) {
+			t.Errorf("%q depends on the width:\n%s", args, got)
+		}
+	}
+}
+
+// clientsFail is a farm with names, in which the clients of web2 fail although its check passes.
+func clientsFail() *status.Status {
+	st := statusOf(web(real("192.168.0.101:80", "up", "status 200", 1, 12, 40), real("192.168.0.102:80", "up", "status 200", 1, 0, 38)))
+	v := &st.Virtuals[0]
+	v.Reals[0].Name, v.Reals[1].Name = "web1", "web2"
+	v.ClientsFail = &status.ClientFailure{
+		Since: statusNow, Reals: []string{"192.168.0.102:80"},
+		Reason: "their connections to 192.168.0.105:80 go to 192.168.0.102:80 by dr, but the handshake doesn't complete",
+		Cure:   `most likely the real server lacks the VIP 192.168.0.105, or doesn't listen on it: run "ipvsd realserver status" there`,
+	}
+	st.Complete(statusNow)
+	return &st
+}
+
+func TestExplainAndDoctorFit(t *testing.T) {
+	for _, st := range []*status.Status{present(), clientsFail()} {
+		st.Complete(statusNow)
+		for _, about := range []string{"", "web", "192.168.0.102", "failover", "reload"} {
+			var out bytes.Buffer
+			e := &env{stdout: terminal.Folding(&out, 80)}
+			if err := e.explain([]*explainer{{now: statusNow, about: about, entries: past(), status: st}}, false); err != nil {
+				t.Fatal(err)
+			}
+			fits80(t, "explain "+about, out.String())
+		}
+	}
+	long := strings.Repeat("192.168.0.105:80, ", 8)
+	r := &renderer{opts: renderOptions{width: 80}}
+	r.examination(report{Machine: long, Lasting: []string{"echo " + long}, Findings: []doctor.Finding{
+		{Check: "clients", Severity: doctor.Error, Object: long, Reason: long, Fix: long + "\niptables " + long + "\n# " + long},
+	}}, doctorOptions{})
+	fits80(t, "doctor", r.out.String())
+}
+
+func TestFailingClientsAreNotGreen(t *testing.T) {
+	active, standby := clientsFail(), clientsFail()
+	standby.Virtuals[0].ClientsFail, standby.Virtuals[0].Reals[1].ClientsFail = nil, false
+	standby.AddProblems("lb1", active.Problems, 0)
+	for _, st := range []*status.Status{active, standby} {
+		var out bytes.Buffer
+		if err := renderTable(&out, *st, renderOptions{now: statusNow, color: true}); err != nil {
+			t.Fatal(err)
+		}
+		for _, row := range strings.Split(strings.TrimSpace(out.String()), "\n")[2:] {
+			healthy := strings.Contains(row, "web1")
+			if green := strings.Contains(row, "\x1b[32m"); green != healthy || strings.Contains(row, "clients fail") == healthy {
+				t.Errorf("%q", row)
+			}
+		}
+	}
+	if shown := (viewOptions{filter: "WEB2"}).arrange(active.Virtuals); len(shown) != 1 || len(shown[0].Reals) != 1 {
+		t.Errorf("the filter finds %v", shown)
+	}
+}
