@@ -57,6 +57,10 @@ const cases = [
     ["bad|web|5 real servers are down: 1, 2, 3, 4 and 1 more|why"],
   ],
   [
+    "several with names are", status([virtual("web", ["1", "2", "3"].map((n) => real(n === "3" ? "up" : "down", { address: n, name: "web" + n })))]), "2 of 3 real servers are down.", "of web",
+    ["bad|web|2 real servers are down: web1, web2|why"],
+  ],
+  [
     "no real server is active", status([up(), virtual("mail", [real("down")])]), "mail has no real server that serves.", "1 of 3 real servers is down",
     [/^bad\|mail\|no real server is up\|new clients are refused/, "bad|mail|10.0.0.1:80 is down|why"],
   ],
@@ -80,7 +84,7 @@ const cases = [
     ["warn|this director|the kernel's table has not been checked recently|restart ipvsd"],
   ],
   [
-    "a certificate ends", status([virtual("web", [real("up", { check: { cert_until: "2026-02-01T00:00:00Z" } })])]), "No real server is down.", "1 virtual service",
+    "a certificate ends", status([virtual("web", [real("up", { check: { cert_until: "2026-02-01T00:00:00Z" } })])]), "No real server is down, but 1 thing needs attention.", "1 virtual service",
     [/^warn\|web\|10\.0\.0\.1:80: its certificate has expired\|valid until .*2026/],
   ],
   [
@@ -135,3 +139,18 @@ for (const [name, st, text, sub, wrong] of cases) {
     wrong.forEach((w, i) => w instanceof RegExp ? assert.match(got.list[i], w) : assert.equal(got.list[i], w));
   });
 }
+
+test("a real server whose clients fail isn't green, and its name is text", async () => {
+  const reals = [real("up"), real("up", { address: "10.0.0.2:80", name: "<b>web2</b>" })].map((r) => ({ ...r, forward: "dr", counters: {} }));
+  const st = status([virtual("web", reals, { clients_fail: { since: at, reals: ["10.0.0.2:80"], reason: "no answers" } })]);
+  const rows = await visit.page.evaluate(async (st) => {
+    const { Model } = await import("/dashboard/model.js");
+    const { Services } = await import("/dashboard/services.js");
+    const model = new Model();
+    model.take(st);
+    document.getElementById("virtuals").replaceWith(Object.assign(document.createElement("div"), { id: "virtuals" }));
+    new Services(model).render();
+    return [...document.querySelectorAll("#virtuals tbody tr")].map((row) => [row.dataset.level, row.cells[1].textContent]);
+  }, JSON.parse(execFileSync(process.env.DIRECTOR, ["-diagnose", at], { input: JSON.stringify(st) })));
+  assert.deepEqual(rows, [["bad", "<b>web2</b> (10.0.0.2:80) dr"], ["ok", "10.0.0.1:80 dr"]]);
+});

@@ -4,7 +4,7 @@ import { Cluster } from "./cluster.js";
 import { count, el, icon, keyed, now, setAttr, setClock, setHidden, setIcon, setLine, setText, setTime, span, tick, time } from "./dom.js";
 import { Drains } from "./drains.js";
 import { Stream } from "./stream.js";
-import { Model } from "./model.js";
+import { label, Model } from "./model.js";
 import { Services } from "./services.js";
 import { Journal } from "./journal.js";
 import { headline, problems } from "./problems.js";
@@ -75,7 +75,7 @@ function role(st) {
 function announce(changed) {
   const said = 3;
   if (changed.length === 0) return;
-  const lines = changed.slice(0, said).map(({ virtual, real }) => `${real.address} of ${virtual.name} is ${real.state}: ${real.reason}.`);
+  const lines = changed.slice(0, said).map(({ virtual, real }) => `${label(real)} of ${virtual.name} is ${real.state}: ${real.reason}.`);
   if (changed.length > said) lines.push(`${count(changed.length - said, "more change")}.`);
   setText(at("announce"), lines.join(" "));
 }

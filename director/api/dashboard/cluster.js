@@ -87,7 +87,7 @@ class Member {
     this.badge.set(shape, level, (m.name || m.address) + (m.self && !m.single ? " (this one)" : ""));
     setText(this.role, !alive ? m.state : active ? "active" + (m.active.length ? ": " + m.active.join(", ") : "") : "standby");
     setAttr(this.role, "data-role", alive ? active ? "active" : "standby" : "gone");
-    setText(this.state, m.single ? "single director, started" : alive ? m.self ? "in the cluster since" : "alive since" : m.state === "absent" ? "never seen" : m.state + ", since");
+    setText(this.state, m.single ? "single director, started" : alive ? m.self ? "joined the cluster" : "alive, joined" : m.state === "absent" ? "never seen" : m.state + ", noticed");
     setTime(this.since, m.state === "absent" ? 0 : m.since);
     const facts = [];
     if (m.reals?.all) facts.push("sees " + number(m.reals.up) + " of " + number(m.reals.all) + " real servers up");

@@ -1,6 +1,7 @@
 // Shows the real servers that are being drained.
 
 import { count, el, keyed, known, now, setAttr, setHidden, setLine, setText, span } from "./dom.js";
+import { label } from "./model.js";
 
 export class Drains {
   constructor(model) {
@@ -39,8 +40,8 @@ class Drain {
       this.most = Math.max(this.most, ...(this.model.history.get(key)?.active ?? []));
     }
     this.most = Math.max(this.most, n);
-    setText(this.title, r.address + " of " + v.name);
-    setAttr(this.bar, "aria-label", "drain of " + r.address + " of " + v.name);
+    setText(this.title, label(r) + " of " + v.name);
+    setAttr(this.bar, "aria-label", "drain of " + label(r) + " of " + v.name);
     setAttr(this.bar, "value", (this.most ? 1 - n / this.most : 1).toFixed(3));
     const deadline = Date.parse(r.hold?.deadline);
     const end = known(deadline) ? deadline > now() ? ", cut in " + span(deadline - now()) : ", deadline reached" : ", no deadline";

@@ -146,7 +146,7 @@ export function tally(v) {
 export function standing(v, t = tally(v)) {
   if (v.fallback) return { word: "fallback", icon: "fallback", level: "bad", rank: 3 };
   if (!v.serving && t.unknown === 0) return { word: "no active server", icon: "down", level: "bad", rank: 4 };
-  if (v.clients_fail) return { word: "clients fail", icon: "warn", level: "bad", rank: 2 };
+  if (v.clients_fail || v.reals.some((r) => r.clients_fail)) return { word: "clients fail", icon: "warn", level: "bad", rank: 2 };
   if (t.down > 0) return { word: t.down + " down", icon: "warn", level: "bad", rank: 2 };
   if (v.fail_open) return { word: "fail open", icon: "warn", level: "warn", rank: 2 };
   if (t.unknown > 0) return { word: t.unknown === t.all ? "not yet known" : t.unknown + " not yet known", icon: "unknown", level: "warn", rank: 1 };
@@ -154,7 +154,14 @@ export function standing(v, t = tally(v)) {
   return { word: "up", icon: "up", level: "ok", rank: 0 };
 }
 
+// label returns a real server's address, after its name if it has one.
+export function label(r) { return r.name ? r.name + " (" + r.address + ")" : r.address; }
+
+// shownState returns the key of STATES for a real server.
+export function shownState(r) { return r.clients_fail && STATES[r.state]?.[1] === "ok" ? "clients fail" : r.state; }
+
 export const STATES = {
+  "clients fail": ["warn", "bad"],
   up: ["up", "ok"],
   down: ["down", "bad"],
   unknown: ["unknown", "warn"],
@@ -167,11 +174,11 @@ export const STATES = {
   maintenance: ["maintenance", "held"],
 };
 
-const severity = { down: 0, unknown: 1, fallback: 2, draining: 3, maintenance: 4, drained: 5, disabled: 5, leaving: 6, unchecked: 7, up: 8 };
+const severity = { down: 0, "clients fail": 0, unknown: 1, fallback: 2, draining: 3, maintenance: 4, drained: 5, disabled: 5, leaving: 6, unchecked: 7, up: 8 };
 
 // worstFirst sorts by severity, then in the order of the file.
 export function worstFirst(reals) {
-  return [...reals].sort((a, b) => (severity[a.state] ?? 0) - (severity[b.state] ?? 0));
+  return [...reals].sort((a, b) => (severity[shownState(a)] ?? 0) - (severity[shownState(b)] ?? 0));
 }
 
 // matcher returns functions that report whether a virtual service, or one of its
@@ -183,6 +190,6 @@ export function matcher(search) {
   return {
     all: words.length === 0,
     virtual: (v) => has(head(v)),
-    real: (v, r) => has([head(v), r.address, r.state, r.reason, r.weight_reason, r.forward, r.hold?.by, r.hold?.reason].join("\n").toLowerCase()),
+    real: (v, r) => has([head(v), label(r), shownState(r), r.reason, r.weight_reason, r.forward, r.hold?.by, r.hold?.reason].join("\n").toLowerCase()),
   };
 }

@@ -28,7 +28,7 @@ function line(st, key, group) {
   const elsewhere = st.cluster && p.director !== st.cluster.name;
   let what = p.reason ? p.text.slice(0, -(p.reason.length + 2)) : p.text;
   if (p.virtual) what = what.slice(p.virtual.length + 2);
-  if (group.length > 1) what = group.length + " real servers are down: " + some(group.map((q) => q.real));
+  if (group.length > 1) what = group.length + " real servers are down: " + some(group.map((q) => realName(st, q)));
   let why = [p.reason, p.code === "real_down" ? "" : p.cure].filter(Boolean);
   if (!what) [what, ...why] = why;
   const place = p.virtual ?? (elsewhere ? p.director : "this director");
@@ -38,6 +38,10 @@ function line(st, key, group) {
     where: p.virtual && elsewhere ? place + " on " + p.director : place,
     target: p.virtual ? "services" : p.code.startsWith("address") ? "addresses" : "directors",
   };
+}
+
+function realName(st, p) {
+  return st.virtuals.find((v) => v.name === p.virtual)?.reals.find((r) => r.address === p.real)?.name ?? p.real;
 }
 
 // headline returns the sentence at the top of the page and the line below it.
@@ -71,7 +75,7 @@ export function headline(st, list) {
   const failing = [...new Set(list.filter((t) => t.code === "clients_fail").map((t) => t.virtual))];
   if (failing.length) return { text: "Clients of " + some(failing) + " fail.", sub, level, down };
   if (down) return { text: number(down) + " of " + count(all, "real server") + (down === 1 ? " is down." : " are down."), sub, level, down };
-  const rest = list.filter((t) => t.code !== "certificate_expires").length;
+  const rest = list.length; // as many as there are rows below
   if (onlyAddresses) {
     const text = st.addresses.length === 1 ? "The virtual address is held" : "All " + number(st.addresses.length) + " virtual addresses are held";
     const missing = st.addresses.some((a) => a.state === "missing");

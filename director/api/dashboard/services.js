@@ -1,7 +1,7 @@
 // Shows the virtual services with their real servers.
 
 import { Badge, count, el, icon, keyed, now, number, setAttr, setHidden, setLine, setText, setTime, span, tick, time } from "./dom.js";
-import { matcher, standing, STATES, tally, worstFirst } from "./model.js";
+import { label, matcher, shownState, standing, STATES, tally, worstFirst } from "./model.js";
 import { drawSeries, Sparkline } from "./sparkline.js";
 
 const unfolded = 12; // if there are more virtual services, only those with problems are open at first
@@ -222,7 +222,7 @@ class Real {
     this.failedAt = time();
     this.failure = el("p", { class: "small" }, this.failed, " ", this.failedAt);
     this.sample = el("p", { class: "small mono sample" });
-    const cell = (label, kind, ...kids) => el("td", { role: "cell", "data-label": label, class: kind }, ...kids);
+    const cell = (title, kind, ...kids) => el("td", { role: "cell", "data-label": title, class: kind }, ...kids);
     this.node = el("tr", { role: "row" },
       cell("State", "c-state", this.badge.node, " ", el("span", { class: "small" }, this.since)),
       el("th", { scope: "row", role: "rowheader", class: "c-real" }, this.address, " ", this.forward),
@@ -236,11 +236,11 @@ class Real {
   }
 
   update(r) {
-    const [shape, level] = STATES[r.state] ?? ["unknown", "warn"];
+    const [shape, level] = STATES[shownState(r)] ?? ["unknown", "warn"];
     setAttr(this.node, "data-level", level);
-    this.badge.set(shape, level, r.state);
-    setTime(this.since, r.since);
-    setText(this.address, r.address);
+    this.badge.set(shape, level, shownState(r));
+    setTime(this.since, shownState(r) === r.state ? r.since : 0);
+    setText(this.address, label(r));
     setText(this.forward, [r.forward, r.tier > 1 ? "tier " + r.tier : "", r.source && "by " + r.source.split(" ")[0] + " for " + span(now() - Date.parse(r.added))].filter(Boolean).join(", "));
     const unread = !!this.model.status.kernel.read_error;
     setText(this.weight, unread ? "–" : r.weight === r.configured ? number(r.weight) : number(r.weight) + " of " + number(r.configured));
