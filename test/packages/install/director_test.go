@@ -26,7 +26,9 @@ func TestDirector(t *testing.T) {
 	if out, _ := m.try("systemd-analyze", "verify", "--man=no", "ipvsd.service", "ipvsd-realserver.service"); strings.Contains(out, "ipvsd") {
 		t.Errorf("systemd-analyze verify: %s", out)
 	}
-	m.run("systemctl", "start", "ipvsd") // there is no file, which is no failure
+	if m.is("systemctl", "start", "ipvsd") {
+		t.Error("a start without a file reports success")
+	}
 	if m.is("systemctl", "is-active", "ipvsd") {
 		t.Error("the director runs without a file")
 	}

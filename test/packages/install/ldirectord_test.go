@@ -185,7 +185,7 @@ func TestWithoutLdirectord(t *testing.T) {
 		lab.Within(t, patience, "systemd starts it again", func() bool {
 			return m.sh("root", "systemctl show -P NRestarts ldirectord") == "1" && states() == "active inactive"
 		})
-		m.run("systemctl", "start", "ipvsd")
+		m.sh("root", "! systemctl start ipvsd")
 		want("after the start of an ipvsd without a file", "active inactive")
 	})
 	m.sh("root", `logrotate --force --state /run/logrotate /etc/logrotate.d/ldirectord; systemctl restart ldirectord
