@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -49,10 +48,10 @@ func TestAlerts(t *testing.T) {
 }
 
 // alert is one rule of alerts.yml.
-type alert struct{ name, severity, expr, texts, runbook string }
+type alert struct{ name, after, severity, expr, texts, runbook string }
 
 var (
-	alertRule  = regexp.MustCompile(`(?s)- alert: (\w+)\n +expr: '(.*?)'\n(?: +for: \w+\n)? +labels:\n +severity: (\w+)\n +annotations:\n +(summary: .*?) +runbook_url: (\S+)\n`)
+	alertRule  = regexp.MustCompile(`(?s)- alert: (\w+)\n +expr: '(.*?)'\n(?: +for: (\w+)\n)? +labels:\n +severity: (\w+)\n +annotations:\n +(summary: .*?) +runbook_url: (\S+)\n`)
 	metricName = regexp.MustCompile(`\b(?:ipvsd|process|go)_[a-z0-9_]+`)
 	labelOf    = regexp.MustCompile(`\$labels\.(\w+)`)
 )
@@ -62,7 +61,7 @@ func alerts(t *testing.T) []alert {
 	text := mustRead(t, prometheusDir+"alerts.yml")
 	var list []alert
 	for _, m := range alertRule.FindAllStringSubmatch(text, -1) {
-		list = append(list, alert{name: m[1], expr: strings.ReplaceAll(m[2], "''", "'"), severity: m[3], texts: m[4], runbook: m[5]})
+		list = append(list, alert{name: m[1], expr: strings.ReplaceAll(m[2], "''", "'"), after: m[3], severity: m[4], texts: m[5], runbook: m[6]})
 	}
 	if n := strings.Count(text, "- alert: "); n != len(list) || n == 0 {
 		t.Fatalf("read %d of %d alerts: each has expr, for, severity, summary, description, runbook_url in this order", len(list), n)
@@ -99,7 +98,7 @@ func TestAlertTests(t *testing.T) {
 }
 
 // TestAlertRunbooks holds docs/alerts.md to having a section for each alert
-// that says the four things, and no section for an alert that is gone.
+// whose severity, delay and impact agree with it, and no section for an alert that is gone.
 func TestAlertRunbooks(t *testing.T) {
 	sections := map[string]string{}
 	for _, s := range strings.Split(mustRead(t, docs+"alerts.md"), "\n### ")[1:] {
@@ -112,16 +111,13 @@ func TestAlertRunbooks(t *testing.T) {
 		if a.runbook != runbook+strings.ToLower(a.name) {
 			t.Errorf("%s: runbook_url is %s", a.name, a.runbook)
 		}
-		if !slices.Contains([]string{"critical", "warning", "info"}, a.severity) {
-			t.Errorf("%s: severity %s", a.name, a.severity)
+		begin := strings.TrimSuffix("*"+a.severity+"*, after "+a.after, ", after ") + ". "
+		if !strings.HasPrefix(strings.TrimSpace(sections[a.name]), begin) || !strings.Contains(sections[a.name], "**Fix.** ") {
+			t.Errorf("docs/alerts.md: the section %s must begin with %q and have a **Fix.**", a.name, begin)
 		}
-		for _, part := range []string{"**Meaning.**", "**Impact.**", "**Check.**", "**Fix.**"} {
-			if !strings.Contains(sections[a.name], part) {
-				t.Errorf("docs/alerts.md: no %s in a section \"### %s\"", part, a.name)
-			}
-		}
-		if !strings.HasPrefix(strings.TrimSpace(sections[a.name]), "*"+a.severity+"*") {
-			t.Errorf("docs/alerts.md: the section %s doesn't begin with *%s*", a.name, a.severity)
+		impact := map[string]string{"critical": "Clients", "warning": "None|Brief", "info": "None|Brief"}[a.severity]
+		if impact == "" || !regexp.MustCompile(`\*\*Impact\.\*\* (`+impact+`)\b`).MatchString(sections[a.name]) {
+			t.Errorf("docs/alerts.md: %s is %s, so its **Impact.** must begin with %q", a.name, a.severity, impact)
 		}
 	}
 	for name := range sections {

@@ -21,11 +21,21 @@ groups:
         expr: 'up{job=~"ipvsd.*"} == 0'
         for: 1m
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: 'director {{ $labels.instance }} doesn''t answer'
           description: 'No answer on /metrics for a minute: the daemon has stopped or hangs, the machine is down, or the network to it is.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddirectordown
+
+      - alert: IpvsdAllDirectorsDown
+        expr: 'max by (job) (up{job=~"ipvsd.*"}) == 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'no director of {{ $labels.job }} answers'
+          description: 'No director is left to take over: the virtual addresses are gone, or failed real servers keep their traffic.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdalldirectorsdown
 
       - alert: IpvsdNoDirectorScraped
         expr: 'absent(up{job=~"ipvsd.*"})'

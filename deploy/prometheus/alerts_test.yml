@@ -11,7 +11,16 @@ tests:
       - {series: 'up{job="ipvsd-web",instance="lb2"}', values: '1x10 0x30'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdDirectorDown",alertstate="firing"}', eval_time: 3m, exp_samples: []}
-      - {expr: 'ALERTS{alertname="IpvsdDirectorDown",alertstate="firing"}', eval_time: 5m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdDirectorDown",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb2"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdDirectorDown",alertstate="firing"}', eval_time: 5m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdDirectorDown",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb2"}', value: 1}]}
+  # IpvsdAllDirectorsDown: one of two directors has stopped, then the other; a single director stops
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="ipvsd-web",instance="lb1"}', values: '1x20 0x30'}
+      - {series: 'up{job="ipvsd-web",instance="lb2"}', values: '0x50'}
+      - {series: 'up{job="ipvsd-mail",instance="lb3"}', values: '1x20 0x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdAllDirectorsDown",alertstate="firing"}', eval_time: 5m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdAllDirectorsDown",alertstate="firing"}', eval_time: 7m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdAllDirectorsDown",alertstate="firing",severity="critical",job="ipvsd-web"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdAllDirectorsDown",alertstate="firing",severity="critical",job="ipvsd-mail"}', value: 1}]}
   # IpvsdNoDirectorScraped: another job is there, a director only at first
   - interval: 15s
     input_series:
