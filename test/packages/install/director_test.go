@@ -32,6 +32,11 @@ func TestDirector(t *testing.T) {
 	if m.is("systemctl", "is-active", "ipvsd") {
 		t.Error("the director runs without a file")
 	}
+	// A drop-in of an earlier release, which names another file, resets only the conditions.
+	m.sh("root", `d=/run/systemd/system/ipvsd.service.d; mkdir $d
+		printf '[Unit]\nConditionPathExists=\n[Service]\nExecStart=\nExecStart=/bin/sh -c "systemd-notify --ready; exec sleep 60"\nNotifyAccess=all\n' >$d/other.conf
+		systemctl daemon-reload; systemctl start ipvsd; systemctl is-active ipvsd
+		systemctl stop ipvsd; rm -r $d; systemctl daemon-reload`)
 	m.write("/etc/ipvsd/ipvsd.toml", services)
 	m.run("systemctl", "enable", "--now", "ipvsd")
 	m.runs(older)
