@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -26,13 +27,14 @@ func expandRanges(r *diagnostics, tables []rawVirtual) iter.Seq[*rawVirtual] {
 				return
 			}
 		}
+		warnHiddenNames(r, tables, lists)
 		for _, list := range lists {
-			before := len(r.problems)
+			before := len(r.problems) - r.unusable // a director starts in spite of those
 			for j := range list {
 				if !yield(&list[j]) {
 					return
 				}
-				if len(r.problems) > before {
+				if len(r.problems)-r.unusable > before {
 					break // the rest of the range has the same problems
 				}
 			}
@@ -40,59 +42,156 @@ func expandRanges(r *diagnostics, tables []rawVirtual) iter.Seq[*rawVirtual] {
 	}
 }
 
-// expandRange returns the tables that a [[virtual]] stands for: one for each address
-// and port if its address is a range, such as "192.0.2.10-192.0.2.20:80" or
-// "192.0.2.10:8000-8010", otherwise only itself.
+// warnHiddenNames warns if the name of a table with several virtual services is also that of a single one.
+func warnHiddenNames(r *diagnostics, tables []rawVirtual, lists [][]rawVirtual) {
+	single := map[string]int{} // line of each name
+	for _, list := range lists {
+		if len(list) == 1 && list[0].Name != nil {
+			single[*list[0].Name] = list[0].lineOf("name")
+		}
+	}
+	for i, t := range tables {
+		if line, ok := single[valueOr(t.Name, "")]; ok && t.Name != nil && len(lists[i]) > 1 {
+			r.warnf(t.lineOf("name"), "name: in a command, %q means only the virtual service in %s; give each its own", *t.Name, r.at(line))
+		}
+	}
+}
+
+// expandRange returns the tables that a [[virtual]] stands for: one for each address, port and protocol,
+// in this order. What differs between them is added to their name; see [VirtualID.isPartOf].
 func expandRange(r *diagnostics, raw *rawVirtual) []rawVirtual {
+	checkProtocols(r, raw)
+	list := expandAddress(r, raw)
+	if len(raw.Protocols) < 2 || raw.Address == nil || r.isInvalid(raw, "protocol") {
+		return list
+	}
+	if len(list)*len(raw.Protocols) > maxRange {
+		return refuseAddress(r, raw, tooManyServices(*raw.Address))
+	}
+	var all []rawVirtual
+	for _, one := range list {
+		name := one.Name
+		for i, protocol := range raw.Protocols {
+			one.Protocols, one.Name = raw.Protocols[i:i+1], withSuffix(name, protocol)
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
+// checkProtocols validates the key protocol. With a firewall mark, the key itself is the mistake.
+func checkProtocols(r *diagnostics, raw *rawVirtual) {
+	if !r.given(raw.position, "protocol") || !raw.has("address") {
+		return
+	}
+	if len(raw.Protocols) == 0 {
+		r.keyErrorf(raw, "protocol", "empty; write \"tcp\", \"udp\" or [\"tcp\", \"udp\"]")
+	}
+	seen := map[string]bool{}
+	for _, word := range raw.Protocols {
+		if protocols[word] == 0 {
+			r.keyErrorf(raw, "protocol", "%q is not known; %s", word, didYouMean(word, []string{"tcp", "udp", "sctp"}))
+		} else if seen[word] {
+			r.keyErrorf(raw, "protocol", "%q is in the list twice; remove one", word)
+		}
+		seen[word] = true
+	}
+}
+
+// expandAddress returns a table for each address and port if the address has a range or a list, such as
+// "192.0.2.10-192.0.2.20:80", "192.0.2.10:8000-8010" or "192.0.2.10:80,443", otherwise only raw itself.
+func expandAddress(r *diagnostics, raw *rawVirtual) []rawVirtual {
 	text := valueOr(raw.Address, "")
-	host, port, _ := splitPort(text)
-	from, to, addresses := strings.Cut(host, "-")
-	low, high, ports := strings.Cut(port, "-")
+	host, portList, _ := splitPort(text)
+	from, to, manyHosts := strings.Cut(host, "-")
+	manyPorts := strings.ContainsAny(portList, ",-")
 	first, err := netip.ParseAddr(from)
-	if !addresses && !ports || err != nil {
+	if !manyHosts && !manyPorts || err != nil {
 		return []rawVirtual{*raw}
 	}
-	if !addresses {
+	if !manyHosts {
 		to = from
 	}
-	if !ports {
-		high = low
-	}
 	last, err := netip.ParseAddr(to)
-	lowest, err1 := strconv.ParseUint(low, 10, 16)
-	highest, err2 := strconv.ParseUint(high, 10, 16)
-	refuse := func(format string, args ...any) []rawVirtual {
-		r.keyErrorf(raw, "address", format, args...)
-		without := *raw
-		without.Address = nil
-		return []rawVirtual{without}
+	if err != nil || first.BitLen() != last.BitLen() || last.Less(first) {
+		return refuseAddress(r, raw, notARange(text))
 	}
-	if err != nil || err1 != nil || err2 != nil || first.BitLen() != last.BitLen() || last.Less(first) || lowest == 0 || highest < lowest {
-		return refuse("%q is not a range; write it like \"192.0.2.10-192.0.2.20:80\", \"[2001:db8::10-2001:db8::20]:80\" or \"192.0.2.10:8000-8010\"", text)
+	ports, problem := parsePorts(text, portList)
+	if problem != "" {
+		return refuseAddress(r, raw, problem)
 	}
 	var list []rawVirtual
 	for addr := first; addr.IsValid() && !last.Less(addr); addr = addr.Next() {
-		for port := lowest; port <= highest; port++ {
+		for _, port := range ports {
 			if len(list) == maxRange {
-				return refuse("%q has more than %d addresses and ports; mark the packets in the firewall and write fwmark", text, maxRange)
+				return refuseAddress(r, raw, tooManyServices(text))
+			}
+			address := netip.AddrPortFrom(addr, port).String()
+			suffix := address
+			switch {
+			case !manyPorts:
+				suffix = addr.String()
+			case !manyHosts:
+				suffix = strconv.Itoa(int(port))
 			}
 			one := *raw
-			address := netip.AddrPortFrom(addr, uint16(port)).String()
-			one.Address = &address
-			if raw.Name != nil {
-				name := *raw.Name + "-" + address
-				switch {
-				case !ports:
-					name = *raw.Name + "-" + addr.String()
-				case !addresses:
-					name = fmt.Sprintf("%s-%d", *raw.Name, port)
-				}
-				one.Name = &name
-			}
+			one.Address, one.Name = &address, withSuffix(raw.Name, suffix)
 			list = append(list, one)
 		}
 	}
 	return list
+}
+
+// parsePorts parses ports and ranges of them, with commas between them. address is for the message.
+func parsePorts(address, list string) (ports []uint16, problem string) {
+	for part := range strings.SplitSeq(list, ",") {
+		low, high, isRange := strings.Cut(trim(part), "-")
+		if !isRange {
+			high = low
+		}
+		lowest, err1 := strconv.ParseUint(low, 10, 16)
+		highest, err2 := strconv.ParseUint(high, 10, 16)
+		switch valid := err1 == nil && err2 == nil && lowest > 0 && highest >= lowest; {
+		case !valid && part == list:
+			return nil, notARange(address)
+		case !valid:
+			return nil, fmt.Sprintf("%q: %q is not a port from 1 to 65535, or a range; write the list like \"80,443,8000-8010\"", address, trim(part))
+		}
+		for port := lowest; port <= highest; port++ {
+			if len(ports) == maxRange {
+				return nil, tooManyServices(address)
+			}
+			if slices.Contains(ports, uint16(port)) {
+				return nil, fmt.Sprintf("%q has the port %d twice; remove one", address, port)
+			}
+			ports = append(ports, uint16(port))
+		}
+	}
+	return ports, ""
+}
+
+func notARange(address string) string {
+	return fmt.Sprintf("%q is not a range; write it like \"192.0.2.10-192.0.2.20:80\", \"[2001:db8::10-2001:db8::20]:80\" or \"192.0.2.10:8000-8010\"", address)
+}
+
+func tooManyServices(address string) string {
+	return fmt.Sprintf("%q has more than %d addresses and ports, counted once for each protocol; mark the packets in the firewall and write fwmark", address, maxRange)
+}
+
+// refuseAddress reports a problem, and returns the table without its address, so that its other keys are validated.
+func refuseAddress(r *diagnostics, raw *rawVirtual, problem string) []rawVirtual {
+	r.keyErrorf(raw, "address", "%s", problem)
+	without := *raw
+	without.Address = nil
+	return []rawVirtual{without}
+}
+
+// withSuffix returns the name of one of the virtual services of a table, or nil if the table has none.
+func withSuffix(name *string, suffix string) *string {
+	if name == nil {
+		return name
+	}
+	return new(*name + "-" + suffix)
 }
 
 // isRange reports whether a host is an address, a hyphen and more.

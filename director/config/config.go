@@ -4,6 +4,7 @@
 // Each table has a file with its rules, defaults and limits:
 //   - virtual_service.go: [[virtual]]: name, comment, address, scheduler, persistence, quiescent; real_server.go:
 //     [[virtual.real]] and the fallback: port, weight, connection limits, tunnels
+//   - named_pool.go: [[pool]], and real as a list of addresses; real_names.go: the names of real servers
 //   - health_check.go: [check] and all tables with checks: defaults, and which table's value counts (wrong values and
 //     programs: checker/validate.go); check_via_vip.go: path = "vip", and its firewall marks
 //   - pool_rules.go: tier, min_up, slow_start, fail_open, damping, weights in percent; discover.go: [virtual.discover],
@@ -16,7 +17,7 @@
 // The other files:
 //   - toml_keys.go: all keys, and the defaults of [http], [director], [sysctl] and [email]
 //   - value_types.go, address.go: how times, numbers, lists, status codes and addresses may be written; decode.go: text
-//     instead of a number, true or false; address_range.go: one [[virtual]] for many ports or addresses
+//     instead of a number, true or false; address_range.go: one [[virtual]] for many ports, addresses or protocols
 //   - suggest.go: "did you mean", and advice for keys of other programs; syntax_errors.go: advice for invalid TOML
 //   - conflicting_settings.go: warnings about tables that don't fit together, such as a director that is a real server
 //   - collect_errors.go: the order of all errors, and numbers out of range; positions.go: the lines of the keys
@@ -76,10 +77,12 @@ type Config struct {
 	VIPs     []VIP     `toml:"vip"`
 	Virtuals []Virtual // in the order of the file
 
+	RealNames RealNames
+
 	Ldirectord *Ldirectord // nil: File is ipvsd's own, not an ldirectord.cf
 
-	// Note is a recommendation that "ipvsd config check" prints, or nil. The file
-	// is fine without it.
+	// Note has the recommendations that "ipvsd config check" prints, one on each
+	// line, or is nil. The file is fine without them.
 	Note *Problem
 
 	// CheckServices are the virtual services that carry the checks with path =

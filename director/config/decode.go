@@ -121,6 +121,10 @@ func (r *diagnostics) decodeTable(path string, into reflect.Value, v any, at *po
 			elements = []any{v} // one check may have single brackets
 		}
 	}
+	ofReals := into.Type() == reflect.TypeFor[[]rawReal]()
+	if ofReals {
+		elements = realTables(v, at)
+	}
 	switch {
 	case elements == nil && isSingle:
 		return fmt.Sprintf("this table can occur more than once, so its header has double brackets: write [[%s]]", path)
@@ -130,6 +134,9 @@ func (r *diagnostics) decodeTable(path string, into reflect.Value, v any, at *po
 	list := reflect.MakeSlice(into.Type(), len(elements), len(elements))
 	for i, e := range elements {
 		table, ok := e.(map[string]any)
+		if !ok && ofReals {
+			return fmt.Sprintf("%s in the list is not a real server; write \"192.0.2.11\" or { address = \"192.0.2.11\", weight = 2 }", show(e))
+		}
 		if !ok {
 			return fmt.Sprintf("%s in the list is not a table; write each under its own header %s", show(e), header(path))
 		}

@@ -22,6 +22,7 @@ func Diff(before, after *Config) []string {
 	out = append(out, diffCluster(before.Cluster, after.Cluster)...)
 	out = append(out, diffGroups(before.Groups, after.Groups)...)
 	out = append(out, diffVIPs(before.VIPs, after.VIPs)...)
+	out = append(out, diffRealNames(before.RealNames, after.RealNames)...)
 	return append(out, diffKeyed(before.Virtuals, after.Virtuals,
 		func(v Virtual) table.ServiceKey { return v.Service.ServiceKey },
 		func(v Virtual) string { return fmt.Sprintf("virtual %s removed (%s)", v.Name, v.Service.ServiceKey) },

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -29,18 +31,67 @@ func ParseReal(text string) (real netip.AddrPort, machine, ok bool) {
 	return netip.AddrPort{}, false, false
 }
 
+// MatchReal reports whether an operator's text means the real server with this name and address.
+// The text is a name or an address, with or without a port.
+func MatchReal(text, name, address string) bool {
+	addr, _, _ := ParseReal(address)
+	if want, allPorts, ok := ParseReal(text); ok {
+		return addr == want || allPorts && addr.Addr() == want.Addr()
+	}
+	want, port := splitName(text)
+	return name != "" && name == want && (port == 0 || port == addr.Port())
+}
+
+// NoReal returns the error for an operator's text that means no real server of these virtual services.
+func NoReal(cfg *Config, text string, virtuals []Virtual) error {
+	var names, all []string
+	for _, v := range virtuals {
+		for _, r := range v.Reals {
+			if name := cfg.RealNames.Of(r.Addr); name != "" {
+				names = append(names, name)
+			} else {
+				all = append(all, fmt.Sprintf("%s (%s)", r.Addr, v.Name))
+			}
+		}
+	}
+	names = unique(names)
+	known := JoinNames(slices.Concat(names, all))
+	_, _, isAddress := ParseReal(text)
+	switch near := Nearest(text, names); {
+	case !isAddress && len(cfg.RealNames) == 0:
+		return fmt.Errorf("%q is neither an address nor address:port, and the file gives no names; the real servers are %s", text, known)
+	case !isAddress && near != "":
+		return fmt.Errorf("no real server %q; did you mean %q? There are %s", text, near, known)
+	}
+	return fmt.Errorf("no real server %q; there are %s", text, known)
+}
+
 // FindVirtual finds the virtual service that an operator names; see
 // [MatchVirtual].
 func FindVirtual(cfg *Config, name string) (Virtual, error) {
-	list := make([]VirtualID, len(cfg.Virtuals))
-	for i, v := range cfg.Virtuals {
-		list[i] = VirtualID{Name: v.Name, Service: v.Service.ServiceKey.String()}
-	}
-	i, err := MatchVirtual(list, name)
+	i, err := MatchVirtual(cfg.virtualIDs(), name)
 	if err != nil {
 		return Virtual{}, err
 	}
 	return cfg.Virtuals[i], nil
+}
+
+// FindVirtuals finds the virtual services that an operator names; see [MatchVirtuals].
+func FindVirtuals(cfg *Config, name string) ([]Virtual, error) {
+	found, err := MatchVirtuals(cfg.virtualIDs(), name)
+	var list []Virtual
+	for _, i := range found {
+		list = append(list, cfg.Virtuals[i])
+	}
+	return list, err
+}
+
+func (c *Config) virtualIDs() []VirtualID {
+	list := make([]VirtualID, len(c.Virtuals))
+	for i, v := range c.Virtuals {
+		list[i] = VirtualID{Name: v.Name, Service: v.Service.ServiceKey.String()}
+	}
+	return list
 }
 
 // VirtualID identifies a virtual service as in the status.
@@ -49,18 +100,47 @@ type VirtualID struct {
 	Service string // such as "192.0.2.10:80/tcp" or "fwmark 1/ipv4"
 }
 
+// isPartOf reports whether v has a name that a [[virtual]] with this name gives to one of its several
+// virtual services: "web-443" on port 443 is part of "web". It looks only at what the status has.
+func (v VirtualID) isPartOf(name string) bool {
+	address, protocol, _ := strings.Cut(v.Service, "/")
+	addr, err := netip.ParseAddrPort(address)
+	suffix, ok := strings.CutPrefix(v.Name, name+"-")
+	if err != nil || !ok {
+		return false
+	}
+	suffixes := []string{protocol, address, addr.Addr().String(), strconv.Itoa(int(addr.Port()))}
+	return slices.Contains(suffixes, strings.TrimSuffix(suffix, "-"+protocol))
+}
+
 // ErrNoVirtual means that no virtual service matches.
 var ErrNoVirtual = errors.New("no virtual service")
 
-// MatchVirtual returns the index of the virtual service that an operator names:
-// by its name, its address or its firewall mark. The port, and what follows the
-// slash, can be omitted if only one virtual service matches.
+// MatchVirtual is like MatchVirtuals, for a command that needs a single virtual service.
 func MatchVirtual(list []VirtualID, name string) (int, error) {
-	var found []int
+	found, err := MatchVirtuals(list, name)
+	if err != nil {
+		return 0, err
+	}
+	if len(found) > 1 {
+		return 0, fmt.Errorf("%q stands for several virtual services; name one, such as %s", name, list[found[0]].Name)
+	}
+	return found[0], nil
+}
+
+// MatchVirtuals returns the indexes of the virtual services that an operator names:
+// by name, address or firewall mark. The port, and what follows the slash, can be
+// omitted if only one virtual service matches. The name of a [[virtual]] with several
+// addresses, ports or protocols means all of them.
+func MatchVirtuals(list []VirtualID, name string) ([]int, error) {
+	var found, parts []int
 	var all, also []string
 	for i, v := range list {
 		if name == v.Name || name == v.Service {
-			return i, nil
+			return []int{i}, nil
+		}
+		if v.isPartOf(name) {
+			parts = append(parts, i)
 		}
 		all = append(all, v.Name)
 		short, _, _ := strings.Cut(v.Service, "/")
@@ -70,13 +150,15 @@ func MatchVirtual(list []VirtualID, name string) (int, error) {
 			also = append(also, v.Name)
 		}
 	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
-	case 0:
-		return 0, fmt.Errorf("%w %q; there are %s", ErrNoVirtual, name, JoinNames(all))
+	switch {
+	case len(found) == 1:
+		return found, nil
+	case len(parts) > 0:
+		return parts, nil
+	case len(found) == 0:
+		return nil, fmt.Errorf("%w %q; there are %s", ErrNoVirtual, name, JoinNames(all))
 	}
-	return 0, fmt.Errorf("%q is the address of several virtual services; name one of %s", name, JoinNames(also))
+	return nil, fmt.Errorf("%q is the address of several virtual services; name one of %s", name, JoinNames(also))
 }
 
 // RealList lists the real servers of one virtual service, or of all if key is

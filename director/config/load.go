@@ -226,7 +226,9 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	r.checkRetryPolicy(raw.get("hooks"), cfg.Hooks.RetryPolicy)
 	checkEmail(r, raw.get("email"), &cfg.Email)
 	checkWebhook(r, raw.get("webhook"), cfg.Webhook)
+	fillFromPools(r, raw)
 	cfg.Virtuals = readVirtuals(r, raw, &cfg)
+	cfg.RealNames = readRealNames(r, raw.Virtuals)
 	cfg.CheckServices = checkServices(&cfg)
 	checkVIPs(r, raw)
 	checkLeftAddresses(r, raw)
@@ -239,7 +241,7 @@ func build(r *diagnostics, raw *rawFile) *Config {
 	checkRealsInCluster(r, &cfg)
 	warnUnservable(r, &cfg)
 	warnUnused(r, raw, &cfg)
-	cfg.Note = recommendHashing(r, &cfg)
+	cfg.Note = joinNotes(recommendHashing(r, &cfg), recommendTimeout(r, &cfg))
 	return &cfg
 }
 

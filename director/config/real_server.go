@@ -31,7 +31,11 @@ func (b *realReader) read(virtual *rawVirtual) []Real {
 	b.noMethod = b.isInvalid(virtual, "forward")
 	b.shared = b.checks.ofVirtual(virtual)
 	b.checkType = b.shared[0].spec.Type
-	if len(virtual.Reals) == 0 && !b.isInvalid(virtual, "real") && !virtual.has("discover") {
+	switch {
+	case len(virtual.Reals) > 0 || b.isInvalid(virtual, "real") || virtual.has("discover"):
+	case virtual.has("pool"):
+		b.warnf(virtual.lineOf("pool"), "pool: it has no real server, so this virtual service can't serve clients; add one")
+	default:
 		b.warnf(virtual.line, "this virtual service has no [[virtual.real]], so it can't serve clients; add one")
 	}
 	reals := slices.Grow([]Real(nil), len(virtual.Reals))
@@ -84,6 +88,9 @@ func (b *realReader) address(t tableInFile, text *string) (target, bool) {
 		if !t.where().has("address") {
 			b.keyErrorf(t, "address", "missing; write the server's address, such as address = \"192.0.2.11\"")
 		}
+		return target{}, false
+	}
+	if b.isInvalid(t, "address") { // reported for another virtual service with the same real servers
 		return target{}, false
 	}
 	addr, port, problem := parseAddress(*text)

@@ -134,10 +134,7 @@ func (c *Config) change(v *Virtual, changes []RealChange) []Refusal {
 
 // added returns a new real server, or what is wrong with it.
 func (b *realReader) added(line int, ch RealChange) (Real, string) {
-	address := ch.Addr.String()
-	if ch.Addr.Port() == 0 {
-		address = ch.Addr.Addr().String()
-	}
+	address := RealText(ch.Addr)
 	raw := &rawReal{
 		inFile:  inFile{&position{line: line}},
 		Address: &address,

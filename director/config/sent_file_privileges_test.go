@@ -21,7 +21,7 @@ func TestEveryTextKeyIsJudged(t *testing.T) {
 		to from smtp starttls login only join profile quorum isolated witnesses interface gateway process check name vips holders
 		address label routes rules type path source request receive database send expect status method virtualhost headers
 		json_field json_value server_name min_tls record grpc_service comment protocol family scheduler scheduler_flags forward
-		snat persistence_netmask persistence_engine email dns http url resolver weight checksum digest proxy_protocol
+		snat persistence_netmask persistence_engine email dns http url resolver weight checksum digest proxy_protocol pool real
 	`) // the first line has paths, but only certificates and names of files are taken from there
 	for _, k := range fileKeys() {
 		guarded := useKinds[k.Name] != 0 || k.Type == "program"

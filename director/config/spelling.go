@@ -36,7 +36,7 @@ var trimmedKeys = []string{
 }
 
 // commaKeys are the lists whose elements have neither commas nor spaces, so one text can stand for several.
-var commaKeys = []string{"scheduler_flags", "join", "witnesses", "vips", "only", "to", "email"}
+var commaKeys = []string{"scheduler_flags", "join", "witnesses", "vips", "only", "to", "email", "protocol"}
 
 // plainSpelling returns the text that the clean file has for a value. A number counts as text if the key's own rules
 // judge it afterwards; in free text, such as what a check expects, 1.10 or 0x10 would silently become something else.

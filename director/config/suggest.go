@@ -14,7 +14,7 @@ func header(path string) string {
 	switch {
 	case path == "":
 		return "the top of the file"
-	case slices.ContainsFunc(fileKeys(), func(k Key) bool { return k.Table == path && k.List }):
+	case path == "pool.real", slices.ContainsFunc(fileKeys(), func(k Key) bool { return k.Table == path && k.List }):
 		return "[[" + path + "]]"
 	}
 	return "[" + path + "]"
@@ -29,6 +29,7 @@ var misplaced = map[string]string{
 	"virtual.check.password": `write the password to a file and set password_file = "/etc/ipvsd/monitor.password"`,
 	"virtual.check.passwd":   `write the password to a file and set password_file = "/etc/ipvsd/monitor.password"`,
 	"virtual.check.secret":   `write the secret to a file and set secret_file = "/etc/ipvsd/radius.secret"`,
+	"pool.check":             `a pool is only a list of real servers; write the check in each [[virtual]], or in [check]`,
 	"vip.gateway":            `a gateway belongs to a route: routes = ["default via 192.0.2.1"]`,
 	"vip.netmask":            `the netmask belongs to the address: address = "192.0.2.10/24"`,
 	"virtual.gateway":        `a gateway belongs to a route, such as routes = ["default via 192.0.2.1"] in [[vip]]`,
@@ -99,6 +100,10 @@ var ldirectord = map[string]string{
 // unknownKey describes an unknown key and suggests what was probably meant.
 // meant is the key of the same table that it was probably mistaken for, or "".
 func unknownKey(path, key string) (problem, meant string) {
+	if rest, ok := strings.CutPrefix(path, "pool.real"); ok { // it has the same keys
+		problem, meant = unknownKey("virtual.real"+rest, key)
+		return strings.ReplaceAll(problem, "[virtual.real", "[pool.real"), meant
+	}
 	said := fmt.Sprintf("unknown key %q", key)
 	if hint, ok := misplaced[join(path, key)]; ok {
 		return said + "; " + hint, ""

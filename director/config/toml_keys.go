@@ -15,6 +15,7 @@ type rawFile struct {
 	inFile
 	Config
 	Check    rawCheck     `toml:"check"`
+	Pools    []rawPool    `toml:"pool"`
 	Virtuals []rawVirtual `toml:"virtual"`
 }
 
@@ -88,7 +89,7 @@ type rawVirtual struct {
 	Name               *string       `toml:"name"`
 	Comment            *string       `toml:"comment"`
 	Address            *string       `toml:"address"`
-	Protocol           *string       `toml:"protocol"`
+	Protocols          []string      `toml:"protocol" type:"text or list of them"`
 	FWMark             *int          `toml:"fwmark"`
 	Family             *string       `toml:"family"`
 	Scheduler          *string       `toml:"scheduler"`
@@ -109,7 +110,14 @@ type rawVirtual struct {
 	Hooks              VirtualHooks  `toml:"hooks"`
 	Email              *mailTo       `toml:"email" type:"list of text, or \"off\""`
 	Discover           rawDiscover   `toml:"discover"`
+	Pool               *string       `toml:"pool"`
 	Reals              []rawReal     `toml:"real"`
+}
+
+type rawPool struct {
+	inFile
+	Name  string    `toml:"name"`
+	Reals []rawReal `toml:"real" type:"list of addresses or tables"`
 }
 
 type rawDiscover struct {
@@ -141,6 +149,7 @@ type rawDamping struct {
 
 type rawReal struct {
 	inFile
+	Name           *string    `toml:"name"`
 	Address        *string    `toml:"address"`
 	Port           *int       `toml:"port"`
 	Weight         *weight    `toml:"weight" type:"number or percentage"`
@@ -256,7 +265,7 @@ func keysBelow(path string, list bool, table reflect.Type) []Key {
 			t = t.Elem()
 		}
 		keys = append(keys, Key{path, list, k.name, k.typ})
-		if isTable(t) && full != "virtual.real.check" { // its keys are those of virtual.check
+		if isTable(t) && full != "virtual.real.check" && full != "pool.real" { // their keys are those of virtual.check and virtual.real
 			below = append(below, keysBelow(full, many && k.name != "check", t)...)
 		}
 	}

@@ -157,17 +157,16 @@ func (b *virtualReader) byAddress() {
 
 // protocol returns the protocol, or 0 if it is invalid.
 func (b *virtualReader) protocol() table.Protocol {
-	word := valueOr(b.raw.Protocol, "tcp")
-	for _, p := range []table.Protocol{table.TCP, table.UDP, table.SCTP} {
-		if word == p.String() && !b.isInvalid(b.raw, "protocol") {
-			return p
-		}
+	if b.isInvalid(b.raw, "protocol") {
+		return 0
 	}
-	if b.raw.Protocol != nil {
-		b.fail("protocol", "%q is not known; %s", word, didYouMean(word, []string{"tcp", "udp", "sctp"}))
+	if len(b.raw.Protocols) == 0 {
+		return table.TCP
 	}
-	return 0
+	return protocols[b.raw.Protocols[0]] // expandRange has left only one
 }
+
+var protocols = map[string]table.Protocol{"tcp": table.TCP, "udp": table.UDP, "sctp": table.SCTP}
 
 func (b *virtualReader) byMark() {
 	if b.raw.has("protocol") {
