@@ -88,7 +88,7 @@ func explainTLS(err error) string {
 		}
 		return "certificate signed by unknown authority; if the server sends its whole chain, " + trustCure
 	case errors.As(err, &name):
-		return nameReason(name) + "; set server_name to a name that it has"
+		return nameReason(name) + "; " + nameCure(name.Certificate)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		if time.Now().Before(invalid.Cert.NotBefore) {
 			return "certificate isn't valid before " + invalid.Cert.NotBefore.UTC().Format(time.DateTime) + " UTC; is this director's clock right?"
@@ -109,7 +109,7 @@ func explainTLS(err error) string {
 }
 
 const (
-	trustCure   = "add the issuer to this machine's authorities (update-ca-certificates), or set ca_file in ipvsd.toml"
+	trustCure   = "add the issuer to this machine's authorities (update-ca-certificates), or set ca_file, or verify = false, in ipvsd.toml"
 	versionCure = "enable a newer TLS version on the server, or lower min_tls in ipvsd.toml"
 )
 
@@ -128,6 +128,14 @@ func alertCure(alert string) string {
 
 func selfSigned(chain []*x509.Certificate) bool {
 	return len(chain) == 1 && chain[0].CheckSignature(chain[0].SignatureAlgorithm, chain[0].RawTBSCertificate, chain[0].Signature) == nil
+}
+
+// nameCure returns what to do about a certificate for another name. A name in its subject doesn't count.
+func nameCure(cert *x509.Certificate) string {
+	if len(cert.DNSNames)+len(cert.IPAddresses) == 0 {
+		return "set verify = false, or give the server a certificate with a subjectAltName and set server_name to it"
+	}
+	return "set server_name to a name that it has, or verify = false"
 }
 
 func nameReason(err x509.HostnameError) string {

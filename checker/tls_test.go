@@ -130,7 +130,7 @@ func TestHTTPS(t *testing.T) {
 		{name: "good, by virtual host", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile, VirtualHost: "a.example:8443"}, ok: true, reason: `status 200, body has "Test Page"`, sni: "a.example"},
 		{name: "server name wins", cert: ca.sign(t, soon, "b.example"), spec: Spec{CAFile: caFile, VirtualHost: "a.example", ServerName: "b.example"}, ok: true, reason: `status 200, body has "Test Page"`, sni: "b.example"},
 		{name: "wrong name", cert: ca.sign(t, soon, "a.example", "b.example"), spec: Spec{CAFile: caFile, VirtualHost: "c.example"}, reason: "certificate is valid for a.example, b.example, not c.example; set server_name…", sni: "c.example"},
-		{name: "no address in it", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile}, reason: "certificate is valid for a.example, not 127.0.0.1; set server_name…"},
+		{name: "no address in it", cert: ca.sign(t, soon, "a.example"), spec: Spec{CAFile: caFile}, reason: "certificate is valid for a.example, not 127.0.0.1; set server_name to a name that it has, or verify = false"},
 		{name: "expired", cert: ca.sign(t, expired), spec: Spec{CAFile: caFile}, reason: "certificate expired on " + expired.UTC().Format(time.DateTime) + " UTC; renew it"},
 		{name: "unknown authority", cert: ca.sign(t, soon), reason: "certificate signed by unknown authority; if the server sends its whole chain, add the issuer…"},
 		{name: "self-signed", cert: (*authority)(nil).sign(t, soon), reason: "certificate is self-signed; add the issuer…"},
@@ -282,4 +282,11 @@ func secretFile(t *testing.T, text string) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// A certificate from "openssl req -subj /CN=web1" has no name that server_name could match.
+func TestCertificateWithoutNames(t *testing.T) {
+	if cure := nameCure(&x509.Certificate{}); !strings.HasPrefix(cure, "set verify = false") || !strings.Contains(cure, "server_name") {
+		t.Error(cure)
+	}
 }
