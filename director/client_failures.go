@@ -67,7 +67,7 @@ func (d *Director) watchClients(ctx context.Context) {
 		for i := 0; len(found) > 0 && i < len(cfg.Virtuals); i++ {
 			v := &cfg.Virtuals[i]
 			if f, ok := found[v.Service.ServiceKey]; ok {
-				now[v.Name] = describeFailure(v.Service.ServiceKey, f)
+				now[v.Name] = describeFailure(v.Service.ServiceKey, f, d.Config().RealNames)
 			}
 		}
 		d.clientFailures.Store(&now)
@@ -115,14 +115,15 @@ func answersCheck(r config.Real) bool {
 }
 
 // describeFailure returns a failure with its likely causes and their cures.
-func describeFailure(key table.ServiceKey, f served.Failure) *status.ClientFailure {
+func describeFailure(key table.ServiceKey, f served.Failure, names config.RealNames) *status.ClientFailure {
 	const firewall = "\"ipvsd doctor\" checks this director's firewall"
 	out := &status.ClientFailure{Since: f.Since}
+	var labels []string
 	for _, r := range f.Reals {
-		out.Reals = append(out.Reals, r.String())
+		out.Reals, labels = append(out.Reals, r.String()), append(labels, names.Label(r))
 	}
 	const most = 4
-	reals := strings.Join(out.Reals[:min(len(out.Reals), most)], ", ")
+	reals := strings.Join(labels[:min(len(labels), most)], ", ")
 	if more := len(out.Reals) - most; more > 0 {
 		reals += fmt.Sprintf(" and %d more", more)
 	}

@@ -172,6 +172,7 @@ func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Ha
 		pair := table.Pair{Service: key, Real: r.Addr}
 		st, _ := d.opts.Checks.Status(snapshot.watches[pair])
 		rs := realStatus(r, held[r.Addr], have.Reals[pair], st, now)
+		rs.Name = snapshot.cfg.RealNames.Of(r.Addr)
 		_, rs.InKernel = held[r.Addr]
 		if c, ok := snapshot.causes[pair]; ok {
 			c.Describe(&rs)
@@ -187,6 +188,7 @@ func (d *Director) virtualStatus(snapshot *view, v config.Virtual, have table.Ha
 	for _, addr := range extraServers(v, have) {
 		reason := decision.Of(addr)
 		rs := status.Real{Address: addr.String(), State: status.StateLeaving, Reason: cmp.Or(reason.Why, "not in the configuration"), InKernel: true}
+		rs.Name = snapshot.cfg.RealNames.Of(addr)
 		setCounters(&rs, held[addr], have.Reals[table.Pair{Service: key, Real: addr}])
 		if rs.Weight > 0 && v.Fallback != nil && v.Fallback.Addr == addr {
 			rs.State, rs.Reason, rs.Configured = status.StateFallback, decision.Why, v.Fallback.Weight

@@ -97,7 +97,7 @@ func (l *loop) start(ctx context.Context, started time.Time) error {
 	l.reconciler.loadOwned(cfg.Director.StateDir, &l.disk.services)
 	l.recorder.add(event.Event{ // the command logs the start
 		Kind: event.Daemon, Time: started, After: event.Started,
-		Text: fmt.Sprintf("ipvsd %s started with %s and %d virtual services", l.opts.Version, cfg.File, len(cfg.Virtuals)),
+		Text: fmt.Sprintf("ipvsd %s started with %s and %s", l.opts.Version, cfg.File, table.Count(len(cfg.Virtuals), "virtual service")),
 	})
 	l.overrides.Load(ctx)
 	if changed := l.overrides.Config(); changed != cfg {

@@ -13,10 +13,12 @@ import (
 // Override carries out a request of `ipvsd drain`, `disable` or `enable`.
 func (d *Director) Override(ctx context.Context, w override.Request) override.Response {
 	return d.carryOut(ctx, w.Wish, func(l *loop) ([]table.Pair, error) {
-		key, pairs, err := override.FindReals(l.run.cfg, w.Real, w.Virtual)
-		isIn := func(p table.Pair) bool { return !l.overrides.IsOut(p) }
-		if err == nil && (w.Wish != override.Drain || slices.ContainsFunc(pairs, isIn)) { // a drain would put real servers that are out back into the table
-			l.overrides.Add(w, key, l.run.directorName())
+		keys, pairs, err := override.FindKeys(l.run.cfg, w.Real, w.Virtual)
+		for _, key := range keys {
+			isIn := func(p table.Pair) bool { return key.Covers(p) && !l.overrides.IsOut(p) }
+			if w.Wish != override.Drain || slices.ContainsFunc(pairs, isIn) { // a drain would put real servers that are out back into the table
+				l.overrides.Add(w, key, l.run.directorName())
+			}
 		}
 		if w.Wish == override.Enable {
 			l.endManualChanges("ipvsd enable", func(p table.Pair) bool { return slices.Contains(pairs, p) })
@@ -29,8 +31,7 @@ func (d *Director) Override(ctx context.Context, w override.Request) override.Re
 func (d *Director) ChangeReal(ctx context.Context, q override.RealRequest, uid int) override.Response {
 	return d.carryOut(ctx, q.Action, func(l *loop) ([]table.Pair, error) {
 		q.MayAdd = host.IsOwner(l.run.cfg.File, uid)
-		pair, err := l.overrides.ChangeReal(q, l.run.directorName())
-		return []table.Pair{pair}, err
+		return l.overrides.ChangeReals(q, l.run.directorName())
 	})
 }
 
@@ -71,9 +72,11 @@ func (d *Director) carryOut(ctx context.Context, wish override.Action, add func(
 // fillResponse adds the steps of the round after a request to the response,
 // with warnings and notes for the operator.
 func (l *loop) fillResponse(a *override.Response, wish override.Action, served []table.ServiceKey) {
-	for _, s := range slices.Concat(l.done...) {
+	steps := slices.Concat(l.done...)
+	for _, s := range steps {
 		a.Steps = append(a.Steps, s.String())
 	}
+	a.Notes = append(a.Notes, ExplainSteps(steps)...)
 	if l.kernelStatus.Error != "" {
 		a.Warnings = append(a.Warnings, "the kernel's table differs from the desired state: "+l.kernelStatus.Error)
 	}

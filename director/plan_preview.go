@@ -157,3 +157,17 @@ func FromStatus(s status.Status, cfg *config.Config) (Verdicts, override.Effects
 	}
 	return verdicts, effects
 }
+
+// ExplainSteps returns a sentence for each kind of step that looks like a mistake.
+func ExplainSteps(steps []table.Step) (notes []string) {
+	if table.Readds(steps) {
+		notes = append(notes, "servers are deleted and added again so that all directors hash alike; their connections stay")
+	}
+	for i := 1; i < len(steps); i++ {
+		first, next := steps[i-1], steps[i]
+		if first.Ordered && first.Real.Weight > 0 && next.Op == table.EditReal && next.Real.Weight == 0 && next.Pair() == first.Pair() {
+			return append(notes, "a server gets its weight for a moment before weight 0, so that it has its place in the hash table")
+		}
+	}
+	return notes
+}

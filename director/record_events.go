@@ -57,13 +57,16 @@ type appliedStep struct {
 	at            time.Time // when it was applied
 }
 
-func logAttrs(e *event.Event) []any {
+func (rec *recorder) logAttrs(e *event.Event) []any {
 	var out []any
 	if e.Pair.Service != (table.ServiceKey{}) {
 		out = append(out, "service", e.Pair.Service.String())
 	}
 	if e.Pair.Real.IsValid() {
 		out = append(out, "real", e.Pair.Real.String())
+		if name := rec.run.cfg.RealNames.Of(e.Pair.Real); name != "" {
+			out = append(out, "real_name", name)
+		}
 	}
 	switch {
 	case e.Kind == event.Drift:
@@ -84,7 +87,7 @@ func logAttrs(e *event.Event) []any {
 func (rec *recorder) add(events ...event.Event) {
 	for _, e := range events {
 		if e.Message != "" {
-			rec.log.Log(context.Background(), e.Level, e.Message, append(e.Attrs, logAttrs(&e)...)...)
+			rec.log.Log(context.Background(), e.Level, e.Message, append(e.Attrs, rec.logAttrs(&e)...)...)
 		}
 		if e.Time.IsZero() {
 			e.Time = time.Now()
@@ -93,7 +96,7 @@ func (rec *recorder) add(events ...event.Event) {
 			e.Virtual = rec.run.serviceName(e.Pair.Service)
 		}
 		if e.Pair.Real.IsValid() {
-			e.Real = e.Pair.Real.String()
+			e.Real, e.RealName = e.Pair.Real.String(), rec.run.cfg.RealNames.Of(e.Pair.Real)
 		}
 		rec.events = append(rec.events, &e)
 	}
@@ -237,7 +240,7 @@ func (rec *recorder) weightCause(f *facts, t appliedStep, own map[table.Pair]*ev
 	for _, r := range rec.run.virtuals[pair.Service].Reals {
 		other := own[table.Pair{Service: pair.Service, Real: r.Addr}]
 		if other != nil && r.Addr != pair.Real && (other.Kind == event.Verdict || other.Kind == event.Operator) {
-			return fmt.Sprintf("%s is %s", r.Addr, other.After)
+			return fmt.Sprintf("%s is %s", rec.run.cfg.RealNames.Label(r.Addr), other.After)
 		}
 	}
 	return t.reason
@@ -391,7 +394,7 @@ func (rec *recorder) recordDrift(d table.Deviation, now time.Time) {
 		Kind: event.Drift, Time: now, Before: d.Before, After: d.After, Cause: string(d.Kind),
 		Text: fmt.Sprintf("another program changed %s in the kernel: %s became %s", rec.run.describe(d.Pair), d.Before, d.After),
 	}
-	rec.log.Warn("another program changed the kernel's table", logAttrs(&e)...)
+	rec.log.Warn("another program changed the kernel's table", rec.logAttrs(&e)...)
 	if now.Sub(rec.drifted[d.Pair]) >= driftLogInterval {
 		rec.drifted[d.Pair] = now
 		rec.add(e)

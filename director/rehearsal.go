@@ -139,7 +139,7 @@ func refusalOf(cfg *config.Config, v *config.Virtual, loss string, failed []Trie
 	if len(cfg.Include) == 0 { // otherwise the line may be of another file
 		p.Line = v.Line
 	}
-	where := failed[0].Pair.Real.String()
+	where := cfg.RealNames.Label(failed[0].Pair.Real)
 	if len(failed) > 1 {
 		where += fmt.Sprintf(" and %d more", len(failed)-1)
 	}

@@ -60,7 +60,7 @@ func (r running) describe(p table.Pair) string {
 	if !p.Real.IsValid() {
 		return r.serviceName(p.Service)
 	}
-	return p.Real.String() + " of " + r.serviceName(p.Service)
+	return r.cfg.RealNames.Label(p.Real) + " of " + r.serviceName(p.Service)
 }
 
 // directorName returns this director's name: the one in [cluster], or the host name.

@@ -156,7 +156,7 @@ func (nt *notifier) notifyChanges(f *facts, news []table.Pair, all bool) (events
 		}
 		key := n.virtual.Service.ServiceKey
 		if _, ok := sums[key]; !ok {
-			sums[key] = summary(f, n.virtual)
+			sums[key] = summary(f, n.virtual, nt.run.cfg.RealNames)
 		}
 		if !n.real.IsValid() {
 			events = append(events, serviceEvent(n, sums[key]))
@@ -255,7 +255,7 @@ type serviceSummary struct {
 	fallback string // address of the fallback if it serves
 }
 
-func summary(f *facts, v config.Virtual) serviceSummary {
+func summary(f *facts, v config.Virtual, realNames config.RealNames) serviceSummary {
 	s := serviceSummary{all: len(v.Reals)}
 	d := f.Last.Of(v.Service.ServiceKey)
 	var names []string
@@ -264,7 +264,7 @@ func summary(f *facts, v config.Virtual) serviceSummary {
 			s.up++
 		}
 		if d.Entry.Reals[r.Addr].Weight > 0 {
-			names = append(names, r.Addr.String())
+			names = append(names, realNames.Label(r.Addr))
 		}
 	}
 	if d.Fallback {
@@ -311,6 +311,7 @@ func (nt *notifier) hookCall(n stateChange, s serviceSummary) notify.HookRun {
 		"IPVSD_REAL=" + real, "IPVSD_UP=" + strconv.Itoa(s.up), "IPVSD_ALL=" + strconv.Itoa(s.all),
 		"IPVSD_FALLBACK=" + s.fallback, "IPVSD_COMMENT=" + n.virtual.Comment,
 		"IPVSD_NAME=" + nt.run.directorName(), "IPVSD_ACTIVE=" + active,
+		"IPVSD_REAL_NAME=" + nt.run.cfg.RealNames.Of(n.real),
 	}
 	return call
 }
@@ -318,7 +319,7 @@ func (nt *notifier) hookCall(n stateChange, s serviceSummary) notify.HookRun {
 func (nt *notifier) mail(n stateChange, state notify.State, serving string) notify.Change {
 	return notify.Change{
 		To: nt.mailTo(n.virtual), Service: n.virtual.Service.ServiceKey, Name: n.virtual.Name, Comment: n.virtual.Comment,
-		Real: n.real, State: state, Reason: n.reason, Since: n.since, Serving: serving,
+		Real: n.real, RealName: nt.run.cfg.RealNames.Of(n.real), State: state, Reason: n.reason, Since: n.since, Serving: serving,
 		Muted: !slices.Contains(nt.run.cfg.Email.Only, n.phase),
 	}
 }

@@ -16,14 +16,15 @@ import (
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-const whichReal = `REAL is a real server as "ipvsd status" shows it, such as 192.0.2.11:80, or its
-address alone, which means all real servers with this address. The command applies
-to all virtual services, also those of "ipvsd ldirectord", unless --virtual names one.
+const whichReal = `REAL is a real server's name or address, such as web1 or 192.0.2.11, which means
+all its ports, or one port of it, such as web1:80. The command applies to all
+virtual services, also those of "ipvsd ldirectord", unless --virtual names one.
 
 The latest command counts. It applies on all directors of the cluster, and is kept
 over reloads, restarts and failovers until another command, or until the real
@@ -90,7 +91,7 @@ func newOperateCommand(e *env, wish override.Action, use, short, long string) *c
 // operate sends a request to each director that has the real server.
 func (e *env) operate(ctx context.Context, list directors, w override.Request, asJSON, wait bool) error {
 	if len(list) > 1 { // if none has it, each says which ones it has
-		if some := list.having(ctx, func(st *status.Status) bool { return hasReal(st, w.Virtual, w.Real) }); len(some) > 0 {
+		if some := list.having(ctx, func(st *status.Status) bool { return len(requestedReals(st, w)) > 0 }); len(some) > 0 {
 			list = some
 		}
 	}
@@ -104,7 +105,7 @@ func (e *env) operate(ctx context.Context, list directors, w override.Request, a
 			}
 			requests, changed[socket] = joinDrains(&st, w, time.Now())
 			for _, r := range changed[socket] {
-				fmt.Fprintf(e.stdout, "%s of %s: already %s; deadline and reason stay\n", r.Real, r.Virtual, r.State)
+				fmt.Fprintf(e.stdout, "%s of %s: already %s; deadline and reason stay\n", config.RealLabel(r.RealName, r.Real), r.Virtual, r.State)
 			}
 		}
 		for _, request := range requests {
@@ -124,32 +125,53 @@ func (e *env) operate(ctx context.Context, list directors, w override.Request, a
 	})
 }
 
+// requestedReal is a real server with the name of its virtual service.
+type requestedReal struct {
+	status.Real
+	virtual string
+}
+
+// requestedReals returns the real servers of a status that a request means.
+func requestedReals(st *status.Status, w override.Request) (list []requestedReal) {
+	var ids []config.VirtualID
+	for _, v := range st.Virtuals {
+		ids = append(ids, config.VirtualID{Name: v.Name, Service: v.Service})
+	}
+	named, _ := config.MatchVirtuals(ids, w.Virtual) // the director reports a wrong name
+	for i, v := range st.Virtuals {
+		if w.Virtual != "" && !slices.Contains(named, i) {
+			continue
+		}
+		for _, r := range v.Reals {
+			if r.Verdict != "" && config.MatchReal(w.Real, r.Name, r.Address) {
+				list = append(list, requestedReal{r, v.Name})
+			}
+		}
+	}
+	return list
+}
+
 // joinDrains returns the requests that carry out w, but keep the deadline and the reason of a running drain unless w
 // has its own. running are the real servers that need no request.
 func joinDrains(st *status.Status, w override.Request, now time.Time) (requests []override.Request, running []override.Result) {
 	joined := false
-	for _, v := range findVirtual(st, w.Virtual) {
-		for _, r := range v.Reals {
-			if r.Verdict == "" || !namesReal(w.Real, r.Address) {
-				continue
-			}
-			own := w
-			own.Virtual, own.Real = v.Name, r.Address
-			if r.State != status.StateDraining && r.State != status.StateDrained {
-				requests = append(requests, own)
-				continue
-			}
-			joined = true
-			if r.State == status.StateDrained || w.Deadline == 0 && w.Reason == "" {
-				running = append(running, override.Result{Virtual: v.Name, Real: r.Address, State: r.State})
-				continue
-			}
-			own.Reason = cmp.Or(w.Reason, r.Hold.Reason)
-			if w.Deadline == 0 && r.Hold.Deadline != nil {
-				own.Deadline = max(r.Hold.Deadline.Sub(now), time.Millisecond)
-			}
+	for _, r := range requestedReals(st, w) {
+		own := w
+		own.Virtual, own.Real = r.virtual, r.Address
+		if r.State != status.StateDraining && r.State != status.StateDrained {
 			requests = append(requests, own)
+			continue
 		}
+		joined = true
+		if r.State == status.StateDrained || w.Deadline == 0 && w.Reason == "" {
+			running = append(running, override.Result{Virtual: r.virtual, Real: r.Address, RealName: r.Name, State: r.State})
+			continue
+		}
+		own.Reason = cmp.Or(w.Reason, r.Hold.Reason)
+		if w.Deadline == 0 && r.Hold.Deadline != nil {
+			own.Deadline = max(r.Hold.Deadline.Sub(now), time.Millisecond)
+		}
+		requests = append(requests, own)
 	}
 	if !joined || w.Deadline > 0 && w.Reason != "" {
 		return []override.Request{w}, nil
@@ -195,7 +217,7 @@ func realNames(st *status.Status) []string {
 	for _, v := range st.Virtuals {
 		for _, r := range v.Reals {
 			if r.Verdict != "" { // otherwise it is the fallback, or no longer in the file
-				list = append(list, r.Address)
+				list = append(list, r.Address, cmp.Or(r.Name, r.Address))
 			}
 		}
 	}
@@ -217,7 +239,7 @@ func (e *env) changeReals(ctx context.Context, client *api.Client, action string
 		return nil, printJSON(e.stdout, a)
 	}
 	for _, r := range a.Reals {
-		fmt.Fprintf(e.stdout, "%s of %s: %s\n", r.Real, r.Virtual, terminal.Clean(r.Next))
+		fmt.Fprintf(e.stdout, "%s of %s: %s\n", config.RealLabel(r.RealName, r.Real), r.Virtual, terminal.Clean(r.Next))
 	}
 	if len(a.Steps) == 0 {
 		fmt.Fprintln(e.stdout, "kernel: nothing to do")
@@ -304,14 +326,14 @@ func drainProgress(st *status.Status, reals []override.Result, now time.Time) (t
 	connections := uint64(0)
 	var deadline time.Time
 	for _, want := range reals {
-		r := findReal(st, want.Virtual, want.Real)
+		r, label := findReal(st, want.Virtual, want.Real), config.RealLabel(want.RealName, want.Real)
 		switch {
 		case r == nil:
-			return "", 0, fmt.Sprintf("%s was removed from the file", want.Real)
+			return "", 0, fmt.Sprintf("%s was removed from the file", label)
 		case r.State == status.StateDrained:
 			continue
 		case r.State != status.StateDraining:
-			return "", 0, fmt.Sprintf("%s of %s is %s: another command changed that meanwhile", want.Real, want.Virtual, r.State)
+			return "", 0, fmt.Sprintf("%s of %s is %s: another command changed that meanwhile", label, want.Virtual, r.State)
 		}
 		open++
 		connections += uint64(r.Active)

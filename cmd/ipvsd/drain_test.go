@@ -229,3 +229,29 @@ func TestJoinDrains(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestedReals(t *testing.T) {
+	st := &status.Status{}
+	for _, port := range []string{"80", "443"} {
+		st.Virtuals = append(st.Virtuals, status.Virtual{Name: "web-" + port, Service: "192.0.2.10:" + port + "/tcp", Reals: []status.Real{
+			{Name: "web1", Address: "192.0.2.11:" + port, Verdict: status.StateUp},
+			{Address: "192.0.2.12:" + port, Verdict: status.StateUp},
+		}})
+	}
+	for request, want := range map[override.Request]string{
+		{Real: "web1"}:                    "192.0.2.11:80 192.0.2.11:443",
+		{Real: "web1", Virtual: "web"}:    "192.0.2.11:80 192.0.2.11:443",
+		{Real: "web1", Virtual: "web-80"}: "192.0.2.11:80",
+		{Real: "web1:443"}:                "192.0.2.11:443",
+		{Real: "web1", Virtual: "mail"}:   "",
+		{Real: ""}:                        "",
+	} {
+		var got []string
+		for _, r := range requestedReals(st, request) {
+			got = append(got, r.Address)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%+v: %v, want %s", request, got, want)
+		}
+	}
+}

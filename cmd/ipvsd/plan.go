@@ -74,6 +74,7 @@ type plan struct {
 	Refused string      `json:"refused,omitempty"` // why the director would refuse the file
 
 	cfg     *config.Config // with the changes of `ipvsd real`
+	notes   []string       // about steps that look like a mistake
 	changed bool           // `ipvsd real` has changed real servers of the file
 	standby bool           // this director is a standby that sends all packets to its own real server
 }
@@ -215,13 +216,16 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 	default:
 		steps = director.Preview(cfg, now.have, nil, holds, state.owned)
 	}
+	var plain []table.Step
 	for _, s := range steps {
+		plain = append(plain, s.Step)
 		step := planStep{Step: s.String(), Service: s.Service.ServiceKey.String(), Cuts: s.Cuts, Finishing: s.Finishing}
 		if s.Real.Addr.IsValid() {
 			step.Real = s.Real.Addr.String()
 		}
 		p.Steps = append(p.Steps, step)
 	}
+	p.notes = director.ExplainSteps(plain)
 	if want := cfg.IPVS.Timeouts().Or(now.timeouts); want != now.timeouts && now.timeouts != (table.Timeouts{}) {
 		p.Steps = append(p.Steps, planStep{Step: want.String()})
 	}
@@ -275,6 +279,9 @@ func writePlan(w io.Writer, cfg *config.Config, p plan) {
 		}
 		fmt.Fprintln(w)
 		cuts += s.Cuts
+	}
+	for _, note := range p.notes {
+		fmt.Fprintln(w, "# note:", note)
 	}
 	fmt.Fprintf(w, "%s; %s cut\n", table.Count(len(p.Steps), "step"), table.Count(int(cuts), "active connection"))
 }

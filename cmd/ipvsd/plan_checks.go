@@ -10,16 +10,18 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // planCheck is a changed check with its result.
 type planCheck struct {
-	Virtual string `json:"virtual"`
-	Real    string `json:"real"`
-	Check   string `json:"check"`  // its type and request
-	Result  string `json:"result"` // up, down or unknown
-	Reason  string `json:"reason"`
+	Virtual  string `json:"virtual"`
+	Real     string `json:"real"`
+	RealName string `json:"real_name,omitempty"`
+	Check    string `json:"check"`  // its type and request
+	Result   string `json:"result"` // up, down or unknown
+	Reason   string `json:"reason"`
 }
 
 // rehearse adds the changed checks to a plan.
@@ -42,7 +44,7 @@ func (e *env) rehearse(ctx context.Context, p *plan, facts []byte, kernel table.
 		path, _, _ := strings.Cut(c.Spec.Request, "?") // the query may have a token
 		p.Checks = append(p.Checks, planCheck{
 			Virtual: c.Virtual, Real: c.Pair.Real.String(), Check: strings.TrimSpace(string(c.Spec.Type) + " " + path),
-			Result: c.Verdict().String(), Reason: c.Result.Reason,
+			Result: c.Verdict().String(), Reason: c.Result.Reason, RealName: p.cfg.RealNames.Of(c.Pair.Real),
 		})
 	}
 	return nil
@@ -54,6 +56,7 @@ func (p plan) checkFails() bool {
 
 func writeChecks(w io.Writer, checks []planCheck) {
 	for _, c := range checks {
-		fmt.Fprintln(w, terminal.Clean(fmt.Sprintf("# %s -> %s: changed check %s: %s: %s", c.Virtual, c.Real, c.Check, c.Result, c.Reason)))
+		real := config.RealLabel(c.RealName, c.Real)
+		fmt.Fprintln(w, terminal.Clean(fmt.Sprintf("# %s -> %s: changed check %s: %s: %s", c.Virtual, real, c.Check, c.Result, c.Reason)))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 
@@ -27,8 +28,8 @@ func newProbeCommand(e *env) *cobra.Command {
 		Short: "Run health checks now and print what was sent and received",
 		Long: `Runs the check of one real server, or of all real servers of a virtual service,
 once, from this machine, and prints what was sent and received. VIRTUAL is a name or
-address from the file; REAL is an address with or without port. Changes nothing: the
-result doesn't count for the real server's state.
+address from the file; REAL is a name or an address, with or without port. Changes
+nothing: the result doesn't count for the real server's state.
 
 The running director runs the check, with its running file, for users who may use
 its control socket. If none is running, or with --config, this command reads the
@@ -76,11 +77,15 @@ func probeResult(unhealthy int, err error) error {
 // prepareProbe gives up root's rights also if the file is root's, but another user can change a program of
 // the checks, or put a link in the place of a secret. It fails if a check can't use its files then.
 func (e *env) prepareProbe(cfg *config.Config, virtual string) error {
-	v, err := config.FindVirtual(cfg, virtual)
+	virtuals, err := config.FindVirtuals(cfg, virtual)
 	if err != nil {
 		return err
 	}
-	return e.prepareChecks(filesOfChecks(v))
+	files := map[checker.Spec]bool{}
+	for _, v := range virtuals {
+		maps.Copy(files, filesOfChecks(v))
+	}
+	return e.prepareChecks(files)
 }
 
 func (e *env) prepareChecks(specs map[checker.Spec]bool) error {
@@ -115,12 +120,13 @@ func noteOtherFile(w io.Writer, running *config.Config) {
 // probe runs the checks and returns the number of real servers that are not healthy. If kernel
 // is nil, it opens one if the checks need it.
 func probe(ctx context.Context, cfg *config.Config, kernel table.Kernel, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
-	v, err := config.FindVirtual(cfg, request.Virtual)
+	virtuals, err := config.FindVirtuals(cfg, request.Virtual)
 	if err != nil {
 		return 0, err
 	}
 	hasMark := func(r config.Real) bool { return r.AnyCheck(func(s checker.Spec) bool { return s.Mark != 0 }) }
-	if kernel == nil && slices.ContainsFunc(v.Reals, hasMark) {
+	needsKernel := func(v config.Virtual) bool { return slices.ContainsFunc(v.Reals, hasMark) }
+	if kernel == nil && slices.ContainsFunc(virtuals, needsKernel) {
 		opened, err := ipvs.Open(ctx)
 		if err != nil {
 			return 0, err
@@ -132,36 +138,42 @@ func probe(ctx context.Context, cfg *config.Config, kernel table.Kernel, request
 	if kernel != nil {
 		path = director.CheckPath(kernel)
 	}
-	addr, allPorts, _ := config.ParseReal(request.Real) // an invalid address matches no real server
 	probed := 0
-	for _, r := range v.Reals {
-		if request.Real != "" && r.Addr != addr && (!allPorts || r.Addr.Addr() != addr.Addr()) {
-			continue
-		}
-		if probed++; probed > 1 {
-			fmt.Fprintln(w)
-		}
-		fmt.Fprintf(w, "%s -> %s\n", v.Name, r.Addr)
-		if r.Check.Type == checker.Off {
-			fmt.Fprintln(w, "check type off: never checked")
-			continue
-		}
-		failed := false
-		for i, c := range r.Checks() {
-			if len(r.Further) > 0 {
-				fmt.Fprintln(w, c.Spec.Name(i))
+	for _, v := range virtuals {
+		for _, r := range v.Reals {
+			if request.Real != "" && !config.MatchReal(request.Real, cfg.RealNames.Of(r.Addr), r.Addr.String()) {
+				continue
 			}
-			failed = !checker.OnceVia(ctx, c.Spec, path, w).OK || failed
-		}
-		if failed {
-			unhealthy++
-		}
-		if ctx.Err() != nil {
-			return unhealthy, ctx.Err()
+			if probed++; probed > 1 {
+				fmt.Fprintln(w)
+			}
+			fmt.Fprintf(w, "%s -> %s\n", v.Name, cfg.RealNames.Label(r.Addr))
+			if !probeReal(ctx, r, path, w) {
+				unhealthy++
+			}
+			if ctx.Err() != nil {
+				return unhealthy, ctx.Err()
+			}
 		}
 	}
 	if probed == 0 {
-		return 0, fmt.Errorf("no real server %q; there are %s", request.Real, config.RealList(cfg, v.Service.ServiceKey))
+		return 0, config.NoReal(cfg, request.Real, virtuals)
 	}
 	return unhealthy, nil
+}
+
+// probeReal runs all checks of a real server, and reports whether none has failed.
+func probeReal(ctx context.Context, r config.Real, path checker.PathCheck, w io.Writer) bool {
+	if r.Check.Type == checker.Off {
+		fmt.Fprintln(w, "check type off: never checked")
+		return true
+	}
+	healthy := true
+	for i, c := range r.Checks() {
+		if len(r.Further) > 0 {
+			fmt.Fprintln(w, c.Spec.Name(i))
+		}
+		healthy = checker.OnceVia(ctx, c.Spec, path, w).OK && healthy
+	}
+	return healthy
 }

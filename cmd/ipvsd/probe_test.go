@@ -35,3 +35,29 @@ func TestProbeNames(t *testing.T) {
 		}
 	}
 }
+
+func TestProbeByName(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ipvsd.toml")
+	text := `[[virtual]]
+name = "web"
+address = "192.0.2.10:80,443"
+check = { type = "off" }
+real = [{ name = "web1", address = "192.0.2.11" }, "192.0.2.12"]`
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	const off = "check type off: never checked\n"
+	const http, https = "web-80 -> web1 (192.0.2.11:80)\n" + off, "web-443 -> web1 (192.0.2.11:443)\n" + off
+	for args, want := range map[string]string{
+		"web web1":     http + "\n" + https,
+		"web web1:443": https,
+		"web-80 web1":  http,
+		"web-80 wbe1":  "ipvsd: no real server \"wbe1\"; did you mean \"web1\"? There are web1, 192.0.2.12:80 (web-80)\n",
+	} {
+		var out bytes.Buffer
+		run(&env{stdout: &out, stderr: &out}, append([]string{"probe", "-c", file}, strings.Fields(args)...))
+		if out.String() != want {
+			t.Errorf("%s:\n%s", args, &out)
+		}
+	}
+}

@@ -8,8 +8,9 @@ import (
 )
 
 const changesReal = `
-VIRTUAL is the virtual service's name, address:port or mark. REAL is an address, or
-address:port; without a port, it has that of the virtual service.
+VIRTUAL is the virtual service's name, address:port or mark. REAL is an address,
+address:port, or a name that the file gives it; an address without a port has that
+of the virtual service.
 
 The change applies on all directors of the cluster at once, and is kept over
 reloads, restarts and failovers. Exit status: 0 done, 1 not done, with the reason.`

@@ -347,6 +347,14 @@ func (e *exposition) services(st *status.Status) {
 		writeFamilies(e, st, kernelFamilies, reals)
 	}
 
+	const info = "ipvsd_real_server_info"
+	e.family(info, gauge, "A constant 1 for each real server that has a name in the configuration, which is in the label name.")
+	for _, x := range reals {
+		if x.item.Name != "" {
+			e.sample(info, 1, x.labels, formatLabel("name", x.item.Name))
+		}
+	}
+
 	const checks = "ipvsd_checks_total"
 	e.family(checks, counter, "Checks of a real server, by result: ok, failed, void (ignored, because the director itself could not run it, for example for lack of file descriptors).")
 	for _, x := range reals {

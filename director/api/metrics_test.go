@@ -360,3 +360,14 @@ func FuzzLabelValue(f *testing.F) {
 		}
 	})
 }
+
+func TestRealServerInfo(t *testing.T) {
+	st := status.Status{Virtuals: []status.Virtual{{Name: "web", Reals: []status.Real{
+		{Name: "web1", Address: "192.0.2.11:80"}, {Address: "192.0.2.12:80"},
+	}}}}
+	body, _ := mustScrape(t, NewMetrics("test"), st, "text/plain")
+	const want = `ipvsd_real_server_info{virtual="web",real="192.0.2.11:80",name="web1"} 1`
+	if !strings.Contains(body, want) || strings.Count(body, "ipvsd_real_server_info{") != 1 || strings.Count(body, "web1") != 1 {
+		t.Errorf("want the name only in %s:\n%s", want, body)
+	}
+}

@@ -58,9 +58,10 @@ func NoReal(cfg *Config, text string, virtuals []Virtual) error {
 	known := JoinNames(slices.Concat(names, all))
 	_, _, isAddress := ParseReal(text)
 	switch near := Nearest(text, names); {
-	case !isAddress && len(cfg.RealNames) == 0:
-		return fmt.Errorf("%q is neither an address nor address:port, and the file gives no names; the real servers are %s", text, known)
-	case !isAddress && near != "":
+	case isAddress || text == "":
+	case len(cfg.RealNames) == 0:
+		return fmt.Errorf("%q is neither an address nor address:port; the real servers are %s", text, known)
+	case near != "":
 		return fmt.Errorf("no real server %q; did you mean %q? There are %s", text, near, known)
 	}
 	return fmt.Errorf("no real server %q; there are %s", text, known)

@@ -16,9 +16,10 @@ func warnUnservable(r *diagnostics, cfg *Config) {
 	if len(r.syntax)+len(r.problems) > r.unusable {
 		return // invalid values would cause false warnings
 	}
-	u := unservable{r, make(map[table.ServiceKey]int, len(cfg.Virtuals)), subnetEdges(cfg.VIPs, r.here)}
+	u := unservable{r, make(map[table.ServiceKey]int, len(cfg.Virtuals)), map[int]int{}, subnetEdges(cfg.VIPs, r.here)}
 	for _, v := range cfg.Virtuals {
 		u.lines[v.Service.ServiceKey] = v.Line
+		u.services[v.Line]++
 	}
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
@@ -41,8 +42,9 @@ func warnUnservable(r *diagnostics, cfg *Config) {
 // unservable has what the rules of warnUnservable need to know about the whole file.
 type unservable struct {
 	*diagnostics
-	lines map[table.ServiceKey]int    // of the virtual services
-	edges map[netip.Addr]netip.Prefix // network and broadcast addresses, with their subnets
+	lines    map[table.ServiceKey]int    // of the virtual services
+	services map[int]int                 // how many of them the table in a line stands for
+	edges    map[netip.Addr]netip.Prefix // network and broadcast addresses, with their subnets
 }
 
 // subnetEdges returns the network and broadcast addresses of the IPv4 subnets of the [[vip]]
@@ -146,6 +148,7 @@ func (u unservable) check(v *Virtual, r Real, s checker.Spec) {
 		target = netip.AddrPortFrom(r.Addr.Addr(), target.Port())
 	}
 	plain := s.Type == checker.HTTP && !s.TLS && s.Status == "" // a server answers such a request with 400
+	wrongPort := plain && target.Port() == 443 || s.Type == checker.HTTPS && target.Port() == 80
 	switch {
 	case !s.Type.Checked():
 	case !s.Via.IsValid() && target == v.Service.Addr && len(v.Reals) == 1 && v.Fallback == nil && v.Discover == nil:
@@ -155,6 +158,9 @@ func (u unservable) check(v *Virtual, r Real, s checker.Spec) {
 		u.warnf(r.Line, "check: no packet from source = %q leaves the director, %s; leave source out", s.Source, never)
 	case s.Receive != "" && (s.Status == "204" || s.Status == "304"):
 		u.warnf(r.Line, "check: an answer with status %s has no body that could match receive, %s; leave one of the two out", s.Status, never)
+	case wrongPort && u.services[v.Line] > 1 && v.Service.Addr.Port() == target.Port():
+		u.warnf(v.Line, "check: it goes to each port, and type = %q doesn't fit port %d, so its real servers never come up; "+
+			"give the check a port, or write a [[virtual]] for each port, with the same pool", s.Type, target.Port())
 	case plain && target.Port() == 443:
 		u.warnf(v.Line, "check: type = \"http\" uses no TLS, and servers on port 443 expect it, so they never come up; write type = \"https\"")
 	case s.Type == checker.HTTPS && target.Port() == 80:

@@ -68,6 +68,8 @@ type Event struct {
 	Took    time.Duration `json:"took,omitempty"`    // nanoseconds from time to the last step
 	Phases  *Phases       `json:"phases,omitempty"`  // phases of a failover to this director
 
+	RealName string `json:"real_name,omitempty"` // name of the real server, if the configuration gave it one
+
 	// The journal doesn't store the rest. It is for the log, and to find the
 	// steps that belong to the event.
 	Message    string     `json:"-"` // constant text for the log; "": the event isn't logged
@@ -104,7 +106,7 @@ const (
 // truncate shortens an event to these limits and drops what is only for the log.
 func (e Event) truncate() Event {
 	e.Message, e.Level, e.Attrs, e.Pair, e.WholeRound = "", 0, nil, table.Pair{}, false
-	for _, s := range []*string{&e.Virtual, &e.Real, &e.Group, &e.Before, &e.After, &e.Cause, &e.Text} {
+	for _, s := range []*string{&e.Virtual, &e.Real, &e.RealName, &e.Group, &e.Before, &e.After, &e.Cause, &e.Text} {
 		*s = cut(*s)
 	}
 	e.Details, e.Steps = e.lines(e.Details), e.lines(e.Steps)
@@ -128,7 +130,7 @@ func (e *Event) lines(list []string) []string {
 // size returns the approximate size of the event in memory, in bytes.
 func (e *Event) size() int {
 	n := int(unsafe.Sizeof(*e))
-	for _, s := range []string{e.Virtual, e.Real, e.Group, e.Before, e.After, e.Cause, e.Text} {
+	for _, s := range []string{e.Virtual, e.Real, e.RealName, e.Group, e.Before, e.After, e.Cause, e.Text} {
 		n += len(s)
 	}
 	for _, list := range [][]string{e.Details, e.Steps} {

@@ -13,7 +13,7 @@ type Query struct {
 	Newest  bool   // if more events match than Limit: return the newest, not the oldest
 	Kinds   []Kind // only events of these kinds; empty: all
 	Virtual string // only events of this virtual service
-	Real    string // only events of this real server, as address:port or address
+	Real    string // only events of this real server, as name, address:port or address
 }
 
 // Select returns the events that match a query, oldest first.
@@ -36,7 +36,7 @@ func Select(list []Event, q Query) []Event {
 func (q Query) matches(e Event) bool {
 	return (len(q.Kinds) == 0 || slices.Contains(q.Kinds, e.Kind)) &&
 		(q.Virtual == "" || e.Virtual == q.Virtual) &&
-		(q.Real == "" || MatchesReal(q.Real, e.Real))
+		(q.Real == "" || q.Real == e.RealName || MatchesReal(q.Real, e.Real))
 }
 
 // MatchesReal reports whether name, an address:port or an address alone, refers

@@ -111,7 +111,7 @@ func (l digest) subject() string {
 		}
 		return shorten("now " + strings.Join(roles, ", "))
 	case len(l.changes) == 1 && first.Real.IsValid():
-		return shorten(fmt.Sprintf("%s: real server %s is %s", first.Name, first.Real, first.state()))
+		return shorten(fmt.Sprintf("%s: real server %s is %s", first.Name, first.realLabel(), first.state()))
 	case len(l.changes) == 1:
 		return shorten(fmt.Sprintf("%s is %s", first.Name, first.state()))
 	}
@@ -226,7 +226,7 @@ func (l digest) service(b *strings.Builder, first int) {
 func (w queuedChange) line(b *strings.Builder) {
 	b.WriteString("  " + w.what())
 	if w.Real.IsValid() {
-		b.WriteString(" " + w.Real.String())
+		b.WriteString(" " + w.realLabel())
 	}
 	b.WriteString(": " + w.state())
 	if !w.Since.IsZero() {

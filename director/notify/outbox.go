@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -33,6 +34,8 @@ type Change struct {
 	Since   time.Time
 	Serving string // a sentence that says which servers have the traffic now
 	Muted   bool   // send no message now, but record an outage for reminders
+
+	RealName string // "": it has none
 
 	// A change with a Subject gets a message of its own. Reminder is the subject of its reminders.
 	Subject, Reminder string
@@ -66,6 +69,8 @@ type object struct {
 func (c Change) id() object {
 	return object{table.Pair{Service: c.Service, Real: c.Real}, c.Role.Group}
 }
+
+func (c Change) realLabel() string { return config.RealLabel(c.RealName, c.Real.String()) }
 
 func (c Change) isRole() bool { return c.Role.Group != "" }
 

@@ -30,11 +30,12 @@ type webhookEvent struct {
 	Reason  string    `json:"reason"`
 	Changes int       `json:"changes"`
 
-	Virtual string `json:"virtual,omitempty"`
-	Service string `json:"service,omitempty"`
-	Comment string `json:"comment,omitempty"`
-	Real    string `json:"real,omitempty"`
-	Serving string `json:"serving,omitempty"`
+	Virtual  string `json:"virtual,omitempty"`
+	Service  string `json:"service,omitempty"`
+	Comment  string `json:"comment,omitempty"`
+	Real     string `json:"real,omitempty"`
+	RealName string `json:"real_name,omitempty"`
+	Serving  string `json:"serving,omitempty"`
 
 	Group    string `json:"group,omitempty"`
 	Previous string `json:"previous,omitempty"`
@@ -68,6 +69,7 @@ func (w queuedChange) event() webhookEvent {
 	e.Event, e.Virtual, e.Service, e.Comment, e.Serving = "virtual_"+w.state(), w.Name, w.Service.String(), w.Comment, w.Serving
 	if w.Real.IsValid() {
 		e.Event, e.Real = "real_"+w.state(), w.Real.String()
+		e.RealName = w.RealName
 	}
 	return e
 }
@@ -78,7 +80,7 @@ func (w queuedChange) chatLine(director string) string {
 	case w.isRole():
 		line += fmt.Sprintf(" is now %s for group %s", w.state(), verbatim(w.Role.Group))
 	case w.Real.IsValid():
-		line += fmt.Sprintf(": real server %s of %s is %s", verbatim(w.Real.String()), verbatim(w.Name), w.state())
+		line += fmt.Sprintf(": real server %s of %s is %s", verbatim(w.realLabel()), verbatim(w.Name), w.state())
 	default:
 		line += fmt.Sprintf(": virtual service %s is %s", verbatim(w.Name), w.state())
 	}

@@ -192,3 +192,17 @@ func TestRoleMail(t *testing.T) {
 		}
 	})
 }
+
+func TestNameInMailAndWebhook(t *testing.T) {
+	c := serverDown(1)
+	c.RealName = "web1"
+	l := digest{changes: []queuedChange{{Change: c}}}
+	for _, text := range []string{l.subject(), l.text(time.Now()), l.changes[0].chatLine("lb1")} {
+		if !strings.Contains(text, "web1 (10.0.0.1:80)") {
+			t.Errorf("no name in %s", text)
+		}
+	}
+	if got := string(l.json("lb1")); !strings.Contains(got, `"real":"10.0.0.1:80","real_name":"web1"`) {
+		t.Error(got)
+	}
+}

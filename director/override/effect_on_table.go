@@ -164,7 +164,7 @@ func (b Set) Applied(base *config.Config) (*config.Config, Effects, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	found, _ := inEffect(cfg, set, maintainedBy(cfg.Director.MaintenanceDir, names, nil), time.Now())
+	found, _ := inEffect(cfg, set, maintainedBy(cfg.Director.MaintenanceDir, names, cfg.RealNames, nil), time.Now())
 	return cfg, effectsOf(found), nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -44,7 +45,7 @@ func (m maintenanceFiles) of(p table.Pair) string {
 // maintenance scans [director] maintenance_dir. As with ldirectord, a file
 // there takes the real server that it is named after out of service on this
 // director. The name is an address, address:port, name or name:port, with IPv6
-// addresses in brackets. The goroutine of run reads the directory, which may
+// addresses in brackets. A name is that of a real server, or else a host name. The goroutine of run reads the directory, which may
 // hang, and resolves names, which may be slow, so that the director's loop
 // never waits for either.
 type maintenance struct {
@@ -52,7 +53,8 @@ type maintenance struct {
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	dir     atomic.Pointer[string]
-	wake    worker.Signal // dir has changed
+	names   atomic.Pointer[config.RealNames]
+	wake    worker.Signal // dir or names have changed
 	now     atomic.Pointer[maintenanceFiles]
 	changed worker.Signal
 	first   chan struct{} // closed after the first scan
@@ -69,6 +71,7 @@ func newMaintenance(dir string, log *slog.Logger) *maintenance {
 		},
 	}
 	m.dir.Store(&dir)
+	m.names.Store(new(config.RealNames))
 	m.now.Store(&maintenanceFiles{})
 	return m
 }
@@ -77,6 +80,13 @@ func newMaintenance(dir string, log *slog.Logger) *maintenance {
 func (m *maintenance) set(dir string) {
 	if dir != *m.dir.Load() {
 		m.dir.Store(&dir)
+		m.wake.Set()
+	}
+}
+
+// setNames changes the names of the real servers.
+func (m *maintenance) setNames(names config.RealNames) {
+	if !maps.Equal(names, *m.names.Swap(&names)) {
 		m.wake.Set()
 	}
 }
@@ -120,9 +130,9 @@ func (m *maintenance) run(ctx context.Context) {
 			failed = err.Error()
 			m.log.Warn("reading maintenance_dir failed, its last known files stay in effect", "err", err)
 		}
-		m.publish(maintainedBy(dir, names, hosts)) // addresses don't wait for the names
+		m.publish(maintainedBy(dir, names, *m.names.Load(), hosts)) // addresses don't wait for the names
 		m.resolveNames(ctx, names, hosts)
-		m.publish(maintainedBy(dir, names, hosts))
+		m.publish(maintainedBy(dir, names, *m.names.Load(), hosts))
 		if first {
 			close(m.first)
 		}
@@ -147,7 +157,7 @@ func (m *maintenance) resolveNames(ctx context.Context, names []string, hosts ma
 	var lookups sync.WaitGroup
 	for _, name := range names {
 		_, host, ok := fileKey(name)
-		if !ok || host == "" {
+		if !ok || host == "" || m.names.Load().Find(host) != nil {
 			continue
 		}
 		here[host] = true
@@ -205,7 +215,7 @@ func readMaintenance(dir string) ([]string, error) {
 
 // maintainedBy returns the real servers that the file names refer to. It ignores host
 // names that are missing in hosts.
-func maintainedBy(dir string, names []string, hosts map[string]*nameLookup) maintenanceFiles {
+func maintainedBy(dir string, names []string, reals config.RealNames, hosts map[string]*nameLookup) maintenanceFiles {
 	out := maintenanceFiles{}
 	for _, name := range names {
 		key, host, ok := fileKey(name)
@@ -214,6 +224,10 @@ func maintainedBy(dir string, names []string, hosts map[string]*nameLookup) main
 		case !ok:
 		case host == "":
 			out[key] = path
+		case reals.Find(host) != nil:
+			for _, key := range keysFor(reals, name) {
+				out[key] = path
+			}
 		case h != nil:
 			for _, a := range h.addrs {
 				key.Real = netip.AddrPortFrom(a.Unmap(), key.Real.Port())

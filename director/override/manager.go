@@ -52,6 +52,7 @@ func NewManager(cfg *config.Config, log *slog.Logger) *Manager {
 		log: log, changed: worker.NewSignal(), maintenance: newMaintenance(cfg.Director.MaintenanceDir, log),
 	}
 	m.configure(cfg, m.set)
+	m.maintenance.setNames(cfg.RealNames)
 	return m
 }
 
@@ -74,6 +75,7 @@ func (m *Manager) Changed() <-chan struct{} { return m.changed }
 func (m *Manager) SetConfig(cfg *config.Config) {
 	m.configure(cfg, m.set)
 	m.replace(m.set)
+	m.maintenance.setNames(cfg.RealNames)
 	m.maintenance.set(cfg.Director.MaintenanceDir)
 }
 
@@ -102,7 +104,11 @@ func (m *Manager) Add(r Request, key Key, director string) {
 	if key.Director != "" {
 		about = "director"
 	}
-	m.log.Info("operator override", "wish", string(o.Wish), about, key.String(), "cause", o.Cause(), "deadline", r.Deadline.String())
+	attrs := []any{"wish", string(o.Wish), about, key.String(), "cause", o.Cause(), "deadline", r.Deadline.String()}
+	if name := m.cfg.RealNames.Of(key.Real); name != "" {
+		attrs = append(attrs, "real_name", name)
+	}
+	m.log.Info("operator override", attrs...)
 	m.Merge([]Override{o})
 }
 

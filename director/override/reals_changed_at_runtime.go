@@ -18,7 +18,7 @@ import (
 type RealRequest struct {
 	Action  Action  `json:"-"` // AddReal, SetReal or RemoveReal
 	Virtual string  `json:"virtual"`
-	Real    string  `json:"real"`             // an address, or address:port
+	Real    string  `json:"real"`             // a name or an address, with or without a port
 	Weight  *uint32 `json:"weight,omitempty"` // nil: the weight in the file, or 1
 	By      string  `json:"by,omitempty"`
 	Reason  string  `json:"reason,omitempty"`
@@ -31,40 +31,92 @@ const maxWeight = 65535 // as in the file
 // ErrMayNotAdd says that the user has no right to add a real server.
 var ErrMayNotAdd = errors.New("only root and the owner of the configuration file can add a real server that is not in the file")
 
-// ChangeReal stores a request for the real servers of a virtual service and
-// returns the real server.
-func (m *Manager) ChangeReal(q RealRequest, director string) (table.Pair, error) {
-	var pair table.Pair
-	v, err := config.FindVirtual(m.cfg, q.Virtual)
+// ChangeReals stores a request for each virtual service that it names, or for none, and
+// returns the real servers.
+func (m *Manager) ChangeReals(q RealRequest, director string) ([]table.Pair, error) {
+	virtuals, err := config.FindVirtuals(m.cfg, q.Virtual)
 	if err != nil {
-		return pair, err
+		return nil, err
 	}
-	addr, noPort, ok := config.ParseReal(q.Real)
-	if !ok {
-		return pair, fmt.Errorf("%q is neither an address nor address:port", q.Real)
+	var pairs []table.Pair
+	var records []Override
+	for _, v := range virtuals {
+		addr, err := m.realIn(v, q.Real)
+		if err != nil {
+			return nil, err
+		}
+		o, err := m.realOverride(q, v, addr, director)
+		if err != nil {
+			return nil, err
+		}
+		pairs, records = append(pairs, table.Pair{Service: o.Service, Real: addr}), append(records, o)
 	}
-	if noPort {
-		addr = netip.AddrPortFrom(addr.Addr(), v.Service.Addr.Port())
+	m.Merge(records)
+	return pairs, nil
+}
+
+// ChangeReal is like ChangeReals, but returns only the first real server.
+func (m *Manager) ChangeReal(q RealRequest, director string) (table.Pair, error) {
+	pairs, err := m.ChangeReals(q, director)
+	if err != nil {
+		return table.Pair{}, err
 	}
-	pair = table.Pair{Service: v.Service.ServiceKey, Real: addr}
+	return pairs[0], nil
+}
+
+// realIn returns the address that an operator's text means in a virtual service. A name means the
+// real server that has it there, or else a new one with its address of the same IP version.
+func (m *Manager) realIn(v config.Virtual, text string) (netip.AddrPort, error) {
+	key := v.Service.ServiceKey
+	_, _, isAddress := config.ParseReal(text)
+	inFile, _ := config.FindVirtual(m.base, key.String()) // it has the same virtual services
+	var found []netip.AddrPort
+	for _, r := range slices.Concat(v.Reals, inFile.Reals) {
+		named := !isAddress && config.MatchReal(text, m.cfg.RealNames.Of(r.Addr), r.Addr.String())
+		if named && !slices.Contains(found, r.Addr) {
+			found = append(found, r.Addr)
+		}
+	}
+	if len(found) == 0 {
+		for _, k := range keysFor(m.cfg.RealNames, text) {
+			if k.AllPorts {
+				k.Real = netip.AddrPortFrom(k.Real.Addr(), key.Addr.Port())
+			}
+			if isAddress || table.FamilyOf(k.Real.Addr()) == key.Family {
+				found = append(found, k.Real)
+			}
+		}
+	}
+	switch len(found) {
+	case 0:
+		return netip.AddrPort{}, config.NoReal(m.cfg, text, []config.Virtual{v})
+	case 1:
+		return found[0], nil
+	}
+	return netip.AddrPort{}, fmt.Errorf("%s stands for several real servers; write one of them, such as %s", text, found[0])
+}
+
+// realOverride returns the record for a request, or why it is not possible.
+func (m *Manager) realOverride(q RealRequest, v config.Virtual, addr netip.AddrPort, director string) (Override, error) {
+	pair, label := table.Pair{Service: v.Service.ServiceKey, Real: addr}, m.cfg.RealNames.Label(addr)
 	_, used := findReal(m.cfg, pair)
 	inFile, known := findReal(m.base, pair)
 	wish := SetReal
 	switch {
 	case q.Weight != nil && *q.Weight > maxWeight:
-		return pair, fmt.Errorf("the weight %d is too large; write a number from 0 to %d", *q.Weight, maxWeight)
+		return Override{}, fmt.Errorf("the weight %d is too large; write a number from 0 to %d", *q.Weight, maxWeight)
 	case q.Action == AddReal && used:
-		return pair, fmt.Errorf("%s is already a real server of %s; \"ipvsd real set\" changes its weight", addr, v.Name)
+		return Override{}, fmt.Errorf("%s is already a real server of %s; \"ipvsd real set\" changes its weight", label, v.Name)
 	case q.Action != AddReal && !used:
-		return pair, fmt.Errorf("%s is not a real server of %s; there are %s", addr, v.Name, config.RealList(m.cfg, pair.Service))
+		return Override{}, fmt.Errorf("%s is not a real server of %s; there are %s", label, v.Name, config.RealList(m.cfg, pair.Service))
 	case q.Action == RemoveReal && known:
 		wish = RemoveReal
 	case q.Action == RemoveReal, known && q.Weight == nil:
 		wish = ResetReal
 	case known && inFile.Percent:
-		return pair, fmt.Errorf("the weights of %s are percentages, which add up to 100%%; change them in the file", v.Name)
+		return Override{}, fmt.Errorf("the weights of %s are percentages, which add up to 100%%; change them in the file", v.Name)
 	case !known && q.Action == AddReal && !q.MayAdd:
-		return pair, ErrMayNotAdd
+		return Override{}, ErrMayNotAdd
 	case !known:
 		wish = AddReal
 	}
@@ -77,11 +129,10 @@ func (m *Manager) ChangeReal(q RealRequest, director string) (table.Pair, error)
 	}
 	if wish == AddReal {
 		if _, refused := m.base.WithReals([]config.RealChange{o.change()}); len(refused) > 0 {
-			return pair, errors.New(refused[0].Reason)
+			return Override{}, errors.New(refused[0].Reason)
 		}
 	}
-	m.Merge([]Override{o})
-	return pair, nil
+	return o, nil
 }
 
 func (m Override) change() config.RealChange {

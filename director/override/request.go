@@ -1,7 +1,9 @@
 package override
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -15,7 +17,7 @@ import (
 // Request is a request of `ipvsd drain`, `disable` or `enable`.
 type Request struct {
 	Wish     Action        `json:"wish"`
-	Real     string        `json:"real"`               // an address, or address:port
+	Real     string        `json:"real"`               // a name or an address, with or without a port
 	Virtual  string        `json:"virtual,omitempty"`  // "": all virtual services
 	Deadline time.Duration `json:"deadline,omitempty"` // of a drain, from now; 0: none
 	By       string        `json:"by,omitempty"`
@@ -69,6 +71,7 @@ type Holding struct {
 type Result struct {
 	Virtual  string     `json:"virtual"`
 	Real     string     `json:"real"`
+	RealName string     `json:"real_name,omitempty"`
 	State    string     `json:"state"` // current state, as in status.Real
 	Active   uint32     `json:"active_connections"`
 	Inactive uint32     `json:"inactive_connections"`
@@ -83,37 +86,61 @@ type PeerResult struct {
 	Error string `json:"error,omitempty"`
 }
 
-// FindReals returns the configured real servers that an operator's request
-// refers to, and the key of the override for them. An address without a port
-// refers to all real servers with that address, including those added later.
-func FindReals(cfg *config.Config, real, virtual string) (Key, []table.Pair, error) {
-	var key Key
+// FindKeys returns the keys of the overrides for an operator's request, and the configured real
+// servers that they cover. An address without a port refers to all real servers with that
+// address, including those added later. A name is the same as its addresses in the file.
+func FindKeys(cfg *config.Config, real, virtual string) (keys []Key, pairs []table.Pair, err error) {
+	virtuals := cfg.Virtuals
 	if virtual != "" {
-		v, err := config.FindVirtual(cfg, virtual)
-		if err != nil {
-			return key, nil, err
+		if virtuals, err = config.FindVirtuals(cfg, virtual); err != nil {
+			return nil, nil, err
 		}
-		key.Service = v.Service.ServiceKey
 	}
-	var ok bool
-	if key.Real, key.AllPorts, ok = config.ParseReal(real); !ok {
-		return key, nil, fmt.Errorf("%q is neither an address nor address:port; the real servers are %s", real, config.RealList(cfg, key.Service))
-	}
-	var pairs []table.Pair
-	for _, v := range cfg.Virtuals {
-		for _, r := range v.Reals {
-			if p := (table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}); key.Covers(p) {
-				pairs = append(pairs, p)
+	wanted := keysFor(cfg.RealNames, real)
+	for _, v := range virtuals {
+		for _, key := range wanted {
+			if virtual != "" {
+				key.Service = v.Service.ServiceKey
 			}
-		}
-		if f := v.Fallback; f != nil && key.Covers(table.Pair{Service: v.Service.ServiceKey, Real: f.Addr}) && len(pairs) == 0 {
-			return key, nil, fmt.Errorf("%s is the fallback of %s; only a real server can be taken out", real, v.Name)
+			before := len(pairs)
+			for _, r := range v.Reals {
+				if p := (table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}); key.Covers(p) {
+					pairs = append(pairs, p)
+				}
+			}
+			if len(pairs) > before && !slices.Contains(keys, key) {
+				keys = append(keys, key)
+			}
+			if f := v.Fallback; f != nil && key.Covers(table.Pair{Service: v.Service.ServiceKey, Real: f.Addr}) {
+				err = fmt.Errorf("%s is the fallback of %s; only a real server can be taken out", real, v.Name)
+			}
 		}
 	}
 	if len(pairs) == 0 {
-		return key, nil, fmt.Errorf("no real server %q; there are %s", real, config.RealList(cfg, key.Service))
+		return nil, nil, cmp.Or(err, config.NoReal(cfg, real, virtuals))
 	}
-	return key, pairs, nil
+	return keys, pairs, nil
+}
+
+// FindReals is like FindKeys, for a request that needs a single override.
+func FindReals(cfg *config.Config, real, virtual string) (Key, []table.Pair, error) {
+	keys, pairs, err := FindKeys(cfg, real, virtual)
+	if len(keys) != 1 {
+		return Key{}, nil, cmp.Or(err, fmt.Errorf("%s needs several overrides; use FindKeys", real))
+	}
+	return keys[0], pairs, nil
+}
+
+// keysFor returns the keys, for all virtual services, that an address or a name in the file stands for.
+func keysFor(names config.RealNames, text string) []Key {
+	if addr, allPorts, ok := config.ParseReal(text); ok {
+		return []Key{{Real: addr, AllPorts: allPorts}}
+	}
+	var keys []Key
+	for _, addr := range names.Find(text) {
+		keys = append(keys, Key{Real: addr, AllPorts: addr.Port() == 0})
+	}
+	return keys
 }
 
 // ResultOf returns the state of one real server after a request.
@@ -129,6 +156,7 @@ func ResultOf(s *status.Status, p table.Pair) Result {
 			if r.Address != out.Real {
 				continue
 			}
+			out.RealName = r.Name
 			out.State, out.Active, out.Inactive = r.State, r.Active, r.Inactive
 			if r.Hold != nil {
 				out.Deadline = r.Hold.Deadline
