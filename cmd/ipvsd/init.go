@@ -28,20 +28,23 @@ func newInitCommand(e *env) *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "init [--vip ADDRESS:PORT --real A,B --join A,B] [-o FILE]",
-		Short: "Write a first configuration file, and print the commands for the other machines",
+		Short: "Write a first configuration file, and print the next steps",
 		Long: `Writes a short file for a web farm with direct routing, and prints the commands
 that set up the real servers and start the directors. It asks for what the flags
 don't say; with --vip and --real it asks nothing. It compares the addresses with
 this machine's interfaces, starts nothing, and never overwrites a file.
 
 Ports 80 and 8080 get an HTTP check, 443 and 8443 an HTTPS check, and others a
-check that connects. Without a port, a virtual address has port 80.
+check that connects. Without a port, a virtual address has port 80. Write a real
+server as NAME=ADDRESS to give it a name, which commands such as drain then take.
 
 Run it on one director only: the others get a copy of its file and of its key. The
 key is /etc/ipvsd/cluster.key, or cluster.key beside the file if this user can't
 write to /etc/ipvsd. A key that is there already is used.`,
 		Example: `  ipvsd init
-  ipvsd init --vip 192.168.0.105:80,443 --real 192.168.0.101,192.168.0.102 --join 192.168.0.103,192.168.0.104`,
+  ipvsd init --vip 192.168.0.105:80,443 \
+    --real web1=192.168.0.101,web2=192.168.0.102 \
+    --join 192.168.0.103,192.168.0.104`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			machine, err := vip.Read()
@@ -64,7 +67,7 @@ write to /etc/ipvsd. A key that is there already is used.`,
 		},
 	}
 	c.Flags().StringArrayVar(&vips, "vip", nil, "`ADDRESS:PORT` that clients connect to; may be a list with commas, or be repeated")
-	c.Flags().StringArrayVar(&reals, "real", nil, "the `ADDRESSES` of the real servers, separated by commas")
+	c.Flags().StringArrayVar(&reals, "real", nil, "the `ADDRESSES` of the real servers, separated by commas; each may be NAME=ADDRESS")
 	c.Flags().StringArrayVar(&join, "join", nil, "the `ADDRESSES` of the directors of a cluster, separated by commas")
 	c.Flags().StringVarP(&output, "output", "o", config.DefaultFile, "the `FILE` to write, which must not exist")
 	return c
@@ -129,7 +132,7 @@ func (e *env) interview(ctx context.Context, f *farm, flags map[string][]string,
 		set        func(list []string) (warnings []string, err error)
 	}{
 		{"vip", "Which address and port do clients connect to? " + f.vipAdvice(), f.setServices},
-		{"real", "Which addresses do the real servers (your web servers) have?", f.setReals},
+		{"real", "Which addresses do the real servers (your web servers) have?\nEach may have a name, as in web1=ADDRESS.", f.setReals},
 		{"join", "Which address does the second director have? Press Enter if there is none.", f.setDirectors},
 	} {
 		var warnings []string

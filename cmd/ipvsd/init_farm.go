@@ -21,8 +21,9 @@ type farm struct {
 
 	services  []netip.AddrPort
 	reals     []netip.Addr
-	directors []netip.AddrPort // none: a single director
-	elsewhere bool             // this machine is none of the directors
+	names     map[netip.Addr]string // of the real servers that have one
+	directors []netip.AddrPort      // none: a single director
+	elsewhere bool                  // this machine is none of the directors
 }
 
 // splitList splits a list as people type it, or copy it from a file.
@@ -103,9 +104,9 @@ func (f *farm) vipWarning(a netip.Addr) string {
 }
 
 func (f *farm) setReals(list []string) (warnings []string, err error) {
-	f.reals = nil
+	f.reals, f.names = nil, map[netip.Addr]string{}
 	for _, text := range list {
-		a, err := f.parseHost(text)
+		a, err := f.parseReal(text)
 		if err != nil {
 			return nil, err
 		}
@@ -132,6 +133,34 @@ func (f *farm) setReals(list []string) (warnings []string, err error) {
 			"are in a director's network, with no router in between; for others, see %s", listOf(far), natExample))
 	}
 	return warnings, nil
+}
+
+// parseReal parses ADDRESS or NAME=ADDRESS, and keeps the name.
+func (f *farm) parseReal(text string) (netip.AddrPort, error) {
+	name, address, named := strings.Cut(text, "=")
+	if !named {
+		return f.parseHost(text)
+	}
+	if name == "" || address == "" {
+		return netip.AddrPort{}, errors.New("write NAME=ADDRESS without spaces, such as web1=192.168.0.101")
+	}
+	if problem := config.InvalidRealName(name); problem != "" {
+		return netip.AddrPort{}, errors.New(problem)
+	}
+	a, err := f.parseHost(address)
+	if err != nil {
+		return a, err
+	}
+	for other, its := range f.names {
+		if other == a.Addr() && its != name {
+			return a, fmt.Errorf("%s has two names, %s and %s; write one", other, its, name)
+		}
+		if other != a.Addr() && its == name && other.Is4() == a.Addr().Is4() {
+			return a, fmt.Errorf("%s is the name of %s and of %s; give each its own", name, other, a.Addr())
+		}
+	}
+	f.names[a.Addr()] = name
+	return a, nil
 }
 
 const natExample = "/usr/share/doc/ipvsd/examples/nat.toml"

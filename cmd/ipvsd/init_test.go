@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -61,7 +62,7 @@ func (f *farm) summary(t *testing.T) string {
 	for _, v := range cfg.Virtuals {
 		text := fmt.Sprint(v.Name, " ", v.Service.Addr, " ", v.Reals[0].Check.Type)
 		for _, r := range v.Reals {
-			text += " " + r.Addr.Addr().String()
+			text += " " + config.RealLabel(cfg.RealNames.Of(r.Addr), r.Addr.Addr().String())
 		}
 		parts = append(parts, text)
 	}
@@ -77,6 +78,11 @@ func TestInitAnswers(t *testing.T) {
 		{flags: "vip=N.105:80|real=N.101,N.102|join=N.103,N.104", file: "web .105:80 http .101 .102" + pair},
 		{flags: "vip= N.105:80 |real=N.101, N.102,|real=N.101:80;N.107|join=", file: "web .105:80 http .101 .102 .107"},
 		{flags: "vip=N.105|real=N.101", file: "web .105:80 http .101", said: "no port, so the virtual service is N.105:80"},
+		{flags: "vip=N.105:5432|real=db1=N.101,N.102", file: "port-5432 .105:5432 connect db1 (.101) .102"}, // without a note about tcp_timeout
+		{flags: "vip=N.105:80|real=a=N.101,a=N.102", said: "a is the name of N.101 and of N.102"},
+		{flags: "vip=N.105:80|real=a=N.101,b=N.101", said: "N.101 has two names"},
+		{flags: "vip=N.105:80|real=N.101=a", said: "for an address"},
+		{flags: "vip=N.105:80|real=a = N.101", said: "is a name"},
 		{flags: "vip=N.105 443|real=N.101", file: "web-tls .105:443 https .101"},
 		{
 			flags: "vip=N.105:80,25|vip=N.105:80,8080|real=N.101",
@@ -129,8 +135,44 @@ func TestInitAnswers(t *testing.T) {
 	}
 }
 
+// TestExamplesHaveTheCheckOfInit: whichever file users begin with, a real server is down by the same rule.
+func TestExamplesHaveTheCheckOfInit(t *testing.T) {
+	checkOf := func(name string, text []byte) config.Check {
+		cfg, _, err := config.Parse(name, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check := cfg.Virtuals[0].Reals[0].FirstCheck()
+		check.Spec.Target = netip.AddrPort{}
+		return check
+	}
+	f := newFarm()
+	if _, err := f.answer("vip=192.168.0.105:80|real=192.168.0.101", ""); err != nil {
+		t.Fatal(err)
+	}
+	want := checkOf("init", f.text())
+	files, _ := filepath.Glob("../../deploy/examples/*.toml")
+	for _, file := range append(files, "../../deploy/ansible/ipvsd.toml.j2") {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Contains(text, []byte("\n[[pool]]\n")) {
+			t.Errorf("%s has no [[pool]]", file)
+		}
+		if strings.HasSuffix(file, ".j2") { // its [check] has no variables
+			text = regexp.MustCompile(`(?s)\[check\].*?\n\n`).Find(text)
+			text = append(text, "[[virtual]]\naddress = '192.0.2.10:80'\nreal = ['192.0.2.11']"...)
+		}
+		if got := checkOf(file, text); got != want {
+			t.Errorf("%s:\n got %+v\nwant %+v", file, got, want)
+		}
+	}
+}
+
 func FuzzInitAnswers(f *testing.F) {
 	f.Add("192.168.0.105:80,443 [fd00::105]\n192.168.0.101 fd00::101\n192.168.0.104\n")
+	f.Add("192.168.0.105:3306 [fd00::105]\ndb1=192.168.0.101 db1=fd00::101\n\n")
 	f.Fuzz(func(t *testing.T, input string) {
 		f := newFarm()
 		if _, err := f.answer("", input); err == nil {

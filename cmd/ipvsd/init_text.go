@@ -37,6 +37,17 @@ func (f *farm) text() []byte {
 	}
 	b = append(b, "\n[check]\ninterval = \"2s\"\ntimeout = \"2s\"\n"...)
 	line("fall = 2", "a real server is down after two failed checks in a row")
+	if slices.ContainsFunc(f.services, func(s netip.AddrPort) bool { return config.IsIdlePort(s.Port()) }) {
+		b = append(b, "\n[ipvs]\n"...)
+		line(fmt.Sprintf("tcp_timeout = %q", config.IdleTimeout), "idle connections stay until TCP keepalive begins, after 2 h")
+	}
+	pools := map[bool]string{} // by whether their addresses are IPv6
+	for _, a := range f.vips() {
+		if pools[a.Is6()] == "" {
+			pools[a.Is6()] = []string{"web", "web-2"}[len(pools)]
+			b = append(b, f.poolText(pools[a.Is6()], f.realsOf(a))...)
+		}
+	}
 	names := map[string]int{}
 	for _, s := range f.services {
 		name, check := fmt.Sprintf("port-%d", s.Port()), "connect"
@@ -49,7 +60,7 @@ func (f *farm) text() []byte {
 		if names[name]++; names[name] > 1 {
 			name += fmt.Sprintf("-%d", names[name])
 		}
-		b = fmt.Appendf(b, "\n[[virtual]]\nname = %q\naddress = %q\n", name, s)
+		b = fmt.Appendf(b, "\n[[virtual]]\nname = %q\naddress = %q\npool = %q\n", name, s, pools[s.Addr().Is6()])
 		line(`forward = "dr"`, `direct routing: each real server needs "ipvsd realserver setup"`)
 		if len(f.directors) > 0 {
 			line(`scheduler = "mh"`, "all directors choose alike, so new connections survive a failover")
@@ -68,11 +79,25 @@ func (f *farm) text() []byte {
 		if check == "https" {
 			line("  verify = false", `to verify the certificate, write server_name = "NAME" instead`)
 		}
-		for _, a := range f.realsOf(s.Addr()) {
-			b = fmt.Appendf(b, "\n  [[virtual.real]]\n  address = %q\n", a)
-		}
 	}
 	return b
+}
+
+// poolText returns a [[pool]] with one real server on each line.
+func (f *farm) poolText(name string, reals []netip.Addr) string {
+	text := "\n# The real servers."
+	if len(f.names) == 0 {
+		text += fmt.Sprintf(" To call one by a name, write\n# { name = \"web1\", address = %q } instead of its address.", reals[0])
+	}
+	text += fmt.Sprintf("\n[[pool]]\nname = %q\nreal = [\n", name)
+	for _, a := range reals {
+		if name := f.names[a]; name != "" {
+			text += fmt.Sprintf("  { name = %q, address = %q },\n", name, a)
+		} else {
+			text += fmt.Sprintf("  %q,\n", a)
+		}
+	}
+	return text + "]\n"
 }
 
 // surroundings is what else on this machine decides about the steps.
@@ -148,6 +173,7 @@ func (f *farm) printSteps(w io.Writer, here surroundings) error {
 	}
 	fmt.Fprintf(&b, "\nThen \"ipvsd status\" shows the farm. Run \"%s\" on each director:\n"+
 		"it finds closed ports and wrong settings.\n", doctor)
+	b.WriteString("Try the virtual address from another machine: on the active director,\ncurl to it hangs.\n")
 	switch {
 	case !service:
 		fmt.Fprintf(&b, "This director runs in the foreground, as root. The service reads only %s.\n", p.service)

@@ -33,6 +33,9 @@ func TestTemplate(t *testing.T) {
 			t.Fatalf("%s: %v, %v", variables, err, warnings)
 		}
 		v := cfg.Virtuals[0]
+		if name := cfg.RealNames.Of(v.Reals[1].Addr); name != "web2" {
+			t.Errorf("%s: the second real server has the name %q", variables, name)
+		}
 		got := fmt.Sprintf("%s, tunnel %d, snat %t, %d [[vip]]", v.Reals[1].Forward, v.Reals[1].Tunnel.Type, v.SNAT.Enabled, len(cfg.VIPs))
 		if got != want {
 			t.Errorf("%s: %s, want %s", variables, got, want)
