@@ -123,14 +123,18 @@ func (s *explainer) noEvents(what string) {
 // explainObject explains a real server, separately for each of its virtual services, or a
 // virtual service.
 func (s *explainer) explainObject() error {
-	v, err := s.findVirtual()
+	named, err := s.findVirtuals()
 	if err != nil {
 		return err
 	}
 	places := s.places()
-	if v != nil {
-		s.problemsNow(func(p status.Problem) bool { return p.Virtual == v.Name })
-		s.virtual(v.Name, v)
+	if len(named) > 0 {
+		s.problemsNow(func(p status.Problem) bool {
+			return slices.ContainsFunc(named, func(v *status.Virtual) bool { return v.Name == p.Virtual })
+		})
+		for _, v := range named {
+			s.virtual(v.Name, v)
+		}
 		return nil
 	}
 	if slices.ContainsFunc(places, func(p place) bool { return p.virtual == s.about }) {
@@ -138,8 +142,8 @@ func (s *explainer) explainObject() error {
 		return nil
 	}
 	names := []string{s.about}
-	named := slices.ContainsFunc(places, func(p place) bool { return s.realName(p) == s.about })
-	if _, err := netip.ParseAddr(strings.Trim(s.about, "[]")); err != nil && !named && !strings.Contains(s.about, ":") && s.lookup != nil {
+	inFile := slices.ContainsFunc(places, func(p place) bool { return s.realName(p) == s.about })
+	if _, err := netip.ParseAddr(strings.Trim(s.about, "[]")); err != nil && !inFile && !strings.Contains(s.about, ":") && s.lookup != nil {
 		names = append(names, s.lookup(s.about)...)
 	}
 	var virtuals, reals []string
@@ -148,7 +152,7 @@ func (s *explainer) explainObject() error {
 		switch name := s.realName(p); {
 		case p.real == "":
 			virtuals = append(virtuals, p.virtual)
-		case name == s.about || slices.ContainsFunc(names, func(n string) bool { return event.MatchesReal(n, p.real) }):
+		case slices.ContainsFunc(names, func(n string) bool { return config.MatchReal(n, name, p.real) }):
 			found = append(found, p)
 		case !slices.Contains(reals, cmp.Or(name, p.real)):
 			reals = append(reals, cmp.Or(name, p.real))
@@ -181,16 +185,21 @@ func (s *explainer) explainObject() error {
 // place is a real server in a virtual service, or with real == "" the virtual service.
 type place struct{ virtual, real string }
 
-// realName returns the name that the running file gives to a real server, or "".
+// realName returns the name of a real server in the running file, or else in the journal. It may have none.
 func (s *explainer) realName(p place) string {
 	if r := findReal(s.status, p.virtual, p.real); r != nil {
 		return r.Name
+	}
+	for _, e := range slices.Backward(s.entries) {
+		if e.Real == p.real {
+			return e.RealName
+		}
 	}
 	return ""
 }
 
 func (s *explainer) realLabel(p place) string {
-	return (&status.Real{Name: s.realName(p), Address: p.real}).Label()
+	return config.RealLabel(s.realName(p), p.real)
 }
 
 // places returns the virtual services and real servers in the current status and in the
@@ -216,9 +225,8 @@ func (s *explainer) places() []place {
 	})
 }
 
-// findVirtual returns the virtual service that s.about names, or nil if there is none in the
-// status.
-func (s *explainer) findVirtual() (*status.Virtual, error) {
+// findVirtuals returns the virtual services in the status that s.about names.
+func (s *explainer) findVirtuals() (named []*status.Virtual, err error) {
 	if s.status == nil {
 		return nil, nil
 	}
@@ -226,14 +234,17 @@ func (s *explainer) findVirtual() (*status.Virtual, error) {
 	for i, v := range s.status.Virtuals {
 		list[i] = config.VirtualID{Name: v.Name, Service: v.Service}
 	}
-	i, err := config.MatchVirtual(list, s.about)
+	found, err := config.MatchVirtuals(list, s.about)
 	switch {
 	case errors.Is(err, config.ErrNoVirtual):
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("explain: %w", err)
 	}
-	return &s.status.Virtuals[i], nil
+	for _, i := range found {
+		named = append(named, &s.status.Virtuals[i])
+	}
+	return named, nil
 }
 
 func (s *explainer) real(p place) {

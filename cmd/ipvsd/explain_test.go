@@ -146,6 +146,8 @@ func TestExplain(t *testing.T) {
 			s.brief, s.status, s.entries = true, &healthy, s.entries[:3]
 		}},
 		{"real-name", "web2", func(s *explainer) { s.status = clientsFail() }},
+		{"real-name-from-disk", "app1", func(s *explainer) { alone(s); s.entries[10].RealName = "app1" }},
+		{"virtual-with-ports", "site", func(s *explainer) { s.status.Virtuals[0].Name, s.status.Virtuals[1].Name = "site-80", "site-25" }},
 		{"everything-within-a-minute", "", func(s *explainer) { s.since = time.Minute }},
 		{"everything-from-disk", "", alone},
 		{"nothing-yet", "", func(s *explainer) { s.entries = nil }},

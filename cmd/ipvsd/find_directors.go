@@ -110,19 +110,6 @@ func findVirtual(st *status.Status, name string) []status.Virtual {
 	})
 }
 
-// hasReal reports whether a director has the real server that an operator names.
-func hasReal(st *status.Status, virtual, real string) bool {
-	names := realNames(&status.Status{Virtuals: findVirtual(st, virtual)})
-	return slices.ContainsFunc(names, func(name string) bool { return namesReal(real, name) })
-}
-
-// namesReal reports whether an operator's text, with or without a port, names the real server with this address.
-func namesReal(text, address string) bool {
-	want, allPorts, _ := config.ParseReal(text)
-	addr, _, _ := config.ParseReal(address)
-	return addr == want || allPorts && addr.Addr() == want.Addr()
-}
-
 // withInstances lets a command for one director, and its subcommands, find an instance of ldirectord and its file. If
 // the command has arguments, the first may be a virtual service.
 func withInstances(c *cobra.Command) *cobra.Command {

@@ -466,6 +466,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} knows {{ $value | humanizePercentage }} of the active director''s connections'
-          description: 'An unplanned failover to this director would break the others. Sync messages are lost, or most connections have had no traffic since it started.'
+          summary: '{{ $labels.instance }} lacks connections of the active director'
+          description: 'A failover to this director would break them. The line sync of ipvsd status has the reason.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdstandbyknowslittle

@@ -25,6 +25,19 @@ import (
 
 // TestDiagnose has for each check what triggers it, and beside it what just
 // doesn't. A finding is "check object: cure", and its reason has the words.
+// The running director's cure sends the operator to the doctor, which need not repeat that.
+func TestCureOfFailingClients(t *testing.T) {
+	for cure, want := range map[string]string{
+		`open the port; run "ipvsd doctor"`:                                "open the port",
+		`a firewall; "ipvsd doctor" checks this director's firewall. Look`: "a firewall. Look",
+	} {
+		f := &Facts{running: []status.Virtual{{Name: "web", ClientsFail: &status.ClientFailure{Cure: cure}}}}
+		if got := failingClients(f)[0].Fix; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestDiagnose(t *testing.T) {
 	const bypass = `nat-bypass web: add snat = true to the virtual service, or use forward = "dr"`
 	resize := func(bits int) string {
