@@ -221,7 +221,7 @@ func (s *explainer) clusterNow() {
 			holder = g.HeldBy() + " hold"
 		}
 		if !g.Shared() {
-			term = fmt.Sprintf(", in term %d", g.Term)
+			term = fmt.Sprintf(", after election %d", g.Term)
 		}
 		s.say("Now, at %s, %s group %s (%s)%s; %s is %s for it since %s: %s.", s.clock(s.now), holder, g.Name,
 			strings.Join(g.Addresses, ", "), term, c.Name, g.State, s.when(g.Since), open(g.Reason))

@@ -105,7 +105,15 @@ func (s *explainer) everything() {
 	if s.brief {
 		last = lastBrief
 	}
-	s.events(last, "Nothing has happened", func(event.Event) bool { return true })
+	s.events(last, "Nothing has happened", func(e event.Event) bool { return !s.brief || !followsEachStart(e) })
+}
+
+// followsEachStart reports whether an event is routine. These would hide a crash from a brief answer.
+func followsEachStart(e event.Event) bool {
+	if e.Kind == event.Daemon {
+		return e.After == event.Programmed || e.After == event.Ready
+	}
+	return e.Kind == event.Verdict && e.Before == "unknown" && e.After == "up"
 }
 
 // noEvents adds that no event is known, and for which period.

@@ -79,8 +79,9 @@ can't be read.`,
 
 // runAsRoot has the commands that undo the user and the sandbox of deploy/ipvsd.service.
 const runAsRoot = `
-If these programs need root, run the following before you start ipvsd. The director
-then runs as root, too, and without its sandbox; docs/notices.md has a safer way.
+If these programs need root, run the following before you start ipvsd. The
+director then runs as root, too, and without its sandbox; docs/notices.md has a
+safer way.
 
 mkdir -p /etc/systemd/system/ipvsd.service.d
 cat >/etc/systemd/system/ipvsd.service.d/root.conf <<END

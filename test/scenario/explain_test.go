@@ -105,7 +105,9 @@ func TestExplain(t *testing.T) {
 	_ = ring.Close()
 	f.restart()
 	out, code = explain()
-	told(t, "after a kill", out, code, `the director ended some time after this without logging a shutdown: it was killed`, `ipvsd .* started with`, `the director is ready`)
+	told(t, "after a kill", out, code, `the director ended some time after this without logging a shutdown: it was killed`, `ipvsd .* started with`)
+	out, code = explain("--since", "1h")
+	told(t, "everything after a kill", out, code, `it was killed`, `ipvsd .* started with`, `the director is ready`)
 	out, code = explain("192.168.0.101")
 	told(t, "over the kill", out, code, "failed 2 times in a row")
 }
