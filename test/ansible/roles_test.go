@@ -54,7 +54,7 @@ func brokenFile(f *farm) {
 	before, key := f.lb2.read(configFile), f.lb1.read(keyFile)
 	f.lb2.sh("rm " + keyFile)
 	f.write("broken.j2", f.read("ipvsd.toml.j2")+"wieght = 2\n")
-	f.fails("ipvsd.toml.new:23:", "site.yml", "--limit", "lb2,web1", "--diff", "-vvv", "-e", "ipvsd_config=broken.j2 ipvsd_deb="+deb(newer))
+	f.fails("ipvsd.toml.new:27:", "site.yml", "--limit", "lb2,web1", "--diff", "-vvv", "-e", "ipvsd_config=broken.j2 ipvsd_deb="+deb(newer))
 	if f.lb2.read(configFile) != before || f.lb2.status().Version != older || f.lb2.has(configFile+".new") {
 		f.Error("lb2 was changed")
 	}

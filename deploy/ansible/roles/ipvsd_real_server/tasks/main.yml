@@ -13,3 +13,10 @@
   check_mode: false
   register: ipvsd_setup
   changed_when: "'nothing to change' not in ipvsd_setup.stdout"
+
+# With another default route, the server passes its health checks and serves no client.
+- name: Check that answers pass through the director
+  ansible.builtin.command:
+    argv: [ipvsd, realserver, status, --method=nat, "--gateway={{ ipvsd_gateway }}"]
+  when: ipvsd_method == 'nat' and ipvsd_gateway | default('') is truthy and not ansible_check_mode
+  changed_when: false
