@@ -35,9 +35,11 @@ router (BIRD). One is added, one withdrawn, one killed, and one cut off.
 Exit status: 0 everything worked as expected, 1 something didn't.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if out, ok := terminal.File(e.stdout); ok && !lab.Inside() {
+			if _, ok := terminal.File(e.stdout); ok && !lab.Inside() {
 				o.Live, o.Color = os.Getenv("TERM") != "dumb", renderFor(e.stdout).color
-				o.Width, _ = terminal.Size(out)
+			}
+			if width := terminal.Width(e.stdout); width > 0 && !lab.Inside() {
+				o.Width = width
 			}
 			status, err := demo.Run(cmd.Context(), o)
 			if err == nil && status != 0 {
