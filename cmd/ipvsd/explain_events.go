@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -19,6 +20,7 @@ type explainer struct {
 	now     time.Time                  // when the question was asked; ages refer to it
 	about   string                     // the question; "": everything
 	since   time.Duration              // 0: only the last changes
+	brief   bool                       // the answer about everything should fit on one screen
 	entries []event.Event              // the whole journal
 	status  *status.Status             // nil: no director is running
 	dir     string                     // without a director: the folder of the journal
@@ -37,6 +39,7 @@ type explainer struct {
 const (
 	lastChanges = 4  // of a real server
 	lastOfAll   = 12 // of a virtual service, or of everything
+	lastBrief   = 3  // of everything, in a brief answer
 )
 
 // explain builds the sentences. It returns an error if the question cannot be answered.
@@ -91,18 +94,26 @@ func (s *explainer) events(n int, none string, about func(event.Event) bool) {
 }
 
 func (s *explainer) everything() {
-	s.events(lastOfAll, "Nothing has happened", func(event.Event) bool { return true })
 	if s.status != nil {
-		for i := range s.status.Virtuals {
-			s.virtualNow(&s.status.Virtuals[i])
+		if len(s.status.Problems) == 0 {
+			s.say("Now, at %s, nothing is wrong.", s.clock(s.now))
 		}
-		for _, a := range s.status.Addresses {
-			if a.Conflict != "" {
-				s.quote([]string{status.ConflictCure}, "Now, at %s, another machine answers for %s, too: %s.", s.clock(s.now), a.Address, a.Conflict)
-			}
-		}
+		s.problemsNow(func(status.Problem) bool { return true })
+		s.farmNow()
 	}
-	s.clusterNow()
+	last := lastOfAll
+	if s.brief {
+		last = lastBrief
+	}
+	s.events(last, "Nothing has happened", func(e event.Event) bool { return !s.brief || !followsEachStart(e) })
+}
+
+// followsEachStart reports whether an event is routine. These would hide a crash from a brief answer.
+func followsEachStart(e event.Event) bool {
+	if e.Kind == event.Daemon {
+		return e.After == event.Programmed || e.After == event.Ready
+	}
+	return e.Kind == event.Verdict && e.Before == "unknown" && e.After == "up"
 }
 
 // noEvents adds that no event is known, and for which period.
@@ -120,13 +131,18 @@ func (s *explainer) noEvents(what string) {
 // explainObject explains a real server, separately for each of its virtual services, or a
 // virtual service.
 func (s *explainer) explainObject() error {
-	v, err := s.findVirtual()
+	named, err := s.findVirtuals()
 	if err != nil {
 		return err
 	}
 	places := s.places()
-	if v != nil {
-		s.virtual(v.Name, v)
+	if len(named) > 0 {
+		s.problemsNow(func(p status.Problem) bool {
+			return slices.ContainsFunc(named, func(v *status.Virtual) bool { return v.Name == p.Virtual })
+		})
+		for _, v := range named {
+			s.virtual(v.Name, v)
+		}
 		return nil
 	}
 	if slices.ContainsFunc(places, func(p place) bool { return p.virtual == s.about }) {
@@ -134,23 +150,29 @@ func (s *explainer) explainObject() error {
 		return nil
 	}
 	names := []string{s.about}
-	if _, err := netip.ParseAddr(strings.Trim(s.about, "[]")); err != nil && !strings.Contains(s.about, ":") && s.lookup != nil {
+	inFile := slices.ContainsFunc(places, func(p place) bool { return s.realName(p) == s.about })
+	if _, err := netip.ParseAddr(strings.Trim(s.about, "[]")); err != nil && !inFile && !strings.Contains(s.about, ":") && s.lookup != nil {
 		names = append(names, s.lookup(s.about)...)
 	}
 	var virtuals, reals []string
-	found := false
+	var found []place
 	for _, p := range places {
-		switch {
+		switch name := s.realName(p); {
 		case p.real == "":
 			virtuals = append(virtuals, p.virtual)
-		case slices.ContainsFunc(names, func(n string) bool { return event.MatchesReal(n, p.real) }):
-			found = true
-			s.real(p)
-		case !slices.Contains(reals, p.real):
-			reals = append(reals, p.real)
+		case slices.ContainsFunc(names, func(n string) bool { return config.MatchReal(n, name, p.real) }):
+			found = append(found, p)
+		case !slices.Contains(reals, cmp.Or(name, p.real)):
+			reals = append(reals, cmp.Or(name, p.real))
 		}
 	}
-	if found {
+	if len(found) > 0 {
+		s.problemsNow(func(p status.Problem) bool {
+			return slices.ContainsFunc(found, func(at place) bool { return s.concerns(p, at) })
+		})
+		for _, p := range found {
+			s.real(p)
+		}
 		return nil
 	}
 	known := slices.Concat(virtuals, reals, []string{"failover", "reload"})
@@ -170,6 +192,23 @@ func (s *explainer) explainObject() error {
 
 // place is a real server in a virtual service, or with real == "" the virtual service.
 type place struct{ virtual, real string }
+
+// realName returns the name of a real server in the running file, or else in the journal. It may have none.
+func (s *explainer) realName(p place) string {
+	if r := findReal(s.status, p.virtual, p.real); r != nil {
+		return r.Name
+	}
+	for _, e := range slices.Backward(s.entries) {
+		if e.Real == p.real {
+			return e.RealName
+		}
+	}
+	return ""
+}
+
+func (s *explainer) realLabel(p place) string {
+	return config.RealLabel(s.realName(p), p.real)
+}
 
 // places returns the virtual services and real servers in the current status and in the
 // journal.
@@ -194,9 +233,8 @@ func (s *explainer) places() []place {
 	})
 }
 
-// findVirtual returns the virtual service that s.about names, or nil if there is none in the
-// status.
-func (s *explainer) findVirtual() (*status.Virtual, error) {
+// findVirtuals returns the virtual services in the status that s.about names.
+func (s *explainer) findVirtuals() (named []*status.Virtual, err error) {
 	if s.status == nil {
 		return nil, nil
 	}
@@ -204,18 +242,21 @@ func (s *explainer) findVirtual() (*status.Virtual, error) {
 	for i, v := range s.status.Virtuals {
 		list[i] = config.VirtualID{Name: v.Name, Service: v.Service}
 	}
-	i, err := config.MatchVirtual(list, s.about)
+	found, err := config.MatchVirtuals(list, s.about)
 	switch {
 	case errors.Is(err, config.ErrNoVirtual):
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("explain: %w", err)
 	}
-	return &s.status.Virtuals[i], nil
+	for _, i := range found {
+		named = append(named, &s.status.Virtuals[i])
+	}
+	return named, nil
 }
 
 func (s *explainer) real(p place) {
-	s.events(lastChanges, fmt.Sprintf("Nothing has happened to %s of %s", p.real, p.virtual), func(e event.Event) bool {
+	s.events(lastChanges, fmt.Sprintf("Nothing has happened to %s of %s", s.realLabel(p), p.virtual), func(e event.Event) bool {
 		return e.Virtual == p.virtual && e.Real == p.real || e.Kind == event.Verdict && e.Real == ""
 	})
 	s.realNow(p.virtual, p.real)
@@ -253,12 +294,12 @@ func (s *explainer) verdict(e event.Event) {
 	} else if e.Checks > 1 {
 		said += fmt.Sprintf(" %d times in a row", e.Checks)
 	}
-	s.say("At %s the check of %s in %s %s: %s.", s.when(e.Time), e.Real, e.Virtual, said, open(e.Cause))
+	s.say("At %s the check of %s in %s %s: %s.", s.when(e.Time), s.realLabel(place{e.Virtual, e.Real}), e.Virtual, said, open(e.Cause))
 }
 
 // steps explains the kernel changes of an event and how long they took.
 func (s *explainer) steps(e event.Event) {
-	if len(e.Steps) == 0 {
+	if len(e.Steps) == 0 || s.brief {
 		return
 	}
 	end := e.Time.Add(e.Took)
@@ -276,7 +317,11 @@ func (s *explainer) steps(e event.Event) {
 	default:
 		text = fmt.Sprintf("its weight in the kernel went from %d to %d", c.Before, c.After)
 	}
-	s.quote(lines, "%.1f ms later, at %s, %s.", 1000*e.Took.Seconds(), s.exact(end), text)
+	took := fmt.Sprintf("%.1f", 1000*e.Took.Seconds())
+	if took == "0.0" {
+		took = "Less than 0.1"
+	}
+	s.quote(lines, "%s ms later, at %s, %s.", took, s.exact(end), text)
 }
 
 // reload explains the last reload, and which file is running now.

@@ -26,10 +26,17 @@ func TestDirector(t *testing.T) {
 	if out, _ := m.try("systemd-analyze", "verify", "--man=no", "ipvsd.service", "ipvsd-realserver.service"); strings.Contains(out, "ipvsd") {
 		t.Errorf("systemd-analyze verify: %s", out)
 	}
-	m.run("systemctl", "start", "ipvsd") // there is no file, which is no failure
+	if m.is("systemctl", "start", "ipvsd") {
+		t.Error("a start without a file reports success")
+	}
 	if m.is("systemctl", "is-active", "ipvsd") {
 		t.Error("the director runs without a file")
 	}
+	// A drop-in of an earlier release, which names another file, resets only the conditions.
+	m.sh("root", `d=/run/systemd/system/ipvsd.service.d; mkdir $d
+		printf '[Unit]\nConditionPathExists=\n[Service]\nExecStart=\nExecStart=/bin/sh -c "systemd-notify --ready; exec sleep 60"\nNotifyAccess=all\n' >$d/other.conf
+		systemctl daemon-reload; systemctl start ipvsd; systemctl is-active ipvsd
+		systemctl stop ipvsd; rm -r $d; systemctl daemon-reload`)
 	m.write("/etc/ipvsd/ipvsd.toml", services)
 	m.run("systemctl", "enable", "--now", "ipvsd")
 	m.runs(older)
