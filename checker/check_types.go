@@ -13,7 +13,7 @@ import (
 //   - add the kind to kinds, below, and its constant to spec.go;
 //   - add each new configuration key to Spec, to fields, to rawCheck of
 //     director/config, and to reference.toml;
-//   - write its section of docs/checks.md;
+//   - describe it in docs/checks.md;
 //   - test it with the stand-in servers of standin_test.go.
 //
 // The field keys alone determines which configuration keys a type uses: Validate

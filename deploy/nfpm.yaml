@@ -37,8 +37,6 @@ contents:
   - { src: deploy/cloud/move-reserved-ip, dst: /usr/lib/ipvsd/move-reserved-ip, file_info: { mode: 0755 } }
   - { src: deploy/discover/discover, dst: /usr/lib/ipvsd/discover, file_info: { mode: 0755 } }
   - { src: deploy/discover/ipvsd-discover@.service, dst: /usr/lib/systemd/system/ipvsd-discover@.service, file_info: { mode: 0644 } }
-  - { src: deploy/prometheus/alerts.yml, dst: /usr/share/doc/ipvsd/examples/prometheus-alerts.yml, file_info: { mode: 0644 } }
-  - { src: deploy/grafana/ipvsd.json, dst: /usr/share/doc/ipvsd/examples/grafana-dashboard.json, file_info: { mode: 0644 } }
   - { src: "${STAGE}/share", dst: /usr/share, type: tree, expand: true }
   - { src: deploy/lintian-overrides, dst: /usr/share/lintian/overrides/ipvsd, file_info: { mode: 0644 } }
 scripts:

@@ -3,7 +3,7 @@ package discovery
 import "fmt"
 
 // Whoever writes a list is not trusted with the director's memory, so what a list may
-// cost follows from max. docs/discovery.md has the same numbers.
+// cost follows from max. docs/limits.md has the same numbers.
 
 const maxBytes = 16 << 20 // whatever max is
 

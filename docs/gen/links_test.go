@@ -51,8 +51,12 @@ func TestLinksToNoHomePage(t *testing.T) {
 // TestLinksToCode looks for the folders and files that the pages for developers name.
 func TestLinksToCode(t *testing.T) {
 	name := regexp.MustCompile("`((?:checker|cluster|cmd|deploy|director|realserver|test)/[^` ]+)`")
-	for _, page := range []string{"CONTRIBUTING.md", "docs/architecture.md"} {
-		text, err := os.ReadFile("../../" + page)
+	inside, err := filepath.Glob("../inside/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range append(inside, "../../CONTRIBUTING.md", "../architecture.md") {
+		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -64,5 +64,5 @@ func Imported(r convert.Result) (output, notes string) {
 
 // Fate is the row of a guide's table for words that nothing is made of.
 func Fate(words []string, why string) string {
-	return fmt.Sprintf("| `%s` | %s | – |\n", strings.Join(words, "` `"), why)
+	return fmt.Sprintf("| `%s` | %s |\n", strings.Join(words, "` `"), why)
 }

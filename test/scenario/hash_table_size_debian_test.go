@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestDebianHashTableSize changes the size as docs/connections.md says, with and without the package's file.
+// TestDebianHashTableSize changes the size as docs/connection-table.md says, with and without the package's file.
 func TestDebianHashTableSize(t *testing.T) {
 	const packaged, own = "/usr/lib/modprobe.d/00-ipvsd.conf", "/etc/modprobe.d/ip_vs.conf"
 	f := newFarm(t, 0)

@@ -57,7 +57,7 @@ func TestReusedPorts(t *testing.T) {
 }
 
 // TestReusedPortsWithConntrack: another program, such as kube-proxy, turns net.ipv4.vs.conntrack on. Reused ports must not
-// wait. They get to a returning real server only with the cure in docs/connections.md.
+// wait. They get to a returning real server only with the cure in docs/connection-table.md.
 func TestReusedPortsWithConntrack(t *testing.T) {
 	f, _ := drFarm(t, 2)
 	trackConnections(f.director)

@@ -30,7 +30,7 @@ func TestMigrationGuide(t *testing.T) {
 			t.Errorf("%s has no row", name)
 		}
 	}
-	rows := "| ha.cf | why, and what to do | import |\n|---|---|---|\n"
+	rows := "| not imported | why, and what to do |\n|---|---|\n"
 	for _, why := range slices.SortedFunc(maps.Keys(words), func(a, b string) int { return strings.Compare(words[a][0], words[b][0]) }) {
 		rows += gen.Fate(words[why], why)
 	}

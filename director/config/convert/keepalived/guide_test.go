@@ -73,7 +73,7 @@ func hasRow(tables, word string) bool {
 
 // rows is the table of what nothing is made of.
 func rows(fates []unsupported) string {
-	table := "| keepalived | why, and what to do | import |\n|---|---|---|\n"
+	table := "| not imported | why, and what to do |\n|---|---|\n"
 	for i, f := range fates {
 		if !slices.Contains(fates[:i], f) { // two blocks of one section may share some
 			table += gen.Fate(strings.Fields(f.words), f.text)

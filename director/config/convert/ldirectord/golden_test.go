@@ -68,7 +68,7 @@ func TestMigrationGuide(t *testing.T) {
 		}
 		instead := withoutKey[name]
 		for _, table := range []string{globals, sections} {
-			if line := row(table, name); instead != "" && line != "" && !strings.Contains(line, "| – |") {
+			if line := row(table, name); instead != "" && line != "" && !strings.Contains(line, "| not imported") {
 				t.Errorf("%s has no key, and the guide says it is carried over: %s", name, line)
 			}
 		}
