@@ -48,7 +48,7 @@ lint: deps-lint
 	$(TOOL) staticcheck -tags servers ./test/servers
 	$(TOOL) staticcheck -tags debiankernel ./test/scenario
 	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/releases/exported-names
-	shellcheck deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
+	shellcheck deploy/install-pages deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
 	shellcheck --shell bash test/ansible/testdata/server.sh test/packages/install/testdata/go-install.sh
 	flake8 --max-line-length 140 deploy/ansible test/ansible
 	mypy --strict --cache-dir /dev/null $$(find deploy/ansible -name '*.py')
@@ -85,7 +85,7 @@ test-long: deps-long
 test-packages: deps-programs
 	$(GO) test -count=1 -timeout 60m ./test/packages/...
 
-# The tests outside of the lab with the race detector, and with more simulated elections.
+# The tests outside of the lab with the race detector.
 test-race: deps-programs
 	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(LAB))")
 
@@ -164,7 +164,7 @@ soak-election: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestSchedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
 
 # How often addresses move without a fault, by the time after which a silent director
-# counts as dead (docs/cluster.md). SAMPLES: simulated hours for each row.
+# counts as dead (docs/inside/election.md). SAMPLES: simulated hours for each row.
 SAMPLES ?= 20
 soak-detection: need-go
 	$(GO) test -count=1 -timeout 0 -v -run '^TestFalseTakeovers$$' ./cluster/core -sim.rates=$(SAMPLES)

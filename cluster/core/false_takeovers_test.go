@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var simRates = flag.Int("sim.rates", 0, "TestFalseTakeovers: print the table in docs/cluster.md, with that many runs or hours for each figure")
+var simRates = flag.Int("sim.rates", 0, "TestFalseTakeovers: print the table in docs/inside/election.md, with that many runs or hours for each figure")
 
 // strain is what a bad network and a busy machine do to directors that are well.
 type strain struct {
@@ -21,7 +21,7 @@ type strain struct {
 	times times
 }
 
-// busy returns the strain of the busy machines in docs/cluster.md.
+// busy returns the strain of the busy machines in docs/inside/election.md.
 func busy(t times) strain { return strain{loss: .3, delay: ms(10), stall: ms(100), times: t} }
 
 // times says when the directors use the longer times of loss_and_delays.go.
@@ -282,7 +282,7 @@ func TestUnansweredProbes(t *testing.T) {
 	}
 }
 
-// logCurve prints rows of the table in docs/cluster.md. Takeovers of processes that wait are
+// logCurve prints rows of the table in docs/inside/election.md. Takeovers of processes that wait are
 // both counted and estimated, which shows how far the estimates can be trusted. The last time
 // is that of the profile; only it is also simulated with the longer times.
 func logCurve(t *testing.T, profile string, p plan, deadAfter ...int) {

@@ -60,7 +60,7 @@ func TestLongerTimesEnd(t *testing.T) {
 	}
 }
 
-// TestFailoverWithLongerTimes keeps the figures in docs/cluster.md true.
+// TestFailoverWithLongerTimes keeps the figures in docs/inside/election.md true.
 func TestFailoverWithLongerTimes(t *testing.T) {
 	for _, p := range shippedPlans {
 		for seed := range uint64(10) {

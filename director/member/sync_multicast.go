@@ -26,10 +26,17 @@ type multicast struct {
 	mu        sync.Mutex
 	streaming []string // the addresses of the directors that had the stream when they were last seen
 	earlier   []string // the names of the living earlier releases, while this director is active
-	name      string   // of the interface
-	want      []multicastPlace
-	problem   string
+
+	// The last call of place that looked at the interfaces, and its results:
+	cfg     *config.Config
+	needed  bool
+	looked  time.Time
+	name    string
+	want    []multicastPlace
+	problem string
 }
+
+const interfaceInterval = 5 * time.Second
 
 type multicastPlace struct {
 	link   int
@@ -73,15 +80,16 @@ func (u *multicast) follow(cfg *config.Config, members []cluster.Member, active 
 
 // place finds the interface. By default it is the one with the listen address, which may appear late or move.
 func (u *multicast) place(cfg *config.Config, needed bool) {
-	var want []multicastPlace
-	if c := cfg.Cluster; needed || u.name == "" || c.Sync.Interface != "" {
-		u.name = c.Sync.Interface
-		if u.name == "" {
-			links, _ := host.ReadInterfaces()
-			link, _ := links.With(c.Listen.Addr(), cfg.Interfaces())
-			u.name = link.Name
-		}
+	if cfg == u.cfg && needed == u.needed && (!needed || time.Since(u.looked) < interfaceInterval) {
+		return
 	}
+	u.cfg, u.needed, u.looked, u.name = cfg, needed, time.Now(), cfg.Cluster.Sync.Interface
+	if u.name == "" && wantsSync(cfg) {
+		links, _ := host.ReadInterfaces()
+		link, _ := links.With(cfg.Cluster.Listen.Addr(), cfg.Interfaces())
+		u.name = link.Name
+	}
+	var want []multicastPlace
 	if !needed {
 		u.problem = ""
 	} else if link, err := net.InterfaceByName(u.name); err != nil {

@@ -32,7 +32,7 @@ export class Cluster {
     keyed(this.members, members, (m) => m.name + " " + m.address, () => new Member());
     const many = c ? c.groups.length > 1 : false;
     keyed(this.groups, c ? c.groups : [], (g) => g.name, () => new Group(many));
-    const sync = c && st.virtuals.length ? [syncText(c.sync)] : []; // without virtual services there are no connections
+    const sync = c && st.virtuals.length ? [syncText(c)] : []; // without virtual services there are no connections
     setLine(this.sync, [...sync, ...(c?.notes ?? [])].join(" "));
     this.renderAddresses(st);
   }
@@ -58,11 +58,12 @@ function holder(a, self) {
   return self;
 }
 
-function syncText(s) {
-  if (!s.enabled) return "Connections aren't synchronized.";
-  if (!s.running) return "Connection sync isn't running.";
-  const known = s.known ? " This director has " + Math.floor(s.known.share * 100) + " % of the connections of " + s.known.holder + "." : "";
-  return "Connections are synchronized over " + s.interface + "." + known;
+function syncText(c) {
+  if (!c.sync.enabled) return "Connections aren't synchronized.";
+  if (!c.sync.running) return "Connection sync isn't running.";
+  const words = { complete: "has all connections", unknown: "may lack connections" };
+  const about = (m) => `${m.name} ${words[m.sync.state] ?? "lacks connections"}${m.sync.reason ? ": " + m.sync.reason : ""}.`;
+  return c.members.filter((m) => m.sync).map(about).join(" ") || "Connections are synchronized.";
 }
 
 class Member {

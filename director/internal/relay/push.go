@@ -78,7 +78,7 @@ func (r *Relay) push(ctx context.Context, so *sockets, family table.Family) {
 		case <-time.After(pause):
 		}
 		var due bool
-		if pause = quietInterval; r.Serves() {
+		if pause = checkInterval; r.Serves() {
 			due, pause = demand.next(time.Now(), conns.ReadTraffic())
 		}
 		if !p.reached(p.wanted.Load()) && unanswered < maxUnanswered {
