@@ -351,6 +351,10 @@ func (l *loop) recordApplied(a applied, have table.Have) {
 	for _, d := range a.drift {
 		l.kernelStatus.Drifts[string(d.Kind)]++
 	}
+	deleted := func(d table.Deviation) bool { return d.Kind == table.ServiceMissing || d.Kind == table.RealMissing }
+	if l.opts.OnDeleted != nil && slices.ContainsFunc(a.drift, deleted) {
+		l.opts.OnDeleted()
+	}
 	l.done = append(l.done, a.steps)
 	l.recorder.recordApplied(l.facts, a)
 	l.recorder.add(l.overrides.Expired(a.steps, have, l.opts.Cluster, time.Now())...)

@@ -102,7 +102,7 @@ func (p *directorProcess) createDirector() (err error) {
 			return err
 		}
 		parts.Addresses, parts.Cluster, excuse = p.member, p.member, p.member.Excuse
-		parts.OnStuck = p.member.SetStuck
+		parts.OnStuck, parts.OnDeleted = p.member.SetStuck, p.member.Resync
 	} else if err := member.RemoveResetFilters(); err != nil {
 		p.log.Warn("filters of an earlier standby may be left", "err", err)
 	}

@@ -74,6 +74,9 @@ func (m *Member) Programmed() {
 	m.sync.settings.Set()
 }
 
+// Resync fetches the connections of the other directors again.
+func (m *Member) Resync() { m.sync.stream.Restart() }
+
 // WakeSync makes the synchronization look at the kernel soon, because the connection table is filling.
 func (m *Member) WakeSync() { m.sync.relay.Wake() }
 

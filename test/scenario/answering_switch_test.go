@@ -138,12 +138,13 @@ func TestSwitchAnswersForDeadDirector(t *testing.T) {
 			time.Sleep(300 * time.Millisecond)
 			two, at := r.lbs[1], place{addr: tt.vip, ifname: "eth0"}
 			r.die()
-			lab.Within(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			const limit = 3100 * time.Millisecond // 3 s count from the last advert, and the requests are 50 ms apart
+			lab.Within(t, limit, "loadb2 holds the address", func() bool { return two.holds(at) })
 			time.Sleep(4 * time.Second)
 			served := load.Stop()
 			t.Logf("%v", served)
-			if served.Outage.Open || served.Outage.Duration() > 3*time.Second {
-				t.Errorf("want an outage of at most 3 s: %v", served)
+			if served.Outage.Open || served.Outage.Duration() > limit {
+				t.Errorf("want an outage of at most %v: %v", limit, served)
 			}
 			if g := two.group("default"); !two.holds(at) || g.Term != 2 || g.Code != string(code) {
 				t.Errorf("loadb2: %+v\n%v", g, served)

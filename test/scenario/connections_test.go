@@ -230,6 +230,10 @@ func TestStreamAfterInterference(t *testing.T) {
 	run := func(l *lb, argv ...string) func() { return func() { l.host.Run(argv...) } }
 	catchesUp("a stop of the master", run(active, "ipvsadm", "--stop-daemon", "master"), func() {})
 	catchesUp("a stop of the backup", run(standby, "ipvsadm", "--stop-daemon", "backup"), run(standby, "tc", "qdisc", "del", "dev", "lo", "clsact"))
+	catchesUp("the loss of its table", func() {}, func() {
+		time.Sleep(time.Second)
+		standby.host.Run("ipvsadm", "-C")
+	})
 	catchesUp("a firewall on lo", run(standby, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
 		lab.Eventually(t, "the active director has the reason", func() bool {
 			return strings.Contains(strings.Join(active.status().Cluster.Problems, "\n"), "on the interface lo")

@@ -24,7 +24,7 @@ import (
 // the loopback address to its port 0, and sends each a reset. IPVS drops the packet and reports the connection as closed.
 // A marker that arrives also shows that all earlier records have arrived.
 const (
-	recordsPerMessage = 20
+	recordsPerMessage = 40
 	messageSize       = headerSize + recordsPerMessage*minRecord
 
 	markerLife = 2 * time.Second // of a connection that has had no reset
@@ -41,8 +41,6 @@ type pusher struct {
 	wanted  atomic.Uint32 // the round for which Flush waits
 	arrived atomic.Uint32
 }
-
-func (p *pusher) saw(round uint32) { p.arrived.Store(round) }
 
 func (p *pusher) reached(round uint32) bool { return int32(p.arrived.Load()-round) >= 0 }
 
@@ -77,11 +75,15 @@ func (r *Relay) push(ctx context.Context, so *sockets, family table.Family) {
 		case <-p.wake:
 		case <-time.After(pause):
 		}
+		if now := p.arrived.Load(); now != answered {
+			unanswered, answered = 0, now
+			r.note(&r.unpushed, nil)
+		}
 		var due bool
 		if pause = checkInterval; r.Serves() {
 			due, pause = demand.next(time.Now(), conns.ReadTraffic())
 		}
-		if !p.reached(p.wanted.Load()) && unanswered < maxUnanswered {
+		if !p.reached(p.wanted.Load()) {
 			due, pause = true, busyInterval
 		}
 		if !due {
@@ -93,16 +95,14 @@ func (r *Relay) push(ctx context.Context, so *sockets, family table.Family) {
 		} else {
 			demand.owed, pause = true, busyInterval
 		}
+		if unanswered > maxUnanswered {
+			r.note(&r.unpushed, errUnanswered)
+			pause = quietInterval
+		}
 		if so.writeRecords(m.records(p.planted.Add(1))) == nil {
 			plantedAt = time.Now()
 		} else {
 			pause = quietInterval // check reports why
-		}
-		if now := p.arrived.Load(); now != answered {
-			unanswered, answered = 0, now
-			r.note(&r.unpushed, nil)
-		} else if unanswered >= maxUnanswered {
-			r.note(&r.unpushed, errUnanswered)
 		}
 	}
 }

@@ -3,7 +3,8 @@
 //
 // Connections are passed as records in the kernel's format, one after the other.
 //   - relay.go: starts and stops the daemons, and says what doesn't work
-//   - sockets.go: the two sockets, and how a lost message is noticed; guard.go: keeps local users from the backup
+//   - sockets.go: the two sockets, and how a lost message is noticed; guard.go: keeps local users from the backup;
+//     group.go: opens a socket
 //   - push.go: makes the master send at once what it would keep for 2 to 3 s
 //   - records.go: messages and records; multicast.go: the same messages on the network, for other programs
 //
@@ -37,7 +38,7 @@ type Settings struct {
 
 // Relay is made with New. The functions in its fields must not block.
 type Relay struct {
-	Read    func(records []byte) // gets the connections of this kernel; it may keep the slice
+	Read    func(records []byte) // gets the connections of this kernel; it must not keep the slice
 	Lost    func()               // records may have been lost, in either direction
 	Changed func()               // the result of Status may have changed
 	Serves  func() bool          // whether this director has connections that others wait for
@@ -81,7 +82,7 @@ func (r *Relay) run(ctx context.Context, s Settings) error {
 	})
 	var tasks sync.WaitGroup
 	tasks.Go(func() { _ = r.keeper.Run(ctx) })
-	tasks.Go(func() { so.read(r.received) })
+	tasks.Go(func() { r.read(ctx, so) })
 	tasks.Go(func() { r.push(ctx, so, s.Family) })
 	for ok := true; ok; ok = worker.Sleep(ctx, checkInterval) {
 		r.check(so)
@@ -128,23 +129,50 @@ func (r *Relay) note(place *atomic.Pointer[string], err error) {
 	}
 }
 
-func (r *Relay) received(messages [][]byte) {
-	var records []byte
-	var mark uint32
-	for _, m := range messages {
-		for record := range split(body(m)) {
-			if n, ok := markerNumber(record); ok {
-				mark = n
-			} else {
-				records = append(records, record...)
-			}
+// At high rates, records are collected for a moment, because each round costs as much as hundreds of them.
+const (
+	highRate    = 3000 * minRecord // bytes a second
+	collectTime = 40 * time.Millisecond
+)
+
+// read passes on what the master sends.
+func (r *Relay) read(ctx context.Context, so *sockets) {
+	buf := make([]byte, maxMessage+3)
+	var b batch
+	for last := time.Now(); ctx.Err() == nil; {
+		b = batch{records: b.records[:0]}
+		if so.read(buf, b.add) != nil {
+			return
+		}
+		if len(b.records) > 0 {
+			r.Read(b.records)
+		}
+		if b.round != 0 {
+			r.pusher.arrived.Store(b.round)
+		}
+		span := time.Since(last)
+		last = last.Add(span)
+		if b.round == 0 && b.messages < maxBatch && float64(len(b.records)) > highRate*span.Seconds() {
+			time.Sleep(collectTime)
 		}
 	}
-	if len(records) > 0 {
-		r.Read(records)
-	}
-	if mark != 0 {
-		r.pusher.saw(mark)
+}
+
+// batch is some messages of the master without the markers.
+type batch struct {
+	messages int
+	records  []byte
+	round    uint32 // of the last marker; 0: there was none
+}
+
+func (b *batch) add(message []byte) {
+	b.messages++
+	for record := range split(body(message)) {
+		if round, ok := markerNumber(record); ok {
+			b.round = round
+		} else {
+			b.records = append(b.records, record...)
+		}
 	}
 }
 

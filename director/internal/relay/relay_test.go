@@ -39,11 +39,10 @@ func FuzzRecords(f *testing.F) {
 func TestMarkersAreNotPassedOn(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1", "::1"} {
 		marker := (&markers{addr: netip.MustParseAddr(addr)}).record(1, 7)
-		var got []byte
-		r := &Relay{Read: func(records []byte) { got = records }}
-		r.received([][]byte{slices.Concat(emptyMessage(1), connection(1), marker, connection(2), marker[:len(marker)-2])})
-		if !bytes.Equal(got, append(connection(1), connection(2)...)) || !r.pusher.reached(7) || r.pusher.reached(8) {
-			t.Errorf("%s: % x, round %d", addr, got, r.pusher.arrived.Load())
+		var b batch
+		b.add(slices.Concat(emptyMessage(1), connection(1), marker, connection(2), marker[:len(marker)-2]))
+		if !bytes.Equal(b.records, append(connection(1), connection(2)...)) || b.round != 7 {
+			t.Errorf("%s: %+v", addr, b)
 		}
 	}
 }

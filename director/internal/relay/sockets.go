@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 )
 
@@ -26,9 +25,9 @@ var (
 )
 
 const (
-	loopback   = 1        // the index of lo
-	readBuffer = 16 << 20 // some seconds of the master's messages at the highest rates
-	writeSize  = 16 << 10
+	loopback  = 1   // the index of lo
+	maxBatch  = 512 // messages that are passed on together
+	writeSize = 16 << 10
 
 	// The backup's socket has room for about 200 KB, counted with what the kernel adds to each message.
 	writeWindow, messageOverhead = 100 << 10, 1 << 10
@@ -39,7 +38,8 @@ const (
 type sockets struct {
 	master, backup netip.AddrPort
 	syncID         uint8
-	from, to       *net.UDPConn // from the master; to the backup
+	from           *os.File     // from the master. It stays out of Go's poller, which would wake a thread for each message
+	to             *net.UDPConn // to the backup
 	toInode        string
 	lost           func()
 	blocked        atomic.Bool // the last message to the backup didn't arrive
@@ -54,14 +54,11 @@ type sockets struct {
 func openSockets(syncID uint8, lost func()) (*sockets, error) {
 	so := &sockets{syncID: syncID, lost: lost}
 	var err error
-	so.from, err = listenGroup(netip.AddrPortFrom(masterGroup, 0), loopback, func(fd int) error {
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer) // a loss is noticed
-		return nil
-	})
+	so.from, so.master, err = bindGroup(netip.AddrPortFrom(masterGroup, 0), loopback, enlargeBuffer)
 	if err != nil {
 		return nil, fmt.Errorf("listen on lo: %w", err)
 	}
-	so.to, err = listenGroup(netip.AddrPortFrom(backupGroup, 0), loopback, func(fd int) error {
+	so.to, so.backup, err = listenGroup(netip.AddrPortFrom(backupGroup, 0), loopback, func(fd int) error {
 		var stat unix.Stat_t
 		err := unix.Fstat(fd, &stat)
 		so.toInode = strconv.FormatUint(stat.Ino, 10)
@@ -71,43 +68,11 @@ func openSockets(syncID uint8, lost func()) (*sockets, error) {
 		_ = so.from.Close()
 		return nil, fmt.Errorf("listen on lo: %w", err)
 	}
-	so.master, so.backup = so.from.LocalAddr().(*net.UDPAddr).AddrPort(), so.to.LocalAddr().(*net.UDPAddr).AddrPort()
 	if err := so.acceptOnly(netip.MustParseAddrPort("127.0.0.1:1")); err != nil { // nobody, until the master runs
 		so.close()
 		return nil, fmt.Errorf("listen on lo: %w", err)
 	}
 	return so, nil
-}
-
-// listenGroup opens a socket that gets only what is sent to a group. Package net would bind it to all addresses.
-func listenGroup(group netip.AddrPort, link int, prepare func(fd int) error) (*net.UDPConn, error) {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	file := os.NewFile(uintptr(fd), "udp")
-	defer file.Close()
-	membership := &unix.IPMreqn{Multiaddr: group.Addr().As4(), Ifindex: int32(link)}
-	if err := errors.Join(prepare(fd),
-		unix.Bind(fd, &unix.SockaddrInet4{Addr: group.Addr().As4(), Port: int(group.Port())}),
-		unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_ADD_MEMBERSHIP, membership),
-		unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, membership),
-	); err != nil {
-		return nil, err
-	}
-	c, err := net.FilePacketConn(file)
-	if err != nil {
-		return nil, err
-	}
-	return c.(*net.UDPConn), nil
-}
-
-func control(c *net.UDPConn, f func(fd int) error) (failed error) {
-	raw, err := c.SyscallConn()
-	if err == nil {
-		err = raw.Control(func(fd uintptr) { failed = f(int(fd)) })
-	}
-	return errors.Join(err, failed)
 }
 
 // acceptOnly makes the kernel drop what others than the master send to the master's group.
@@ -127,28 +92,24 @@ func (so *sockets) sharePort(share bool) {
 }
 
 func (so *sockets) close() {
+	_ = control(so.from, func(fd int) error { return unix.Shutdown(fd, unix.SHUT_RD) }) // wakes read
 	_ = so.from.Close()
 	_ = so.to.Close()
 }
 
-// read passes on the master's messages until the sockets are closed.
-func (so *sockets) read(f func(messages [][]byte)) {
-	batch := make([]ipv4.Message, 32)
-	for i := range batch {
-		batch[i].Buffers = [][]byte{make([]byte, maxMessage)}
-	}
-	var messages [][]byte
-	for from := ipv4.NewPacketConn(so.from); ; {
-		n, err := from.ReadBatch(batch, 0)
-		if errors.Is(err, net.ErrClosed) {
-			return
+// read waits for messages of the master, and passes on all that are there.
+func (so *sockets) read(buf []byte, f func(message []byte)) error {
+	return control(so.from, func(fd int) error {
+		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, -1) // after a signal there is just no message
+		for range maxBatch {
+			n, err := unix.Read(fd, buf)
+			if err != nil || n == 0 {
+				break
+			}
+			f(buf[:n])
 		}
-		messages = messages[:0]
-		for _, m := range batch[:max(n, 0)] {
-			messages = append(messages, m.Buffers[0][:m.N])
-		}
-		f(messages)
-	}
+		return nil
+	})
 }
 
 func (so *sockets) writeRecords(records []byte) error {

@@ -179,7 +179,7 @@ func (s *Stream) Serves() bool {
 	return len(s.held) > 0 && len(s.senders) > 0
 }
 
-// Publish sends records to all directors. It never blocks, and keeps the slice.
+// Publish sends records to all directors. It never blocks.
 func (s *Stream) Publish(records []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
