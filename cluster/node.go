@@ -206,6 +206,11 @@ func (n *Node) ConnectionsSynced() {
 	n.post(func(l *loop) { l.push(core.ConnectionsSynced{}); l.flush() })
 }
 
+// ConnectionsMissing undoes ConnectionsSynced, and begins the wait anew.
+func (n *Node) ConnectionsMissing() {
+	n.post(func(l *loop) { l.push(core.ConnectionsMissing{}); l.flush() })
+}
+
 // Publish sends data to the other directors, which find it in Member.Published.
 // It is sent at most once a second; the last call wins.
 func (n *Node) Publish(b []byte) error { return n.gossip.SetMeta(b) }

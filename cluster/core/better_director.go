@@ -68,7 +68,7 @@ func (g *group) preempt() bool {
 		g.betterThanHolder.active = false
 		return false
 	}
-	synced := c.connectionsSynced || c.dueOrWake(c.startedAt+c.cfg.SyncTimeout)
+	synced := c.connectionsSynced || c.dueOrWake(max(c.startedAt, c.missingSince)+c.cfg.SyncTimeout)
 	if g.betterThanHolder.lasted(c, true, c.cfg.PreemptDelay) && synced && c.dueOrWake(g.requestAt) {
 		g.requestAt = c.now + time.Second
 		c.send(p.name, KindRequest, g, s.Term).Node = c.cfg.Name

@@ -35,6 +35,7 @@ type Core struct {
 	reachAt           time.Duration // when the next Reach is due
 	reachTurn         int           // selects its group
 	connectionsSynced bool
+	missingSince      time.Duration
 	stopping          bool
 	leavesSent        int
 	leaveAt           time.Duration

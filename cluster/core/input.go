@@ -98,6 +98,9 @@ type AddressResult struct {
 // may preempt.
 type ConnectionsSynced struct{}
 
+// ConnectionsMissing undoes ConnectionsSynced. Config.SyncTimeout begins anew.
+type ConnectionsMissing struct{}
+
 // Failover is the request of an operator to move a group. The core returns one Answer
 // for each group.
 type Failover struct {
@@ -117,6 +120,8 @@ type Reload struct{ Config Config }
 func (Tick) apply(*Core)                {}
 func (in Received) apply(c *Core)       { c.receive(in.Message) }
 func (ConnectionsSynced) apply(c *Core) { c.connectionsSynced = true }
+
+func (ConnectionsMissing) apply(c *Core) { c.connectionsSynced, c.missingSince = false, c.now }
 func (in Failover) apply(c *Core)       { c.failover(in) }
 func (Stop) apply(c *Core)              { c.stopping, c.advertNow = true, true }
 func (in Reload) apply(c *Core)         { c.reload(in.Config) }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/realserver"
 )
@@ -147,6 +148,6 @@ func recordFlag(c *cobra.Command, n *realserver.Node) {
 }
 
 func (e *env) node(n *realserver.Node) *realserver.Node {
-	n.Kernel, n.Sockets, n.Held, n.Out = realserver.Linux{}, realserver.Sockets, doctor.HeldAddresses, e.stdout
+	n.Kernel, n.Sockets, n.Held, n.Out = realserver.Linux{}, realserver.Sockets, doctor.HeldAddresses, terminal.Unfolded(e.stdout) // commands and files
 	return n
 }

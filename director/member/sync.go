@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	preemptTimeout = time.Minute // after its start, a director waits so long for the connections before it preempts
+	preemptTimeout = time.Minute // a director waits so long for the connections before it preempts
 	moveTimeout    = syncd.Delay // a planned move waits so long for the acknowledgment
 )
 
@@ -35,19 +35,20 @@ type connectionSync struct {
 	multicast multicast
 	tables    *transfer.Linux
 
-	started    time.Time
-	programmed atomic.Bool   // connections need their real servers in the kernel
-	settings   worker.Signal // those of the relay may have changed
-	wake       worker.Signal // the cluster or the relay has changed
-	verdicts   worker.Signal // may have changed
+	lacking    atomic.Pointer[time.Time] // since when preempt waits
+	programmed atomic.Bool               // connections need their real servers in the kernel
+	settings   worker.Signal             // those of the relay may have changed
+	wake       worker.Signal             // the cluster or the relay has changed
+	verdicts   worker.Signal             // may have changed
 
 	sharing map[string]bool // the groups of all directors that this one has; only followCluster uses it
 }
 
 func (m *Member) newConnectionSync(kernel table.Kernel, log *slog.Logger) *connectionSync {
 	c := &connectionSync{
-		relay: relay.New(log), started: time.Now(), settings: worker.NewSignal(), wake: worker.NewSignal(), verdicts: worker.NewSignal(),
+		relay: relay.New(log), settings: worker.NewSignal(), wake: worker.NewSignal(), verdicts: worker.NewSignal(),
 	}
+	c.lacking.Store(new(time.Now()))
 	c.multicast.init(m.cfg.Load())
 	c.stream = &stream.Stream{Log: log, Kernel: c.relay, Dial: func(name string) (net.Conn, error) { return m.Node.Dial(name) }, Changed: c.verdicts.Set, Table: m.sendTable}
 	c.stream.Init()
@@ -98,10 +99,7 @@ func (m *Member) runSync(ctx context.Context) error {
 		if !maps.Equal(now, shown) {
 			m.updated.Set()
 		}
-		if now[""].State == stream.Complete && shown[""].State != stream.Complete {
-			m.log.Info("connection sync is complete")
-			m.Node.ConnectionsSynced()
-		}
+		m.tellElection(shown[""].State, now[""].State)
 		shown = now
 		select {
 		case <-ctx.Done():
@@ -113,6 +111,19 @@ func (m *Member) runSync(ctx context.Context) error {
 		case <-tick.C:
 			names = m.followCluster()
 		}
+	}
+}
+
+// tellElection lets preempt wait for the connections, each time that this director comes to lack them.
+func (m *Member) tellElection(was, now stream.State) {
+	switch {
+	case was == now || !wantsSync(m.cfg.Load()):
+	case now == stream.Complete:
+		m.log.Info("connection sync is complete")
+		m.Node.ConnectionsSynced()
+	case was == stream.Complete || was == stream.Unneeded:
+		m.sync.lacking.Store(new(time.Now()))
+		m.Node.ConnectionsMissing()
 	}
 }
 
@@ -132,10 +143,10 @@ func (m *Member) relaySettings() []relay.Settings {
 // followCluster passes on who the other directors are, and returns the names of the living ones.
 func (m *Member) followCluster() (names []string) {
 	c, cfg, s := m.sync, m.cfg.Load(), m.Node.Snapshot()
-	view := stream.View{Problem: "[cluster.sync] is off there"}
+	view := stream.View{Condition: stream.Condition{Problem: "[cluster.sync] is off there"}}
 	if wantsSync(cfg) {
 		kernel := c.relay.Status()
-		view.Problem, view.Starting = strings.Join(kernel.Problems, "; "), !kernel.Running
+		view.Condition = stream.Condition{Problem: strings.Join(kernel.Problems, "; "), Starting: !kernel.Running, Omits: kernel.Omits}
 		for _, p := range s.Members {
 			if !p.Self && present(p) {
 				view.Peers = append(view.Peers, stream.Peer{Name: p.Name, Streams: !earlierRelease(p), Active: len(p.Active) > 0})

@@ -56,7 +56,7 @@ func (m *Member) explainOwn(s *cluster.Status, v stream.Verdict, holder string) 
 	case stream.Receiving, stream.Failing:
 		s.Sync.Known = &cluster.SyncShare{Share: 0, Holder: holder}
 	}
-	if v.Reason != "" && m.cfg.Load().Cluster.Preempt && time.Since(m.sync.started) < preemptTimeout {
+	if v.Reason != "" && m.cfg.Load().Cluster.Preempt && time.Since(*m.sync.lacking.Load()) < preemptTimeout {
 		s.Notes = append(slices.Clip(s.Notes), fmt.Sprintf("preempt is delayed, %v at most: %s", preemptTimeout, v.Reason))
 	}
 }

@@ -234,6 +234,19 @@ func TestStreamAfterInterference(t *testing.T) {
 		time.Sleep(time.Second)
 		standby.host.Run("ipvsadm", "-C")
 	})
+	catchesUp("a short loss on the active director's lo", run(active, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
+		time.Sleep(700 * time.Millisecond)
+		active.host.Run("iptables", "-F")
+	})
+	catchesUp("the kernel's own thresholds", func() {
+		active.reload(mustRead(t, active.config()) + "[sysctl]\nmanage = false\n")
+		active.host.SetSysctl("net.ipv4.vs.sync_threshold", "3 50")
+	}, func() {
+		lab.Eventually(t, "the standby names the sysctl", func() bool {
+			return strings.Contains(strings.Join(standby.status().Cluster.Problems, "\n"), "sync_threshold")
+		})
+		active.host.SetSysctl("net.ipv4.vs.sync_threshold", "3 0")
+	})
 	catchesUp("a firewall on lo", run(standby, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
 		lab.Eventually(t, "the active director has the reason", func() bool {
 			return strings.Contains(strings.Join(active.status().Cluster.Problems, "\n"), "on the interface lo")
@@ -243,6 +256,43 @@ func TestStreamAfterInterference(t *testing.T) {
 	lab.Eventually(t, "the filters are back", func() bool {
 		return strings.Contains(standby.host.Run("tc", "filter", "show", "dev", "lo", "ingress"), "pref 7763")
 	})
+}
+
+// TestStreamWithoutIPv4: the kernel's master has no source address there, and IPVS sees no markers of IPv4. A failover
+// is as quick as ever, and preempt waits for the connections that began while the director was away.
+func TestStreamWithoutIPv4(t *testing.T) {
+	c := newCluster(t, 2)
+	for i, l := range c.lbs {
+		l.host.DelAddr("eth0", fmt.Sprintf("192.168.0.%d/24", 111+i))
+		c.nodes[i].Run(os.Getenv(binaryVar), "realserver", "setup", "--method", "dr", "--vip", vip6)
+		c.nodes[i].QuietServer(":9")
+	}
+	one, two := c.lbs[0], c.lbs[1]
+	for i, l := range c.lbs {
+		l.start(inIPv6(c.head(i)) + "preempt = true\npreempt_delay = \"1s\"\n" + onBothNodes("quiet", `address = "[fd00::105]:9"`))
+	}
+	isActive := func(l *lb) func() bool { return func() bool { return l.status().Active } }
+	lab.Eventually(t, "loadb1 is active, and loadb2 has all connections", func() bool { return isActive(one)() && two.hasAll() })
+	one.host.Cut()
+	lab.Eventually(t, "loadb2 takes over", isActive(two))
+	time.Sleep(10 * time.Second)
+	resting := c.client.Rest(10, "[fd00::105]:9")
+	undo := one.dropStream()
+	one.host.Heal()
+	time.Sleep(20 * time.Second)
+	if isActive(one)() {
+		t.Error("loadb1 preempts without the connections")
+	}
+	undo()
+	lab.Eventually(t, "loadb1 preempts", isActive(one))
+	lab.Eventually(t, "loadb2 has all connections", two.hasAll)
+	young := c.client.Rest(3, "[fd00::105]:9")
+	c.failover("loadb2")
+	atMostBroken(t, "preempt", resting, 0)
+	atMostBroken(t, "failover", young, 0)
+	if problems := one.status().Cluster.Problems; len(problems) > 0 {
+		t.Errorf("problems: %q", problems)
+	}
 }
 
 // TestWholeTableWhileEntriesExpire: the kernel's list skips entries when others expire during the read.

@@ -14,7 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Whole returns, page by page, every entry that stays in the table until the last page. An error is the last element.
+// Whole returns, page by page, every entry that stays in the table until the last page, a few twice. An error is the last element.
 //
 // The kernel continues its list at the number of an entry, so it skips as many as have expired further up. A page by
 // itself has no gap, and the order of the entries stays. So Whole reads the list again and again, with other borders
@@ -24,7 +24,7 @@ func Whole(ctx context.Context) iter.Seq2[[]Entry, error] {
 	return whole(ctx, func() (io.ReadCloser, error) { return os.Open(procNet + "ip_vs_conn") })
 }
 
-const quickPasses = 4 // after these, the list is read only half of the time
+const quickPasses = 4 // after these, the pauses grow
 
 func whole(ctx context.Context, open func() (io.ReadCloser, error)) iter.Seq2[[]Entry, error] {
 	return func(yield func([]Entry, error) bool) {
@@ -38,18 +38,17 @@ func whole(ctx context.Context, open func() (io.ReadCloser, error)) iter.Seq2[[]
 			if err != nil || !more {
 				return
 			}
-			if pass >= quickPasses {
-				worker.Sleep(ctx, time.Since(began))
-			}
+			worker.Sleep(ctx, time.Since(began)*time.Duration(pass-quickPasses))
+			c.before, c.pageOf = c.pageOf, map[uint64]int32{}
 		}
 	}
 }
 
 // chain knows which pages have no gap between them. It is a disjoint-set forest.
 type chain struct {
-	seed   maphash.Seed
-	pageOf map[uint64]int32 // by the hash of an entry
-	parent []int32          // by page
+	seed           maphash.Seed
+	pageOf, before map[uint64]int32 // by the hash of an entry, in this pass and in the last one
+	parent         []int32          // by page
 }
 
 // The two ends of the list count as pages.
@@ -85,7 +84,7 @@ func (c *chain) pass(ctx context.Context, open func() (io.ReadCloser, error), pa
 	}
 }
 
-// add takes a page, and returns its entries that no earlier page had.
+// add takes a page, and returns its entries that this pass and the last one have not had.
 func (c *chain) add(text []byte, first, last bool) (fresh []Entry) {
 	type key struct {
 		protocol              table.Protocol
@@ -105,10 +104,14 @@ func (c *chain) add(text []byte, first, last bool) (fresh []Entry) {
 			continue
 		}
 		hash := maphash.Comparable(c.seed, key{e.Protocol, e.Client, e.Virtual, e.Real})
-		if other, seen := c.pageOf[hash]; seen {
+		other, seen := c.pageOf[hash]
+		if !seen {
+			other, seen = c.before[hash]
+		}
+		if c.pageOf[hash] = page; seen {
 			c.join(page, other)
 		} else {
-			c.pageOf[hash], fresh = page, append(fresh, e)
+			fresh = append(fresh, e)
 		}
 	}
 	return fresh

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"slices"
 	"testing"
@@ -62,17 +63,19 @@ func TestWhole(t *testing.T) {
 					}
 				}
 			}
-			got := 0
+			got := map[netip.Addr]bool{}
 			for page, err := range whole(t.Context(), l.open) {
 				if err != nil {
 					t.Fatal(err)
 				}
 				for _, e := range page {
-					got += 1 - int(e.Client.Addr().As4()[3]%2)
+					if a := e.Client.Addr(); a.As4()[3]%2 == 0 {
+						got[a] = true
+					}
 				}
 			}
-			if got != lasting || churn == 0 && l.passes > 2 {
-				t.Errorf("seed %d: %d of %d entries in %d passes", seed, got, lasting, l.passes)
+			if len(got) != lasting || churn == 0 && l.passes > 2 {
+				t.Errorf("seed %d: %d of %d entries in %d passes", seed, len(got), lasting, l.passes)
 			}
 		})
 	}

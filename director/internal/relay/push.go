@@ -193,7 +193,7 @@ func markerNumber(record []byte) (uint32, bool) {
 	if record[0] != 0 {
 		at = record6
 	}
-	if len(record) < at+optionSize || be.Uint32(record[4:])&0xffff != markerFlags || be.Uint16(record[12:]) != 0 {
+	if len(record) < at+optionSize || be.Uint32(record[4:])&markerFlags != markerFlags || be.Uint16(record[12:]) != 0 {
 		return 0, false
 	}
 	return be.Uint32(record[at+2:]), true

@@ -16,6 +16,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -49,7 +51,7 @@ type Relay struct {
 	sockets atomic.Pointer[sockets]
 	pusher  pusher
 
-	failure, unguarded, unpushed atomic.Pointer[string]
+	failure, omits, unguarded, unpushed atomic.Pointer[string]
 }
 
 // New returns a Relay that does nothing until Run is called.
@@ -106,12 +108,29 @@ func (r *Relay) check(so *sockets) {
 	case so.blocked.Load():
 		err = so.write(emptyMessage(so.syncID))
 	}
-	for _, key := range []host.Sysctl{"net/ipv4/vs/sync_ports", "net/ipv4/vs/sync_version"} {
-		if value, _ := key.Get(host.ProcSys); value != "1" && value != "" {
-			err = fmt.Errorf("%s is %s; set it to 1 and restart ipvsd", key, value)
+	r.note(&r.failure, err)
+	r.note(&r.omits, checkSysctls())
+}
+
+// neededSysctls make the master report every connection. Package sysctl sets them, unless the operator does.
+var neededSysctls = []struct {
+	key   host.Sysctl
+	valid *regexp.Regexp
+	cure  string
+}{
+	{"net/ipv4/vs/sync_threshold", regexp.MustCompile(`\s0$`), `set it to "3 0"`},
+	{"net/ipv4/vs/sync_refresh_period", regexp.MustCompile(`^[^0]`), "set it to 10"},
+	{"net/ipv4/vs/sync_ports", regexp.MustCompile(`^1$`), "set it to 1 and restart ipvsd"},
+	{"net/ipv4/vs/sync_version", regexp.MustCompile(`^1$`), "set it to 1"},
+}
+
+func checkSysctls() error {
+	for _, s := range neededSysctls {
+		if value, err := s.key.Get(host.ProcSys); err == nil && !s.valid.MatchString(value) {
+			return fmt.Errorf("its kernel doesn't report all of them, because of %s; %s", s.key, s.cure)
 		}
 	}
-	r.note(&r.failure, err)
+	return nil
 }
 
 // note keeps the text of an error, and logs it once.
@@ -200,6 +219,7 @@ func (r *Relay) Settle() error {
 type Status struct {
 	Running  bool     // both daemons run
 	Problems []string // why connections don't pass
+	Omits    string   // why only some of those of this kernel do
 	Warnings []string // what else an operator should mend
 }
 
@@ -211,6 +231,9 @@ func (r *Relay) Status() (s Status) {
 	}
 	if text := r.failure.Load(); text != nil {
 		s.Problems = append(s.Problems, *text)
+	}
+	if text := r.omits.Load(); text != nil {
+		s.Omits = *text
 	}
 	for _, text := range []*string{r.unguarded.Load(), r.unpushed.Load()} {
 		if text != nil {
@@ -238,7 +261,7 @@ func (d daemons) Read(want syncd.Want) (syncd.Have, error) {
 	if so := d.relay.sockets.Load(); so != nil {
 		seen, _ := so.inspect() // check reports the error
 		for i, r := range have.Running {
-			if r.Role == syncd.Master {
+			if have.Running[i].Source = (netip.Addr{}); r.Role == syncd.Master && !seen.source.Addr().IsUnspecified() {
 				have.Running[i].Source = seen.source.Addr()
 			}
 		}

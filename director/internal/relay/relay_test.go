@@ -39,6 +39,7 @@ func FuzzRecords(f *testing.F) {
 func TestMarkersAreNotPassedOn(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1", "::1"} {
 		marker := (&markers{addr: netip.MustParseAddr(addr)}).record(1, 7)
+		marker[7] |= 0x20 // the kernel adds IP_VS_CONN_F_SYNC
 		var b batch
 		b.add(slices.Concat(emptyMessage(1), connection(1), marker, connection(2), marker[:len(marker)-2]))
 		if !bytes.Equal(b.records, append(connection(1), connection(2)...)) || b.round != 7 {

@@ -42,7 +42,8 @@ type sockets struct {
 	to             *net.UDPConn // to the backup
 	toInode        string
 	lost           func()
-	blocked        atomic.Bool // the last message to the backup didn't arrive
+	source         atomic.Pointer[netip.AddrPort] // of the master's messages
+	blocked        atomic.Bool                    // the last message to the backup didn't arrive
 
 	writing   sync.Mutex
 	unsettled int // bytes written since the backup's socket was last empty
@@ -54,7 +55,9 @@ type sockets struct {
 func openSockets(syncID uint8, lost func()) (*sockets, error) {
 	so := &sockets{syncID: syncID, lost: lost}
 	var err error
-	so.from, so.master, err = bindGroup(netip.AddrPortFrom(masterGroup, 0), loopback, enlargeBuffer)
+	so.from, so.master, err = bindGroup(netip.AddrPortFrom(masterGroup, 0), loopback, func(fd int) error {
+		return errors.Join(enlargeBuffer(fd), unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_ALL, 0)) // only from lo
+	})
 	if err != nil {
 		return nil, fmt.Errorf("listen on lo: %w", err)
 	}
@@ -68,18 +71,7 @@ func openSockets(syncID uint8, lost func()) (*sockets, error) {
 		_ = so.from.Close()
 		return nil, fmt.Errorf("listen on lo: %w", err)
 	}
-	if err := so.acceptOnly(netip.MustParseAddrPort("127.0.0.1:1")); err != nil { // nobody, until the master runs
-		so.close()
-		return nil, fmt.Errorf("listen on lo: %w", err)
-	}
 	return so, nil
-}
-
-// acceptOnly makes the kernel drop what others than the master send to the master's group.
-func (so *sockets) acceptOnly(source netip.AddrPort) error {
-	return control(so.from, func(fd int) error {
-		return unix.Connect(fd, &unix.SockaddrInet4{Addr: source.Addr().As4(), Port: int(source.Port())})
-	})
 }
 
 // sharePort lets another socket bind to the backup's port, or ends that. If it fails, the backup's start does.
@@ -101,15 +93,24 @@ func (so *sockets) close() {
 func (so *sockets) read(buf []byte, f func(message []byte)) error {
 	return control(so.from, func(fd int) error {
 		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, -1) // after a signal there is just no message
+		master := so.source.Load()
 		for range maxBatch {
-			n, err := unix.Read(fd, buf)
+			n, from, err := unix.Recvfrom(fd, buf, 0)
 			if err != nil || n == 0 {
 				break
 			}
-			f(buf[:n])
+			if isFrom(master, from) {
+				f(buf[:n])
+			}
 		}
 		return nil
 	})
+}
+
+// isFrom reports whether a message has the master's source. On a machine without IPv4, that has the port on all addresses.
+func isFrom(master *netip.AddrPort, from unix.Sockaddr) bool {
+	a, ok := from.(*unix.SockaddrInet4)
+	return ok && master != nil && a.Port == int(master.Port()) && (master.Addr().IsUnspecified() || master.Addr() == netip.AddrFrom4(a.Addr))
 }
 
 func (so *sockets) writeRecords(records []byte) error {
@@ -137,7 +138,9 @@ func (so *sockets) write(message []byte) error {
 		_ = so.to.SetReadDeadline(time.Now().Add(kernelPatience))
 		_, err = so.to.Read(make([]byte, 1))
 	}
-	so.blocked.Store(err != nil)
+	if so.blocked.Swap(err != nil) != (err != nil) {
+		so.lost() // the master's messages have met the same firewall
+	}
 	if err != nil {
 		return errors.New("messages to the kernel's backup daemon don't arrive; let the firewall accept all packets on the interface lo")
 	}
@@ -203,11 +206,7 @@ func (so *sockets) inspect() (now seen, err error) {
 			return now, nil
 		}
 	}
-	if now.source.IsValid() {
-		if err := so.acceptOnly(now.source); err != nil {
-			return now, fmt.Errorf("listen to the kernel's master daemon at %s: %w", now.source, err)
-		}
-	}
+	so.source.Store(&now.source)
 	so.last = now
 	so.lost()
 	return now, nil

@@ -21,12 +21,11 @@ const (
 
 // report is what the sender says about itself.
 type report struct {
-	Number   uint64   `json:"number"`
-	Holds    []string `json:"holds,omitempty"`    // the groups whose connections it sends
-	Sent     []string `json:"sent,omitempty"`     // groups whose table has been sent completely just now
-	Problem  string   `json:"problem,omitempty"`  // see View
-	Starting bool     `json:"starting,omitempty"` // the same
-	Verdict  Verdict  `json:"verdict"`            // whether it has the connections of the others
+	Number  uint64   `json:"number"`
+	Holds   []string `json:"holds,omitempty"` // the groups whose connections it sends
+	Sent    []string `json:"sent,omitempty"`  // groups whose table has been sent completely just now
+	Verdict Verdict  `json:"verdict"`         // whether it has the connections of the others
+	Condition
 }
 
 // ack answers a report.

@@ -93,7 +93,7 @@ func (s *Stream) answer(ctx context.Context, in *receiver, payload []byte, c net
 		}
 		// A director that holds a group, too, keeps its own connections: the other's copies of them may be old.
 		for _, g := range r.Holds {
-			if !s.whole[g] && !s.held[g] && !in.deaf && r.Problem == "" && !r.Starting {
+			if !s.whole[g] && !s.held[g] && !in.deaf && r.works() {
 				a.Wants = append(a.Wants, g)
 			}
 		}

@@ -123,7 +123,7 @@ func (s *Stream) keepReporting(ctx context.Context, out *sender, director string
 
 func (s *Stream) report(number uint64) report {
 	holds := append(s.groups(true), s.groups(false)...)
-	return report{Number: number, Holds: holds, Problem: s.view.Problem, Starting: s.view.Starting, Verdict: s.ownVerdict()}
+	return report{Number: number, Holds: holds, Condition: s.view.Condition, Verdict: s.ownVerdict()}
 }
 
 // write writes a part of a table, the queue, and a report if one is due or a table is complete. The queue follows the

@@ -59,12 +59,18 @@ type Stream struct {
 
 // View is what the cluster and the kernel say now.
 type View struct {
-	Peers    []Peer // the other directors that are alive
-	Problem  string // why this kernel can't exchange connections
-	Starting bool   // it can't yet
+	Peers []Peer // the other directors that are alive
+	Condition
 }
 
-func (v View) works() bool { return v.Problem == "" && !v.Starting }
+// Condition says what a director's kernel can do. Each report has it.
+type Condition struct {
+	Problem  string `json:"problem,omitempty"`  // why it can't exchange connections
+	Starting bool   `json:"starting,omitempty"` // it can't yet
+	Omits    string `json:"omits,omitempty"`    // why it reports only some of its own
+}
+
+func (c Condition) works() bool { return c.Problem == "" && !c.Starting }
 
 func (v View) peer(name string) (Peer, bool) {
 	i := slices.IndexFunc(v.Peers, func(p Peer) bool { return p.Name == name })
@@ -132,7 +138,7 @@ func (s *Stream) SetView(v View) {
 	s.mu.Lock()
 	old := s.view
 	s.mu.Unlock()
-	if old.Problem == v.Problem && old.Starting == v.Starting && slices.Equal(old.Peers, v.Peers) {
+	if old.Condition == v.Condition && slices.Equal(old.Peers, v.Peers) {
 		return
 	}
 	s.change(func() {
@@ -144,7 +150,7 @@ func (s *Stream) SetView(v View) {
 		}
 	})
 	s.peersChanged.Set()
-	if old.works() != v.works() {
+	if old.works() != v.works() || old.Omits != v.Omits {
 		s.Restart()
 	}
 }

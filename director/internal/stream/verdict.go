@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -80,8 +81,8 @@ func (s *Stream) verdictAbout(p Peer) Verdict {
 		return verdict(Unknown, "%s runs an earlier release, whose multicast leaves out resting connections", p.Name)
 	case in == nil:
 		return s.silence(p.Name)
-	case in.last.Problem != "":
-		return verdict(Failing, "%s can't send them: %s", p.Name, in.last.Problem)
+	case in.last.Problem != "" || in.last.Omits != "":
+		return verdict(Failing, "%s can't send them: %s", p.Name, cmp.Or(in.last.Problem, in.last.Omits))
 	case s.view.Starting || in.last.Starting || len(in.last.Holds) == 0 || slices.ContainsFunc(in.last.Holds, lacks):
 		return verdict(Receiving, "the table of %s is on its way", p.Name)
 	}
