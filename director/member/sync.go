@@ -90,7 +90,7 @@ func (m *Member) runSync(ctx context.Context) error {
 	tasks.Go(func() { worker.ForEach(ctx, c.multicast.changed, c.multicast.wanted, m.runMulticast) })
 	tick := time.NewTicker(time.Second) // reports grow old, and interfaces appear
 	defer tick.Stop()
-	shown := map[string]stream.Verdict{}
+	shown, served := map[string]stream.Verdict{}, false
 	for names := m.followCluster(); ; {
 		now := map[string]stream.Verdict{"": c.stream.Verdict("")}
 		for _, name := range names {
@@ -101,6 +101,10 @@ func (m *Member) runSync(ctx context.Context) error {
 		}
 		m.tellElection(shown[""].State, now[""].State)
 		shown = now
+		if c.relay.Serves() != served {
+			served = !served
+			c.relay.Wake()
+		}
 		select {
 		case <-ctx.Done():
 			return nil

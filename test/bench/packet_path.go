@@ -13,6 +13,10 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
+// kernelMulticast starts a master daemon as releases before 0.4 did.
+const kernelMulticast = `cd /proc/sys/net/ipv4/vs; echo 3 0 >sync_threshold; echo 10 >sync_refresh_period; echo 3 >sync_retries
+	ipvsadm --start-daemon master --mcast-interface eth0 --syncid 1`
+
 // benchPacketPath counts what the parts of the kernel's forwarding path cost, in instructions. The figures
 // include the sender. They hide cache misses, so they are too low for the estimator and for large tables.
 func benchPacketPath(b *bench) {
@@ -72,8 +76,7 @@ func benchPacketPath(b *bench) {
 	}
 
 	count("a new connection", fresh())
-	w.director.Run("sh", "-ec", `cd /proc/sys/net/ipv4/vs; echo 3 0 >sync_threshold; echo 10 >sync_refresh_period; echo 3 >sync_retries
-		ipvsadm --start-daemon master --mcast-interface eth0 --syncid 1`)
+	w.director.Run("sh", "-ec", kernelMulticast)
 	count("a new connection that is sent to the standby", fresh())
 	w.client.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "1")
 	count("the same with the standby's work", fresh())

@@ -4,14 +4,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // benchStreamCost compares what the active director needs for connections with the stream, and with the kernel's own
-// multicast in its place. A connection has the six packets that a client sends for the shortest HTTP request.
+// multicast in its place. A connection has the four packets that a client sends at least.
 func benchStreamCost(b *bench) {
 	const rate = 10_000
 	w := b.wire()
@@ -25,23 +28,23 @@ func benchStreamCost(b *bench) {
 	first := 1 << 20
 	measure := func(sync string) time.Duration {
 		active := w.start(file("active", "192.0.2.1", sync), b.ipvsd, "director", "--socket", w.dir+"/active.sock", "-c")
-		time.Sleep(10 * time.Second)
+		time.Sleep(6 * time.Second)
 		b.stage.must(os.WriteFile(w.dir+"/standby.toml", []byte(file("standby", "192.0.2.2", sync)), 0o600))
 		standby := w.client.Start(b.ipvsd, "director", "--socket", w.dir+"/standby.sock", "-c", w.dir+"/standby.toml")
-		time.Sleep(10 * time.Second)
-		if sync != "" { // the stream has set the sysctls
-			w.director.Run("ipvsadm", "--start-daemon", "master", "--mcast-interface", "eth0", "--syncid", "1")
+		time.Sleep(6 * time.Second)
+		if sync != "" {
+			w.director.Run("sh", "-ec", kernelMulticast)
 		}
 		f := lab.Flood{
-			Via: w.director.MAC(), To: wireService, First: first, N: 5 * rate, Packets: 5 * rate, PerSecond: rate,
-			Flags: lab.SYN, Then: []byte{lab.ACK, lab.ACK, lab.ACK, lab.FIN | lab.ACK, lab.ACK},
+			Via: w.director.MAC(), To: wireService, First: first, N: 3 * rate, Packets: 3 * rate, PerSecond: rate,
+			Flags: lab.SYN, Then: []byte{lab.ACK, lab.FIN | lab.ACK, lab.ACK},
 		}
 		first += f.N
 		before := runTime(active.PID())
-		forwarding := w.floodAlone(f)
+		forwarding := w.floodTime(f)
 		all := runTime(active.PID()) - before + forwarding
 		f.Via, f.PerSecond = []byte{2, 0, 0, 0, 0, 1}, 0 // nobody's address: what the sender and the cable need
-		each := (all - w.floodAlone(f)) / time.Duration(f.N)
+		each := (all - w.floodTime(f)) / time.Duration(f.N)
 		b.report.note("%d instructions, %d of them outside the forwarding", each/2, (all-forwarding)/time.Duration(2*f.N))
 		b.stop(standby)
 		b.stop(active)
@@ -49,12 +52,24 @@ func benchStreamCost(b *bench) {
 		w.client.ForgetIPVS()
 		return each
 	}
+	measure("enabled = false") // the kernel's first entries cost more
 	stream, multicast := measure(""), measure("enabled = false")
 	ratio := quotient(stream, multicast)
 	b.report.row(row{
-		what: "instructions of the active director for a connection of 6 packets, 10,000 a second",
+		what: "instructions of the active director for a connection of 4 packets, 10,000 a second",
 		ours: fmt.Sprint(int(stream / 2)), peer: fmt.Sprint("with the kernel's multicast ", int(multicast/2)), ratio: ratio, bar: "≤ 1.1", pass: ratio <= 1.1,
 	})
+}
+
+// floodTime returns the processor time of a flood, in which the packets are forwarded.
+func (w *wire) floodTime(f lab.Flood) time.Duration {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var before, after unix.Timespec
+	w.b.stage.must(unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &before))
+	w.client.Flood(f)
+	w.b.stage.must(unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &after))
+	return time.Duration(after.Nano() - before.Nano())
 }
 
 // runTime returns the processor time of a process and of the kernel's master daemons.

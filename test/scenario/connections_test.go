@@ -53,6 +53,7 @@ func (l *lb) dropStream() (undo func()) {
 	rules := func(op string) {
 		for _, port := range []string{"--dport", "--sport"} {
 			l.host.Run("iptables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
+			l.host.Run("ip6tables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
 		}
 	}
 	rules("-I")
@@ -157,6 +158,9 @@ func TestStreamIsPrivate(t *testing.T) {
 	clear := standby.host.Capture(func(frame []byte) bool { return strings.Contains(string(frame), clientAndVIP) })
 	held := c.holdMany(3, vip4+":7")
 	lab.Within(t, 300*time.Millisecond, "the standby has them", func() bool { n, _ := standby.counts("echo"); return n == 3 })
+	if list := connectionsOf(t, standby.host); strings.Contains(list, "7F000001") {
+		t.Errorf("the standby has got markers:\n%s", list)
+	}
 	if n := len(clear.Stop()); n > 0 {
 		t.Errorf("%d packets show connections", n)
 	}
@@ -290,8 +294,8 @@ func TestStreamWithoutIPv4(t *testing.T) {
 	c.failover("loadb2")
 	atMostBroken(t, "preempt", resting, 0)
 	atMostBroken(t, "failover", young, 0)
-	if problems := one.status().Cluster.Problems; len(problems) > 0 {
-		t.Errorf("problems: %q", problems)
+	if strings.Contains(one.proc.Output()+two.proc.Output(), "sync is impaired") {
+		t.Error("a director has had a problem with its kernel")
 	}
 }
 

@@ -5,7 +5,7 @@
 //   - relay.go: starts and stops the daemons, and says what doesn't work
 //   - sockets.go: the two sockets, and how a lost message is noticed; guard.go: keeps local users from the backup;
 //     group.go: opens a socket
-//   - push.go: makes the master send at once what it would keep for 2 to 3 s
+//   - push.go: makes the master send at once what it would keep for 2 to 3 s; markers.go: with what
 //   - records.go: messages and records; multicast.go: the same messages on the network, for other programs
 //
 // Source: net/netfilter/ipvs/ip_vs_sync.c of the kernel (6.1). docs/inside/connections.md has the reasons.
@@ -150,8 +150,8 @@ func (r *Relay) note(place *atomic.Pointer[string], err error) {
 
 // At high rates, records are collected for a moment, because each round costs as much as hundreds of them.
 const (
-	highRate    = 3000 * minRecord // bytes a second
-	collectTime = 40 * time.Millisecond
+	highRate    = 2000 * minRecord // bytes a second
+	collectTime = 50 * time.Millisecond
 )
 
 // read passes on what the master sends.
@@ -159,36 +159,36 @@ func (r *Relay) read(ctx context.Context, so *sockets) {
 	buf := make([]byte, maxMessage+3)
 	var b batch
 	for last := time.Now(); ctx.Err() == nil; {
-		b = batch{records: b.records[:0]}
+		b = batch{records: b.records[:0], markers: b.markers[:0]}
 		if so.read(buf, b.add) != nil {
 			return
 		}
 		if len(b.records) > 0 {
 			r.Read(b.records)
 		}
-		if b.round != 0 {
-			r.pusher.arrived.Store(b.round)
+		for _, port := range b.markers {
+			r.pusher.arrived(port)
 		}
 		span := time.Since(last)
 		last = last.Add(span)
-		if b.round == 0 && b.messages < maxBatch && float64(len(b.records)) > highRate*span.Seconds() {
+		if len(b.markers) == 0 && b.messages < maxBatch && float64(len(b.records)) > highRate*span.Seconds() {
 			time.Sleep(collectTime)
 		}
 	}
 }
 
-// batch is some messages of the master without the markers.
+// batch is some messages of the master.
 type batch struct {
 	messages int
 	records  []byte
-	round    uint32 // of the last marker; 0: there was none
+	markers  []uint16 // their ports
 }
 
 func (b *batch) add(message []byte) {
 	b.messages++
 	for record := range split(body(message)) {
-		if round, ok := markerNumber(record); ok {
-			b.round = round
+		if port, ok := markerPort(record); ok {
+			b.markers = append(b.markers, port)
 		} else {
 			b.records = append(b.records, record...)
 		}
@@ -243,8 +243,11 @@ func (r *Relay) Status() (s Status) {
 	return s
 }
 
-// Wake makes the relay look at the kernel soon.
-func (r *Relay) Wake() { r.keeper.Wake() }
+// Wake makes the relay look at the kernel, and ask Serves, soon.
+func (r *Relay) Wake() {
+	r.keeper.Wake()
+	r.pusher.wake.Set()
+}
 
 // Ping returns nil when the loop of the daemons responds.
 func (r *Relay) Ping(ctx context.Context) error { return r.keeper.Ping(ctx) }

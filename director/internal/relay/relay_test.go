@@ -16,13 +16,13 @@ func connection(n byte) []byte {
 
 func FuzzRecords(f *testing.F) {
 	f.Add(bytes.Repeat(connection(1), 300))
-	f.Add((&markers{addr: netip.IPv6Loopback()}).record(1, 7))
+	f.Add((&markers{addr: netip.IPv6Loopback()}).record(7))
 	f.Fuzz(func(t *testing.T, records []byte) {
 		var got []byte
 		for m := range pack(records, 9, writeSize) {
 			n := 0
 			for record := range split(body(m)) {
-				markerNumber(record)
+				markerPort(record)
 				got, n = append(got, record...), n+1
 			}
 			if size := int(m[2])<<8 | int(m[3]); m[1] != 9 || int(m[4]) != n || size != len(m)&0xffff {
@@ -38,11 +38,12 @@ func FuzzRecords(f *testing.F) {
 // Markers stay on this machine, and the kernel sends the last one of a message without its padding.
 func TestMarkersAreNotPassedOn(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1", "::1"} {
-		marker := (&markers{addr: netip.MustParseAddr(addr)}).record(1, 7)
-		marker[7] |= 0x20 // the kernel adds IP_VS_CONN_F_SYNC
+		marker := (&markers{addr: netip.MustParseAddr(addr)}).record(7)
+		marker = append(marker, make([]byte, sequenceSize+2)...) // the kernel adds these, and IP_VS_CONN_F_SYNC
+		marker[3], marker[7] = marker[3]+sequenceSize, marker[7]|0x20
 		var b batch
 		b.add(slices.Concat(emptyMessage(1), connection(1), marker, connection(2), marker[:len(marker)-2]))
-		if !bytes.Equal(b.records, append(connection(1), connection(2)...)) || b.round != 7 {
+		if !bytes.Equal(b.records, append(connection(1), connection(2)...)) || !slices.Equal(b.markers, []uint16{7, 7}) {
 			t.Errorf("%s: %+v", addr, b)
 		}
 	}
@@ -65,7 +66,7 @@ func TestDemand(t *testing.T) {
 		{"its client is far away", busyInterval, 0, 0, false, busyInterval},
 		{"its ACK", busyInterval, 0, 1, true, busyInterval},
 		{"a later packet", 2 * handshakeTime, 0, 1, false, quietInterval},
-		{"the connections fill the messages", quietInterval, 1000, 5000, false, quietInterval},
+		{"the connections fill the messages", quietInterval, 1000, 5000, false, fullInterval},
 		{"they have stopped", quietInterval, 0, 0, true, busyInterval},
 	} {
 		now, traffic = now.Add(tt.after), conns.Traffic{Connections: traffic.Connections + tt.connections, Packets: traffic.Packets + tt.packets}
