@@ -28,7 +28,7 @@ func benchDeath(b *bench) {
 	after, total := s.deaths(kernel, p, web)
 	s.end(p)
 	b.report.row(row{
-		what: "dead server out", ours: ms(after), bar: "≤ 50 ms", pass: after <= 50*time.Millisecond,
+		what: "time until a dead server is out", ours: ms(after), bar: "≤ 50 ms", pass: after <= 50*time.Millisecond,
 	})
 
 	many := single

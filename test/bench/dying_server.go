@@ -12,27 +12,30 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// Two real servers with round robin. keepalived checks as often as ipvsd does by default; its own default is 60 s.
+// Two real servers with round robin. ipvsd and keepalived check at the same interval, in seconds; HAProxy at its default, 2 s.
 const (
 	dyingIPVSD = `
 [[virtual]]
 address = "192.0.2.100:80"
 scheduler = "rr"
+check = { interval = "%[1]ds", timeout = "2s" }
 real = [{ address = "192.0.2.11" }, { address = "192.0.2.12" }]
 `
 	dyingKeepalived = `virtual_server 192.0.2.100 80 {
-  delay_loop 10
+  delay_loop %[1]d
   lb_algo rr
   lb_kind DR
   protocol TCP
   real_server 192.0.2.11 80 {
     TCP_CHECK {
       retry 0
+      connect_timeout 2
     }
   }
   real_server 192.0.2.12 80 {
     TCP_CHECK {
       retry 0
+      connect_timeout 2
     }
   }
 }
@@ -57,6 +60,24 @@ type balancer struct {
 	start func() *lab.Proc
 }
 
+// balancers returns the three programs, for an interval of the checks in seconds.
+func (s *site) balancers(interval int) []balancer {
+	return []balancer{
+		{"ipvsd", func() *lab.Proc {
+			file := fmt.Sprintf("[director]\nstate_dir = %q\n%s", filepath.Join(s.dir, "state"), fmt.Sprintf(dyingIPVSD, interval))
+			return s.director.Start(s.ipvsdArgs(s.write("ipvsd.toml", file))...)
+		}},
+		{"keepalived", func() *lab.Proc {
+			return s.director.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--check",
+				"--use-file", s.write("keepalived.conf", fmt.Sprintf(dyingKeepalived, interval)),
+				"--pid", filepath.Join(s.dir, "keepalived.pid"), "--checkers_pid", filepath.Join(s.dir, "checkers.pid"))
+		}},
+		{"HAProxy", func() *lab.Proc {
+			return s.director.Start("/usr/sbin/haproxy", "-db", "-f", s.write("haproxy.cfg", dyingHAProxy))
+		}},
+	}
+}
+
 // benchDyingServer counts the requests that fail when one of two real servers dies.
 func benchDyingServer(b *bench) {
 	s := b.site()
@@ -70,28 +91,19 @@ func benchDyingServer(b *bench) {
 		h.AddAddr("lo", vip.String()+"/32")
 		hosts, webs = append(hosts, h), append(webs, h.Web(":80", h.Name))
 	}
-	balancers := []balancer{
-		{"ipvsd", func() *lab.Proc {
-			file := fmt.Sprintf("[director]\nstate_dir = %q\n%s", filepath.Join(s.dir, "state"), dyingIPVSD)
-			return s.director.Start(s.ipvsdArgs(s.write("ipvsd.toml", file))...)
-		}},
-		{"keepalived", func() *lab.Proc {
-			return s.director.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--check",
-				"--use-file", s.write("keepalived.conf", dyingKeepalived),
-				"--pid", filepath.Join(s.dir, "keepalived.pid"), "--checkers_pid", filepath.Join(s.dir, "checkers.pid"))
-		}},
-		{"HAProxy", func() *lab.Proc {
-			return s.director.Start("/usr/sbin/haproxy", "-db", "-f", s.write("haproxy.cfg", dyingHAProxy))
-		}},
-	}
+	cut, heal := func() { hosts[0].Cut() }, func() { hosts[0].Heal() }
 	for _, death := range []struct {
 		what       string
 		kill, mend func()
 		most       int
+		interval   int
 	}{
-		{"one of two real servers is killed", webs[0].Close, webs[0].Reopen, 5},
-		{"its machine dies", func() { hosts[0].Cut() }, func() { hosts[0].Heal() }, 1},
+		{"one of two real servers is killed", webs[0].Close, webs[0].Reopen, 5, 2},
+		{"one of two real servers is killed", webs[0].Close, webs[0].Reopen, 5, 10},
+		{"the machine of one dies", cut, heal, 1, 2},
+		{"the machine of one dies", cut, heal, 1, 10},
 	} {
+		balancers := s.balancers(death.interval)
 		failed, slowest := make([]int, len(balancers)), make([]time.Duration, len(balancers))
 		for i, bal := range balancers {
 			var counts []int
@@ -105,7 +117,8 @@ func benchDyingServer(b *bench) {
 			failed[i] = counts[len(counts)/2]
 		}
 		b.report.row(row{
-			what: "failed requests of 50 a second: " + death.what, ours: fmt.Sprint(failed[0]),
+			what: fmt.Sprintf("failed requests of 50 a second, checks every %d s: %s", death.interval, death.what),
+			ours: fmt.Sprint(failed[0]),
 			peer: fmt.Sprintf("keepalived %d, HAProxy %d", failed[1], failed[2]),
 			bar:  fmt.Sprintf("≤ %d, in 1.5 s", death.most), pass: failed[0] <= death.most && slowest[0] <= 1500*time.Millisecond,
 		})

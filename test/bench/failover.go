@@ -156,7 +156,10 @@ func (r *report) tally(f fault, k kind, t, ours *tally) {
 	if outage := median(t.outages); ours != nil && ours.runs() > 0 && outage+median(ours.outages) > 0 {
 		q := median(ours.outages).Seconds() / outage.Seconds() // +Inf if only ipvsd had an outage
 		ratio = fmt.Sprintf("%.2f", q)
-		r.keep(row{what: "outage for clients, " + f.name + ", " + k.beside, ours: whole(median(ours.outages)), peer: k.name + " " + whole(outage), ratio: q})
+		r.keep(row{
+			what: "outage for clients, " + f.name + ", " + k.settings(), ours: whole(median(ours.outages)),
+			peer: "keepalived " + whole(outage), ratio: q,
+		})
 	}
 	if k.ours() {
 		missed := t.misses(f.bar, k.profile == "fast")

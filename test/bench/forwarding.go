@@ -115,12 +115,26 @@ func benchForwarding(b *bench) {
 	b.stop(p)
 	b.unloadIPVS(w.director)
 	p = w.keepalived()
-	theirs := w.rate(wireService, million, 10_000)
+	small, theirs := w.rate(wireService, million, 10_000), buckets()
+	b.stop(p)
+	b.unloadIPVS(w.director)
+	b.stop(w.ipvsd("dr")) // leaves the module loaded, with ipvsd's hash table
+	w.director.Run("ipvsadm", "-C")
+	p = w.keepalived()
+	if got := buckets(); got != ours {
+		b.stage.Fatalf("keepalived has %s hash buckets, want %s", got, ours)
+	}
+	same := w.rate(wireService, million, 100_000)
 	perSecond := func(rate float64) string { return fmt.Sprintf("%.0f/s", rate) }
 	for _, r := range []struct {
 		name       string
 		rate, goal float64
-	}{{"keepalived", theirs, 8}, {"1,000 connections", empty, 0.6}, {"plain routing", routing, 0}} {
+	}{
+		{"keepalived with the same hash table:", same, 0},
+		{"keepalived with Debian's hash table:", small, 8},
+		{"ipvsd with 1,000 connections:", empty, 0.6},
+		{"plain routing:", routing, 0},
+	} {
 		l := row{
 			what: "packets forwarded, a million connections (more is better)", ours: perSecond(full),
 			peer: r.name + " " + perSecond(r.rate), ratio: full / r.rate, pass: full >= r.goal*r.rate,
@@ -130,6 +144,6 @@ func benchForwarding(b *bench) {
 		}
 		b.report.row(l)
 	}
-	b.report.note("direct routing, with the sender on the same processor; hash buckets: ipvsd %s, keepalived %s", ours, buckets())
+	b.report.note("direct routing, with the sender on the same processor; hash buckets: ipvsd %s, Debian %s", ours, theirs)
 	b.stop(p)
 }

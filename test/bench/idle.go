@@ -85,8 +85,8 @@ func benchIdle(b *bench) {
 		g.stop()
 		if k.beside != "" {
 			b.report.row(row{
-				what: "processor, an idle director of a pair, " + k.beside, ours: percentOfCore(share[k.beside]),
-				peer: k.name + " " + percentOfCore(share[k.name]), ratio: quotient(share[k.beside], share[k.name]),
+				what: "processor, an idle director of a pair, " + k.settings(), ours: percentOfCore(share[k.beside]),
+				peer: "keepalived " + percentOfCore(share[k.name]), // too close to 0 for a ratio
 			})
 		}
 	}

@@ -49,7 +49,7 @@ func benchMixed(b *bench) {
 	}
 	k := peers[0]
 	b.report.row(row{
-		what: "500 real servers, mixed checks at 2 s: lateness p99", ours: ms(ours.late()), peer: k.name + " " + ms(k.late()),
+		what: "delay of a check, 99th percentile, 500 real servers with mixed checks every 2 s", ours: ms(ours.late()), peer: k.name + " " + ms(k.late()),
 		ratio: quotient(ours.late(), k.late()), bar: "≤ 1.0 ×", pass: ours.late() <= k.late(),
 	})
 	for _, k := range append([]keeping{ours}, peers...) {

@@ -44,7 +44,7 @@ func (r *report) keep(l row) {
 		return
 	}
 	defer f.Close()
-	ratio := "–" // one of the two figures is 0
+	ratio := "–" // one of the two figures is 0, or nearly
 	if l.ratio > 0 && !math.IsInf(l.ratio, 0) {
 		ratio = strconv.FormatFloat(l.ratio, 'f', 2, 64)
 	}

@@ -78,6 +78,14 @@ var kinds = []kind{
 
 func (k kind) ours() bool { return k.advert == "" }
 
+// settings names the comparison that a kind of keepalived is in; docs/performance.md explains both.
+func (k kind) settings() string {
+	if k.beside == "ipvsd" {
+		return "default settings"
+	}
+	return "fast settings"
+}
+
 // duo is two directors of one kind.
 type duo struct {
 	*segment

@@ -30,8 +30,8 @@ func benchPartition(b *bench) {
 		what := fmt.Sprintf("two holders after a partition is healed, worst of %d", n)
 		if !k.ours() {
 			b.report.row(row{
-				what: "two holders after a partition, " + k.beside, ours: whole(ours[k.beside]),
-				peer: k.name + " " + whole(median(both)), ratio: quotient(ours[k.beside], median(both)),
+				what: "both directors have the VIP after a partition ends, " + k.settings(), ours: whole(ours[k.beside]),
+				peer: "keepalived " + whole(median(both)), ratio: quotient(ours[k.beside], median(both)),
 			})
 			continue
 		}

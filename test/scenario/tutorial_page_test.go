@@ -11,7 +11,9 @@ import (
 
 // block is one fenced block of a page that is to be run.
 type block struct {
-	line   int // of the fence, from 1
+	place  string // the page, and the line of the fence
+	table  bool   // TOML for the configuration file, not commands
+	last   bool   // after all other blocks of the guide
 	hosts  []string
 	exit   int
 	again  bool // until the output is as shown
@@ -47,11 +49,18 @@ var (
 )
 
 // readPage takes the blocks out of a page: those of the language sh, each with
-// the text block right behind it, and those in comments that stand for what a
-// person does with his hands.
+// the text block right behind it, those of the language toml, and those in comments
+// that stand for a manual step or a fault. The words behind the language are:
+//
+//	host=NAME,…  on these machines, one after the other
+//	exit=N       the exit status of the last command; default: 0
+//	again        repeat it until the output matches
+//	beside       run it in the background
+//	last         run it after all pages
+//	untested     leave it out: a picture, or commands for another system
 func readPage(t *testing.T, name string) []*block {
 	t.Helper()
-	data, err := os.ReadFile(name)
+	data, err := os.ReadFile("../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,8 +86,10 @@ func readPage(t *testing.T, name string) []*block {
 			t.Fatalf("%s:%d: the block has no end", name, at)
 		}
 		body := lines[at:i]
-		switch info {
-		case "text":
+		switch {
+		case strings.HasSuffix(info, " untested"):
+			continue
+		case info == "text":
 			if len(blocks) == 0 || blocks[len(blocks)-1].output != nil {
 				t.Fatalf("%s:%d: this output belongs to no command", name, at)
 			}
@@ -89,7 +100,8 @@ func readPage(t *testing.T, name string) []*block {
 		if err != nil {
 			t.Fatalf("%s:%d: %v", name, at, err)
 		}
-		b.line, b.text = at, strings.Join(body, "\n")+"\n"
+		b.place = fmt.Sprintf("%s:%d", name, at)
+		b.text = strings.Join(body, "\n")+"\n"
 		blocks = append(blocks, b)
 	}
 	return blocks
@@ -98,10 +110,10 @@ func readPage(t *testing.T, name string) []*block {
 // readInfo reads what stands behind the fence.
 func readInfo(info string) (*block, error) {
 	words := strings.Fields(info)
-	if len(words) < 2 || words[0] != "sh" {
-		return nil, fmt.Errorf("a block %q is neither sh with its host nor text: nobody tries it", info)
+	if len(words) < 2 || (words[0] != "sh" && words[0] != "toml") {
+		return nil, fmt.Errorf("a block %q is neither sh or toml with its host nor text: nobody tries it", info)
 	}
-	b := &block{}
+	b := &block{table: words[0] == "toml"}
 	for _, w := range words[1:] {
 		key, value, _ := strings.Cut(w, "=")
 		var err error
@@ -114,6 +126,8 @@ func readInfo(info string) (*block, error) {
 			b.again = true
 		case "beside":
 			b.beside = true
+		case "last":
+			b.last = true
 		default:
 			err = fmt.Errorf("unknown word %q", w)
 		}
@@ -125,6 +139,20 @@ func readInfo(info string) (*block, error) {
 		return nil, fmt.Errorf("no host in %q", info)
 	}
 	return b, nil
+}
+
+// withTable edits a configuration file as a reader of the guide does. The table replaces the one
+// with the same header and first key, or else is added at the end.
+func withTable(file, table string) string {
+	lines := strings.SplitAfterN(table, "\n", 3)
+	before, rest, found := strings.Cut(file, lines[0]+lines[1])
+	if !found {
+		return file + "\n" + table
+	}
+	if _, after, more := strings.Cut(rest, "\n["); more {
+		return before + table + "\n[" + after
+	}
+	return before + table
 }
 
 // differs says where an output isn't what the page shows, or "". Blanks in a row

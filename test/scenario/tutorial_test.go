@@ -20,18 +20,38 @@ type walk struct {
 	env   []string
 }
 
-// TestTutorialPage does what docs/tutorial.md tells a person to do, in its order and
-// as it is written there, and sees what the page says that one sees.
-func TestTutorialPage(t *testing.T) {
+// TestGuide does what the pages of the guide tell a person to do, in their order and as it
+// is written there, and sees what they say that one sees. The tutorial builds the farm for the
+// other pages. Only apt, systemctl, reboot and scp are replaced, by those in testdata/tutorial.
+func TestGuide(t *testing.T) {
 	w := newWalk(t)
+	var last []*block
+	for _, page := range []string{"docs/tutorial.md", "docs/operations.md", "docs/guide.md"} {
+		var now []*block
+		for _, b := range readPage(t, page) {
+			if b.last {
+				last = append(last, b)
+			} else {
+				now = append(now, b)
+			}
+		}
+		w.runAll(now)
+	}
+	w.runAll(last)
+}
+
+// runAll runs blocks in their order, and then ends those that run in the background.
+func (w *walk) runAll(blocks []*block) {
+	ctx, stop := context.WithCancel(w.t.Context())
+	defer stop()
 	commands := 0
-	for _, b := range readPage(t, "../../docs/tutorial.md") {
+	for _, b := range blocks {
 		for _, name := range b.hosts {
 			commands += b.commands()
-			w.run(b, name)
+			w.run(ctx, b, name)
 		}
 		if b.count != 0 && b.count != commands {
-			t.Errorf("docs/tutorial.md says behind line %d that these were %d commands, and they were %d", b.line, b.count, commands)
+			w.t.Errorf("%s: the page says that these were %d commands, and they were %d", b.place, b.count, commands)
 		}
 	}
 }
@@ -54,6 +74,8 @@ func newWalk(t *testing.T) *walk {
 	for _, m := range []struct{ name, address string }{
 		{"web1", "192.168.0.101"},
 		{"web2", "192.168.0.102"},
+		{"web3", "192.168.0.106"},
+		{"web4", "192.168.0.107"},
 		{"lb1", "192.168.0.103"},
 		{"lb2", "192.168.0.104"},
 		{"client", "192.168.0.10"},
@@ -82,14 +104,18 @@ printf '[Match]\nName=eth0\n' >/etc/systemd/network/10-eth0.network
 // patience is how long a step of the tutorial may take, in the lab's virtual time.
 const patience = 60 * time.Second
 
-func (w *walk) run(b *block, name string) {
+func (w *walk) run(ctx context.Context, b *block, name string) {
 	w.t.Helper()
 	h := w.hosts[name]
 	if h == nil {
-		w.t.Fatalf("docs/tutorial.md:%d: there is no machine %q", b.line, name)
+		w.t.Fatalf("%s: there is no machine %q", b.place, name)
+	}
+	if b.table {
+		w.edit(b, h)
+		return
 	}
 	if b.beside {
-		h.StartCmd(w.command(w.t.Context(), h, b.text))
+		h.StartCmd(w.command(ctx, h, b.text))
 		return
 	}
 	began := time.Now()
@@ -101,8 +127,23 @@ func (w *walk) run(b *block, name string) {
 		case b.again && time.Since(began) < patience:
 			time.Sleep(500 * time.Millisecond)
 		default:
-			w.t.Fatalf("docs/tutorial.md:%d, on %s: %s\n%s", b.line, name, problem, w.logs())
+			w.t.Fatalf("%s, on %s: %s\n%s", b.place, name, problem, w.logs())
 		}
+	}
+}
+
+// edit writes a table into the configuration file of a host.
+func (w *walk) edit(b *block, h *lab.Host) {
+	const name = "/etc/ipvsd/ipvsd.toml"
+	err := h.Do(func() error {
+		file, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(name, []byte(withTable(string(file), b.text)), 0o644)
+	})
+	if err != nil {
+		w.t.Fatalf("%s, on %s: %v", b.place, h.Name, err)
 	}
 }
 
