@@ -16,6 +16,7 @@ type block struct {
 	last   bool   // after all other blocks of the guide
 	hosts  []string
 	exit   int
+	warns  bool // exit status 2 is fine, too
 	again  bool // until the output is as shown
 	beside bool // in the background
 	text   string
@@ -54,6 +55,7 @@ var (
 //
 //	host=NAME,…  on these machines, one after the other
 //	exit=N       the exit status of the last command; default: 0
+//	warns        exit status 2 is fine, too: the lab's clock is not synchronized
 //	again        repeat it until the output matches
 //	beside       run it in the background
 //	last         run it after all pages
@@ -122,6 +124,8 @@ func readInfo(info string) (*block, error) {
 			b.hosts = strings.Split(value, ",")
 		case "exit":
 			b.exit, err = strconv.Atoi(value)
+		case "warns":
+			b.warns = true
 		case "again":
 			b.again = true
 		case "beside":

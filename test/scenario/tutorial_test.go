@@ -18,6 +18,8 @@ type walk struct {
 	hosts map[string]*lab.Host
 	dir   string
 	env   []string
+
+	beside []context.CancelFunc // each ends a block that runs in the background
 }
 
 // TestGuide does what the pages of the guide tell a person to do, in their order and as it
@@ -25,6 +27,7 @@ type walk struct {
 // other pages. Only apt, systemctl, reboot and scp are replaced, by those in testdata/tutorial.
 func TestGuide(t *testing.T) {
 	w := newWalk(t)
+	w.env = append(w.env, "COLUMNS=80") // the output of a terminal
 	var last []*block
 	for _, page := range []string{"docs/tutorial.md", "docs/operations.md", "docs/guide.md"} {
 		var now []*block
@@ -42,17 +45,18 @@ func TestGuide(t *testing.T) {
 
 // runAll runs blocks in their order, and then ends those that run in the background.
 func (w *walk) runAll(blocks []*block) {
-	ctx, stop := context.WithCancel(w.t.Context())
-	defer stop()
 	commands := 0
 	for _, b := range blocks {
 		for _, name := range b.hosts {
 			commands += b.commands()
-			w.run(ctx, b, name)
+			w.run(b, name)
 		}
 		if b.count != 0 && b.count != commands {
 			w.t.Errorf("%s: the page says that these were %d commands, and they were %d", b.place, b.count, commands)
 		}
+	}
+	for _, stop := range w.beside {
+		stop()
 	}
 }
 
@@ -104,7 +108,7 @@ printf '[Match]\nName=eth0\n' >/etc/systemd/network/10-eth0.network
 // patience is how long a step of the tutorial may take, in the lab's virtual time.
 const patience = 60 * time.Second
 
-func (w *walk) run(ctx context.Context, b *block, name string) {
+func (w *walk) run(b *block, name string) {
 	w.t.Helper()
 	h := w.hosts[name]
 	if h == nil {
@@ -115,6 +119,8 @@ func (w *walk) run(ctx context.Context, b *block, name string) {
 		return
 	}
 	if b.beside {
+		ctx, stop := context.WithCancel(w.t.Context())
+		w.beside = append(w.beside, stop)
 		h.StartCmd(w.command(ctx, h, b.text))
 		return
 	}
@@ -152,7 +158,8 @@ func (w *walk) once(b *block, h *lab.Host) string {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
 	out, err := w.command(ctx, h, b.text).CombinedOutput()
-	if code := exitStatus(w.t, err); code != b.exit {
+	code := exitStatus(w.t, err)
+	if warned := b.warns && code == 2; code != b.exit && !warned {
 		return fmt.Sprintf("exit status %d, want %d\n%s", code, b.exit, out)
 	}
 	w.t.Logf("%s# %s%s", h.Name, b.text, out)
