@@ -103,7 +103,7 @@ func readPage(t *testing.T, name string) []*block {
 			t.Fatalf("%s:%d: %v", name, at, err)
 		}
 		b.place = fmt.Sprintf("%s:%d", name, at)
-		b.text = strings.Join(body, "\n")+"\n"
+		b.text = strings.Join(body, "\n") + "\n"
 		blocks = append(blocks, b)
 	}
 	return blocks
