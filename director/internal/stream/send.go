@@ -28,6 +28,7 @@ type sender struct {
 	ack       ack
 
 	writing sync.Mutex // keeps the frames in order; taken before Stream.mu
+	spare   []byte     // the last queue, whose memory is the next one's
 }
 
 var (
@@ -133,7 +134,10 @@ func (s *Stream) write(ctx context.Context, out *sender, part []byte, sent []str
 	defer out.writing.Unlock()
 	s.mu.Lock()
 	frames, size := out.queue, len(out.queue)
-	out.queue = nil
+	out.queue = out.spare[:0]
+	if out.spare = frames; cap(frames) > maxSpare {
+		out.spare = nil
+	}
 	if part != nil {
 		frames = append(appendFrame(nil, kindRecords, part), frames...)
 	}

@@ -25,6 +25,7 @@ const (
 	giveUpAfter    = 8 * time.Second // without a report or an acknowledgment
 	redialPause    = 250 * time.Millisecond
 	maxQueue       = 8 << 20 // bytes of records that wait for one slow director
+	maxSpare       = 256 << 10
 )
 
 // Kernel is the IPVS of this machine. Records are opaque here; two lists of them make one when they are joined.
