@@ -57,7 +57,7 @@ func TestStory(t *testing.T) {
 		cfg.File = "/etc/ipvsd/ipvsd.toml"
 		b := runBench(t, ipvstest.New(), cfg)
 		if diff := cmp.Diff([]string{
-			"daemon: ipvsd  started with /etc/ipvsd/ipvsd.toml and 1 virtual services.",
+			"daemon: ipvsd  started with /etc/ipvsd/ipvsd.toml and 1 virtual service.",
 			"daemon: the kernel's table was programmed; 4 steps in the kernel.",
 			"  -A -t 192.168.0.105:80 -s rr",
 			"  -a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1",

@@ -72,7 +72,7 @@ address = "192.0.2.10"
 			servedBy("lb1")
 			active.Cut()
 			process.Kill()
-			lab.Within(t, time.Second, "lb2 has the VIP", standby.hasVIP)
+			lab.Within(t, 2500*time.Millisecond, "lb2 has the VIP", standby.hasVIP) // 2 s after the last confirmation
 			servedBy("lb2")
 		})
 	}
