@@ -57,7 +57,7 @@ name = "a"
 listen = "192.0.2.2:7946"
 join = ["192.0.2.3:7946"]
 key_file = "/etc/ipvsd/cluster.key"
-sync = { interface = "eth1" }
+sync = { interface = "eth1", multicast = true }
 `
 )
 

@@ -88,7 +88,7 @@ func (m *Member) runSync(ctx context.Context) error {
 	tasks.Go(func() { worker.ForEach(ctx, c.settings, m.relaySettings, c.relay.Run) })
 	tasks.Go(func() { c.stream.Run(ctx) })
 	tasks.Go(func() { worker.ForEach(ctx, c.multicast.changed, c.multicast.wanted, m.runMulticast) })
-	tick := time.NewTicker(time.Second) // reports grow old, and interfaces appear
+	tick := time.NewTicker(2 * time.Second) // reports grow old, and interfaces appear
 	defer tick.Stop()
 	shown, served := map[string]stream.Verdict{}, false
 	for names := m.followCluster(); ; {

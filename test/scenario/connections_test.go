@@ -229,7 +229,7 @@ func TestStreamAfterInterference(t *testing.T) {
 		t.Cleanup(func() { r.Broken() })
 		heal()
 		want += 5
-		lab.Within(t, 12*time.Second, "the standby catches up after "+what, func() bool { n, _ := standby.counts("quiet"); return n == want })
+		lab.Within(t, 15*time.Second, "the standby catches up after "+what, func() bool { n, _ := standby.counts("quiet"); return n == want })
 	}
 	run := func(l *lb, argv ...string) func() { return func() { l.host.Run(argv...) } }
 	catchesUp("a stop of the master", run(active, "ipvsadm", "--stop-daemon", "master"), func() {})

@@ -109,7 +109,6 @@ func (r *Relay) check(so *sockets) {
 		err = so.write(emptyMessage(so.syncID))
 	}
 	r.note(&r.failure, err)
-	r.note(&r.omits, checkSysctls())
 }
 
 // neededSysctls make the master report every connection. Package sysctl sets them, unless the operator does.
@@ -186,13 +185,15 @@ type batch struct {
 
 func (b *batch) add(message []byte) {
 	b.messages++
-	for record := range split(body(message)) {
+	records, from, to := body(message), 0, 0
+	for record := range split(records) {
 		if port, ok := markerPort(record); ok {
-			b.markers = append(b.markers, port)
-		} else {
-			b.records = append(b.records, record...)
+			b.markers, b.records = append(b.markers, port), append(b.records, records[from:to]...)
+			from = to + len(record)
 		}
+		to += len(record)
 	}
+	b.records = append(b.records, records[from:to]...)
 }
 
 var errNoBackup = errors.New("the kernel's backup daemon isn't running")
@@ -260,6 +261,7 @@ type daemons struct {
 
 func (d daemons) Read(want syncd.Want) (syncd.Have, error) {
 	d.relay.note(&d.relay.unguarded, guard())
+	d.relay.note(&d.relay.omits, checkSysctls())
 	have, err := d.Linux.Read(want)
 	if so := d.relay.sockets.Load(); so != nil {
 		seen, _ := so.inspect() // check reports the error
