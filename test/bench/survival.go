@@ -30,6 +30,7 @@ func benchSurvival(b *bench) {
 		r := d.client.Rest(resting, sharedEcho)
 		time.Sleep(15 * time.Second)
 		for _, l := range []*director{other, active} {
+			l.host.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1") // keepalived deletes its table when it stops
 			b.stop(l.proc)
 			l.host.ForgetIPVS()
 			time.Sleep(5 * time.Second)
