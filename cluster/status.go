@@ -116,12 +116,13 @@ type Failover struct {
 
 // Sync is the state of the kernel's connection synchronization.
 type Sync struct {
-	Enabled   bool   `json:"enabled"`         // whether the configuration enables it
-	Running   bool   `json:"running"`         // whether the kernel runs it
-	ID        int    `json:"id"`              // syncid of the kernel's sync daemons; only directors with the same one exchange connections by multicast
-	Interface string `json:"interface"`       // network interface that multicast uses
-	Multicast bool   `json:"multicast"`       // whether connections also travel by multicast, for an earlier release or keepalived
-	Error     string `json:"error,omitempty"` // why it does not run
+	Enabled   bool   `json:"enabled"`            // whether the configuration enables it
+	Running   bool   `json:"running"`            // whether the kernel runs it
+	Starting  bool   `json:"starting,omitempty"` // whether it is about to run, because the director has just started
+	ID        int    `json:"id"`                 // syncid of the kernel's sync daemons; only directors with the same one exchange connections by multicast
+	Interface string `json:"interface"`          // network interface that multicast uses
+	Multicast bool   `json:"multicast"`          // whether connections also travel by multicast, for an earlier release or keepalived
+	Error     string `json:"error,omitempty"`    // why it does not run
 
 	Known *SyncShare `json:"known,omitempty"` // how many connections of the other directors are known here; nil: there is nothing to compare, or it can't be measured
 }

@@ -176,6 +176,8 @@ func (r *renderer) sync(c *cluster.Status) {
 	switch {
 	case s.Running && s.Error == "":
 		r.labelled("sync", color, strings.Join(parts, "; "))
+	case s.Starting:
+		r.labelled("sync", terminal.Plain, "daemon starting")
 	case s.Running:
 		r.labelled("sync", terminal.Red, "daemon running: "+s.Error)
 	case s.Enabled || s.Error != "":

@@ -26,7 +26,7 @@ func (m *Member) completeSync(s *cluster.Status) {
 	}
 	s.Sync = cluster.Sync{
 		Enabled: true, Running: kernel.Running, ID: cfg.Cluster.Sync.ID, Interface: name, Multicast: m.sync.multicast.open(),
-		Error: strings.Join(kernel.Problems, "; "),
+		Error: strings.Join(kernel.Problems, "; "), Starting: !kernel.Running && len(kernel.Problems) == 0,
 	}
 	s.Problems = append(slices.Clip(s.Problems), kernel.Warnings...)
 	for i := range s.Members {

@@ -163,7 +163,7 @@ func (d diagnosis) cluster(c *cluster.Status) {
 	for i := range c.Members {
 		d.member(&c.Members[i])
 	}
-	if s := c.Sync; s.Error != "" || (s.Enabled && !s.Running) {
+	if s := c.Sync; s.Error != "" || (s.Enabled && !s.Running && !s.Starting) {
 		d.add(Problem{Code: "sync_fails", Reason: cmp.Or(s.Error, "not running")})
 	}
 	for _, text := range c.Problems {

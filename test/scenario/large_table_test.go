@@ -1,8 +1,6 @@
 package scenario
 
 import (
-	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -16,11 +14,7 @@ import (
 func TestLargeTable(t *testing.T) {
 	c := newCluster(t, 2)
 	c.startAll(witnessed + "\n" + withMulticast)
-	c.client.FillTables(netip.MustParseAddrPort("192.168.0.105:80"), netip.MustParseAddrPort("192.168.0.101:80"), func() bool {
-		return !slices.ContainsFunc(c.lbs, func(l *lb) bool {
-			return real(l.status(), "web", "192.168.0.101:80").Active < 100_000
-		})
-	})
+	c.fill(100_000)
 
 	load := c.client.Load("http://192.168.0.105/", lab.Every(10*time.Millisecond))
 	time.Sleep(100 * time.Millisecond)

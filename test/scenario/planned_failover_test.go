@@ -209,16 +209,18 @@ func TestFailoverOfMarksAndFTP(t *testing.T) {
 		t.Errorf("data connection of FTP: %v", r)
 	}
 
-	// The template of a mark has port 0, and the real server another one.
+	// The template of a mark has port 0, and the real server another one. The whole table has the real server's.
+	c.mark("iptables", 9, 9)
 	for i, l := range c.lbs {
-		nat := onBothNodes("five", "fwmark = 5\nfamily = \"ipv4\"\nforward = \"nat\"\npersistence = \"5m\"")
+		nat := onBothNodes("nine", "fwmark = 9\nfamily = \"ipv4\"\nforward = \"nat\"\npersistence = \"5m\"")
 		l.reload(c.head(i) + listedVIP + strings.NewReplacer(`.101"`, `.101:7"`, `.102"`, `.102:7"`).Replace(nat))
 	}
 	time.Sleep(time.Second)
-	_, _ = c.client.Dial("tcp", vip4+":7", 100*time.Millisecond) // the answer bypasses the director
-	c.failover("loadb2")
+	_, _ = c.client.Dial("tcp", vip4+":9", 100*time.Millisecond) // the answer bypasses the director
 	time.Sleep(time.Second)
-	list := c.lbs[1].host.Run("ipvsadm", "-Ln", "-f", "5", "--persistent-conn")
+	c.lbs[1].reboot()
+	lab.Eventually(t, "loadb2 has all connections", c.lbs[1].hasAll)
+	list := c.lbs[1].host.Run("ipvsadm", "-Ln", "-f", "9", "--persistent-conn")
 	if !regexp.MustCompile(`:7 +1 +1 `).MatchString(list) {
 		t.Errorf("no real server has the client's template:\n%s", list)
 	}

@@ -11,6 +11,7 @@ import (
 
 // fill gives all directors so many established connections to the virtual service web.
 func (c *cluster) fill(connections uint32) {
+	lab.Eventually(c.t, "the stream has begun", c.lbs[1].hasAll)
 	c.client.FillTables(netip.MustParseAddrPort(vip4+":80"), netip.MustParseAddrPort(web1+":80"), func() bool {
 		return !slices.ContainsFunc(c.lbs, func(l *lb) bool { active, _ := l.counts("web"); return active < connections })
 	})

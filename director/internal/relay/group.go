@@ -44,9 +44,8 @@ func listenGroup(group netip.AddrPort, link int, prepare func(fd int) error) (*n
 	return udp, group, err
 }
 
-// enlargeBuffer makes room for some seconds of messages at the highest rates. In a container it may not.
-func enlargeBuffer(fd int) error {
-	const size = 16 << 20
+// enlargeBuffer makes room for messages that wait. In a container it may get less.
+func enlargeBuffer(fd, size int) error {
 	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, size) == nil {
 		return nil
 	}

@@ -25,9 +25,10 @@ var (
 )
 
 const (
-	loopback  = 1   // the index of lo
-	maxBatch  = 512 // messages that are passed on together
-	writeSize = 16 << 10
+	loopback   = 1        // the index of lo
+	maxBatch   = 512      // messages that are passed on together
+	readBuffer = 16 << 20 // some seconds at the highest rates, because a loss costs a whole table
+	writeSize  = 16 << 10
 
 	// The backup's socket has room for about 200 KB, counted with what the kernel adds to each message.
 	writeWindow, messageOverhead = 100 << 10, 1 << 10
@@ -56,7 +57,7 @@ func openSockets(syncID uint8, lost func()) (*sockets, error) {
 	so := &sockets{syncID: syncID, lost: lost}
 	var err error
 	so.from, so.master, err = bindGroup(netip.AddrPortFrom(masterGroup, 0), loopback, func(fd int) error {
-		return errors.Join(enlargeBuffer(fd), unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_ALL, 0)) // only from lo
+		return errors.Join(enlargeBuffer(fd, readBuffer), unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_ALL, 0)) // only from lo
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listen on lo: %w", err)
