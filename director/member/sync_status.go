@@ -43,7 +43,7 @@ func (m *Member) completeSync(s *cluster.Status) {
 		if v.State != stream.Unneeded {
 			p.Sync = &cluster.MemberSync{State: string(v.State), Reason: v.Reason}
 		}
-		if v.State == stream.Failing && !(p.Self && s.Sync.Error != "") {
+		if v.State == stream.Failing && p.Self && s.Sync.Error == "" { // each director reports its own problems to all
 			s.Problems = append(s.Problems, lacksText(*p))
 		}
 	}

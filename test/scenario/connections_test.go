@@ -253,7 +253,7 @@ func TestStreamAfterInterference(t *testing.T) {
 	})
 	catchesUp("a firewall on lo", run(standby, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
 		lab.Eventually(t, "the active director has the reason", func() bool {
-			return strings.Contains(strings.Join(active.status().Cluster.Problems, "\n"), "on the interface lo")
+			return strings.Contains(fmt.Sprint(active.status().Problems), "on the interface lo")
 		})
 		standby.host.Run("iptables", "-F")
 	})

@@ -186,7 +186,7 @@ func TestFailoverOfMarksAndFTP(t *testing.T) {
 	c.mark("iptables", 7, 5)
 	c.mark("iptables", 8, 6)
 	c.startServices(listedVIP + onBothNodes("five", "fwmark = 5\nfamily = \"ipv4\"") + onBothNodes("six", "fwmark = 6\nfamily = \"ipv4\""))
-	time.Sleep(time.Second)
+	lab.Eventually(t, "loadb2 has all connections", c.lbs[1].hasAll)
 	held := append(c.holdMany(4, vip4+":7"), c.holdMany(6, vip4+":8")...)
 	c.failoverAndWait("loadb2")
 	time.Sleep(8 * time.Second)
@@ -216,9 +216,10 @@ func TestFailoverOfMarksAndFTP(t *testing.T) {
 		l.reload(c.head(i) + listedVIP + strings.NewReplacer(`.101"`, `.101:7"`, `.102"`, `.102:7"`).Replace(nat))
 	}
 	time.Sleep(time.Second)
+	c.lbs[1].stop()
 	_, _ = c.client.Dial("tcp", vip4+":9", 100*time.Millisecond) // the answer bypasses the director
 	time.Sleep(time.Second)
-	c.lbs[1].reboot()
+	c.lbs[1].start(mustRead(t, c.lbs[1].config()))
 	lab.Eventually(t, "loadb2 has all connections", c.lbs[1].hasAll)
 	list := c.lbs[1].host.Run("ipvsadm", "-Ln", "-f", "9", "--persistent-conn")
 	if !regexp.MustCompile(`:7 +1 +1 `).MatchString(list) {

@@ -399,7 +399,7 @@ func TestClusterProblems(t *testing.T) {
 		return out
 	}
 	one, two := c.lbs[0], c.lbs[1]
-	unsynced := func(s status.Status) bool { return len(s.Cluster.Problems) > 0 }
+	unsynced := func(s status.Status) bool { return len(s.Problems) > 0 }
 
 	noise := c.net.Host("noise", "192.168.0.2/24")
 	noise.Run("iptables", "-I", "INPUT", "-p", "tcp", "-j", "DROP")
@@ -407,7 +407,7 @@ func TestClusterProblems(t *testing.T) {
 	time.Sleep(11 * time.Second)
 	stop()
 	if unsynced(one.status()) {
-		t.Errorf("half-open connections count as not synchronized: %q", one.status().Cluster.Problems)
+		t.Errorf("half-open connections count as not synchronized: %v", one.status().Problems)
 	}
 
 	noise.AddAddr("eth0", vip4+"/32")
@@ -420,7 +420,7 @@ func TestClusterProblems(t *testing.T) {
 		awaitProblem(t, l.host, l.socket(), unsynced, "loadb2 lacks connections", "TCP port")
 	}
 	out := failover(two)
-	if warning := strings.Index(out, "warning: connections break if loadb2"); warning < 0 || warning > strings.Index(out, "took over") {
+	if warning := strings.Index(out, "warning: connections break if loadb2"); warning < 0 || warning > strings.Index(out, "were served") {
 		t.Errorf("failover doesn't warn before it moves: %s", out)
 	}
 	undo()
