@@ -101,6 +101,7 @@ func TestFlood(t *testing.T) {
 	}
 	c.startWith(file)
 	active, standby := c.lbs[0], c.lbs[1]
+	lab.Eventually(t, "the standby has all connections", standby.hasAll)
 	held := []*lab.Hold{c.client.Hold("tcp", vip4+":7", time.Second)}
 	idle, err := c.client.Dial("tcp", vip4+":7", time.Second)
 	if err != nil {

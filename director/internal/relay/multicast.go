@@ -52,13 +52,20 @@ func (m *Multicast) Receive(ctx context.Context, r *Relay) {
 	defer context.AfterFunc(ctx, m.Close)()
 	defer m.Close()
 	buf := make([]byte, 64<<10)
-	for ctx.Err() == nil {
+	for passed := time.Now(); ctx.Err() == nil; {
 		n, err := m.socket.Read(buf)
 		if err != nil || n < headerSize || buf[1] != m.syncID {
 			continue
 		}
-		// While the backup is being replaced, the socket keeps what follows.
-		for r.Write(body(buf[:n])) != nil && worker.Sleep(ctx, 50*time.Millisecond) {
+		// While the backup is being replaced, the socket keeps what follows. In a longer pause, it is dropped.
+		err = r.Write(body(buf[:n]))
+		for err != nil && time.Since(passed) < backupPause && worker.Sleep(ctx, 50*time.Millisecond) {
+			err = r.Write(body(buf[:n]))
+		}
+		if err == nil {
+			passed = time.Now()
 		}
 	}
 }
+
+const backupPause = 3 * time.Second

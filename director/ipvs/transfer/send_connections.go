@@ -11,10 +11,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/internal/relay"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Linux implements System. Send and SendTable may run beside the other methods, which only the goroutine of Run may use.
@@ -75,6 +77,11 @@ func (l *Linux) open(d syncd.Daemon) (publish func(records []byte), done func(),
 // SendTable passes all connections and templates for the addresses vips to send. others are the remaining virtual
 // addresses. The caller must also pass on what the kernel reports meanwhile.
 func (l *Linux) SendTable(ctx context.Context, vips, others []netip.Addr, send func(records []byte) error) error {
+	for conns.ReadPressure(host.ProcSys) != conns.Normal { // a flood would fill the other director's memory, too
+		if !worker.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
 	have, readErr := l.Kernel.Read(ctx) // it has the real servers that have left the file, too
 	timeouts, timeoutsErr := l.Kernel.Timeouts(ctx)
 	if err := errors.Join(readErr, timeoutsErr); err != nil {
