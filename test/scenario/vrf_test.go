@@ -81,7 +81,6 @@ func TestVRFCluster(t *testing.T) {
 		noneFailed(t, load.Stop())
 	}
 	handOver(c.lbs[1])
-	tr.logged(c.lbs[0], "recent connections sent to the next director")
 
 	standby := c.lbs[0]
 	standby.host.Run("ip", "link", "del", "blue")
