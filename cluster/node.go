@@ -206,7 +206,7 @@ func (n *Node) ConnectionsSynced() {
 	n.post(func(l *loop) { l.push(core.ConnectionsSynced{}); l.flush() })
 }
 
-// ConnectionsMissing undoes ConnectionsSynced, and begins the wait anew.
+// ConnectionsMissing undoes ConnectionsSynced, and starts the wait again.
 func (n *Node) ConnectionsMissing() {
 	n.post(func(l *loop) { l.push(core.ConnectionsMissing{}); l.flush() })
 }

@@ -98,7 +98,7 @@ type AddressResult struct {
 // may preempt.
 type ConnectionsSynced struct{}
 
-// ConnectionsMissing undoes ConnectionsSynced. Config.SyncTimeout begins anew.
+// ConnectionsMissing undoes ConnectionsSynced. Config.SyncTimeout starts again.
 type ConnectionsMissing struct{}
 
 // Failover is the request of an operator to move a group. The core returns one Answer

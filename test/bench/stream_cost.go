@@ -43,7 +43,7 @@ func benchStreamCost(b *bench) {
 		before := runTime(active.PID())
 		forwarding := w.floodTime(f)
 		all := runTime(active.PID()) - before + forwarding
-		f.Via, f.PerSecond = []byte{2, 0, 0, 0, 0, 1}, 0 // nobody's address: what the sender and the cable need
+		f.Via, f.PerSecond = []byte{2, 0, 0, 0, 0, 1}, 0 // an unused MAC address, to measure the cost of sending alone
 		each := (all - w.floodTime(f)) / time.Duration(f.N)
 		b.report.note("%d instructions, %d of them outside the forwarding", each/2, (all-forwarding)/time.Duration(2*f.N))
 		b.stop(standby)

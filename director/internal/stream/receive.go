@@ -18,8 +18,8 @@ type receiver struct {
 	deaf     bool   // this kernel had a problem when the session began; its end ends the session
 }
 
-// receiveFrom keeps a session from a director while it is present. The last one goes on until the director ends it: one
-// that has left the cluster still sends its last connections.
+// receiveFrom dials a director again and again while it is present. The last session lasts until the director closes it,
+// because a director that has left the cluster still sends its last connections.
 func (s *Stream) receiveFrom(ctx, present context.Context, director string) {
 	for pause := time.Duration(0); worker.Sleep(present, pause) && present.Err() == nil; {
 		began := time.Now()
