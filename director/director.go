@@ -189,7 +189,8 @@ func New(cfg *config.Config, opts Options) *Director {
 	d.overrides.Disk = &d.disk.overrides
 	holds := func(key table.ServiceKey) bool { return opts.Cluster == nil || opts.Cluster.HoldsAddress(key) }
 	d.writers = writers.New(holds, &d.disk.writers)
-	d.deadConns = deadconns.New(opts.Kernel, holds, opts.Log)
+	mayProbe := func(key table.ServiceKey) bool { return d.snapshot.Load().virtuals[key].ProbeClients && holds(key) }
+	d.deadConns = deadconns.New(opts.Kernel, mayProbe, opts.Log)
 	d.mailer = notify.NewMailer(opts.Log, d.isResponsible)
 	d.webhook = notify.NewWebhook(opts.Log, d.isResponsible)
 	d.webhook.Set(cfg.Webhook, running{cfg: cfg}.directorName()) // the role may change before the loop runs

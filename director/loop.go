@@ -249,9 +249,6 @@ func (l *loop) updateFacts() (news []table.Pair, changed map[table.ServiceKey]bo
 
 // findReturns passes the real servers with a new verdict to package deadconns.
 func (l *loop) findReturns(before Verdicts) {
-	if l.run.cfg.Director.OnlyChecks {
-		return
-	}
 	for pair, was := range before {
 		now, _ := l.opts.Checks.Status(l.run.watches[pair])
 		l.deadConns.Observe(pair, was, now)

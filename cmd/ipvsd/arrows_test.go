@@ -45,7 +45,7 @@ var arrows = map[string][]string{
 	},
 	"director/internal/deadconns": {
 		"checker", "cluster/worker", "director/internal/checksum", "director/internal/conns", "director/internal/records", "director/table",
-		"realserver/host",
+		"cluster/vip", "realserver/host",
 	},
 	"director/internal/writers":   {"cluster/worker", "director/config", "director/override", "director/table", "realserver/host"},
 	"director/internal/movecheck": {"cluster/core", "cluster/gossip", "cluster/worker", "director/internal/served"},

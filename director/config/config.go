@@ -170,6 +170,8 @@ type Virtual struct {
 	Hooks     VirtualHooks // the virtual service's own hooks merged over those of [hooks]
 	Email     []string     // recipients: the virtual service's own or those of [email]
 
+	ProbeClients bool `json:",omitempty"` // the clients of a real server that is back are asked which connections have died
+
 	QuiescentDefault bool `json:"-"` // the file does not set quiescent
 	HeldByAll        bool `json:"-"` // all directors have its address: that of a group with holders = "all"
 

@@ -283,6 +283,7 @@ func virtualSettings(v Virtual) []setting {
 		{"persistence_engine", strconv.Quote(s.PE)},
 		{"quiescent", fmt.Sprint(v.Quiescent)},
 		{"exclusive", fmt.Sprint(v.Exclusive)},
+		{"probe_clients", fmt.Sprint(v.ProbeClients)},
 		{"snat", v.SNAT.String()},
 		{"fallback", fallback},
 	}

@@ -102,6 +102,7 @@ type rawVirtual struct {
 	OnePacket          bool          `toml:"one_packet"`
 	Quiescent          *bool         `toml:"quiescent"`
 	Exclusive          bool          `toml:"exclusive"`
+	ProbeClients       bool          `toml:"probe_clients"`
 	Fallback           *rawFallback  `toml:"fallback"`
 	MinUp              *int          `toml:"min_up"`
 	SlowStart          time.Duration `toml:"slow_start"`

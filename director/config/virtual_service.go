@@ -79,6 +79,7 @@ func (b *virtualReader) read(defaults *rawCheck, cfg *Config) Virtual {
 	b.SNAT = b.snat()
 	b.Fallback = reals.fallback(b.raw.Fallback, b.Reals)
 	b.Exclusive = b.exclusive()
+	b.ProbeClients = b.raw.ProbeClients
 	pool := &poolReader{b.diagnostics, b.raw, &b.Virtual, reals.checkType, reals.shared}
 	b.Pool = pool.read()
 	if b.Quiescent && b.Service.RefusesClients() && reals.checkType != "" && reals.checkType.Checked() {

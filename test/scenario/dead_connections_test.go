@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"strings"
@@ -45,12 +46,14 @@ name = "v4"
 address = "192.168.0.105:7"
 forward = %[1]q
 scheduler = "rr"
+probe_clients = true
 real = ["192.168.0.101", "192.168.0.102"]
 [[virtual]]
 name = "v6"
 address = "[fd00::105]:7"
 forward = %[1]q
 scheduler = "rr"
+probe_clients = true
 real = ["fd00::101", "fd00::102"]
 `, method))
 	const v4, v6 = "192.168.0.105:7", "[fd00::105]:7"
@@ -139,6 +142,7 @@ func deadConnectionsInCluster(t *testing.T) {
 name = "quiet"
 address = "192.168.0.105:9"
 scheduler = "rr"
+probe_clients = true
 check = { type = "connect", interval = "1s", timeout = "500ms" }
 real = ["192.168.0.101", "192.168.0.102"]
 `
@@ -171,5 +175,67 @@ real = ["192.168.0.101", "192.168.0.102"]
 	lab.Eventually(t, "the standby takes over", c.lbs[1].hasVIP)
 	if broken, all := resting.Broken(); broken != all/2 {
 		t.Errorf("after a failover, %d of %d connections are broken, want those of web2", broken, all)
+	}
+}
+
+// TestClientsAreProbedOnRequest has a check that fails for a while, although the server lives. By default, clients get no
+// packet. With probe_clients, those in the director's subnet are asked within the ARP budget, even if their machines are gone.
+func TestClientsAreProbedOnRequest(t *testing.T) {
+	const clients = 30
+	const file = `[[virtual]]
+name = "quiet"
+address = "192.168.0.105:7"
+check = { type = "connect", interval = "1s", timeout = "500ms" }
+real = ["192.168.0.101"]
+`
+	f := newFarm(t, 1)
+	f.setup("dr", vip4)
+	f.nodes[0].QuietServer(":7")
+	f.start(file)
+	f.awaitState("quiet", web1+":7", status.StateUp)
+	var living []*lab.Resting
+	for i := range clients {
+		h := f.net.Host(fmt.Sprint("c", i), fmt.Sprintf("192.168.0.%d/24", 10+i))
+		if r := h.Rest(1, vip4+":7"); i%3 == 0 {
+			living = append(living, r)
+		} else {
+			h.Cut()
+		}
+	}
+	mac := f.director.MAC()
+	sent := f.director.Capture(func(frame []byte) bool {
+		return len(frame) >= 54 && bytes.Equal(frame[6:12], mac) && net.IP(frame[26:30]).String() == vip4
+	})
+	flap := func() {
+		f.nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-d", web1, "-j", "REJECT", "--reject-with", "tcp-reset")
+		f.awaitState("quiet", web1+":7", status.StateDown)
+		f.nodes[0].Run("iptables", "-F")
+		f.awaitState("quiet", web1+":7", status.StateUp)
+	}
+	flap()
+	time.Sleep(20 * time.Second)
+	if sent.Count() > 0 {
+		t.Fatalf("the director has sent %d packets to clients unasked", sent.Count())
+	}
+
+	f.reload(file + "probe_clients = true\n")
+	withinBudget(t, "asking the clients", []*lab.Host{f.director}, func() {
+		flap()
+		time.Sleep(45 * time.Second)
+	})
+	if sent.Count() != 3*clients {
+		t.Errorf("%d packets for %d clients", sent.Count(), clients)
+	}
+
+	flap()
+	f.reload(file)
+	time.Sleep(3 * time.Second)
+	before := sent.Count()
+	time.Sleep(30 * time.Second)
+	if late := sent.Count() - before; late > 0 {
+		t.Errorf("%d packets after the key was removed", late)
+	}
+	for _, r := range living {
+		atMostBroken(t, "afterwards", r, 0)
 	}
 }

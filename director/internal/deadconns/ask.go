@@ -30,7 +30,7 @@ const (
 //     resets the client, which then answers the next round with a reset.
 //
 // A plain ACK would break living connections. To a Linux router with NAT it is invalid, so the router answers it with a
-// reset of its own. A SYN-ACK passes there (tcp_conntracks in nf_conntrack_proto_tcp.c).
+// reset of its own. A SYN-ACK passes there while the router tracks the connection (tcp_conntracks in nf_conntrack_proto_tcp.c).
 func ask(ctx context.Context, list []records.Conn) (err error) {
 	from := sockets{}
 	defer from.close()

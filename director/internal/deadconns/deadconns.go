@@ -3,6 +3,7 @@
 // With dr and tun, the server's resets bypass the director. The kernel then counts a dead connection until tcp_timeout,
 // and a scheduler such as wlc gives the server too few new ones. Only the clients know which connections still live.
 // So when a server is back, the director asks them: see ask.go. It ends no connection itself.
+// Some routers answer the question with a reset, which ends a living connection, so a virtual service must ask for it.
 package deadconns
 
 import (
@@ -32,7 +33,7 @@ const (
 // Finder is made with New.
 type Finder struct {
 	kernel table.Kernel
-	holds  func(table.ServiceKey) bool
+	mayAsk func(table.ServiceKey) bool
 	log    *slog.Logger
 
 	away map[table.Pair]bool // they went down without accepting connections; only Observe uses it
@@ -42,10 +43,10 @@ type Finder struct {
 	back map[table.Pair]bool
 }
 
-// New returns a Finder. holds reports whether the clients of a virtual service come to this director.
-func New(kernel table.Kernel, holds func(table.ServiceKey) bool, log *slog.Logger) *Finder {
+// New returns a Finder. mayAsk reports whether this director may send to the clients of a virtual service now.
+func New(kernel table.Kernel, mayAsk func(table.ServiceKey) bool, log *slog.Logger) *Finder {
 	return &Finder{
-		kernel: kernel, holds: holds, log: log,
+		kernel: kernel, mayAsk: mayAsk, log: log,
 		away: map[table.Pair]bool{}, back: map[table.Pair]bool{}, wake: worker.NewSignal(),
 	}
 }
@@ -57,7 +58,7 @@ func (f *Finder) Observe(p table.Pair, was checker.State, now checker.Status) {
 	switch {
 	case now.State == checker.Down && wasAway:
 		f.away[p] = true
-	case now.State == checker.Up && was == checker.Down && wasAway:
+	case now.State == checker.Up && was == checker.Down && wasAway && f.mayAsk(p.Service):
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.back[p] = true
@@ -110,7 +111,8 @@ func (f *Finder) round(ctx context.Context) error {
 		return incomplete
 	}
 	f.log.Info("a real server is back, asking its clients whether their connections live", "connections", len(list))
-	return errors.Join(incomplete, ask(ctx, list))
+	stillWanted := func() *records.Filter { return f.filterFor(back, have) }
+	return errors.Join(incomplete, askByNextHop(ctx, list, stillWanted))
 }
 
 // filterFor selects the connections of the real servers that are back. It is nil if none of them can have dead ones.
@@ -119,7 +121,7 @@ func (f *Finder) filterFor(back map[table.Pair]bool, have table.Have) *records.F
 	var vips []netip.Addr
 	for p := range back {
 		r := have.State[p.Service].Reals[p.Real]
-		if have.Reals[p].Active > 0 && r.Forward != table.NAT && f.holds(p.Service) {
+		if have.Reals[p].Active > 0 && r.Forward != table.NAT && f.mayAsk(p.Service) {
 			services = append(services, records.Service{Key: p.Service, Reals: []table.Real{r}})
 			vips = append(vips, p.Service.Addr.Addr())
 		}

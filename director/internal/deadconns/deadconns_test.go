@@ -26,7 +26,7 @@ func TestWhoIsBack(t *testing.T) {
 		"up 503 down up":                 false,
 		"up refused down up 503 down up": false,
 	} {
-		f := New(nil, nil, nil)
+		f := New(nil, func(table.ServiceKey) bool { return true }, nil)
 		var s checker.Status
 		for word := range strings.FieldsSeq(story) {
 			if failures[word] != nil {
