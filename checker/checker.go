@@ -28,6 +28,9 @@ type Options struct {
 	// ExcuseSilence is like Excuse, but only for a check whose first packet this machine may have dropped.
 	ExcuseSilence func(began time.Time) string
 
+	// ExcuseMarked is like Excuse, but only for a check with a Mark, which passes through IPVS.
+	ExcuseMarked func(began time.Time) string
+
 	// Path verifies the path of checks that have a Mark; nil: no verification.
 	Path PathCheck
 

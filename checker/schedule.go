@@ -263,7 +263,7 @@ func (s *schedule) finish(o *outcome) {
 		s.opts.Log.Error("check panicked", "type", j.spec.Type, "target", j.target, "err", o.result.Reason, "stack", string(o.stack))
 	}
 	if r := &o.result; !r.OK && !r.Void {
-		if why := s.excuse(r); why != "" {
+		if why := s.excuse(j.spec, r); why != "" {
 			r.Void, r.Refused, r.Reason = true, false, why+": "+r.Reason
 		}
 	}
@@ -286,9 +286,12 @@ func (s *schedule) finish(o *outcome) {
 }
 
 // excuse returns why a failed check says nothing about the real server, or "".
-func (s *schedule) excuse(r *Result) (why string) {
+func (s *schedule) excuse(spec *Spec, r *Result) (why string) {
 	if s.opts.Excuse != nil {
 		why = s.opts.Excuse(r.Start)
+	}
+	if why == "" && spec.Mark != 0 && s.opts.ExcuseMarked != nil {
+		why = s.opts.ExcuseMarked(r.Start)
 	}
 	// Refused is also set if no machine answered ARP. Then this machine's firewall did not drop the packet.
 	silent := r.NoAnswer && !r.Refused

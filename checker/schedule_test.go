@@ -412,6 +412,15 @@ func TestOnlySilenceIsExcused(t *testing.T) {
 	}
 }
 
+func TestOnlyMarkedChecksAreExcused(t *testing.T) {
+	s := New(Options{ExcuseMarked: func(time.Time) string { return "full" }}).newSchedule(t.Context())
+	defer s.close()
+	silence := failed(context.DeadlineExceeded, connecting, time.Second)
+	if direct, marked := s.excuse(&Spec{}, &silence), s.excuse(&Spec{Mark: 1}, &silence); direct != "" || marked != "full" {
+		t.Errorf("a direct check: %q; one through IPVS: %q", direct, marked)
+	}
+}
+
 func TestCommandsAreBounded(t *testing.T) {
 	f := newFakes()
 	turn(t, Options{Probe: f.probe, Commands: 3}, func(c *Checker) {

@@ -179,7 +179,8 @@ func describeFailure(key table.ServiceKey, f served.Failure, names config.RealNa
 
 // knownCause returns the cause of a failure with its cure if the kernel shows it, and otherwise "".
 func (d *Director) knownCause(ctx context.Context, key table.ServiceKey, f served.Failure) string {
-	if f.Cause != served.Refused && firewall.TrackingIsFull(d.opts.SysctlRoot) {
+	const lately = 15 * time.Second
+	if f.Cause != served.Refused && d.trackingDrops.ManySince(time.Now().Add(-lately)) {
 		return "this director's connection tracking table is full, so the kernel drops new connections: raise net.netfilter.nf_conntrack_max"
 	}
 	if f.Cause != served.NotScheduled {

@@ -27,6 +27,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/internal/conntrack"
 	"github.com/ipvsd/ipvsd/director/internal/deadconns"
 	"github.com/ipvsd/ipvsd/director/internal/liveness"
 	"github.com/ipvsd/ipvsd/director/internal/writers"
@@ -139,6 +140,7 @@ type Director struct {
 	stuck          atomic.Pointer[[]string] // names of loops
 	disk           diskTasks
 
+	trackingDrops    conntrack.Drops
 	clientFailures   atomic.Pointer[clientFailures]
 	addressConflicts atomic.Pointer[addressConflicts]
 

@@ -33,6 +33,7 @@ var arrows = map[string][]string{
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/worker", "director/config", "director/discovery", "director/event", "director/firewall", "director/member",
 		"director/internal/conns", "director/internal/decide", "director/internal/liveness", "director/internal/locate", "director/internal/served",
 		"director/internal/ability", "director/internal/gate", "director/internal/writers", "director/internal/deadconns",
+		"director/internal/conntrack",
 		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/internal/ability": {
@@ -47,6 +48,7 @@ var arrows = map[string][]string{
 		"checker", "cluster/worker", "director/internal/checksum", "director/internal/conns", "director/internal/records", "director/table",
 		"cluster/vip", "realserver/host",
 	},
+	"director/internal/conntrack": {"director/firewall", "director/internal/nft", "realserver/host"},
 	"director/internal/writers":   {"cluster/worker", "director/config", "director/override", "director/table", "realserver/host"},
 	"director/internal/movecheck": {"cluster/core", "cluster/gossip", "cluster/worker", "director/internal/served"},
 	"director/internal/decide": {
@@ -64,7 +66,7 @@ var arrows = map[string][]string{
 	"cluster/icmp":                       {"realserver/host"},
 	"director/discovery/orchestrator":    {"realserver/host"},
 	"director/doctor": {
-		"cluster/icmp", "cluster/core", "director/internal/ability", "director/internal/checksum",
+		"cluster/icmp", "cluster/core", "director/internal/ability", "director/internal/checksum", "director/internal/conntrack",
 		"cluster/worker", "director/internal/conns", "director/ipvs",
 		"checker", "cluster/gossip", "cluster/vip", "director/config", "director/discovery", "director/firewall", "director/member", "director/status", "director/sysctl",
 		"director/table", "realserver", "realserver/host",

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,9 +109,9 @@ func (p *directorProcess) createDirector() (err error) {
 	}
 	p.metrics.Registerer().MustRegister(doctor.TableMetrics(&p.kernel))
 	p.guard = &sysctl.MemoryGuard{Kernel: &p.kernel, Config: func() *config.Config { return p.director.Config() }, Changed: p.onPressure, Log: p.log}
-	excuses := func(began time.Time) string { return cmp.Or(excuse(began), p.guard.Excuse(began)) }
 	p.checks = checker.New(checker.Options{
-		Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe, Excuse: excuses, ExcuseSilence: p.doctor.ExcuseSilence,
+		Log: p.log, Path: director.CheckPath(&p.kernel), Observe: p.observe,
+		Excuse: excuse, ExcuseMarked: p.guard.Excuse, ExcuseSilence: p.doctor.ExcuseSilence,
 	})
 	parts.Checks, parts.Prober = p.checks, p.checks
 	p.director = director.New(cfg, parts)

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/internal/conntrack"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -34,7 +35,7 @@ type PeriodicCheck struct {
 	status atomic.Pointer[status.Doctor]
 	wake   worker.Signal
 
-	tracking trackingTable
+	tracking conntrack.Drops
 	woken    time.Time // by ExcuseSilence
 
 	// Only Run uses the fields below.
@@ -63,7 +64,6 @@ func NewPeriodicCheck(log *slog.Logger, metrics prometheus.Registerer, gather fu
 		Help: "Problems that ipvsd doctor finds on this host, by check; the severity note is informational. Updated every ten minutes.",
 	}, []string{"check", "severity"})}
 	r.wake = worker.NewSignal()
-	r.tracking.procSys = ThisMachine.procSys()
 	metrics.MustRegister(r.gauge)
 	return r
 }
@@ -141,15 +141,15 @@ func (r *PeriodicCheck) round(ctx context.Context, wire bool) {
 		r.gauge.WithLabelValues(c.Name, string(c.Severity)).Set(float64(counts[c.Name]))
 	}
 	result := &status.Doctor{Findings: Count(findings), Checked: time.Now()}
-	if list := outages(findings, r.tracking.wasFull(time.Now())); len(list) > 0 {
+	if list := outages(findings, r.tracking.Lately()); len(list) > 0 {
 		result.Error, result.Cure, result.Outages = list[0].Reason, list[0].Cure, &list
 	}
 	r.status.Store(result)
 }
 
-func outages(findings []Finding, trackingIsFull bool) (list []status.Outage) {
+func outages(findings []Finding, trackingDrops bool) (list []status.Outage) {
 	for _, f := range findings {
-		dropsConnections := f.Check == trackingCheck && trackingIsFull // the finding begins at 90 %
+		dropsConnections := f.Check == trackingCheck && trackingDrops // the finding begins at 90 %
 		if slices.Contains(outageChecks, f.Check) || dropsConnections {
 			list = append(list, status.Outage{Check: f.Check, Object: f.Object, Reason: f.Object + ": " + f.Reason, Cure: f.Fix})
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
-// TrackingIsFull reports whether the connection tracking table has no room, so that the kernel drops new connections.
+// TrackingIsFull reports whether the connection tracking table is at its limit. The kernel may still make room in it.
 func TrackingIsFull(procSys string) bool {
 	number := func(key host.Sysctl) int {
 		text, _ := key.Get(procSys) // it is missing without the module

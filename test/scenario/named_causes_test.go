@@ -1,6 +1,8 @@
 package scenario
 
 import (
+	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -45,5 +47,39 @@ func TestStatusNamesCauses(t *testing.T) {
 	}
 	if r := f.status().Virtuals[0].Reals[0]; r.State != status.StateUp {
 		t.Errorf("the real server is %s: %s", r.State, r.Reason)
+	}
+
+	// Some kernels have the counters only in netlink.
+	f.sh(f.director, fmt.Sprintf("for task in /proc/%d/task/*; do mount -t tmpfs none $task/net/stat; done", f.proc.PID()))
+	time.Sleep(10 * time.Second)
+	if r := f.status().Virtuals[0].Reals[0]; r.State != status.StateUp {
+		t.Errorf("without the file, the real server is %s: %s", r.State, r.Reason)
+	}
+	f.sh(f.director, "grep -q nf_conntrack_netlink /proc/modules")
+}
+
+// TestTrackingAtItsLimit: unanswered flows keep the tracking table at its limit, and the kernel evicts them for new ones.
+// That is no problem, and no excuse for a real server that dies.
+func TestTrackingAtItsLimit(t *testing.T) {
+	f := newFaultyFarm(t, false)
+	f.start("[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n" + webByDR)
+	f.awaitState("web", web1+":80", status.StateUp)
+	outsideOfHosts(f, "modprobe nf_conntrack && sysctl -w net.netfilter.nf_conntrack_buckets=1024 net.netfilter.nf_conntrack_max=1024")
+	f.sh(f.director, "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT")
+	// The director has no route to these clients, so it doesn't answer.
+	flows := lab.Flood{Via: f.director.MAC(), To: netip.MustParseAddrPort("192.168.0.103:9"), Flags: lab.SYN, N: 2000, Packets: 2000}
+	f.client.Flood(flows)
+	if n := f.director.Sysctl("net.netfilter.nf_conntrack_count"); n != "1024" && n != "1023" {
+		t.Fatalf("the table has %s entries", n)
+	}
+	f.nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-j", "DROP")
+	flows.First, flows.PerSecond = flows.N, 200
+	f.client.Flood(flows)
+	s := f.status()
+	if r := real(s, "web", web1+":80"); r.State != status.StateDown || r.Check.Void > 0 {
+		t.Errorf("the dead real server is %s after %d void checks: %s", r.State, r.Check.Void, r.Reason)
+	}
+	if slices.ContainsFunc(s.Problems, func(p status.Problem) bool { return strings.Contains(p.Text+p.Cure, "nf_conntrack_max") }) {
+		t.Errorf("the status blames the table: %+v", s.Problems)
 	}
 }
