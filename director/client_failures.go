@@ -90,8 +90,11 @@ func (d *Director) watchClients(ctx context.Context) {
 		}
 		d.clientFailures.Store(&now)
 		d.recordClientFailures(before, now)
-		if len(found) > 0 && time.Since(renewed) >= renewInterval {
-			_ = d.do(ctx, func(l *loop) { l.renewRoutes(ctx, found) }, nil) // it fails only if ctx has ended
+		if len(found) == 0 || time.Since(renewed) < renewInterval {
+			continue
+		}
+		if stale := withStaleRoutes(found); len(stale) > 0 {
+			_ = d.do(ctx, func(l *loop) { l.renewRoutes(ctx, stale) }, nil) // it fails only if ctx has ended
 			renewed = time.Now()
 		}
 	}

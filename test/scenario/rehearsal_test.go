@@ -187,29 +187,6 @@ func TestTrialEndsWhenClientsFail(t *testing.T) {
 	}
 }
 
-// TestRouteOfAnotherMethod: after a change from nat to dr, a repeated SYN of an older connection is the real server's first packet.
-// The kernel then loses all packets by dr, until the real server is edited.
-func TestRouteOfAnotherMethod(t *testing.T) {
-	f, _ := drFarm(t, 1)
-	f.start(quick(`forward = "nat"`, rs1))
-	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -m -w 1")
-	halfOpen := make(chan error)
-	go func() {
-		_, err := f.client.Get("http://192.168.0.105/", 4*time.Second)
-		halfOpen <- err
-	}()
-	time.Sleep(100 * time.Millisecond)
-	f.reload(quick("", rs1))
-	if <-halfOpen == nil {
-		t.Fatal("a request by nat was answered")
-	}
-	load := f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
-	if !load.WaitFor(func(r lab.Report) bool { return r.OK > 30 }, 20*time.Second) || len(load.Report().Failed) == 0 {
-		t.Errorf("want an outage that ends: %v", load.Stop())
-	}
-	t.Log(load.Stop())
-}
-
 func TestRehearsalOnAllDirectors(t *testing.T) {
 	c := newCluster(t, 2)
 	c.startAll("")

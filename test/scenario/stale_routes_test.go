@@ -1,0 +1,71 @@
+package scenario
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// TestRouteOfAnotherMethod: after a change to dr, a repeated SYN of an older connection is the real server's first packet.
+// The kernel then loses all packets by dr, until the real server is edited.
+func TestRouteOfAnotherMethod(t *testing.T) {
+	for _, method := range []string{"nat", "tun"} {
+		t.Run(method, func(t *testing.T) { changeToDR(newFaultyFarm(t, false), method) })
+		t.Run(method+" with IPv6", func(t *testing.T) { changeToDR(newFaultyFarm(t, true), method) })
+	}
+}
+
+func changeToDR(f *faultyFarm, from string) {
+	url := f.text("http://192.168.0.105:80/")
+	f.start(f.text(webBy(from, web1, "")))
+	f.eventually("the real server has its weight", func(s status.Status) bool { return s.Virtuals[0].Reals[0].Weight > 0 })
+	halfOpen := make(chan error)
+	go func() {
+		_, err := f.client.Get(url, 4*time.Second)
+		halfOpen <- err
+	}()
+	time.Sleep(100 * time.Millisecond)
+	f.reload(f.text(webByDR))
+	if <-halfOpen == nil {
+		f.t.Fatalf("a request by %s was answered", from)
+	}
+	load := f.client.Load(url, lab.Every(100*time.Millisecond))
+	if !load.WaitFor(func(r lab.Report) bool { return r.OK > 30 }, 20*time.Second) || len(load.Report().Failed) == 0 {
+		f.t.Errorf("want an outage that ends: %v", load.Stop())
+	}
+	f.t.Log(load.Stop())
+}
+
+// TestFailingClientsLeaveWRRAlone: the clients fail for another reason than a route. An edit would make wrr begin again,
+// so that its last real servers get nobody.
+func TestFailingClientsLeaveWRRAlone(t *testing.T) {
+	const servers, each = 12, 6
+	f := newFarm(t, 1) // its node lacks the VIP
+	file := "[[virtual]]\naddress = \"192.168.0.105:80\"\nscheduler = \"wrr\"\ncheck = { type = \"on\" }\n"
+	for i := range servers {
+		addr := fmt.Sprint("192.168.0.", 20+i)
+		f.nodes[0].AddAddr("eth0", addr+"/24")
+		file += fmt.Sprintf("[[virtual.real]]\naddress = %q\n", addr)
+	}
+	f.start(file)
+	for range servers * each {
+		go func() { _, _ = f.client.Get("http://192.168.0.105/", 4*time.Second) }()
+		time.Sleep(time.Second)
+	}
+	if !strings.Contains(f.proc.Output(), "clients fail") {
+		t.Fatal("the director hasn't seen clients fail")
+	}
+	time.Sleep(5 * time.Second)
+	for line := range strings.Lines(f.director.Run("ipvsadm", "-Ln", "--stats")) {
+		var server string
+		var clients int
+		// A client that reuses a port is not scheduled again.
+		if n, _ := fmt.Sscanf(line, " -> %s %d", &server, &clients); n == 2 && clients < each-1 {
+			t.Errorf("%s got %d clients, want %d", server, clients, each)
+		}
+	}
+}
