@@ -22,11 +22,12 @@ var arrows = map[string][]string{
 		"director/config/convert/heartbeat", "director/config/convert/keepalived", "director/config/convert/ldirectord",
 		"director/discovery", "director/doctor", "director/event", "director/firewall", "director/ipvs", "director/member", "director/override", "director/reload", "director/rollout",
 		"director/snat", "director/status", "director/sysctl", "director/table", "realserver", "realserver/host", "test/demo", "test/lab",
-		"cmd/ipvsd/internal/toolchain",
+		"cmd/ipvsd/internal/toolchain", "cmd/ipvsd/internal/memory",
 	},
 	"cmd/ipvsd/terminal":          {"realserver/host"},
 	"cmd/ipvsd/internal/instance": {"realserver/host"},
 	"cmd/ipvsd/internal/ldlog":    {"checker", "cluster/worker", "director/config", "director/notify", "director/table", "realserver/host"},
+	"cmd/ipvsd/internal/memory":   {"cluster/worker"},
 	"cmd/ipvsd/internal/rights":   {"checker", "director/config", "realserver/host"},
 	"cmd/ipvsd/internal/shadow":   {"cluster/worker", "director", "director/config", "director/status", "director/table"},
 	"director": {

@@ -11,6 +11,7 @@ import (
 	"github.com/coreos/go-systemd/v22/journal"
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/memory"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/reload"
@@ -56,7 +57,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 		return err
 	}
 	stderr.dropped = func(lines int) { log.Warn("log lines dropped, because the log did not accept them", "lines", lines) }
-	withoutHugePages()
+	memory.WithoutHugePages()
 	repaired, err := host.FinishRewrites()
 	if len(repaired) > 0 {
 		log.Warn("completed files whose writing was interrupted", "files", repaired)

@@ -15,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/memory"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -119,7 +120,7 @@ func (p *directorProcess) createDirector() (err error) {
 		p.member.OnRoleChange = p.director.NotifyRole
 	}
 	_, reals := p.director.CountReals() // with those of included files and the last known discovered ones
-	limitMemory(reals)
+	memory.TuneCollector(reals)
 	return nil
 }
 
@@ -212,6 +213,7 @@ func (p *directorProcess) runLoops(ctx context.Context, cancel context.CancelCau
 			}
 		})
 	}
+	run("memory limit", memory.FollowLimit)
 	run("checker", p.checks.Run)
 	run("discovery", p.lists.Run)
 	run("director", d.Run)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/memory"
 )
 
 // detachedVar tells a process that it is the daemon. Its value is the action of the command that waits for it.
@@ -154,7 +155,7 @@ func (c *ldirectordCall) runDaemon(ctx context.Context, s *starter) int {
 	if c.debug {
 		own = log.Logger(slog.LevelInfo)
 	}
-	withoutHugePages()
+	memory.WithoutHugePages()
 	cf := &cfDirector{file: c.Abs, stateDir: c.StateDir(), log: log, own: own, needsFiles: !c.debug, greeting: greeting, action: c.action}
 	cfg, warnings, unusable := cf.loadAtStart(c.Abs)
 	if cfg == nil {

@@ -181,6 +181,9 @@ func (m *Member) followCluster() (names []string) {
 	if wantsSync(cfg) {
 		kernel := c.relay.Status()
 		view.Condition = stream.Condition{Problem: strings.Join(kernel.Problems, "; "), Starting: !kernel.Running, Omits: kernel.Omits}
+		if c.mirror.TooLarge() {
+			view.NoTable = tableTooLarge
+		}
 		for _, p := range s.Members {
 			if !p.Self && present(p) {
 				view.Peers = append(view.Peers, stream.Peer{Name: p.Name, Streams: !earlierRelease(p), Active: len(p.Active) > 0})

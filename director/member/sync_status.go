@@ -12,6 +12,9 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/stream"
 )
 
+const tableTooLarge = "the table is too large for the memory limit of ipvsd; raise MemoryMax or the container's limit, " +
+	"or shorten the timeouts in [ipvs]"
+
 // completeSync fills in the state of the synchronization, and of each director that needs connections.
 func (m *Member) completeSync(s *cluster.Status) {
 	cfg := m.cfg.Load()
@@ -31,6 +34,10 @@ func (m *Member) completeSync(s *cluster.Status) {
 	}
 	for _, w := range kernel.Warnings {
 		s.AddProblem(cluster.Problem{Kind: w.Kind, Text: w.Text})
+	}
+	if m.sync.mirror.TooLarge() {
+		text := fmt.Sprintf("%s lacks connections in its copy of the table, so it can't send them to a director that starts: %s", s.Name, tableTooLarge)
+		s.AddProblem(cluster.Problem{Kind: "lacks_connections", Text: text})
 	}
 	for i := range s.Members {
 		p := &s.Members[i]

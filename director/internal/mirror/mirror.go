@@ -17,8 +17,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-const sweepInterval = 30 // seconds
-
 // Backup is the way to the kernel's backup daemon.
 type Backup interface {
 	Write(records []byte) error
@@ -48,9 +46,13 @@ type Table struct {
 	withheld map[uint64]bool   // their records wait until the kernel has forgotten an entry with another real server
 	mark     uint32            // see Mark
 	valid    uint32            // the first mark since which no record is missing
-	swept    uint32
 	flood    bool
-	filled   chan struct{} // is closed when all entries of the kernel are here
+	filled   chan struct{} // is closed when all entries of the kernel are here, or were discarded
+
+	capacity  int  // entries and tails together
+	peak      int  // the most entries that the map has had
+	discarded bool // see discard; it lasts until the copy is filled again
+	tooLarge  bool // the kernel has more entries than capacity
 }
 
 // entry has no pointers, so a million of them cost the garbage collector nothing.
@@ -66,6 +68,7 @@ func (e *entry) left(now uint32) int { return int(records.Left(e.head[:])) - int
 func (t *Table) Init() {
 	t.seed, t.began, t.refill = maphash.MakeSeed(), time.Now(), worker.NewSignal()
 	t.withheld, t.filled = map[uint64]bool{}, make(chan struct{})
+	t.capacity = capacity()
 	t.Forget()
 }
 
@@ -77,6 +80,10 @@ func (t *Table) hash(k records.Key) uint64 { return maphash.Bytes(t.seed, k[:]) 
 func (t *Table) Forget() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.forget()
+}
+
+func (t *Table) forget() {
 	t.entries, t.tails = map[uint64]entry{}, map[uint64]string{}
 	t.mark++
 	t.valid = t.mark
@@ -126,9 +133,6 @@ func (t *Table) Add(list []byte) {
 	for record := range records.Split(list) {
 		t.put(t.hash(records.KeyOf(record)), record, entry{at: now, mark: t.mark})
 	}
-	if now-t.swept >= sweepInterval {
-		t.sweep(now)
-	}
 }
 
 func (t *Table) put(hash uint64, record []byte, e entry) {
@@ -141,14 +145,9 @@ func (t *Table) put(hash uint64, record []byte, e entry) {
 		delete(t.tails, hash)
 	}
 	t.entries[hash] = e
-}
-
-func (t *Table) sweep(now uint32) {
-	t.swept = now
-	for hash, e := range t.entries {
-		if e.left(now) < -sweepInterval { // the kernel's timers are late, too
-			t.remove(hash)
-		}
+	t.peak = max(t.peak, len(t.entries))
+	if len(t.entries)+len(t.tails) > t.capacity {
+		t.discard()
 	}
 }
 
@@ -187,8 +186,11 @@ func (t *Table) withoutWithheld(list []byte) (rest []byte) {
 	return rest
 }
 
-// Run reads the kernel's list after each Forget, until ctx ends.
+// Run reads the kernel's list after each Forget, and limits the size of the copy, until ctx ends.
 func (t *Table) Run(ctx context.Context) {
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	beside.Go(func() { t.limitSize(ctx, t.kernelEntries) })
 	valid := func() []uint32 {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -198,6 +200,9 @@ func (t *Table) Run(ctx context.Context) {
 		return []uint32{t.valid}
 	}
 	worker.ForEach(ctx, t.refill, valid, func(ctx context.Context, valid uint32) {
+		if t.isDiscarded() && !worker.Sleep(ctx, restTime) {
+			return
+		}
 		for t.fill(ctx, valid) != nil && worker.Sleep(ctx, time.Second) { // Count reports a kernel that can't be read
 		}
 	})
@@ -218,6 +223,7 @@ func (t *Table) fill(ctx context.Context, valid uint32) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.valid == valid && !t.isFilled() {
+		t.discarded = false
 		close(t.filled)
 	}
 	return nil

@@ -199,17 +199,6 @@ func TestSendFromMemory(t *testing.T) {
 	})
 }
 
-func TestOldEntriesLeave(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		mirror, _ := newTable()
-		mirror.Add(encode(tcp(1, web1)))
-		time.Sleep(time.Hour)
-		if mirror.Add(encode(tcp(2, web1))); len(mirror.entries) != 1 {
-			t.Errorf("%d entries", len(mirror.entries))
-		}
-	})
-}
-
 func TestUnreported(t *testing.T) {
 	mirror, _ := newTable()
 	handshake, ending, closed, brief := tcp(1, web1), udp(web1), tcp(2, web1), template(web1)

@@ -10,7 +10,10 @@ import (
 
 const partSize = 16 << 10
 
-var errForgotten = errors.New("records were lost meanwhile")
+var (
+	errForgotten = errors.New("records were lost meanwhile")
+	errTooLarge  = errors.New("the table is too large for the memory limit of ipvsd")
+)
 
 // Count returns what the kernel holds for some groups.
 func (t *Table) Count(ctx context.Context, groups []string) ([]compare.Count, error) {
@@ -26,27 +29,52 @@ func (t *Table) count(ctx context.Context, scope Scope) ([]compare.Count, error)
 	return compare.Counts(have, timeouts, scope.VIPs, scope.Others), err
 }
 
-// Send passes all connections of some groups to send, in parts. They come from the kernel's list if that is short, or if
-// fromKernel is set. The caller must also pass on what the kernel reports meanwhile.
+// Send passes all connections of some groups to send, in parts. They come from the kernel's list if that is short, if the copy
+// was discarded, or if fromKernel is set. The caller must also pass on what the kernel reports meanwhile.
 func (t *Table) Send(ctx context.Context, groups []string, fromKernel bool, send func(records []byte) error) (copied bool, err error) {
 	scope := t.Scope(groups)
 	all, err := t.count(ctx, Scope{VIPs: t.Scope(nil).Others})
 	if err != nil {
 		return false, err
 	}
-	if fromKernel || compare.Entries(all) < compare.LargeTable {
-		return false, records.ReadTable(ctx, t.Kernel, scope.VIPs, scope.Others, send)
+	var filled chan struct{}
+	if !fromKernel && compare.Entries(all) >= compare.LargeTable {
+		if filled, err = t.awaitCopy(ctx); err != nil {
+			return false, err
+		}
 	}
-	t.mu.Lock()
-	filled := t.filled
-	t.mu.Unlock()
-	select {
-	case <-ctx.Done():
-		return false, ctx.Err()
-	case <-filled:
+	if filled == nil {
+		return false, t.sendList(ctx, scope, send)
 	}
 	sendEntries := func(pick *records.Filter) error { return t.sendEntries(filled, pick, send) }
 	return true, records.WithFilter(ctx, t.Kernel, scope.VIPs, scope.Others, sendEntries)
+}
+
+// sendList needs memory for each entry, too.
+func (t *Table) sendList(ctx context.Context, scope Scope, send func(records []byte) error) error {
+	return records.ReadTable(ctx, t.Kernel, scope.VIPs, scope.Others, func(part []byte) error {
+		if t.TooLarge() {
+			return errTooLarge
+		}
+		return send(part)
+	})
+}
+
+// awaitCopy returns t.filled when the copy is whole, or nil if it was discarded.
+func (t *Table) awaitCopy(ctx context.Context) (chan struct{}, error) {
+	t.mu.Lock()
+	filled := t.filled
+	t.mu.Unlock()
+	if !t.isDiscarded() {
+		select {
+		case <-ctx.Done():
+		case <-filled:
+		}
+	}
+	if t.isDiscarded() {
+		return nil, nil
+	}
+	return filled, ctx.Err()
 }
 
 func (t *Table) sendEntries(filled chan struct{}, pick *records.Filter, send func(records []byte) error) error {
@@ -63,7 +91,11 @@ func (t *Table) sendEntries(filled chan struct{}, pick *records.Filter, send fun
 		}
 		return err
 	}
-	for hash, e := range t.entries {
+	for hash := range t.entries {
+		e, ok := t.entries[hash] // shrink may have replaced the map
+		if !ok {
+			continue
+		}
 		longer := t.appendRecord(part, hash, e)
 		if c, _ := records.Parse(longer[len(part):]); pick.Selects(c) && e.left(t.now()) >= 0 {
 			part = longer

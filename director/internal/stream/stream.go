@@ -84,6 +84,7 @@ type Condition struct {
 	Problem  string `json:"problem,omitempty"`  // why it can't exchange connections
 	Starting bool   `json:"starting,omitempty"` // it can't yet
 	Omits    string `json:"omits,omitempty"`    // why it reports only some of its own
+	NoTable  string `json:"no_table,omitempty"` // why it sends no table; a director that has had one misses nothing
 }
 
 func (c Condition) works() bool { return c.Problem == "" && !c.Starting }

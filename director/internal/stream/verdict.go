@@ -82,6 +82,8 @@ func (s *Stream) verdictAbout(p Peer) Verdict {
 		return s.silence(p.Name)
 	case in.last.Problem != "" || in.last.Omits != "":
 		return verdict(Failing, "%s can't send them: %s", p.Name, cmp.Or(in.last.Problem, in.last.Omits))
+	case in.last.NoTable != "" && slices.ContainsFunc(in.last.Holds, s.lacks):
+		return verdict(Failing, "%s can't send its table: %s", p.Name, in.last.NoTable)
 	case in.tunnel != "":
 		return verdict(Failing, "%s has connections through a tunnel that is missing here: %s; give all directors the same file", p.Name, in.tunnel)
 	case time.Now().Before(in.doubtedUntil):

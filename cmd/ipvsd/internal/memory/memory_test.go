@@ -1,19 +1,19 @@
-package main
+package memory
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"testing"
 )
 
-func TestLimitMemory(t *testing.T) {
+func TestTuneCollector(t *testing.T) {
 	t.Setenv("GOGC", "")
-	t.Setenv("GOMEMLIMIT", "off") // the test keeps its own limit
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for _, c := range []struct{ reals, want int }{{150, 100}, {151, 50}, {1500, 50}, {1501, 25}, {10_000, 12}} {
 		debug.SetGCPercent(100)
-		limitMemory(c.reals)
+		TuneCollector(c.reals)
 		if got := debug.SetGCPercent(100); got != c.want {
 			t.Errorf("%d real servers: %d %%, want %d %%", c.reals, got, c.want)
 		}
@@ -26,9 +26,10 @@ func TestCgroupMemory(t *testing.T) {
 		want                int64
 	}{
 		{"limit of the unit", "0::/system.slice/ipvsd.service\n", "536870912\n", 512 << 20},
-		{"no limit", "0::/system.slice/ipvsd.service\n", "max\n", 0},
-		{"cgroup v1", "9:memory:/system.slice/ipvsd.service\n", "536870912\n", 0},
-		{"no cgroups", "", "", 0},
+		{"limit of a parent", "0::/system.slice/ipvsd.service/main\n", "536870912\n", 512 << 20},
+		{"no limit", "0::/system.slice/ipvsd.service\n", "max\n", math.MaxInt64},
+		{"cgroup v1", "9:memory:/system.slice/ipvsd.service\n", "536870912\n", math.MaxInt64},
+		{"no cgroups", "", "", math.MaxInt64},
 	} {
 		root := t.TempDir()
 		for name, text := range map[string]string{
@@ -47,7 +48,7 @@ func TestCgroupMemory(t *testing.T) {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
-	if got := cgroupMemory(t.TempDir()); got != 0 {
+	if got := cgroupMemory(t.TempDir()); got != math.MaxInt64 {
 		t.Errorf("no /proc: %d", got)
 	}
 }

@@ -1,0 +1,65 @@
+// Package memory tunes Go's runtime to the size of the farm and to the memory limit of the daemon.
+package memory
+
+import (
+	"context"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
+)
+
+// WithoutHugePages turns off the transparent huge pages that Debian gives every process. With them, a heap of a few
+// megabytes takes its memory in pieces of 2 MB, and gets back what it has returned. See https://go.dev/doc/gc-guide.
+// Hooks and external checks inherit the setting.
+func WithoutHugePages() { _ = unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) } // a failure costs only memory
+
+// TuneCollector makes the garbage collector run more often for large configurations, because most
+// of the heap lives as long as they do and needs little headroom.
+func TuneCollector(reals int) {
+	switch {
+	case os.Getenv("GOGC") != "" || reals <= 150: // with few real servers, the first collection comes after the start
+	case reals <= 1500:
+		debug.SetGCPercent(50)
+	case reals <= 5000:
+		debug.SetGCPercent(25)
+	default:
+		debug.SetGCPercent(12)
+	}
+}
+
+const limitInterval = 10 * time.Second
+
+// FollowLimit keeps Go's memory limit below that of the systemd unit (MemoryMax) or container, which an operator can
+// change at any time. The garbage collector and the copy of the connection table keep to it. It returns nil when ctx ends.
+func FollowLimit(ctx context.Context) error {
+	for ok := os.Getenv("GOMEMLIMIT") == ""; ok; ok = worker.Sleep(ctx, limitInterval) {
+		debug.SetMemoryLimit(cgroupMemory("/") / 4 * 3) // external checks and hooks need memory, too
+	}
+	return nil
+}
+
+// cgroupMemory returns the lowest memory limit of this process's control group and its parents in bytes. It is
+// math.MaxInt64 if there is no limit or no cgroup v2.
+func cgroupMemory(root string) int64 {
+	groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
+	_, after, _ := strings.Cut("\n"+string(groups), "\n0::")
+	group, _, _ := strings.Cut(after, "\n")
+	lowest := int64(math.MaxInt64)
+	dir := filepath.Join(root, "sys/fs/cgroup")
+	for name := range strings.SplitSeq(group, "/") {
+		dir = filepath.Join(dir, name)
+		text, _ := os.ReadFile(filepath.Join(dir, "memory.max"))
+		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil { // otherwise it is "max"
+			lowest = min(lowest, limit)
+		}
+	}
+	return lowest
+}
