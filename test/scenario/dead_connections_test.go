@@ -204,7 +204,7 @@ real = ["192.168.0.101"]
 	}
 	mac := f.director.MAC()
 	sent := f.director.Capture(func(frame []byte) bool {
-		return len(frame) >= 54 && bytes.Equal(frame[6:12], mac) && net.IP(frame[26:30]).String() == vip4
+		return len(frame) >= 54 && bytes.Equal(frame[6:12], mac) && frame[23] == unix.IPPROTO_TCP && net.IP(frame[26:30]).String() == vip4
 	})
 	flap := func() {
 		f.nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-d", web1, "-j", "REJECT", "--reject-with", "tcp-reset")

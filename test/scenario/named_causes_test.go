@@ -50,7 +50,7 @@ func TestStatusNamesCauses(t *testing.T) {
 	}
 
 	// Some kernels have the counters only in netlink.
-	f.sh(f.director, fmt.Sprintf("for task in /proc/%d/task/*; do mount -t tmpfs none $task/net/stat; done", f.proc.PID()))
+	f.sh(f.director, fmt.Sprintf("mount -t tmpfs none /proc/%d/task", f.proc.PID()))
 	time.Sleep(10 * time.Second)
 	if r := f.status().Virtuals[0].Reals[0]; r.State != status.StateUp {
 		t.Errorf("without the file, the real server is %s: %s", r.State, r.Reason)
@@ -66,6 +66,7 @@ func TestTrackingAtItsLimit(t *testing.T) {
 	f.awaitState("web", web1+":80", status.StateUp)
 	outsideOfHosts(f, "modprobe nf_conntrack && sysctl -w net.netfilter.nf_conntrack_buckets=1024 net.netfilter.nf_conntrack_max=1024")
 	f.sh(f.director, "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT")
+	f.director.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
 	// The director has no route to these clients, so it doesn't answer.
 	flows := lab.Flood{Via: f.director.MAC(), To: netip.MustParseAddrPort("192.168.0.103:9"), Flags: lab.SYN, N: 2000, Packets: 2000}
 	f.client.Flood(flows)

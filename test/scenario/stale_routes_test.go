@@ -21,6 +21,7 @@ func TestRouteOfAnotherMethod(t *testing.T) {
 
 func changeToDR(f *faultyFarm, from string) {
 	url := f.text("http://192.168.0.105:80/")
+	f.server.Run("iptables", "-A", "INPUT", "-p", "4", "-j", "DROP") // it would refuse the tunnel
 	f.start(f.text(webBy(from, web1, "")))
 	f.eventually("the real server has its weight", func(s status.Status) bool { return s.Virtuals[0].Reals[0].Weight > 0 })
 	halfOpen := make(chan error)

@@ -1,0 +1,79 @@
+package scenario
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// megabytes returns the memory of a director, without its program.
+func (l *lb) megabytes() int {
+	_, rest, _ := strings.Cut(mustRead(l.t, fmt.Sprintf("/proc/%d/status", l.proc.PID())), "RssAnon:")
+	var kB int
+	if _, err := fmt.Sscan(rest, &kB); err != nil {
+		l.t.Fatal(err)
+	}
+	return kB >> 10
+}
+
+// connectMany makes established connections from clients that don't exist.
+func (c *cluster) connectMany(first, n int) {
+	c.client.Flood(lab.Flood{
+		Via: c.lbs[0].host.MAC(), To: netip.MustParseAddrPort(vip4 + ":80"), Flags: lab.SYN, Then: []byte{lab.ACK},
+		First: first, N: n, Packets: n, PerSecond: 10_000,
+	})
+}
+
+// TestCopyKeepsMemoryLimit has a table that outgrows the active director's memory limit.
+func TestCopyKeepsMemoryLimit(t *testing.T) {
+	c := newCluster(t, 2)
+	for _, h := range c.nodes {
+		h.QuietServer(":9")
+	}
+	c.startServices(onBothNodes("web", `address = "192.168.0.105:80"`) + onBothNodes("quiet", `address = "192.168.0.105:9"`))
+	active, standby := c.lbs[0], c.lbs[1]
+	await := func(what string, ok func() bool) {
+		t.Helper()
+		if !poll(time.Minute, ok) {
+			t.Fatalf("not within a minute: %s; %d MB; %+v", what, active.megabytes(), standby.status().Problems)
+		}
+	}
+	says := func(text string) func() bool {
+		return func() bool { return strings.Contains(fmt.Sprint(standby.status().Problems), text) }
+	}
+	active.host.Run("sh", "-ec", fmt.Sprintf(`mount -t cgroup2 none /sys/fs/cgroup; cd /sys/fs/cgroup
+		echo +memory >cgroup.subtree_control; mkdir unit; echo 32M >unit/memory.max; echo %d >unit/cgroup.procs`, active.proc.PID()))
+	resting := c.client.Rest(10, vip4+":9")
+
+	c.connectMany(0, 80_000)
+	await("the status names the limit", says("loadb1 lacks connections in its copy"))
+	await("the standby still has all connections", standby.hasAll)
+	standby.reboot()
+	await("the standby says that it lacks them", says("loadb1 can't send its table"))
+
+	active.host.Run("sh", "-c", "echo max >/sys/fs/cgroup/unit/memory.max")
+	await("the standby gets them with a higher limit", standby.hasAll)
+	await("the problems end", func() bool { return !says("lacks connections")() })
+	c.failover("loadb2")
+	atMostBroken(t, "after a failover", resting, 0)
+}
+
+// TestCopyForgetsUnreportedEnds: like a reset by the server, the removal of a real server ends connections without a report.
+func TestCopyForgetsUnreportedEnds(t *testing.T) {
+	c := newCluster(t, 2)
+	c.startServices(quick("quiescent = false", rs1))
+	active, standby := c.lbs[0], c.lbs[1]
+	standby.stop()
+	rest := active.megabytes()
+	c.connectMany(0, 120_000)
+	peak := active.megabytes()
+	c.nodes[0].Cut()
+	if !poll(time.Minute, func() bool { return active.megabytes() < rest+(peak-rest)/2 }) {
+		t.Errorf("%d MB at rest, %d MB with the connections, and %d MB a minute after their end", rest, peak, active.megabytes())
+	}
+	t.Log(rest, peak, active.megabytes())
+}
