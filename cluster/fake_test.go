@@ -298,6 +298,12 @@ func (h *fakeHost) Read() (vip.KernelState, error) {
 	return f, nil
 }
 
+func (h *fakeHost) ReadWithoutDefaults() (vip.KernelState, error) {
+	f, err := h.Read()
+	f.Defaults = nil
+	return f, err
+}
+
 func (h *fakeHost) WatchKernel(ctx context.Context, wake func()) error {
 	wake()
 	for {

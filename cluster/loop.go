@@ -333,6 +333,7 @@ func (l *loop) applySnapshot(s hostSnapshot) {
 	switch {
 	case s.err == nil:
 		l.surveyor.kernel = s.kernel
+		l.node.kernel.Store(&s.kernel)
 	case l.surveyor.kernel.Links != nil:
 		return // keep the last state
 	}

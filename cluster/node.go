@@ -29,6 +29,7 @@ type Node struct {
 	wake     worker.Signal // there are new commands
 	changed  worker.Signal
 	view     atomic.Pointer[view]
+	kernel   atomic.Pointer[vip.KernelState]
 
 	mu       sync.Mutex
 	opts     Options       // of the last New or Reload

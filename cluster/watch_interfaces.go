@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,6 +33,7 @@ type host interface {
 
 	// Addresses, interfaces and routes in the kernel, and their changes.
 	Read() (vip.KernelState, error)
+	ReadWithoutDefaults() (vip.KernelState, error)
 	WatchKernel(ctx context.Context, wake func()) error
 
 	// The time, see clock. The channel of WakeAt receives a value at that uptime,
@@ -48,6 +50,8 @@ type machine struct {
 }
 
 func (m machine) Read() (vip.KernelState, error) { return vip.Read() }
+
+func (m machine) ReadWithoutDefaults() (vip.KernelState, error) { return vip.ReadWithoutDefaults() }
 
 func (m machine) WatchKernel(ctx context.Context, wake func()) error { return vip.Watch(ctx, wake) }
 
@@ -84,8 +88,12 @@ func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 		worker.Retry(ctx, func(ctx context.Context) error { return h.WatchKernel(ctx, event.Set) }, func(error) {})
 	})
 	every, paths := lookEvery, 0
+	var last *vip.KernelState // nil after an event or an error
 	for ctx.Err() == nil {
-		kernel, err := h.Read()
+		kernel, err := readHost(h, last)
+		if last = nil; err == nil {
+			last = &kernel
+		}
 		every = min(2*every, lookEvery)
 		if err != nil || len(kernel.Paths) < paths { // there is no event when a subnet's route is added again
 			every = lookAgain
@@ -99,7 +107,30 @@ func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 		case <-ctx.Done():
 		case <-time.After(every):
 		case <-event:
+			last = nil
 			worker.Sleep(ctx, lookPause)
 		}
 	}
+}
+
+// readHost keeps the last default routes if nothing suggests a change.
+func readHost(h host, last *vip.KernelState) (vip.KernelState, error) {
+	if last == nil {
+		return h.Read()
+	}
+	kernel, err := h.ReadWithoutDefaults()
+	if err != nil || !slices.Equal(kernel.Paths, last.Paths) {
+		return h.Read()
+	}
+	kernel.Defaults = last.Defaults
+	return kernel, nil
+}
+
+// Interfaces returns this machine's interfaces, addresses and default routes as of their last change, or nothing before
+// Run has read them. The result must not be changed. It does not block.
+func (n *Node) Interfaces() vip.KernelState {
+	if kernel := n.kernel.Load(); kernel != nil {
+		return *kernel
+	}
+	return vip.KernelState{}
 }

@@ -61,7 +61,7 @@ func switchedOff(v *config.Virtual, s *decide.Service) bool {
 
 // watchClients publishes and records the virtual services whose clients fail, until ctx ends.
 func (d *Director) watchClients(ctx context.Context) {
-	w := served.Watcher{Kernel: d.opts.Kernel}
+	w := served.Watcher{Kernel: &d.counters}
 	defer w.Close()
 	logged := ""
 	var renewed time.Time

@@ -72,7 +72,7 @@ func (d *Director) KernelError() string { return d.snapshot.Load().kernel.Error 
 // Kernel.ReadError has the reason.
 func (d *Director) Status(ctx context.Context) status.Status {
 	v := d.snapshot.Load()
-	have, err := d.opts.Kernel.Read(ctx)
+	have, err := d.counters.Read(ctx)
 	s := d.ownStatus(v, have, err)
 	if s.Cluster != nil {
 		d.problems.addTo(&s)
@@ -337,7 +337,7 @@ func (d *Director) Config() *config.Config { return d.snapshot.Load().cfg }
 // Connections returns the connection counts, from one read of the kernel.
 func (d *Director) Connections(ctx context.Context) status.ConnectionCounts {
 	cfg := d.Config()
-	have, err := d.opts.Kernel.Read(ctx)
+	have, err := d.counters.Read(ctx)
 	out := status.ConnectionCounts{Virtuals: make([]status.ServiceConnections, len(cfg.Virtuals)), Err: err}
 	for i, v := range cfg.Virtuals {
 		key := v.Service.ServiceKey

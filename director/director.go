@@ -30,6 +30,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/conntrack"
 	"github.com/ipvsd/ipvsd/director/internal/deadconns"
 	"github.com/ipvsd/ipvsd/director/internal/liveness"
+	"github.com/ipvsd/ipvsd/director/internal/owntable"
 	"github.com/ipvsd/ipvsd/director/internal/writers"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/notify"
@@ -139,6 +140,7 @@ type Director struct {
 	fileNotes      atomic.Pointer[[]string]
 	stuck          atomic.Pointer[[]string] // names of loops
 	disk           diskTasks
+	counters       owntable.View
 
 	trackingDrops    conntrack.Drops
 	clientFailures   atomic.Pointer[clientFailures]
@@ -188,6 +190,7 @@ func New(cfg *config.Config, opts Options) *Director {
 		hooks:     notify.NewHooks(opts.Log),
 		liveness:  liveness.New(opts.Prober, opts.Checks, opts.Log),
 	}
+	d.counters = owntable.View{Kernel: opts.Kernel, Config: d.Config}
 	d.overrides.Disk = &d.disk.overrides
 	holds := func(key table.ServiceKey) bool { return opts.Cluster == nil || opts.Cluster.HoldsAddress(key) }
 	d.writers = writers.New(holds, &d.disk.writers)

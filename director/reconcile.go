@@ -13,6 +13,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/internal/locate"
+	"github.com/ipvsd/ipvsd/director/internal/owntable"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -31,6 +32,8 @@ type reconciler struct {
 	lastWeights locate.LastWeights // of all services with mh, for FindClient
 	foreign     int                // number of virtual services of other programs, as of the last full round
 	hashTables  uint64             // as of the last full round; see table.SumHashed
+
+	selection *owntable.Selection // what a full round reads; nil: the whole table
 
 	snat    []snat.Rule // as last applied
 	hasSNAT bool        // the kernel may have rules of ours
@@ -57,6 +60,11 @@ func (rc *reconciler) reconcileAll(ctx context.Context, run running, have, want 
 	maps.Copy(owned, rc.owned.owned)
 	rc.saveOwned(owned)
 	rc.foreign = 0
+	if rc.selection != nil {
+		rc.foreign = rc.selection.Omitted
+	} else {
+		rc.selection = owntable.Select(have, run.cfg, owned)
+	}
 	for key := range have {
 		if !owned[key] {
 			rc.foreign++
@@ -227,8 +235,14 @@ func (rc *reconciler) readServices(ctx context.Context, keys map[table.ServiceKe
 	return have, readError(err)
 }
 
-// readAll reads the whole table. It has counters only for those of our virtual services with a real server that needs them.
+// readAll reads the whole table, or our part of it. It has counters at least for those of our virtual services with a real
+// server that needs them.
 func (rc *reconciler) readAll(ctx context.Context, run running, needsCounters func(table.Pair) bool) (table.Have, error) {
+	if rc.selection.ValidFor(run.cfg, rc.owned.owned) {
+		have, err := rc.selection.Read(ctx, rc.kernel)
+		return have, readError(err)
+	}
+	rc.selection = nil
 	state, err := rc.kernel.ReadState(ctx)
 	keys := map[table.ServiceKey]bool{}
 	for key, held := range state {

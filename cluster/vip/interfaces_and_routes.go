@@ -49,6 +49,10 @@ func Read() (KernelState, error) {
 	return kernel, err
 }
 
+// ReadWithoutDefaults is for frequent calls. To find the default routes, the kernel has to list all routes, and a
+// blocklist or a routing daemon may have added a million.
+func ReadWithoutDefaults() (KernelState, error) { return new(linux).Read() }
+
 // Do carries out one step.
 func (k *linux) Do(s Step) error {
 	if s.Op == Promote {
@@ -299,8 +303,15 @@ func (k *linux) Defaults(links []Link) ([]Default, error) {
 	for _, l := range links {
 		byIndex[l.Index] = l
 	}
-	routes, err := bothFamilies(func(family int) ([]netlink.Route, error) {
-		return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE) // all tables
+	routes, err := bothFamilies(func(family int) (defaults []netlink.Route, err error) {
+		allTables := &netlink.Route{Table: unix.RT_TABLE_UNSPEC}
+		err = netlink.RouteListFilteredIter(family, allTables, netlink.RT_FILTER_TABLE, func(r netlink.Route) bool {
+			if prefixOf(r.Dst).Bits() <= 0 {
+				defaults = append(defaults, r)
+			}
+			return true
+		})
+		return defaults, err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read routes: %w", err)
@@ -312,7 +323,7 @@ func (k *linux) Defaults(links []Link) ([]Default, error) {
 			index, gw = r.MultiPath[0].LinkIndex, r.MultiPath[0].Gw
 		}
 		// A route that moves with a VIP would give the directors different witnesses.
-		if l := byIndex[index]; l.Name != "" && prefixOf(r.Dst).Bits() <= 0 && r.Table == int(l.table()) && r.Protocol != host.RouteProtocol {
+		if l := byIndex[index]; l.Name != "" && r.Table == int(l.table()) && r.Protocol != host.RouteProtocol {
 			out = append(out, Default{IPv6: r.Family == unix.AF_INET6, Interface: l.Name, Metric: r.Priority, Gateway: addrOf(gw)})
 		}
 	}

@@ -246,9 +246,19 @@ func (k *Keeper) read(wants []Want, now time.Time) (reading, error) {
 	}
 	unfound := func(s placement) bool { return s.err != nil }
 	if err == nil && slices.ContainsFunc(kernel.placements(wants, l.last), unfound) {
-		kernel.Defaults, err = k.sys.Defaults(kernel.Links)
+		kernel.Defaults, err = k.defaults(kernel)
 	}
 	return reading{kernel, wants, now, quiet}, err
+}
+
+// defaults returns the default routes. It reads them only if they may have changed; see ReadWithoutDefaults.
+func (k *Keeper) defaults(now KernelState) ([]Default, error) {
+	last := k.loop.stable
+	unchanged := last != nil && len(k.event) == 0 && slices.Equal(now.Paths, last.Paths)
+	if unchanged && last.Defaults != nil {
+		return last.Defaults, nil
+	}
+	return k.sys.Defaults(now.Links)
 }
 
 // admit creates the state of newly wanted addresses and deletes that of

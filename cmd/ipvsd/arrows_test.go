@@ -34,12 +34,12 @@ var arrows = map[string][]string{
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/worker", "director/config", "director/discovery", "director/event", "director/firewall", "director/member",
 		"director/internal/conns", "director/internal/decide", "director/internal/liveness", "director/internal/locate", "director/internal/served",
 		"director/internal/ability", "director/internal/gate", "director/internal/writers", "director/internal/deadconns",
-		"director/internal/conntrack",
+		"director/internal/conntrack", "director/internal/owntable",
 		"director/notify", "director/override", "director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/internal/ability": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/worker", "director/config", "director/internal/decide", "director/table",
-		"realserver/host",
+		"cluster/vip", "director/firewall", "realserver/host",
 	},
 	"director/internal/gate": {
 		"checker", "cluster", "cluster/core", "cluster/vip", "cluster/worker", "director/config", "director/doctor", "director/internal/ability",
@@ -49,9 +49,11 @@ var arrows = map[string][]string{
 		"checker", "cluster/worker", "director/internal/checksum", "director/internal/conns", "director/internal/records", "director/table",
 		"cluster/vip", "realserver/host",
 	},
-	"director/internal/conntrack": {"director/firewall", "director/internal/nft", "realserver/host"},
-	"director/internal/writers":   {"cluster/worker", "director/config", "director/override", "director/table", "realserver/host"},
-	"director/internal/movecheck": {"cluster/core", "cluster/gossip", "cluster/worker", "director/internal/served"},
+	"director/internal/conntrack":  {"director/firewall", "director/internal/nft", "realserver/host"},
+	"director/internal/owntable":   {"director/config", "director/table"},
+	"director/internal/udpsockets": {"realserver/host"},
+	"director/internal/writers":    {"cluster/worker", "director/config", "director/override", "director/table", "realserver/host"},
+	"director/internal/movecheck":  {"cluster/core", "cluster/gossip", "cluster/worker", "director/internal/served"},
 	"director/internal/decide": {
 		"checker", "cluster", "cluster/core", "director/config", "director/internal/liveness", "director/override", "director/pool", "director/table",
 	},
@@ -90,11 +92,11 @@ var arrows = map[string][]string{
 	"director/internal/nft":         {"director/table", "realserver/host"},
 	"director/ipvs":                 {"director/table", "realserver/host"},
 	"director/ipvs/ipvstest":        {"director/table"},
-	"director/ipvs/syncd":           {"cluster/worker", "director/internal/conns", "director/table", "realserver/host"},
+	"director/ipvs/syncd":           {"director/internal/udpsockets", "cluster/worker", "director/internal/conns", "director/table", "realserver/host"},
 	"director/ipvs/syncd/syncdtest": {"director/ipvs/syncd"},
 	"director/internal/relay": {
 		"cluster/worker", "director/internal/conns", "director/internal/nft", "director/internal/records", "director/internal/tc",
-		"director/ipvs/syncd", "director/table", "realserver/host",
+		"director/internal/udpsockets", "director/ipvs/syncd", "director/table", "realserver/host",
 	},
 	"director/ipvs/transfer": {
 		"director/internal/tc",
@@ -102,6 +104,7 @@ var arrows = map[string][]string{
 		"director/internal/records",
 	},
 	"director/member": {
+		"director/internal/owntable",
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
 		"director/internal/relay", "director/internal/stream", "director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
 		"director/table", "realserver/host", "director/internal/ability", "director/internal/movecheck",

@@ -105,6 +105,7 @@ func (p *directorProcess) createDirector() (err error) {
 		parts.Addresses, parts.Cluster, excuse = p.member, p.member, p.member.Excuse
 		p.member.ExamineWith(doctor.ThisMachine.Obstacles)
 		parts.OnStuck, parts.OnDeleted = p.member.SetStuck, p.member.Resync
+		parts.OwnAddresses = p.member.ServerAddresses
 	} else if err := member.RemoveResetFilters(); err != nil {
 		p.log.Warn("filters of an earlier standby may be left", "err", err)
 	}

@@ -21,10 +21,12 @@ import (
 // Obstacles returns what would keep this director from serving clients. It reads only the facts for that, because a director
 // asks every few seconds. What can't be read is no obstacle.
 func (s Sources) Obstacles(ctx context.Context, e ability.Examination) ability.Obstacles {
-	f, found := &Facts{Config: e.Config}, ability.Obstacles{}
-	var err error
-	if f.Net, err = vip.Read(); err != nil {
-		return found
+	f, found := &Facts{Config: e.Config, Net: e.Interfaces}, ability.Obstacles{}
+	if f.Net.Links == nil {
+		var err error
+		if f.Net, err = vip.Read(); err != nil {
+			return found
+		}
 	}
 	f.findInterfaces()
 	if e.Network {
@@ -32,15 +34,40 @@ func (s Sources) Obstacles(ctx context.Context, e ability.Examination) ability.O
 		f.askRealServers(ctx, e.Unproven, found)
 		return found
 	}
-	f.Sysctls, _ = host.Sysctls(s.procSys(), "net/ipv4/conf/*/rp_filter", "net/ipv4/conf/*/forwarding", "net/ipv6/conf/all/forwarding",
-		"net/ipv4/vs/conntrack")
+	s.sysctlsForObstacles(f)
 	if len(f.Config.Virtuals) > 0 {
-		report, _ := firewall.Inspect(f.Config, true)
+		report, _ := e.Firewall.Inspect(f.Config)
 		f.Firewall = report.Problems
 	}
 	f.obstaclesOfServices(found)
 	f.obstaclesOfRoutes(f.readClientRoutes(), found)
 	return found
+}
+
+// sysctlsForObstacles avoids those of other interfaces, of which a host of containers has hundreds.
+func (s Sources) sysctlsForObstacles(f *Facts) {
+	f.Sysctls, _ = host.Sysctls(s.procSys(), "net/ipv4/conf/all/rp_filter", "net/ipv6/conf/all/forwarding", "net/ipv4/vs/conntrack")
+	read := func(key host.Sysctl) string {
+		if _, known := f.Sysctls[key]; !known {
+			f.Sysctls[key], _ = key.Get(s.procSys())
+		}
+		return f.Sysctls[key]
+	}
+	for _, name := range f.places {
+		read(conf(name, "rp_filter"))
+	}
+	if !slices.ContainsFunc(f.Config.Virtuals, usesNAT) {
+		return
+	}
+	for _, l := range f.Net.Links {
+		if !l.Loopback && read(conf(l.Name, "forwarding")) != "0" {
+			return // see forwardsIPv4
+		}
+	}
+}
+
+func usesNAT(v config.Virtual) bool {
+	return slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT })
 }
 
 func (f *Facts) obstaclesOfServices(found ability.Obstacles) {
@@ -145,8 +172,7 @@ func (f *Facts) obstaclesOfRoutes(routes clientRouteFacts, found ability.Obstacl
 	}
 	for i := range f.Config.Virtuals {
 		v := &f.Config.Virtuals[i]
-		nat := slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT })
-		check(v.Service.ServiceKey.String(), v.Service.Addr.Addr(), nat)
+		check(v.Service.ServiceKey.String(), v.Service.Addr.Addr(), usesNAT(*v))
 	}
 	if f.onlyAddresses() {
 		for _, addr := range f.addresses {

@@ -41,6 +41,10 @@ type inputs struct {
 	conntrack  bool
 }
 
+func readInputs(cfg *config.Config) inputs {
+	return inputs{cfg, nftablesGeneration(), legacySizes(), conntrackIsOn(cfg)}
+}
+
 // NewKeeper returns a Keeper.
 func NewKeeper(log *slog.Logger) *Keeper {
 	k := &Keeper{log: log, nftables: worker.NewSignal(), changed: worker.NewSignal()}
@@ -53,7 +57,7 @@ func NewKeeper(log *slog.Logger) *Keeper {
 // logged once; `ipvsd doctor` says what they mean for clients.
 func (k *Keeper) Keep(cfg *config.Config) (conntrack bool) {
 	start := time.Now()
-	now := inputs{cfg, nftablesGeneration(), legacySizes(), conntrackIsOn(cfg)}
+	now := readInputs(cfg)
 	if now == k.seen && start.Before(k.review) {
 		return k.conntrack
 	}

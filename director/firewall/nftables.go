@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -17,8 +16,8 @@ import (
 // From the kernel's include/uapi/linux/netfilter.h and netfilter/nf_tables.h, and from nft's datatype.h.
 const (
 	verdictDrop, verdictAccept = 0, 1
-	attrBitwiseOp              = 6  // NFTA_BITWISE_OP; 0 is mask and xor
-	attrElementKeyEnd          = 10 // NFTA_SET_ELEM_KEY_END
+	attrBitwiseOp              = 6 // NFTA_BITWISE_OP; 0 is mask and xor
+	elementCatchAll            = 2 // NFT_SET_ELEM_CATCHALL
 	typeIPv4, typeIPv6         = 7, 8
 )
 
@@ -327,90 +326,4 @@ func (r *tableReader) verdict(data nft.Attrs) verdict {
 		return verdict{}
 	}
 	return verdict{outcome: diverted}
-}
-
-// set is a set or a map of nftables.
-type set struct {
-	keyLength int
-	intervals bool
-	elements  []nft.Attrs
-}
-
-// readSet returns nil if the content is unknown or changes by itself.
-func (r *tableReader) readSet(name string) *set {
-	family, inTable := r.table.family, nft.Text(unix.NFTA_SET_TABLE, r.table.name)
-	found, err := nft.Get(family, unix.NFT_MSG_GETSET, 0, inTable, nft.Text(unix.NFTA_SET_NAME, name))
-	if err != nil || len(found) != 1 {
-		return nil
-	}
-	flags, kind := found[0].Number(unix.NFTA_SET_FLAGS), found[0].Number(unix.NFTA_SET_KEY_TYPE)
-	large := flags&unix.NFT_SET_ANONYMOUS == 0 && (kind == typeIPv4 || kind == typeIPv6)
-	if flags&(unix.NFT_SET_TIMEOUT|unix.NFT_SET_EVAL) != 0 || large && r.ruleset.quick {
-		return nil
-	}
-	lists, err := nft.Get(family, unix.NFT_MSG_GETSETELEM, unix.NLM_F_DUMP, inTable, nft.Text(unix.NFTA_SET_ELEM_LIST_SET, name))
-	if err != nil {
-		return nil
-	}
-	return newSet(int(found[0].Number(unix.NFTA_SET_KEY_LEN)), flags&unix.NFT_SET_INTERVAL != 0, lists)
-}
-
-// newSet returns nil for elements that find can't search.
-func newSet(keyLength int, intervals bool, lists []nft.Message) *set {
-	s := &set{keyLength: keyLength, intervals: intervals}
-	for _, list := range lists {
-		for _, e := range list.Get(unix.NFTA_SET_ELEM_LIST_ELEMENTS).All() {
-			if e.Get(attrElementKeyEnd) != nil || e.Get(unix.NFTA_SET_ELEM_KEY) == nil {
-				return nil // ranges of several fields, or an element for all other keys
-			}
-			s.elements = append(s.elements, e)
-		}
-	}
-	return s
-}
-
-// find returns the element for a key, or nil. An interval consists of the element at
-// its start and one after its end.
-func (s *set) find(key []byte) (found nft.Attrs) {
-	var best []byte
-	for _, e := range s.elements {
-		k, end := value(e, unix.NFTA_SET_ELEM_KEY), e.Number(unix.NFTA_SET_ELEM_FLAGS)&unix.NFT_SET_ELEM_INTERVAL_END != 0
-		switch c := bytes.Compare(k, key); {
-		case c > 0, c < 0 && !s.intervals, bytes.Compare(k, best) < 0:
-		case !end:
-			found, best = e, k
-		case !bytes.Equal(k, best):
-			found, best = nil, k
-		}
-	}
-	return found
-}
-
-func (r *tableReader) lookup(a nft.Attrs) step {
-	name, dreg := a.Text(unix.NFTA_LOOKUP_SET), a.Get(unix.NFTA_LOOKUP_DREG)
-	if r.sets[name] == nil {
-		r.sets[name] = sync.OnceValue(func() *set { return r.readSet(name) })
-	}
-	verdicts := dreg != nil && register(dreg) == 0
-	if dreg != nil && !verdicts {
-		return unknownExpression
-	}
-	return func(t *trial) truth {
-		var key []byte
-		s := r.sets[name]()
-		if s != nil {
-			key = t.registers.get(register(a.Get(unix.NFTA_LOOKUP_SREG)), s.keyLength)
-		}
-		if key == nil {
-			if verdicts {
-				t.verdict.outcome = anything
-			}
-			return maybe
-		}
-		e := s.find(key)
-		if e != nil && verdicts {
-			t.verdict = r.verdict(e.Get(unix.NFTA_SET_ELEM_DATA))
-		}
-		return truthOf(e != nil).invertIf(a.Number(unix.NFTA_LOOKUP_FLAGS)&unix.NFT_LOOKUP_F_INV != 0)
-	}
 }

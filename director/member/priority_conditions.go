@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -152,6 +154,7 @@ func fileFault(t config.Track) (text string, weight int) {
 const ineligible = 254
 
 func linkIsUp(name string) bool {
-	link, err := net.InterfaceByName(name)
-	return err == nil && link.Flags&net.FlagUp != 0 && link.Flags&net.FlagRunning != 0
+	const up = unix.IFF_UP | unix.IFF_RUNNING
+	link, err := netlink.LinkByName(name) // package net would read all interfaces
+	return err == nil && link.Attrs().RawFlags&up == up
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/conns"
 	"github.com/ipvsd/ipvsd/director/internal/mirror"
+	"github.com/ipvsd/ipvsd/director/internal/owntable"
 	"github.com/ipvsd/ipvsd/director/internal/relay"
 	"github.com/ipvsd/ipvsd/director/internal/stream"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
@@ -53,7 +54,7 @@ func (m *Member) newConnectionSync(kernel table.Kernel, log *slog.Logger) *conne
 	}
 	c.lacking.Store(new(time.Now()))
 	c.multicast.init(m.cfg.Load())
-	c.mirror = &mirror.Table{Kernel: kernel, Backup: c.relay, Scope: m.scopeOf}
+	c.mirror = &mirror.Table{Kernel: &owntable.View{Kernel: kernel, Config: m.cfg.Load}, Backup: c.relay, Scope: m.scopeOf}
 	c.mirror.Init()
 	dial := func(name string) (net.Conn, error) { return m.Node.Dial(name) }
 	c.stream = &stream.Stream{Log: log, Kernel: mirrored{c.relay, c.mirror}, Tables: c.mirror, Dial: dial, Changed: c.verdicts.Set}

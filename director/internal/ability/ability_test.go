@@ -16,6 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/decide"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -157,6 +158,8 @@ func (n node) Election() (s core.Status) {
 	}
 	return s
 }
+
+func (node) Interfaces() vip.KernelState { return vip.KernelState{} }
 
 func (n node) SetAbilities(a core.Abilities) {
 	n.mu.Lock()

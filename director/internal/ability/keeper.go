@@ -13,8 +13,10 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -27,6 +29,7 @@ const (
 // Cluster is the part of a cluster that a Keeper uses.
 type Cluster interface {
 	Election() core.Status
+	Interfaces() vip.KernelState
 	SetAbilities(core.Abilities)
 	Request(ctx context.Context, director string, question []byte) ([]byte, error)
 }
@@ -35,6 +38,9 @@ type Cluster interface {
 type Examination struct {
 	Config  *config.Config
 	Network bool // ask the neighbors, which may take seconds; otherwise look at this machine
+
+	Interfaces vip.KernelState // without links: they are read
+	Firewall   *firewall.Cache // for this machine
 
 	// For the network:
 	Elsewhere []netip.Addr            // VIPs that another director has
@@ -56,6 +62,7 @@ type Keeper struct {
 	machine, wire  atomic.Pointer[Obstacles]
 	own            atomic.Pointer[report]
 	degraded       atomic.Bool
+	firewall       firewall.Cache
 	others         sync.Map // director -> core.Abilities
 	wake, fetch    worker.Signal
 	examineNow     worker.Signal
@@ -215,7 +222,7 @@ func (k *Keeper) examine(ctx context.Context) {
 	if in == nil || k.Examine == nil {
 		return
 	}
-	machine := k.Examine(ctx, Examination{Config: in.Config})
+	machine := k.Examine(ctx, Examination{Config: in.Config, Interfaces: k.Cluster.Interfaces(), Firewall: &k.firewall})
 	if in.KernelFails {
 		k.examineKernel(ctx, in, machine)
 	}
@@ -237,7 +244,7 @@ func (k *Keeper) examineKernel(ctx context.Context, in *Input, found Obstacles) 
 }
 
 func (k *Keeper) networkExamination(in *Input) Examination {
-	e := Examination{Config: in.Config, Network: true, Unproven: in.unproven()}
+	e := Examination{Config: in.Config, Network: true, Interfaces: k.Cluster.Interfaces(), Unproven: in.unproven()}
 	wire := *k.wire.Load()
 	for _, g := range k.Cluster.Election().Groups {
 		i := slices.IndexFunc(in.Config.Groups, func(c config.Group) bool { return c.Name == g.Name })
@@ -285,6 +292,7 @@ func (k *Keeper) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTime)
 	defer cancel()
 	go func() {
+		k.firewall.Expire()
 		k.examine(ctx)
 		cancel()
 	}()

@@ -1,19 +1,18 @@
 package relay
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/director/internal/udpsockets"
 )
 
 var (
@@ -41,7 +40,7 @@ type sockets struct {
 	syncID         uint8
 	from           *os.File     // from the master. It stays out of Go's poller, which would wake a thread for each message
 	to             *net.UDPConn // to the backup
-	toInode        string
+	toInode        uint32
 	lost           func()
 	blocked        atomic.Bool // the last message to the backup didn't arrive
 
@@ -67,7 +66,7 @@ func openSockets(syncID uint8, lost func()) (*sockets, error) {
 	so.to, so.backup, err = listenGroup(netip.AddrPortFrom(backupGroup, 0), loopback, func(fd int) error {
 		var stat unix.Stat_t
 		err := unix.Fstat(fd, &stat)
-		so.toInode = strconv.FormatUint(stat.Ino, 10)
+		so.toInode = uint32(stat.Ino)
 		return errors.Join(err, allowAnySource(fd))
 	})
 	if err != nil {
@@ -131,7 +130,7 @@ func (so *sockets) writeRecords(records []byte) error {
 func (so *sockets) write(message []byte) error {
 	so.writing.Lock()
 	defer so.writing.Unlock()
-	if so.unsettled > writeWindow || so.last.Load().backup == "" {
+	if so.unsettled > writeWindow || so.last.Load().backup == 0 {
 		if err := so.awaitBackup(); err != nil {
 			return err
 		}
@@ -166,7 +165,7 @@ func (so *sockets) awaitBackup() error {
 		switch now, err := so.inspect(); {
 		case err != nil:
 			return err
-		case now.backup == "":
+		case now.backup == 0:
 			return errNoBackup
 		case !now.queued:
 			so.unsettled = 0
@@ -185,22 +184,22 @@ type seen struct {
 // continuity stays the same as long as no message is lost.
 type continuity struct {
 	source                   netip.AddrPort // of the master; invalid: it isn't running
-	backup                   string         // the inode of its socket; "": it isn't running
-	backupDrops, readerDrops string
+	backup                   uint32         // the inode of its socket; 0: it isn't running
+	backupDrops, readerDrops uint32
 }
 
-func (s seen) complete() bool { return s.source.IsValid() && s.backup != "" }
+func (s seen) complete() bool { return s.source.IsValid() && s.backup != 0 }
 
 // inspect reads the state of the sockets. It follows a new master, and reports a loss.
 func (so *sockets) inspect() (now seen, err error) {
 	so.inspecting.Lock()
 	defer so.inspecting.Unlock()
 	for range 3 { // the list skips a line if another socket is closed meanwhile
-		list, err := os.ReadFile("/proc/thread-self/net/udp")
+		list, err := udpsockets.Multicast()
 		if err != nil {
 			return now, err
 		}
-		if now = so.find(string(list)); now.continuity == so.last.Load().continuity {
+		if now = so.find(list); now.continuity == so.last.Load().continuity {
 			return now, nil
 		}
 	}
@@ -209,34 +208,18 @@ func (so *sockets) inspect() (now seen, err error) {
 	return now, nil
 }
 
-// find reads lines such as
-//
-//	77: 0251FFEF:C350 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 4711 2 0000000000000000 0
-func (so *sockets) find(list string) (s seen) {
-	const local, remote, queues, uid, inode, drops = 1, 2, 4, 7, 9, 12
-	master, backup := formatSocket(so.master), formatSocket(so.backup)
-	for line := range strings.Lines(list) {
-		f := strings.Fields(line)
+func (so *sockets) find(list []udpsockets.Socket) (s seen) {
+	for _, socket := range list {
 		switch {
-		case len(f) <= drops || f[uid] != "0" && f[uid] != strconv.Itoa(os.Geteuid()):
-		case f[remote] == master:
-			s.source = parseSocket(f[local])
-		case f[local] == master:
-			s.readerDrops = f[drops]
-		case f[local] == backup && f[inode] != so.toInode:
-			s.backup, s.backupDrops, s.queued = f[inode], f[drops], !strings.HasSuffix(f[queues], ":00000000")
+		case socket.UID != 0 && int(socket.UID) != os.Geteuid():
+		case socket.Remote == so.master:
+			s.source = socket.Local
+		case socket.Local == so.master:
+			s.readerDrops = socket.Drops
+		case socket.Local == so.backup && socket.Inode != so.toInode:
+			s.backup, s.backupDrops = socket.Inode, socket.Drops
+			s.queued = socket.Queued > 0
 		}
 	}
 	return s
-}
-
-func formatSocket(a netip.AddrPort) string {
-	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(a.Addr().AsSlice()), a.Port())
-}
-
-func parseSocket(text string) netip.AddrPort {
-	var addr uint32
-	var port uint16
-	_, _ = fmt.Sscanf(text, "%X:%X", &addr, &port)
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(binary.NativeEndian.AppendUint32(nil, addr))), port)
 }

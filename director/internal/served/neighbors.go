@@ -106,7 +106,7 @@ func (n *neighbors) pause() time.Duration {
 // round asks for the addresses. If nobody answers, it returns at end, so that an idle director wakes up only once for it.
 func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end time.Time) {
 	if len(held) > 0 && (!maps.Equal(held, n.held) || len(n.conflicts) > 0 || time.Since(n.read) > readInterval) {
-		n.kernel, _ = vip.Read() // the keeper of the addresses reports this error
+		n.kernel, _ = vip.ReadWithoutDefaults() // the keeper of the addresses reports this error
 		n.read = time.Now()
 	}
 	n.held = held

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/internal/conns"
+	"github.com/ipvsd/ipvsd/director/internal/udpsockets"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -192,16 +193,16 @@ func (d *Daemon) decode(b []byte) {
 // works for daemons that an earlier process started. Values that it can't determine
 // stay unknown, because the daemons also work on a kernel without sock_diag for UDP.
 func inspectSockets(running []Running) {
-	sockets, _ := host.Dump(func() ([]*netlink.Socket, error) { return netlink.SocketDiagUDP(unix.AF_INET) })
+	sockets, _ := udpsockets.Multicast()
 	for i := range running {
 		r := &running[i]
-		group := r.Group.AsSlice()
+		group := netip.AddrPortFrom(r.Group, r.Port)
 		for _, s := range sockets {
-			switch id := s.ID; {
-			case r.Role == Master && id.DestinationPort == r.Port && id.Destination.Equal(group):
-				r.Source, _ = netip.AddrFromSlice(id.Source.To4())
-			case r.Role == Backup && id.SourcePort == r.Port && id.Source.Equal(group):
-				r.Index = int(id.Interface)
+			switch {
+			case r.Role == Master && s.Remote == group:
+				r.Source = s.Local.Addr()
+			case r.Role == Backup && s.Local == group:
+				r.Index = int(s.Interface)
 			}
 		}
 	}

@@ -1,0 +1,43 @@
+package firewall
+
+import (
+	"sync"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/config"
+)
+
+const maxCacheAge = 10 * time.Minute
+
+// Cache is for a director that inspects its firewall often. An unchanged rule set then takes about a thousandth of
+// the time, however large it is. The zero value is ready, and safe for concurrent use.
+type Cache struct {
+	mu     sync.Mutex
+	seen   inputs
+	review time.Time // for the changes that inputs doesn't show
+	report Report
+}
+
+// Inspect is like the function Inspect for a running director, but may return its last result.
+func (c *Cache) Inspect(cfg *config.Config) (Report, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := readInputs(cfg)
+	start := time.Now()
+	if now == c.seen && start.Before(c.review) {
+		return c.report, nil
+	}
+	report, err := Inspect(cfg, true)
+	if err == nil {
+		c.seen, c.report = now, report
+		c.review = start.Add(min(1000*time.Since(start), maxCacheAge))
+	}
+	return report, err
+}
+
+// Expire makes the next call of Inspect read the firewall.
+func (c *Cache) Expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.review = time.Time{}
+}
