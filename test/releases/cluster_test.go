@@ -32,7 +32,11 @@ func (d *director) waits() string {
 // TestHolderFramesWithRelease has a cluster of this tree and a release, whose holder frames are signed or not. The standby
 // accepts the confirmations of the active director while its messages are lost, and takes over when it dies.
 func TestHolderFramesWithRelease(t *testing.T) {
-	for _, pair := range [][2]string{{"146d8e9", thisTree}, {thisTree, "146d8e9"}, {"d537bcdb", thisTree}, {thisTree, "d537bcdb"}} {
+	var pairs [][2]string
+	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d"} {
+		pairs = append(pairs, [2]string{release, thisTree}, [2]string{thisTree, release})
+	}
+	for _, pair := range pairs {
 		t.Run(pair[0]+" is active beside "+pair[1], func(t *testing.T) {
 			net, key := lab.New(t), filepath.Join(t.TempDir(), "key")
 			if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {

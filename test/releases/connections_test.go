@@ -13,9 +13,9 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestRollingUpgradeKeepsConnections starts from the last release that has only multicast, and from the first with the stream.
+// TestRollingUpgradeKeepsConnections starts from the last release that has only multicast, and from those with the stream.
 func TestRollingUpgradeKeepsConnections(t *testing.T) {
-	for _, release := range []string{"146d8e9", "d537bcdb"} {
+	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d"} {
 		t.Run(release, func(t *testing.T) { rollingUpgrade(t, release) })
 	}
 }

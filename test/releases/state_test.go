@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,7 +22,7 @@ import (
 var releases = []struct {
 	commit string
 	lists  bool
-}{{"c0e3c23", false}, {"261810f", true}, {"146d8e9", true}, {"d537bcdb", true}}
+}{{"c0e3c23", false}, {"261810f", true}, {"146d8e9", true}, {"d537bcdb", true}, {"4a71842d", true}}
 
 // folderVar names the folder with a binary for each release, and with that of this tree.
 const (
@@ -77,9 +76,11 @@ func (d *director) command(args ...string) []string {
 	return append(append([]string{d.binary}, args...), "--socket", filepath.Join(d.dir, "socket"))
 }
 
+const fileHead = "[director]\nstate_dir = \"DIR/state\"\n[http]\nlisten = \"\"\n"
+
 func (d *director) start(release, file string) *lab.Proc {
 	d.binary = filepath.Join(os.Getenv(folderVar), release)
-	d.write("ipvsd.toml", "[director]\nstate_dir = \"DIR/state\"\n[http]\nlisten = \"\"\n"+file)
+	d.write("ipvsd.toml", fileHead+file)
 	p := d.Start(d.command("director", "-c", filepath.Join(d.dir, "ipvsd.toml"))...)
 	lab.Eventually(d.t, release+" is ready", func() bool { return strings.Contains(p.Output(), "ready") })
 	time.Sleep(3 * time.Second) // for the first checks and lists
@@ -133,10 +134,7 @@ func TestStateOfEachRelease(t *testing.T) {
 			if release.lists {
 				d.Run(d.command("real", "add", "web", "192.0.2.14", "--weight", "2")...)
 			}
-			old.Signal(syscall.SIGTERM)
-			if err := old.Wait(10 * time.Second); err != nil {
-				t.Fatalf("stop: %v\n%s", err, old.Output())
-			}
+			stop(t, old)
 
 			// From now on, only the state directory knows all this, and that port 82 is ours and port 83 is not.
 			_ = os.Remove(filepath.Join(d.dir, "list.json"))
