@@ -27,7 +27,7 @@
 //     what a director does besides for an ldirectord.cf; ldirectord_execute.go: execute=;
 //     ldirectord_package.go: what the scripts of the packages need
 //   - find_directors.go: which director a command means if instances of ldirectord run; no_director.go: advice if none does
-//   - notify_systemd.go: what systemd shows about the daemon, and its watchdog; limit_memory.go: how much memory it takes
+//   - notify_systemd.go: what systemd shows about the daemon, and its watchdog
 package main
 
 import (

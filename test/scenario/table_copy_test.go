@@ -75,5 +75,4 @@ func TestCopyForgetsUnreportedEnds(t *testing.T) {
 	if !poll(time.Minute, func() bool { return active.megabytes() < rest+(peak-rest)/2 }) {
 		t.Errorf("%d MB at rest, %d MB with the connections, and %d MB a minute after their end", rest, peak, active.megabytes())
 	}
-	t.Log(rest, peak, active.megabytes())
 }
