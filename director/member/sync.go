@@ -182,7 +182,7 @@ func (m *Member) followCluster() (names []string) {
 	if wantsSync(cfg) {
 		kernel := c.relay.Status()
 		view.Condition = stream.Condition{Problem: strings.Join(kernel.Problems, "; "), Starting: !kernel.Running, Omits: kernel.Omits}
-		if c.mirror.TooLarge() {
+		if c.mirror.TooLargeToSend() {
 			view.NoTable = tableTooLarge
 		}
 		for _, p := range s.Members {

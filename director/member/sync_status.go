@@ -35,8 +35,8 @@ func (m *Member) completeSync(s *cluster.Status) {
 	for _, w := range kernel.Warnings {
 		s.AddProblem(cluster.Problem{Kind: w.Kind, Text: w.Text})
 	}
-	if m.sync.mirror.TooLarge() {
-		text := fmt.Sprintf("%s lacks connections in its copy of the table, so it can't send them to a director that starts: %s", s.Name, tableTooLarge)
+	if m.sync.mirror.TooLargeToCopy() && m.Active() {
+		text := fmt.Sprintf("%s lacks connections in its copy of the table, so a director that starts gets them late or never: %s", s.Name, tableTooLarge)
 		s.AddProblem(cluster.Problem{Kind: "lacks_connections", Text: text})
 	}
 	for i := range s.Members {

@@ -46,17 +46,16 @@ func TestCopyKeepsMemoryLimit(t *testing.T) {
 		return func() bool { return strings.Contains(fmt.Sprint(standby.status().Problems), text) }
 	}
 	active.host.Run("sh", "-ec", fmt.Sprintf(`mount -t cgroup2 none /sys/fs/cgroup; cd /sys/fs/cgroup
-		echo +memory >cgroup.subtree_control; mkdir unit; echo 32M >unit/memory.max; echo %d >unit/cgroup.procs`, active.proc.PID()))
+		echo +memory >cgroup.subtree_control; mkdir unit; echo 24M >unit/memory.max; echo %d >unit/cgroup.procs`, active.proc.PID()))
 	resting := c.client.Rest(10, vip4+":9")
 
-	c.connectMany(0, 80_000)
+	c.connectMany(0, 55_000)
 	await("the status names the limit", says("loadb1 lacks connections in its copy"))
 	await("the standby still has all connections", standby.hasAll)
 	standby.reboot()
-	await("the standby says that it lacks them", says("loadb1 can't send its table"))
+	await("the standby gets them from the kernel's list", standby.hasAll)
 
 	active.host.Run("sh", "-c", "echo max >/sys/fs/cgroup/unit/memory.max")
-	await("the standby gets them with a higher limit", standby.hasAll)
 	await("the problems end", func() bool { return !says("lacks connections")() })
 	c.failover("loadb2")
 	atMostBroken(t, "after a failover", resting, 0)

@@ -49,10 +49,13 @@ type Table struct {
 	flood    bool
 	filled   chan struct{} // is closed when all entries of the kernel are here, or were discarded
 
-	capacity  int  // entries and tails together
-	peak      int  // the most entries that the map has had
-	discarded bool // see discard; it lasts until the copy is filled again
-	tooLarge  bool // the kernel has more entries than capacity
+	capacity int // entries and tails together
+	peak     int // the most entries that the map has had
+	inKernel int // the kernel's entries, when they were last counted
+
+	discarded   bool // see discard; it lasts until the copy is filled again
+	lastDiscard time.Time
+	restUntil   time.Time // the kernel's list isn't read before that
 }
 
 // entry has no pointers, so a million of them cost the garbage collector nothing.
@@ -136,7 +139,7 @@ func (t *Table) Add(list []byte) {
 }
 
 func (t *Table) put(hash uint64, record []byte, e entry) {
-	if t.flood {
+	if t.flood || t.tooLarge() {
 		return
 	}
 	if n := copy(e.head[:], record); n < len(record) {
@@ -200,7 +203,7 @@ func (t *Table) Run(ctx context.Context) {
 		return []uint32{t.valid}
 	}
 	worker.ForEach(ctx, t.refill, valid, func(ctx context.Context, valid uint32) {
-		if t.isDiscarded() && !worker.Sleep(ctx, restTime) {
+		if !t.rest(ctx) {
 			return
 		}
 		for t.fill(ctx, valid) != nil && worker.Sleep(ctx, time.Second) { // Count reports a kernel that can't be read
@@ -222,7 +225,7 @@ func (t *Table) fill(ctx context.Context, valid uint32) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.valid == valid && !t.isFilled() {
+	if t.valid == valid && !t.tooLarge() && !t.isFilled() {
 		t.discarded = false
 		close(t.filled)
 	}

@@ -53,7 +53,7 @@ func (t *Table) Send(ctx context.Context, groups []string, fromKernel bool, send
 // sendList needs memory for each entry, too.
 func (t *Table) sendList(ctx context.Context, scope Scope, send func(records []byte) error) error {
 	return records.ReadTable(ctx, t.Kernel, scope.VIPs, scope.Others, func(part []byte) error {
-		if t.TooLarge() {
+		if t.TooLargeToSend() {
 			return errTooLarge
 		}
 		return send(part)

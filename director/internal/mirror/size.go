@@ -15,10 +15,11 @@ const (
 	sweepInterval = 15     // seconds
 	fewEntries    = 10_000 // their memory doesn't matter
 	entryBytes    = 150    // in a map that has just grown; a tail takes less
+	listFactor    = 3      // reading the kernel's list needs so many times less for an entry
 	memoryShare   = 0.4    // of Go's memory limit. The rest is for repairs, garbage and the director
 
-	// restTime is for how long a discarded copy must stay small before the kernel's list is read again. It is the default
-	// of tcp_timeout, for which the entries of ended connections add up.
+	// restTime is for how long a copy that was discarded twice must stay small before the kernel's list is read again.
+	// It is the default of tcp_timeout, for which the entries of ended connections add up.
 	restTime = 15 * time.Minute
 )
 
@@ -27,21 +28,42 @@ func capacity() int {
 	return int(min(memoryShare*float64(debug.SetMemoryLimit(-1))/entryBytes, math.MaxInt32))
 }
 
-// TooLarge reports whether the kernel has more entries than this process has memory for. Send fails then.
-func (t *Table) TooLarge() bool {
+// TooLargeToCopy reports whether the kernel has more entries than this process has memory for. Meanwhile, nothing is kept.
+func (t *Table) TooLargeToCopy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.tooLarge
+	return t.tooLarge()
 }
 
-// discard forgets a copy that has grown too much. It would soon do so again, and reading the kernel's list each time
-// could keep a processor busy. So for a while, the list is read only when a table is wanted. discard needs t.mu.
+func (t *Table) tooLarge() bool { return t.inKernel > t.capacity }
+
+// TooLargeToSend reports whether even reading the kernel's list needs too much memory. Send fails then.
+func (t *Table) TooLargeToSend() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.inKernel/listFactor > t.capacity
+}
+
+// discard forgets a copy that has grown too much. If that happens again and again, reading the kernel's list each time
+// would keep a processor busy. Then the list is read only when a table is wanted. discard needs t.mu.
 func (t *Table) discard() {
+	if time.Since(t.lastDiscard) < restTime {
+		t.restUntil = time.Now().Add(restTime)
+	}
+	t.lastDiscard = time.Now()
 	t.discarded = true
 	if !t.isFilled() {
 		close(t.filled)
 	}
 	t.forget()
+}
+
+// rest waits until the copy may be filled. It returns false if ctx ends first.
+func (t *Table) rest(ctx context.Context) bool {
+	t.mu.Lock()
+	until := t.restUntil
+	t.mu.Unlock()
+	return worker.Sleep(ctx, time.Until(until))
 }
 
 func (t *Table) isDiscarded() bool {
@@ -59,11 +81,13 @@ func (t *Table) kernelEntries(ctx context.Context) (int, error) {
 // at a packet of its client. So one that the server has reset would stay here for tcp_timeout.
 func (t *Table) limitSize(ctx context.Context, kernelEntries func(context.Context) (int, error)) {
 	for ok := true; ok; ok = worker.Sleep(ctx, sweepInterval*time.Second) {
-		t.mu.Lock()
-		t.capacity = capacity()
-		t.mu.Unlock()
-		if living := t.sweep(); living > fewEntries || t.isDiscarded() {
-			t.compareSize(ctx, living, kernelEntries)
+		living := t.sweep()
+		inKernel, err := living, error(nil) // a small copy isn't worth the count
+		if living > fewEntries || t.isDiscarded() {
+			inKernel, err = countTwice(ctx, kernelEntries)
+		}
+		if err == nil { // Count reports a kernel that can't be read
+			t.compareSize(living, inKernel, capacity())
 		}
 		if t.shrink() {
 			debug.FreeOSMemory()
@@ -87,20 +111,24 @@ func (t *Table) sweep() (living int) {
 	return living
 }
 
-// compareSize counts twice, because the kernel leaves out the entries of a real server while the director reorders it.
-func (t *Table) compareSize(ctx context.Context, living int, kernelEntries func(context.Context) (int, error)) {
-	inKernel := 0
-	for range 2 {
-		n, err := kernelEntries(ctx)
-		if err != nil || !worker.Sleep(ctx, time.Second/2) {
-			return // Count reports a kernel that can't be read
-		}
-		inKernel = max(inKernel, n)
+// countTwice returns the higher count, because the kernel leaves out a real server's entries while the director reorders it.
+func countTwice(ctx context.Context, count func(context.Context) (int, error)) (int, error) {
+	first, err := count(ctx)
+	if err != nil {
+		return 0, err
 	}
+	worker.Sleep(ctx, time.Second)
+	second, err := count(ctx)
+	return max(first, second), err
+}
+
+// compareSize discards a copy that has too many entries, or that has missed some for lack of memory.
+func (t *Table) compareSize(living, inKernel, capacity int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.tooLarge = inKernel > t.capacity
-	if t.tooLarge || living > inKernel*3/2+fewEntries {
+	missedSome := t.tooLarge()
+	t.inKernel, t.capacity = inKernel, capacity
+	if missedSome || t.tooLarge() || living > inKernel*3/2+fewEntries {
 		t.discard()
 	}
 }

@@ -95,3 +95,35 @@ func TestShrinkWhileSending(t *testing.T) {
 		t.Errorf("%d records, %v", sent, err)
 	}
 }
+
+func TestLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mirror, _ := newTable()
+		for _, step := range []struct {
+			name             string
+			living, inKernel int
+			copies, sends    bool
+			rest             time.Duration
+		}{
+			{"a real server has taken its connections along", 50_000, 100, true, true, 0},
+			{"it happens again", 50_000, 100, true, true, restTime},
+			{"the kernel has too many for a copy", 0, 101_000, false, true, 0},
+			{"and for its list", 0, 301_000, false, false, restTime},
+			{"they have ended", 0, 100, true, true, 0},
+		} {
+			r := repair{Table: mirror, mark: mirror.Mark()}
+			mirror.compareSize(step.living, step.inKernel, 100_000)
+			addMany(mirror, 1, 900)
+			began := time.Now()
+			mirror.rest(t.Context())
+			copies, sends, rest := len(mirror.entries) > 0, !mirror.TooLargeToSend(), time.Since(began)
+			if copies != step.copies || sends != step.sends || rest != step.rest {
+				t.Errorf("%s: copies %v, sends %v, rests for %v", step.name, copies, sends, rest)
+			}
+			later := repair{Table: mirror, mark: mirror.Mark()}
+			if r.intact() || later.intact() != copies {
+				t.Errorf("%s: a repair would end living connections", step.name)
+			}
+		}
+	})
+}

@@ -102,7 +102,8 @@ func (c *comparison) take(ctx context.Context, theirs sample) error {
 	}
 	c.mu.Lock()
 	tunnel, whole := c.in.tunnel, !slices.ContainsFunc(c.groups, c.lacks)
-	c.in.surplus = gap.Lasting && gap.Surplus && whole && c.in.fetch == nil && time.Now().After(c.in.nextForSurplus)
+	repairable := gap.Lasting && gap.Surplus && !c.Tables.TooLargeToCopy()
+	c.in.surplus = repairable && whole && c.in.fetch == nil && time.Now().After(c.in.nextForSurplus)
 	c.mu.Unlock()
 	if gap.Unbound {
 		c.differs(ctx, false)

@@ -46,6 +46,7 @@ type Tables interface {
 	Mark() uint32
 	Unreported(mark uint32) compare.Numbers
 	Repair(ctx context.Context, groups []string, theirs []compare.Count, mark uint32, partial bool) (missing int, err error)
+	TooLargeToCopy() bool // Repair fails then
 	Forget()
 }
 

@@ -68,7 +68,9 @@ func (d *director) Mark() uint32 {
 }
 
 func (d *director) Unreported(uint32) (n compare.Numbers) { return n }
-func (d *director) Forget()                               {}
+func (*director) TooLargeToCopy() bool                    { return false }
+
+func (d *director) Forget() {}
 
 func (d *director) Repair(_ context.Context, _ []string, _ []compare.Count, _ uint32, partial bool) (missing int, err error) {
 	d.with(func() {
