@@ -21,6 +21,9 @@ type sharedCheck struct {
 	watches []*watch
 	last    Result // latest result that was not void
 
+	silent  bool // its latest run got no answer
+	balance int  // schedule.answered after that run
+
 	at         time.Duration // time of the next run, relative to schedule.begun
 	turn       entry         // entry in schedule.turns for the next run
 	phased     bool          // the random phase is set; this happens after the first run
@@ -58,6 +61,7 @@ type schedule struct {
 	commands chan struct{}  // has a value for each running external command
 	due      []*entry       // buffer reused by fire
 	texts    [64]string     // see share
+	answered map[Type]int   // the results with an answer, less the silent ones
 	running  sync.WaitGroup
 }
 
@@ -80,6 +84,7 @@ func (c *Checker) newSchedule(ctx context.Context) *schedule {
 		begun:    time.Now(),
 		timer:    time.NewTimer(time.Hour),
 		jobs:     map[uint64]*sharedCheck{},
+		answered: map[Type]int{},
 		seed:     maphash.MakeSeed(),
 		env:      newEnv(),
 		ready:    make(chan struct{}),
@@ -262,11 +267,7 @@ func (s *schedule) finish(o *outcome) {
 	if o.stack != nil && o.result.Reason != j.last.Reason { // log a repeated panic only once
 		s.opts.Log.Error("check panicked", "type", j.spec.Type, "target", j.target, "err", o.result.Reason, "stack", string(o.stack))
 	}
-	if r := &o.result; !r.OK && !r.Void {
-		if why := s.excuse(j.spec, r); why != "" {
-			r.Void, r.Refused, r.Reason = true, false, why+": "+r.Reason
-		}
-	}
+	s.excuse(j, &o.result)
 	s.share(&o.result.Reason)
 	s.share(&o.result.Sample)
 	if !o.result.Void {
@@ -283,22 +284,6 @@ func (s *schedule) finish(o *outcome) {
 		s.signalChange()
 	}
 	s.drop(j)
-}
-
-// excuse returns why a failed check says nothing about the real server, or "".
-func (s *schedule) excuse(spec *Spec, r *Result) (why string) {
-	if s.opts.Excuse != nil {
-		why = s.opts.Excuse(r.Start)
-	}
-	if why == "" && spec.Mark != 0 && s.opts.ExcuseMarked != nil {
-		why = s.opts.ExcuseMarked(r.Start)
-	}
-	// Refused is also set if no machine answered ARP. Then this machine's firewall did not drop the packet.
-	silent := r.NoAnswer && !r.Refused
-	if why == "" && silent && s.opts.ExcuseSilence != nil {
-		why = s.opts.ExcuseSilence(r.Start)
-	}
-	return why
 }
 
 // share replaces a text by an equal one of an earlier result. Most real servers give the same

@@ -415,9 +415,26 @@ func TestOnlySilenceIsExcused(t *testing.T) {
 func TestOnlyMarkedChecksAreExcused(t *testing.T) {
 	s := New(Options{ExcuseMarked: func(time.Time) string { return "full" }}).newSchedule(t.Context())
 	defer s.close()
-	silence := failed(context.DeadlineExceeded, connecting, time.Second)
-	if direct, marked := s.excuse(&Spec{}, &silence), s.excuse(&Spec{Mark: 1}, &silence); direct != "" || marked != "full" {
-		t.Errorf("a direct check: %q; one through IPVS: %q", direct, marked)
+	for mark, want := range []bool{false, true} {
+		r := failed(context.DeadlineExceeded, connecting, time.Second)
+		if s.excuse(&sharedCheck{spec: &Spec{Mark: uint32(mark)}}, &r); r.Void != want {
+			t.Errorf("with the mark %d: %+v", mark, r)
+		}
+	}
+}
+
+func TestSilenceCountsWhileOthersAnswer(t *testing.T) {
+	for silent, want := range map[string]State{"a": Down, "a b": Down, "a b c": Up, "a b c d": Up} {
+		f := newFakes()
+		turn(t, Options{Probe: f.probe, ExcuseSilence: func(time.Time) string { return "full" }}, func(c *Checker) {
+			c.Set([]Watch{web("a"), web("b"), web("c"), web("d")})
+			time.Sleep(2 * time.Second)
+			for name := range strings.FieldsSeq(silent) {
+				f.set("/"+name, failed(context.DeadlineExceeded, connecting, time.Second))
+			}
+			time.Sleep(10 * time.Second)
+			wantState(t, c, "a", want)
+		})
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 const (
 	recent    = 15 * time.Second       // under load, the kernel frees some entries again and again
 	readPause = 100 * time.Millisecond // thousands of health checks may fail in a second
-	manyDrops = 0.1                    // the share of new connections; fewer don't explain a check that fails again and again
+	manyDrops = 0.1                    // of the connections that find the table full; fewer don't explain a failed check
 )
 
 // Drops reads the kernel only when it is asked. The zero value is ready, and safe for concurrent use.
