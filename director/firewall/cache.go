@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -28,9 +29,10 @@ func (c *Cache) Inspect(cfg *config.Config) (Report, error) {
 		return c.report, nil
 	}
 	report, err := Inspect(cfg, true)
-	if err == nil {
-		c.seen, c.report = now, report
-		c.review = start.Add(min(1000*time.Since(start), maxCacheAge))
+	c.seen, c.report = now, report
+	c.review = start.Add(min(1000*time.Since(start), maxCacheAge))
+	if err != nil || slices.ContainsFunc(report.Problems, func(p Problem) bool { return p.Kind == Closed }) {
+		c.review = start // a closed port can prevent a failover, so any repair must show at once
 	}
 	return report, err
 }
