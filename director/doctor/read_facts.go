@@ -333,7 +333,14 @@ func (f *Facts) neighbors(l vip.Link) []netip.Addr {
 			return h.Interface == l.Name && !h.Managed && h.Addr.Contains(addr) && h.Addr.Addr() != addr
 		})
 	})
-	return append(all, slices.DeleteFunc(f.directors(), func(d netip.Addr) bool { return !d.IsGlobalUnicast() || f.holds(d) })...)
+	slices.SortFunc(all, netip.Addr.Compare)
+	directors := slices.DeleteFunc(f.directors(), func(d netip.Addr) bool { return !d.IsGlobalUnicast() || f.holds(d) })
+	all = append(directors, slices.Compact(all)...)
+	const withinBudget = 20   // package vip asks faster for more addresses
+	if f.PID == os.Getpid() { // nobody has asked the daemon, and the answers only add a name to a MAC address
+		return all[:min(len(all), withinBudget)]
+	}
+	return all
 }
 
 func withPermissionHint(err error) error {
