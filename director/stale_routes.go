@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -23,14 +22,11 @@ const renewInterval = 5 * time.Second
 // and all packets are lost (__ip_vs_get_out_rt in ip_vs_xmit.c). Nothing else makes a director ask for its own address.
 func withStaleRoutes(failures map[table.ServiceKey]served.Failure) map[table.ServiceKey]served.Failure {
 	const inUse = netlink.NUD_INCOMPLETE | netlink.NUD_REACHABLE | netlink.NUD_DELAY | netlink.NUD_PROBE
-	neighbors := sync.OnceValue(func() []netlink.Neigh {
-		list, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // the next round tries again
-		return list
-	})
+	neighbors, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // the next round tries again
 	stale := map[table.ServiceKey]served.Failure{}
 	for key, f := range failures {
 		isVIP := func(n netlink.Neigh) bool { return n.State&inUse != 0 && n.IP.Equal(f.To.Addr().AsSlice()) }
-		if f.Cause == served.Incomplete && slices.ContainsFunc(neighbors(), isVIP) {
+		if slices.ContainsFunc(neighbors, isVIP) {
 			stale[key] = f
 		}
 	}

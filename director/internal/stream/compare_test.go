@@ -156,3 +156,25 @@ func TestCountsInSeveralFrames(t *testing.T) {
 		t.Errorf("got %d real servers", len(got.Reals))
 	}
 }
+
+// TestTableTooLargeToSend: new connections still arrive, and the table follows when it fits again.
+func TestTableTooLargeToSend(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, c cluster) {
+		active, standby := c[0], c[1]
+		expect := func(state State, connections int) {
+			t.Helper()
+			time.Sleep(strikeMemory)
+			if v := standby.Verdict(""); v.State != state || len(standby.connections()) != connections {
+				t.Fatalf("%+v with %v", v, standby.connections())
+			}
+		}
+		active.connect("old")
+		active.SetView(View{active.view.Peers, Condition{NoTable: "too large"}})
+		expect(Complete, 1)
+		standby.lose(1)
+		active.connect("new")
+		expect(Failing, 1)
+		active.SetView(View{Peers: active.view.Peers})
+		expect(Complete, 2)
+	})
+}
