@@ -91,8 +91,9 @@ func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 	var last *vip.KernelState // nil after an event or an error
 	for ctx.Err() == nil {
 		kernel, err := readHost(h, last)
-		if last = nil; err == nil {
-			last = &kernel
+		last = &kernel
+		if err != nil {
+			last = nil
 		}
 		every = min(2*every, lookEvery)
 		if err != nil || len(kernel.Paths) < paths { // there is no event when a subnet's route is added again

@@ -50,10 +50,14 @@ func (t *Table) Send(ctx context.Context, groups []string, fromKernel bool, send
 	return true, records.WithFilter(ctx, t.Kernel, scope.VIPs, scope.Others, sendEntries)
 }
 
-// sendList needs memory for each entry, too.
+// sendList needs memory for each entry that it has read, and under load the list may never end.
 func (t *Table) sendList(ctx context.Context, scope Scope, send func(records []byte) error) error {
+	read, limit := 0, capacity()
 	return records.ReadTable(ctx, t.Kernel, scope.VIPs, scope.Others, func(part []byte) error {
-		if t.TooLargeToSend() {
+		for range records.Split(part) {
+			read++
+		}
+		if read/listFactor > limit {
 			return errTooLarge
 		}
 		return send(part)
