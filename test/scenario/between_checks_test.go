@@ -307,7 +307,11 @@ func TestDeathInACluster(t *testing.T) {
 		webs[0].Close()
 		time.Sleep(time.Second)
 		r := load.Between(began, time.Now())
-		if n := len(r.Failed); n == 0 || r.Failed[n-1].Time.Sub(r.Failed[0].Time) > refusedLimit {
+		if r.OK == 0 || load.Since(began.Add(refusedLimit), "web1") > 0 {
+			t.Errorf("%s: want only web2 to serve: %v", what, r)
+		}
+		// The server can be suspended before the hash has sent it a client.
+		if n := len(r.Failed); n > 0 && r.Failed[n-1].Time.Sub(r.Failed[0].Time) > refusedLimit {
 			t.Errorf("%s: want failures for at most %s: %v", what, refusedLimit, r)
 		}
 		webs[0].Reopen()
