@@ -29,7 +29,10 @@ func changeToDR(f *faultyFarm, from string) {
 		_, err := f.client.Get(url, 4*time.Second)
 		halfOpen <- err
 	}()
-	time.Sleep(100 * time.Millisecond)
+	f.eventually("the kernel has the connection", func(s status.Status) bool {
+		r := s.Virtuals[0].Reals[0]
+		return r.Active+r.Inactive > 0
+	})
 	f.reload(f.text(webByDR))
 	if <-halfOpen == nil {
 		f.t.Fatalf("a request by %s was answered", from)
