@@ -134,8 +134,7 @@ func clientRoutes(f *Facts) (out []Finding) {
 		for _, v := range f.Config.Virtuals {
 			if v.Service.Addr.Addr() == addr || v.Service.Protocol == 0 { // a firewall mark may be for any VIP
 				balanced = true
-				nat := slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT })
-				answers = answers || nat && v.Service.Protocol != 0
+				answers = answers || usesNAT(v) && v.Service.Protocol != 0
 			}
 		}
 		filtered := addr.Is4() && f.rpFilter(link) > 0

@@ -16,6 +16,7 @@ type set struct {
 	name      string
 	keyLength int
 	found     map[string]nft.Attrs // by key
+	catchAll  nft.Attrs            // the element for all other keys, or nil
 }
 
 // readSet returns nil if the content is unknown or changes by itself.
@@ -29,7 +30,9 @@ func (r *tableReader) readSet(name string) *set {
 	if flags&(unix.NFT_SET_TIMEOUT|unix.NFT_SET_EVAL) != 0 || large && r.ruleset.quick {
 		return nil
 	}
-	return &set{table: r.table, name: name, keyLength: int(found[0].Number(unix.NFTA_SET_KEY_LEN)), found: map[string]nft.Attrs{}}
+	s := &set{table: r.table, name: name, keyLength: int(found[0].Number(unix.NFTA_SET_KEY_LEN)), found: map[string]nft.Attrs{}}
+	s.catchAll, _ = s.get(nft.Number(unix.NFTA_SET_ELEM_FLAGS, elementCatchAll)) // most sets have none
+	return s
 }
 
 // find returns the element for a key, or nil. For a key in a range, that is the range's first element.
@@ -39,7 +42,7 @@ func (s *set) find(key []byte) (element nft.Attrs, known bool) {
 	}
 	element, err := s.get(nft.Data(unix.NFTA_SET_ELEM_KEY, key))
 	if errors.Is(err, unix.ENOENT) {
-		element, _ = s.get(nft.Number(unix.NFTA_SET_ELEM_FLAGS, elementCatchAll)) // most sets have none
+		element = s.catchAll
 	} else if err != nil {
 		return nil, false
 	}

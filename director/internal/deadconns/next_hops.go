@@ -52,8 +52,15 @@ func askByNextHop(ctx context.Context, list []records.Conn, wanted func() *recor
 // groupByNextHop returns the connections of each next hop, the largest group first.
 func groupByNextHop(list []records.Conn) [][]records.Conn {
 	groups := map[netip.Addr][]records.Conn{}
+	type path struct{ from, to netip.Addr }
+	known := map[path]netip.Addr{} // a proxy has thousands of connections
 	for _, c := range list {
-		hop := nextHop(c)
+		p := path{c.Virtual.Addr(), c.Client.Addr()}
+		hop, ok := known[p]
+		if !ok {
+			hop = nextHop(c)
+			known[p] = hop
+		}
 		groups[hop] = append(groups[hop], c)
 	}
 	return slices.SortedFunc(maps.Values(groups), func(a, b []records.Conn) int { return cmp.Compare(len(b), len(a)) })

@@ -138,8 +138,11 @@ func (t *Table) Add(list []byte) {
 	}
 }
 
+// keepsNothing needs t.mu. Whatever changes its result also forgets the copy.
+func (t *Table) keepsNothing() bool { return t.flood || t.tooLarge() }
+
 func (t *Table) put(hash uint64, record []byte, e entry) {
-	if t.flood || t.tooLarge() {
+	if t.keepsNothing() {
 		return
 	}
 	if n := copy(e.head[:], record); n < len(record) {
@@ -197,7 +200,7 @@ func (t *Table) Run(ctx context.Context) {
 	valid := func() []uint32 {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.flood {
+		if t.keepsNothing() {
 			return nil
 		}
 		return []uint32{t.valid}
@@ -225,7 +228,7 @@ func (t *Table) fill(ctx context.Context, valid uint32) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.valid == valid && !t.tooLarge() && !t.isFilled() {
+	if t.valid == valid && !t.isFilled() {
 		t.discarded = false
 		close(t.filled)
 	}

@@ -149,7 +149,7 @@ func (r *repair) examine(ctx context.Context, list listFunc) (missing int, err e
 	return missing, nil
 }
 
-func (r *repair) intact() bool { return r.mark > r.valid && !r.flood && !r.tooLarge() }
+func (r *repair) intact() bool { return r.mark > r.valid && !r.keepsNothing() }
 
 // lasts reports whether a client would miss the entry of a record.
 func (r *repair) lasts(c record) bool {
