@@ -15,6 +15,15 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
+func keyFile(t *testing.T) string {
+	t.Helper()
+	key := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
 func (d *director) hasVIP() bool {
 	return slices.Contains(d.Addrs("eth0"), netip.MustParsePrefix("192.0.2.10/32"))
 }
@@ -38,10 +47,7 @@ func TestHolderFramesWithRelease(t *testing.T) {
 	}
 	for _, pair := range pairs {
 		t.Run(pair[0]+" is active beside "+pair[1], func(t *testing.T) {
-			net, key := lab.New(t), filepath.Join(t.TempDir(), "key")
-			if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			net, key := lab.New(t), keyFile(t)
 			client := net.Host("client", "192.0.2.254/24")
 			start := func(i int) (*director, *lab.Proc) {
 				d := &director{Host: net.Host(fmt.Sprint("lb", i), fmt.Sprintf("192.0.2.%d/24", i)), t: t, dir: t.TempDir()}

@@ -2,14 +2,11 @@ package releases
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -23,10 +20,7 @@ func TestRollingUpgradeKeepsConnections(t *testing.T) {
 // rollingUpgrade goes from a release to this tree, with a planned failover in each direction between them. New
 // connections begin all the time, and rest from then on.
 func rollingUpgrade(t *testing.T, from string) {
-	net, key := lab.New(t), filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	net, key := lab.New(t), keyFile(t)
 	client := net.Host("client", "192.0.2.254/24")
 	for i := range 2 {
 		h := net.Host(fmt.Sprint("web", i), fmt.Sprintf("192.0.2.2%d/24", i))

@@ -8,16 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestMaintenanceBesideRelease has a preferred director of this tree and one of 0.4, which knows nothing of abilities.
 func TestMaintenanceBesideRelease(t *testing.T) {
-	net, key := lab.New(t), filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	net, key := lab.New(t), keyFile(t)
 	client := net.Host("client", "192.0.2.254/24")
 	start := func(i int, release string) (*director, *lab.Proc) {
 		d := &director{Host: net.Host(fmt.Sprint("lb", i), fmt.Sprintf("192.0.2.%d/24", i)), t: t, dir: t.TempDir()}

@@ -2,8 +2,6 @@ package releases
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -46,10 +43,7 @@ func TestWriterAndAcceptedFileOfRelease(t *testing.T) {
 
 // TestFailedMoveOfRelease: clients fail on a director of 0.5. Both directors know that, before and after its upgrade.
 func TestFailedMoveOfRelease(t *testing.T) {
-	net, key := lab.New(t), filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	net, key := lab.New(t), keyFile(t)
 	client := net.Host("client", "192.0.2.254/24")
 	one := &director{Host: net.Host("lb1", "192.0.2.1/24"), t: t, dir: t.TempDir()}
 	two := &director{Host: net.Host("lb2", "192.0.2.2/24"), t: t, dir: t.TempDir()}

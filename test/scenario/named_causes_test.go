@@ -12,6 +12,13 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
+// setForAllHosts changes a sysctl that all network namespaces share, until the test ends.
+func (f *faultyFarm) setForAllHosts(key, value string) {
+	before := f.director.Sysctl(key)
+	f.t.Cleanup(func() { outsideOfHosts(f, "sysctl -w "+key+"="+before) })
+	outsideOfHosts(f, "sysctl -w "+key+"="+value)
+}
+
 // TestStatusNamesCauses has three faults in turn for which the status must name the cause and not guess one.
 func TestStatusNamesCauses(t *testing.T) {
 	f := newFaultyFarm(t, false)
@@ -38,9 +45,7 @@ func TestStatusNamesCauses(t *testing.T) {
 		f.client.Hold("tcp", "192.168.0.103:7", time.Minute)
 	}
 	const limit = "net.netfilter.nf_conntrack_max"
-	before := f.director.Sysctl(limit)
-	t.Cleanup(func() { outsideOfHosts(f, "sysctl -w "+limit+"="+before) })
-	outsideOfHosts(f, "sysctl -w "+limit+"=1")
+	f.setForAllHosts(limit, "1")
 	await(limit + ": ")
 	if !poll(time.Minute, func() bool { return f.status().Virtuals[0].Reals[0].Check.Void > 3 }) {
 		t.Error("the checks are not void")
@@ -64,17 +69,20 @@ func TestTrackingAtItsLimit(t *testing.T) {
 	f := newFaultyFarm(t, false)
 	f.start("[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n" + webByDR)
 	f.awaitState("web", web1+":80", status.StateUp)
-	outsideOfHosts(f, "modprobe nf_conntrack && sysctl -w net.netfilter.nf_conntrack_buckets=1024 net.netfilter.nf_conntrack_max=1024")
 	f.sh(f.director, "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT")
+	f.setForAllHosts("net.netfilter.nf_conntrack_buckets", "1024")
+	f.setForAllHosts("net.netfilter.nf_conntrack_max", "1024")
 	f.director.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
 	// The director has no route to these clients, so it doesn't answer.
 	flows := lab.Flood{Via: f.director.MAC(), To: netip.MustParseAddrPort("192.168.0.103:9"), Flags: lab.SYN, N: 2000, Packets: 2000}
-	f.client.Flood(flows)
-	if n := f.director.Sysctl("net.netfilter.nf_conntrack_count"); n != "1024" && n != "1023" {
-		t.Fatalf("the table has %s entries", n)
-	}
+	lab.Eventually(t, "the table is at its limit", func() bool { // the kernel may just have evicted several flows at once
+		f.client.Flood(flows)
+		flows.First += flows.N
+		n := f.director.Sysctl("net.netfilter.nf_conntrack_count")
+		return n == "1024" || n == "1023"
+	})
 	f.nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-j", "DROP")
-	flows.First, flows.PerSecond = flows.N, 200
+	flows.PerSecond = 200
 	f.client.Flood(flows)
 	s := f.status()
 	if r := real(s, "web", web1+":80"); r.State != status.StateDown || r.Check.Void > 0 {

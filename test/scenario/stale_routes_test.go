@@ -64,12 +64,19 @@ func TestFailingClientsLeaveWRRAlone(t *testing.T) {
 		t.Fatal("the director hasn't seen clients fail")
 	}
 	time.Sleep(5 * time.Second)
+	listed := 0
 	for line := range strings.Lines(f.director.Run("ipvsadm", "-Ln", "--stats")) {
 		var server string
 		var clients int
-		// A client that reuses a port is not scheduled again.
-		if n, _ := fmt.Sscanf(line, " -> %s %d", &server, &clients); n == 2 && clients < each-1 {
+		if n, _ := fmt.Sscanf(line, " -> %s %d", &server, &clients); n != 2 {
+			continue
+		}
+		listed++
+		if clients < each-1 { // a client that reuses a port is not scheduled again
 			t.Errorf("%s got %d clients, want %d", server, clients, each)
 		}
+	}
+	if listed != servers {
+		t.Errorf("ipvsadm lists %d real servers", listed)
 	}
 }

@@ -21,10 +21,10 @@ func (l *lb) megabytes() int {
 }
 
 // connectMany makes established connections from clients that don't exist.
-func (c *cluster) connectMany(first, n int) {
+func (c *cluster) connectMany(n int) {
 	c.client.Flood(lab.Flood{
 		Via: c.lbs[0].host.MAC(), To: netip.MustParseAddrPort(vip4 + ":80"), Flags: lab.SYN, Then: []byte{lab.ACK},
-		First: first, N: n, Packets: n, PerSecond: 10_000,
+		N: n, Packets: n, PerSecond: 10_000,
 	})
 }
 
@@ -49,7 +49,7 @@ func TestCopyKeepsMemoryLimit(t *testing.T) {
 		echo +memory >cgroup.subtree_control; mkdir unit; echo 24M >unit/memory.max; echo %d >unit/cgroup.procs`, active.proc.PID()))
 	resting := c.client.Rest(10, vip4+":9")
 
-	c.connectMany(0, 55_000)
+	c.connectMany(55_000)
 	await("the status names the limit", says("loadb1 lacks connections in its copy"))
 	await("the standby still has all connections", standby.hasAll)
 	standby.reboot()
@@ -68,7 +68,7 @@ func TestCopyForgetsUnreportedEnds(t *testing.T) {
 	active, standby := c.lbs[0], c.lbs[1]
 	standby.stop()
 	rest := active.megabytes()
-	c.connectMany(0, 120_000)
+	c.connectMany(120_000)
 	peak := active.megabytes()
 	c.nodes[0].Cut()
 	if !poll(time.Minute, func() bool { return active.megabytes() < rest+(peak-rest)/2 }) {
