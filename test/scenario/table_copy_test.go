@@ -46,7 +46,7 @@ func TestCopyKeepsMemoryLimit(t *testing.T) {
 		return func() bool { return strings.Contains(fmt.Sprint(standby.status().Problems), text) }
 	}
 	active.host.Run("sh", "-ec", fmt.Sprintf(`mount -t cgroup2 none /sys/fs/cgroup; cd /sys/fs/cgroup
-		echo +memory >cgroup.subtree_control; mkdir unit; echo 24M >unit/memory.max; echo %d >unit/cgroup.procs`, active.proc.PID()))
+		echo +memory >cgroup.subtree_control; mkdir -p unit; echo 24M >unit/memory.max; echo %d >unit/cgroup.procs`, active.proc.PID()))
 	resting := c.client.Rest(10, vip4+":9")
 
 	c.connectMany(55_000)
