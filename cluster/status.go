@@ -94,7 +94,7 @@ type RealCount struct {
 type GroupStatus struct {
 	Name      string    `json:"name"`                    // name in the configuration, or default
 	State     string    `json:"state"`                   // state of the group on this director: init, standby, suspect, candidate, voting, active, releasing, fault
-	Holder    string    `json:"holder"`                  // director that holds the addresses; empty if none is known. In a group with holders = "all" this director, if it has them, otherwise one of the others
+	Holder    string    `json:"holder"`                  // director that holds the addresses, or its MAC address if none of its adverts has arrived; empty if none is known. In a group with holders = "all" this director, if it has them, otherwise one of the others
 	Holders   []string  `json:"holders,omitzero"`        // all directors that have the addresses; only in a group with holders = "all"
 	Term      uint32    `json:"term"`                    // number of the latest claim to the addresses; the director with the highest one holds them
 	Reason    string    `json:"reason"`                  // reason for the state, as text
@@ -267,8 +267,8 @@ func (v *view) group(g core.GroupStatus) GroupStatus {
 		g.Reason = g.WaitReason
 	}
 	out := GroupStatus{
-		Name: g.Name, State: g.State.String(), Holder: g.Holder, Term: g.Term, Reason: g.Reason.String(), Code: string(g.Reason.Code),
-		Since: v.start.Add(g.Since), Last: v.failovers[g.Name],
+		Name: g.Name, State: g.State.String(), Holder: cmp.Or(g.Holder, g.Confirmed), Term: g.Term,
+		Reason: g.Reason.String(), Code: string(g.Reason.Code), Since: v.start.Add(g.Since), Last: v.failovers[g.Name],
 	}
 	for _, a := range v.addresses[g.Name] {
 		out.Addresses = append(out.Addresses, a.String())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/internal/gate"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -97,7 +98,7 @@ func (d *Director) now(ctx context.Context) (*gate.Now, error) {
 	now.Fingerprints = gate.FingerprintsOf(cfg)
 	if len(cfg.Virtuals) > 0 {
 		have, _ := d.opts.Kernel.Read(ctx) // only warnings depend on it
-		now.Busy = gate.Busy(cfg, have)
+		now.Busy = ability.Busy(cfg, have)
 	}
 	states := map[netip.Addr]string{}
 	for _, a := range d.addresses() {

@@ -17,6 +17,7 @@ func (d *Director) reportAbility() {
 		Config:      v.cfg,
 		Decision:    v.decision,
 		Verdict:     func(p table.Pair) checker.State { return states[v.watches[p]] },
+		Status:      func(p table.Pair) checker.Status { s, _ := d.opts.Checks.Status(v.watches[p]); return s },
 		Maintenance: func(p table.Pair) bool { c, ok := v.causes[p]; return ok && c.State() == status.StateMaintenance },
 		ClientsFail: func(virtual string) bool { return failures[virtual] != nil },
 		KernelFails: v.kernel.Error != "",

@@ -27,6 +27,12 @@ type Service struct {
 	Chosen  bool   `json:"chosen,omitempty"`  // an operator has taken its real servers out
 	Settled bool   `json:"settled,omitempty"` // the level has lasted for Wait
 
+	// Release 0.5 sends none of these.
+	Untried bool `json:"untried,omitempty"` // the level is unknown, because the way to its real servers comes with the VIP
+	Unused  bool `json:"unused,omitempty"`  // it had no clients lately; set only while another director's file lacks it
+	Gateway bool `json:"gateway,omitempty"` // a VIP beside services with nat, which is probably of no use without them
+	Reals   int  `json:"reals,omitempty"`   // how many real servers the file wants to use
+
 	// Wait is how much later than this director another one may notice a change of the real servers.
 	Wait  time.Duration `json:"-"`
 	since time.Duration
@@ -41,7 +47,7 @@ type Ability struct {
 
 // servesAny reports whether the director may serve a client.
 func (a Ability) servesAny() bool {
-	return a.Services == nil || slices.ContainsFunc(a.Services, func(s Service) bool { return s.Level != ServesNobody })
+	return a.Services == nil || slices.ContainsFunc(a.Services, func(s Service) bool { return s.Level != ServesNobody && !s.Gateway })
 }
 
 func (a Ability) find(key string) (Service, bool) {
@@ -99,7 +105,7 @@ func (a Ability) Compare(other Ability) Comparison {
 		c.Unsettled = c.Unsettled || there.Level > ServesNobody && !there.Settled
 		there.Settled = there.Settled && here.Settled
 		switch {
-		case here.Level == there.Level:
+		case here.Level == there.Level, there.Untried, !found && here.Unused:
 		case here.Level == ServesUnknown:
 			c.Doubt = c.Doubt || there.Level != ServesAll
 		case there.Level == ServesUnknown:
@@ -107,7 +113,7 @@ func (a Ability) Compare(other Ability) Comparison {
 		case there.Level < here.Level:
 			c.Lost = append(c.Lost, there)
 		case here.Level == ServesNeighbors: // it may have no other clients
-		case here.Chosen:
+		case here.Chosen, here.Reals < there.Reals:
 			c.Chosen = true
 		default:
 			c.Gained = append(c.Gained, there)
@@ -118,3 +124,6 @@ func (a Ability) Compare(other Ability) Comparison {
 
 // harmless reports whether the other director is known to serve all that is served now.
 func (c Comparison) harmless() bool { return len(c.Lost) == 0 && !c.Doubt }
+
+// forbids reports whether a move would cost clients too much. A holder with a fault that was seen may only seem to serve.
+func (c Comparison) forbids(seenFault bool) bool { return len(c.Lost) > 0 && (c.Useless || !seenFault) }

@@ -85,8 +85,8 @@ func (g *group) preempt() bool {
 	synced := c.connectionsSynced || c.dueOrWake(max(c.startedAt, c.missingSince)+c.cfg.SyncTimeout)
 	effect := g.compare(p.name, c.cfg.Name)
 	serves := effect.harmless() && !effect.Failed && !(g.gaveWay && effect.Unsettled)
-	if effect.Impaired { // as in handOverToBetter
-		serves = len(effect.Lost) == 0
+	if effect.Impaired { // as in volunteer
+		serves = !effect.forbids(true)
 	}
 	if g.betterThanHolder.lasted(c, true, delay) && synced && serves && c.dueOrWake(g.requestAt) {
 		g.requestAt = c.now + time.Second

@@ -27,6 +27,10 @@ type GroupStatus struct {
 	Holder     string // the director that holds the group, as far as is known; "": none
 	Term       uint32 // the highest term seen
 	Effective  int    // the priority reduced by faults
+
+	// Confirmed is a director whose adverts don't arrive, but that confirms on the network of the VIPs that it holds them.
+	// One that was never heard has its MAC address as its name.
+	Confirmed string
 }
 
 // PeerStatus is the status of another director.
@@ -48,7 +52,7 @@ func (c *Core) Status() Status {
 		prio, _, _ := g.effective()
 		s.Groups = append(s.Groups, GroupStatus{
 			Name: g.name, State: g.state, Since: g.since, Reason: g.reason, WaitReason: g.waitReason, Holder: g.holder(),
-			Term: g.highestTerm, Effective: prio,
+			Term: g.highestTerm, Effective: prio, Confirmed: g.confirmedHolder(),
 		})
 	}
 	for _, p := range c.peers {

@@ -42,7 +42,8 @@ type group struct {
 	force            bool          // an operator requested the claim
 	betterThanHolder condition     // this director is better than the holder and wants to preempt
 	requestAt        time.Duration
-	gaveWay          bool // it last left the group to a director that would serve more
+	gaveWay          bool   // it last left the group to a director that would serve more
+	lastMove         Reason // why the last requested handover began
 
 	// In the states Active and Releasing.
 	up             bool
@@ -214,7 +215,7 @@ func (g *group) hardFault() (Reason, bool) {
 			r, bad = g.broken, true
 		}
 	}
-	faults := slices.Concat(g.c.faults, g.faults, g.loss.faults())
+	faults := g.allFaults()
 	if bad || slices.ContainsFunc(faults, func(f Fault) bool { return f.Weight == 0 && !f.Brief }) {
 		g.faultAt = g.c.now
 	}
@@ -224,11 +225,13 @@ func (g *group) hardFault() (Reason, bool) {
 	return r, bad
 }
 
+func (g *group) allFaults() []Fault { return slices.Concat(g.c.faults, g.faults, g.loss.faults()) }
+
 // effective returns the priority reduced by soft faults, the reduction, and the
 // first of these faults.
 func (g *group) effective() (priority, off int, worst string) {
 	least := 1
-	for _, f := range slices.Concat(g.c.faults, g.faults, g.loss.faults()) {
+	for _, f := range g.allFaults() {
 		off += max(f.Weight, 0)
 		if f.Weight == LastResort {
 			least = 0

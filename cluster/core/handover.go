@@ -63,6 +63,7 @@ func (g *group) fulfill(w *handoverRequest) bool {
 		}
 		return false
 	}
+	g.lastMove = w.why
 	g.handOver(p.name, w.why, Standby)
 	g.handover.force, g.handover.observed = w.force, observed
 	return true

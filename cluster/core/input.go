@@ -63,6 +63,8 @@ type Fault struct {
 	Weight int    // reduces the priority by that much; 0: a hard fault, the director cannot serve
 	Brief  bool   // a hard fault that no RecoverDelay follows
 	Sure   bool   // it is no passing failure of a test, so a better director gets the group without the usual wait
+
+	Relative bool // it only says that another director does better, so this one serves what it seems to
 }
 
 // LastResort is the weight of a fault that reduces the priority to 0. No other weight takes it below 1.
@@ -110,7 +112,7 @@ type Failover struct {
 	From  string // move only what this director holds; "": whoever does
 
 	Force bool // move it although the successor would serve less, and without an Observe
-	Undo  bool // with Force: this director takes back what it has just handed over, even if it is withdrawn
+	Undo  bool // with Force: this director takes back what it has just handed over, even if it is withdrawn, or hands that over again
 }
 
 // Stop is the request to hand over all groups and leave the cluster. Stopped is the

@@ -12,6 +12,7 @@ type operation struct {
 	id      any // of Failover
 	to      string
 	force   bool
+	why     Reason
 	begun   bool
 	from    string // the holder at the start
 	until   time.Duration
@@ -43,7 +44,10 @@ func (c *Core) failover(in Failover) {
 			c.do(Answer{ID: in.ID, Group: g.name, OK: true, Reason: Reason{Code: HolderKnown, Node: g.holder()}})
 		default:
 			g.endOperation(false, Reason{Code: FailoverFailed, Text: "another failover was requested meanwhile"})
-			g.operation = &operation{id: in.ID, to: in.To, force: in.Force, until: c.now + limit}
+			g.operation = &operation{id: in.ID, to: in.To, force: in.Force, why: Reason{Code: ByOperator}, until: c.now + limit}
+			if in.Undo { // a preemption that is repeated must not count as an operator's choice
+				g.operation.why = cmp.Or(g.lastMove, g.operation.why)
+			}
 		}
 	}
 }
@@ -93,7 +97,7 @@ func (g *group) beginOperation() {
 	case g.state == Active && o.to == "" && g.bestOther() == nil:
 		fail(g.nobodyElse())
 	case g.state == Active:
-		g.wanted = &handoverRequest{to: o.to, why: Reason{Code: ByOperator}, force: o.force}
+		g.wanted = &handoverRequest{to: o.to, why: o.why, force: o.force}
 	case g.otherHolder != nil && o.to != c.cfg.Name && unable != "":
 		fail(unable)
 	case g.otherHolder != nil: // operate sends it the request

@@ -166,6 +166,18 @@ func (g *group) confirmed() bool {
 	return at > 0 && !g.c.dueOrWake(at+g.confirmTimeout())
 }
 
+// confirmedHolder returns GroupStatus.Confirmed.
+func (g *group) confirmedHolder() string {
+	by := g.probe.proofs.confirmedBy
+	if !g.probe.on || by == (MAC{}) || !g.confirmed() {
+		return ""
+	}
+	if p := g.c.peerAt(by); p != nil {
+		return p.name
+	}
+	return by.String()
+}
+
 // reliesOnConfirmations reports whether a process has confirmed that it holds the VIPs without
 // being heard, and unanswered probes don't show that this is over: packets are lost, or a switch
 // keeps the probes from its kernel, which would answer them during a restart.

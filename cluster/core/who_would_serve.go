@@ -79,35 +79,12 @@ func (g *group) isWithdrawn(director string) bool {
 	return s != nil && s.Flags&Withdrawn != 0
 }
 
-// losses returns what a move would take from clients. A holder that is cut off or badly impaired may only seem to serve.
-func (g *group) losses(from, to string) []Service {
-	c := g.compare(from, to)
-	if len(c.Lost) == 0 || c.Useless {
-		return c.Lost
-	}
-	holder, successor := g.standingOf(from), g.standingOf(to)
-	lastResort := holder.priority == 0 && !holder.withdrawn
-	sureFault := from == g.c.cfg.Name && g.c.hasSureFault()
-	if lastResort || sureFault || holder.noReach && !successor.noReach {
-		return nil
-	}
-	return c.Lost
-}
-
-// standingOf returns the standing of this director, or of another one that has the group.
-func (g *group) standingOf(director string) rankKey {
-	if p := g.c.peer(director); p != nil {
-		return p.standing(p.group(g.id))
-	}
-	return g.standing()
-}
-
 // objection returns why a group must not move between two directors unless it has to, or "".
 func (g *group) objection(from, to string, force bool) string {
 	if g.isWithdrawn(to) {
 		return fmt.Sprintf("%s is withdrawn; \"ipvsd announce %[1]s\" ends that", to)
 	}
-	lost := g.losses(from, to)
+	lost := g.compare(from, to).Lost
 	if len(lost) == 0 || force {
 		return ""
 	}
@@ -122,9 +99,11 @@ func Names(services []Service) string {
 	return fmt.Sprintf("%s and %d more", services[0].Name, len(services)-1)
 }
 
-// volunteer reports whether p can take the group from this director without harm that is known.
+// volunteer reports whether p may take the group from this director unasked.
 func (g *group) volunteer(p *peer) bool {
-	return g.canTake(p) && !g.isWithdrawn(p.name) && len(g.losses(g.c.cfg.Name, p.name)) == 0
+	c := g.c
+	seenFault := c.reachesFewer(p) || slices.ContainsFunc(g.allFaults(), func(f Fault) bool { return !f.Relative })
+	return g.canTake(p) && !g.isWithdrawn(p.name) && !g.compare(c.cfg.Name, p.name).forbids(seenFault)
 }
 
 // gains returns the services for whose sake the group moves to p unasked.
@@ -134,7 +113,9 @@ func (g *group) gains(p *peer) []Service {
 		return nil
 	}
 	other := p.standing(p.group(g.id))
-	doubtful := c.Failed || c.Degraded || int(p.adv.Reach) < g.c.witnessReplies.best()
+	theirs, _ := g.ability(p.name)
+	handsBack := theirs.Degraded && other.priority < g.standing().priority
+	doubtful := c.Failed || c.Degraded || handsBack || int(p.adv.Reach) < g.c.witnessReplies.best()
 	if other.damped || other.priority == 0 || other.noReach && !g.c.noWitness() || doubtful && !c.Idle {
 		return nil
 	}

@@ -43,7 +43,7 @@ var arrows = map[string][]string{
 	},
 	"director/internal/gate": {
 		"checker", "cluster", "cluster/core", "cluster/vip", "cluster/worker", "director/config", "director/doctor", "director/internal/ability",
-		"director/internal/decide", "director/member", "director/override", "director/pool", "director/table",
+		"director/internal/decide", "director/member", "director/override", "director/pool", "director/table", "realserver/host",
 	},
 	"director/internal/deadconns": {
 		"checker", "cluster/worker", "director/internal/checksum", "director/internal/conns", "director/internal/records", "director/table",
@@ -53,7 +53,9 @@ var arrows = map[string][]string{
 	"director/internal/owntable":   {"director/config", "director/table"},
 	"director/internal/udpsockets": {"realserver/host"},
 	"director/internal/writers":    {"cluster/worker", "director/config", "director/override", "director/table", "realserver/host"},
-	"director/internal/movecheck":  {"cluster/core", "cluster/gossip", "cluster/worker", "director/internal/served"},
+	"director/internal/movecheck": {
+		"cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/internal/served", "director/table",
+	},
 	"director/internal/decide": {
 		"checker", "cluster", "cluster/core", "director/config", "director/internal/liveness", "director/override", "director/pool", "director/table",
 	},

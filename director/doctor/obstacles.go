@@ -84,15 +84,25 @@ func (f *Facts) obstaclesOfServices(found ability.Obstacles) {
 		needsForwarding := func(r config.Real) bool {
 			return r.Forward == table.NAT && !r.Addr.Addr().IsLoopback() && !f.holds(r.Addr.Addr())
 		}
+		if why := closed[v.Name]; why != "" {
+			f.addUnlessHook(found, v.Service.ServiceKey.String(), core.ServesNobody, why)
+		}
 		switch {
-		case closed[v.Name] != "":
-			add(closed[v.Name])
 		case !forwards[v.Service.Family] && slices.ContainsFunc(v.Reals, needsForwarding):
 			add("forwarding is off, so the kernel drops the answers of real servers with nat")
 		case v.SNAT.Enabled && f.Sysctls["net/ipv4/vs/conntrack"] == "0":
 			add("net.ipv4.vs.conntrack is 0, and snat needs 1")
 		}
 	}
+}
+
+// addUnlessHook adds an obstacle in the firewall or the routes. A hook may remove it, so with one it is only a doubt. That
+// holds on the active director, too: otherwise two directors with the same rule would each think the other better.
+func (f *Facts) addUnlessHook(found ability.Obstacles, key string, level core.Level, why string) {
+	if len(f.Config.Cluster.Hooks.Active) > 0 {
+		level, why = core.ServesAll, why+", unless the hook for an active director changes that"
+	}
+	found.Add(key, level, why)
 }
 
 // forwardsIPv4 reports whether an interface forwards, or none is known. ip_forward only sets them all.
@@ -164,10 +174,8 @@ func (f *Facts) obstaclesOfRoutes(routes clientRouteFacts, found ability.Obstacl
 		case back != in && filter == 1:
 			why = fmt.Sprintf("rp_filter is strict on %s, and the default route uses %s: it drops the packets of distant clients", in, back)
 		}
-		if why != "" && len(f.Config.Cluster.Hooks.Active) > 0 {
-			found.Add(key, core.ServesAll, why+", unless the hook for an active director changes that")
-		} else if why != "" {
-			found.Add(key, core.ServesNeighbors, why)
+		if why != "" {
+			f.addUnlessHook(found, key, core.ServesNeighbors, why)
 		}
 	}
 	for i := range f.Config.Virtuals {

@@ -9,7 +9,6 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -33,7 +32,7 @@ func (m *Member) Health(faults []core.Fault) {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	m.faults.tracked = faults
-	m.abilities.SetDegraded(slices.ContainsFunc(faults, func(f core.Fault) bool { return f.Name != string(config.TrackFewerReals) }))
+	m.abilities.SetDegraded(slices.ContainsFunc(faults, func(f core.Fault) bool { return !f.Relative }))
 	m.Node.Health("", m.faults.all())
 }
 

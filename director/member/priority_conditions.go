@@ -114,7 +114,7 @@ func faults(
 		}
 		if text != "" {
 			sure := t.Kind == config.TrackProcess && t.Fall <= 1
-			out = append(out, core.Fault{Name: string(t.Kind), Text: text, Weight: weight, Sure: sure})
+			out = append(out, core.Fault{Name: string(t.Kind), Text: text, Weight: weight, Sure: sure, Relative: t.Kind == config.TrackFewerReals})
 		}
 	}
 	return out

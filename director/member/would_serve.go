@@ -8,7 +8,6 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/internal/movecheck"
@@ -28,7 +27,9 @@ func (m *Member) initMoves(kernel table.Kernel) {
 	a.Name, a.Cluster, a.Kernel, a.Log, a.Problems = cfg.Cluster.Name, &m.requests, kernel, m.log, m.setSharedProblems
 	a.Init(cfg.Director.StateDir)
 	c.Name, c.Cluster, c.Blame, c.Ended = cfg.Cluster.Name, &m.requests, a.Blame, m.recordMove
-	c.HookRuns = func(group string) bool { return m.Hooks.Pending(hookObject(group)) }
+	c.Arriving = func(group string) bool {
+		return m.Hooks.Pending(hookObject(group)) || len(a.Untried(a.Name, group)) > 0
+	}
 	c.Init()
 	m.HandleRequests(ability.Topic, a.Answer)
 	m.HandleRequests(movecheck.Topic, c.Answer)
@@ -61,12 +62,7 @@ func (m *Member) setSharedProblems(problems map[string]string) {
 }
 
 func (m *Member) observeMove(group string, ready func()) {
-	cfg := m.cfg.Load()
-	move := movecheck.Move{Group: group, Hook: len(cfg.Cluster.Hooks.Active) > 0, Ready: ready}
-	if i := slices.IndexFunc(cfg.Groups, func(g config.Group) bool { return g.Name == group }); i >= 0 {
-		move.VIPs = cfg.Groups[i].VIPs
-	}
-	m.moves.Observe(move)
+	m.moves.Observe(movecheck.MoveOf(m.cfg.Load(), group, m.Node.Addresses(), ready))
 }
 
 func (m *Member) recordMove(group string, r movecheck.Result) {

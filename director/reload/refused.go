@@ -2,6 +2,7 @@ package reload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -9,10 +10,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net/netip"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/gate"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -24,18 +27,12 @@ type refusal struct {
 	Reason   string          `json:"reason"`
 	Stakes   []string        `json:"stakes,omitempty"` // see gate.Verdict; none: the file had errors
 	Final    bool            `json:"final,omitempty"`  // it never loads by itself
+	Until    time.Time       `json:"until"`            // until then it loads by itself when it would serve
 	Request  Request         `json:"request"`
 	Accepted json.RawMessage `json:"accepted"` // the configuration that went on running
 }
 
 const refusedSuffix = ".refused"
-
-// A refused file that may become good is tried again for waitLimit, less and less often.
-const (
-	waitLimit    = time.Hour
-	shortestWait = time.Second
-	longestWait  = 30 * time.Second
-)
 
 func readText(file string) []byte {
 	f, _ := host.ReadFile(file, host.ReadOptions{Limit: config.MaxFile}) // one that can't be read is like an empty one
@@ -59,16 +56,20 @@ type attempt struct {
 	again func(context.Context) // repeats it; may be nil
 }
 
-// refuse reports that the running configuration stays, and sees to it that a start does the same with this text. If the file
-// lacks only real servers, the attempt is repeated when they pass. refuse returns err with that promise.
+// refuse reports that the running configuration stays, and sees to it that a start does the same with this text. If the
+// verdict has a wait, the attempt is repeated when its reason has ended. refuse returns err with that promise.
 func (r *Reloader) refuse(ctx context.Context, a attempt, v gate.Verdict, err error) error {
 	r.stopWaiting()
+	until := time.Now().Add(cmp.Or(v.Wait.Limit, waitLimit))
+	if bytes.Equal(a.text, r.repeated.text) && r.repeated.text != nil && r.repeated.until.Before(until) {
+		until = r.repeated.until
+	}
+	r.repeated = wait{}
 	if r.running.Ldirectord == nil && r.stop.Err() == nil {
-		r.remember(a, v, err)
-		if v.Waits && a.again != nil {
-			until := time.Now().Add(waitLimit).Format("15:04")
-			err = fmt.Errorf("%w\nthe file loads by itself if these real servers pass their checks by %s", err, until)
-			r.await(ctx, a.text, v.Stakes, a.again)
+		r.remember(a, v, until, err)
+		if v.Wait.Limit > 0 && a.again != nil {
+			err = fmt.Errorf("%w\nthe file loads by itself if %s by %s", err, v.Wait.For, until.Local().Format(time.TimeOnly))
+			r.await(ctx, wait{text: a.text, stakes: v.Stakes, until: until, load: a.again})
 		}
 	}
 	for line := range strings.Lines(err.Error()) {
@@ -78,12 +79,12 @@ func (r *Reloader) refuse(ctx context.Context, a attempt, v gate.Verdict, err er
 	return err
 }
 
-func (r *Reloader) remember(a attempt, v gate.Verdict, why error) {
+func (r *Reloader) remember(a attempt, v gate.Verdict, until time.Time, why error) {
 	if !bytes.Equal(a.text, readText(r.o.File)) {
 		return
 	}
 	reason, _, _ := strings.Cut(why.Error(), "\n")
-	b, err := json.Marshal(refusal{hashOnDisk(r.o.File, r.running), reason, v.Stakes, v.Final, a.Request, r.running.Pack()})
+	b, err := json.Marshal(refusal{hashOnDisk(r.o.File, r.running), reason, v.Stakes, v.Final, until, a.Request, r.running.Pack()})
 	if err == nil {
 		err = host.WriteFileAs(side(target(r.o.File), refusedSuffix), b, 0o600, -1, -1)
 	}
@@ -105,6 +106,9 @@ func readRefusal(file string) (f *refusal, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	if info, err := os.Stat(side(target(file), refusedSuffix)); err == nil && f != nil && f.Until.IsZero() { // release 0.5 wrote it
+		f.Until = info.ModTime().Add(waitLimit)
+	}
 	return f, nil
 }
 
@@ -119,6 +123,8 @@ func LastAccepted(file string, onDisk *config.Config, mistakes error, log *slog.
 	case accepted == nil && err != nil:
 		log.Error("a file was refused, but the last accepted one can't be loaded, so the one on disk counts", "err", err)
 	case accepted == nil, f.Hash != hashOnDisk(file, accepted), onDisk != nil && onDisk.Hash == accepted.Hash:
+	case onDisk != nil && renumbered(accepted, onDisk):
+		log.Warn("the file was refused, but it counts, because the listen address of the last accepted one is gone", "err", f.Reason)
 	default:
 		log.Error("the file was refused, starting with the last accepted one", "err", f.Reason)
 		return accepted, `the director started with the last accepted file, and "ipvsd apply" tries this one again; it was refused: ` + f.Reason
@@ -126,45 +132,37 @@ func LastAccepted(file string, onDisk *config.Config, mistakes error, log *slog.
 	return nil, ""
 }
 
-// resumeRefusal lets a file that the last director has refused load as soon as it would serve.
-func (r *Reloader) resumeRefusal(ctx context.Context) {
-	switch f, _ := readRefusal(r.o.File); { // LastAccepted has reported an error
-	case f == nil || !bytes.Equal(f.Accepted, r.running.Pack()) || f.Hash != hashOnDisk(r.o.File, r.running):
-		r.forgetRefusal()
-	case len(f.Stakes) > 0 && !f.Final:
-		r.await(ctx, readText(r.o.File), f.Stakes, func(ctx context.Context) {
-			_ = r.load(ctx, "the refused file would serve now", f.Request, f.Stakes, &Result{})
-		})
+// renumbered reports whether this machine lacks the listen address of the accepted file, and the other file doesn't need it.
+func renumbered(accepted, other *config.Config) bool {
+	if accepted.Cluster == nil {
+		return false
 	}
+	listen := accepted.Cluster.Listen.Addr()
+	if other.Cluster != nil && other.Cluster.Listen.Addr() == listen || listen.IsLoopback() || listen.IsUnspecified() {
+		return false
+	}
+	links, err := host.ReadInterfaces()
+	return err == nil && !slices.ContainsFunc(links, func(l host.Interface) bool {
+		return slices.ContainsFunc(l.Addrs, func(own netip.Prefix) bool { return own.Addr() == listen.WithZone("") })
+	})
 }
 
-// await has the goroutine of Run call load when a text would serve its stakes, unless a file was changed or read meanwhile.
-// It is not enough that they are down anyway: an outage must not let a mistake in.
-func (r *Reloader) await(ctx context.Context, text []byte, stakes []string, load func(context.Context)) {
-	farm, ok := r.o.Farm.(judge)
-	cfg, _, err := config.LoadText(r.o.File, text, r.running)
-	if !ok || err != nil {
+// resumeRefusal goes on waiting for a file that the last director has refused.
+func (r *Reloader) resumeRefusal(ctx context.Context) {
+	f, _ := readRefusal(r.o.File) // LastAccepted has reported an error
+	if f == nil || !bytes.Equal(f.Accepted, r.running.Pack()) || f.Hash != hashOnDisk(r.o.File, r.running) {
+		r.forgetRefusal()
 		return
 	}
-	onDisk := r.watch.content()
-	request := func(ctx context.Context) {
-		if r.watch.content() == onDisk {
-			load(ctx)
-		}
+	if f.Final && len(f.Stakes) > 0 {
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, waitLimit)
-	done := make(chan struct{})
-	r.stopWaiting = func() { cancel(); <-done }
-	go func() {
-		defer close(done)
-		for began := time.Now(); worker.Sleep(ctx, min(max(time.Since(began)/30, shortestWait), longestWait)); {
-			if v, err := farm.Judge(ctx, cfg, gate.Question{Needs: stakes}); err == nil && v.Err() == nil {
-				select {
-				case r.requests <- request:
-				case <-ctx.Done():
-				}
-				return
-			}
-		}
-	}()
+	w := wait{text: readText(r.o.File), stakes: f.Stakes, atStart: true}
+	if len(f.Stakes) > 0 { // otherwise this director can't tell when the reason has ended
+		w.until = f.Until
+	}
+	w.load = func(ctx context.Context) {
+		_ = r.load(ctx, "the refused file would serve now", f.Request, f.Stakes, &Result{})
+	}
+	r.await(ctx, w)
 }

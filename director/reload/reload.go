@@ -2,8 +2,8 @@
 // confirmed or rolled back.
 //   - reload.go: when the file is read again, which changes are refused (such as an empty file), how long a trial can
 //     be; trial.go: the copies of the file during a trial
-//   - judge.go: each file passes package gate; refused.go: a refused file stays refused at a start, or waits for its
-//     real servers; end_of_trial.go: what a trial watches, and which rollback is refused
+//   - judge.go: each file passes package gate; refused.go: a refused file stays refused at a start; wait.go: it may load
+//     by itself; end_of_trial.go: what a trial watches, and which rollback is refused
 //   - steps_of_apply_all.go: this director's part in `ipvsd apply --all`, and what it refuses (package rollout directs
 //     all)
 //   - ldirectord_file.go: autoreload and callback of an ldirectord.cf
@@ -107,6 +107,7 @@ type Reloader struct {
 	allHeld        time.Time // when the addresses that the trial watches last had a holder
 	postponed      time.Time // when a rollback was last refused; zero: the status says nothing of that
 	stopWaiting    func()    // for a refused file, see await
+	repeated       wait      // its file is being loaded; another refusal of it begins no new wait
 }
 
 // New returns a Reloader, which continues a trial that an earlier process started.
@@ -219,7 +220,7 @@ func (r *Reloader) activate(ctx context.Context, cfg *config.Config, why string)
 	_, _ = daemon.SdNotify(false, daemon.SdNotifyReloading) // without systemd it does nothing
 	defer func() { _, _ = daemon.SdNotify(false, daemon.SdNotifyReady) }()
 	r.o.Log.Info("reload", "why", why, "hash", cfg.Hash)
-	r.running, r.postponed = cfg, time.Time{}
+	r.running, r.postponed, r.repeated = cfg, time.Time{}, wait{}
 	r.forgetRefusal()
 	r.watch.reset() // the new file may include others
 	r.publish(func(s *State) { s.File = config.SharedHash(cfg.Text) })

@@ -31,7 +31,7 @@ type Step struct {
 	From  string `json:"from,omitempty"`  // director that sent it; "": an operator on this machine did
 
 	// These never leave a director:
-	Again   func(context.Context) `json:"-"` // for Check: repeats the change, when the real servers that it lacks pass
+	Again   func(context.Context) `json:"-"` // for Check: repeats the change, when the reason of its refusal has ended
 	Judged  bool                  `json:"-"` // for Restore: refuse it if the previous file would serve less
 	Refusal error                 `json:"-"` // for Restore after Check: why the directors refuse the file
 }

@@ -25,9 +25,15 @@ type Input struct {
 	Config      *config.Config
 	Decision    decide.Decision
 	Verdict     func(table.Pair) checker.State
-	Maintenance func(table.Pair) bool     // a file on this director takes the real server out
-	ClientsFail func(virtual string) bool // on this director, now
-	KernelFails bool                      // the kernel's table may differ from the decision
+	Status      func(table.Pair) checker.Status // dearer than Verdict
+	Maintenance func(table.Pair) bool           // a file on this director takes the real server out
+	ClientsFail func(virtual string) bool       // on this director, now
+	KernelFails bool                            // the kernel's table may differ from the decision
+
+	// The Keeper adds these to its copy.
+	ways   Ways
+	held   map[string]time.Duration // for how long this director has had each group; without those that all directors hold
+	unused map[string]bool          // see core.Service.Unused, by key
 }
 
 // Obstacle is something on this machine or in its network that keeps clients away. With core.ServesAll, it is only a doubt.
@@ -52,10 +58,13 @@ const margin = 2 * time.Second
 // judge returns what this director would serve of each group.
 func judge(in Input, obstacles ...Obstacles) map[string]core.Ability {
 	services := map[string][]core.Service{}
-	used := map[netip.Addr]bool{}
+	used, needsGateway := map[netip.Addr]bool{}, map[string]bool{}
 	eachVirtual(in.Config, func(group string, v *config.Virtual) {
-		s, addr := in.service(v), v.Service.Addr.Addr()
+		s, addr := in.service(group, v), v.Service.Addr.Addr()
 		used[addr] = true
+		if !v.SNAT.Enabled && slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.NAT }) {
+			needsGateway[group] = true
+		}
 		services[group] = append(services[group], hindered(s, obstacles, s.Key, addr.String()))
 	})
 	abilities := map[string]core.Ability{}
@@ -63,7 +72,7 @@ func judge(in Input, obstacles ...Obstacles) map[string]core.Ability {
 		list := services[g.Name]
 		for _, addr := range g.VIPs {
 			if !used[addr] { // another program serves it, or it is a gateway
-				s := core.Service{Key: addr.String(), Name: addr.String(), Level: core.ServesAll, Wait: margin}
+				s := core.Service{Key: addr.String(), Name: addr.String(), Level: core.ServesAll, Gateway: needsGateway[g.Name], Wait: margin}
 				list = append(list, hindered(s, obstacles, s.Key))
 			}
 		}
@@ -109,62 +118,6 @@ func hindered(s core.Service, obstacles []Obstacles, keys ...string) core.Servic
 	return s
 }
 
-// reals sums up the real servers of a virtual service.
-type reals struct {
-	unchecked bool // one has no verdict yet
-	up        bool // one passes its checks, or has none
-	usable    bool // such a one has weight, and no operator has taken it out
-	wanted    bool // the file and the operators leave at least one in
-	heldBack  bool // one that passes its checks is in maintenance on this director
-	wait      time.Duration
-}
-
-func (in Input) reals(v *config.Virtual) (sum reals) {
-	decision := in.Decision.Of(v.Service.ServiceKey)
-	for i := range v.Reals {
-		r := &v.Reals[i]
-		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-		verdict := in.Verdict(pair)
-		up := verdict == checker.Up || r.Check.Type == checker.Off
-		wanted := r.Weight > 0 && decision.Of(r.Addr).Rule != decide.Overridden
-		sum.unchecked = sum.unchecked || verdict == checker.Unknown && !up
-		sum.up = sum.up || up
-		sum.usable = sum.usable || up && wanted
-		sum.wanted = sum.wanted || wanted
-		sum.heldBack = sum.heldBack || up && !wanted && in.Maintenance(pair)
-		sum.wait = max(sum.wait, noticeTime(*r.Check, r.Rise, r.Fall))
-		for _, c := range r.Further {
-			sum.wait = max(sum.wait, noticeTime(c.Spec, c.Rise, c.Fall))
-		}
-	}
-	return sum
-}
-
-// noticeTime returns for how long two directors may have different verdicts on a real server that answers both alike.
-func noticeTime(s checker.Spec, rise, fall int) time.Duration {
-	return time.Duration(max(rise, fall, 1))*s.Interval + s.Timeout
-}
-
-func (in Input) service(v *config.Virtual) core.Service {
-	d, sum := in.Decision.Of(v.Service.ServiceKey), in.reals(v)
-	s := core.Service{Key: v.Service.ServiceKey.String(), Name: v.Name, Wait: sum.wait + margin}
-	healthy := d.Up() && sum.usable
-	switch {
-	case healthy && in.ClientsFail(v.Name):
-		s.Why = "its checks pass, but its clients fail" // clients must not be able to move a VIP
-	case healthy:
-		s.Level = core.ServesAll
-	case d.Waiting || sum.unchecked && sum.wanted:
-		s.Why = "not all real servers were checked yet"
-	case d.Serving:
-		s.Level, s.Why = core.ServesFallback, cmp.Or(d.Why, "no real server is up")
-	default:
-		s.Level, s.Why = core.ServesNobody, d.Why
-	}
-	s.Chosen = !healthy && (sum.heldBack || !sum.wanted && len(v.Reals) > 0)
-	return s
-}
-
 // unproven returns, by the key of a virtual service, real servers that count as up although no check goes to their address.
 func (in Input) unproven() map[string][]netip.Addr {
 	const most = 3
@@ -181,7 +134,7 @@ func (in Input) unproven() map[string][]netip.Addr {
 			proven = slices.ContainsFunc(r.Checks(), func(c config.Check) bool { return reaches(c.Spec, r.Addr.Addr()) })
 			addrs = append(addrs, r.Addr.Addr())
 		}
-		if !proven && len(addrs) > 0 {
+		if !proven && len(addrs) > 0 && !slices.ContainsFunc(addrs, in.ways.leadTo) {
 			found[v.Service.ServiceKey.String()] = addrs[:min(len(addrs), most)]
 		}
 	}

@@ -1,6 +1,7 @@
 package ability
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -69,6 +70,8 @@ type Keeper struct {
 	owner          *worker.Worker // of the fields below
 	began          time.Time
 	failed         failedMoves
+	taken          map[string]time.Time // by group
+	unused         map[string]bool
 	sharedProblems map[string]string
 }
 
@@ -76,6 +79,7 @@ type Keeper struct {
 func (k *Keeper) Init(stateDir string) {
 	k.wake, k.fetch, k.examineNow = worker.NewSignal(), worker.NewSignal(), worker.NewSignal()
 	k.owner, k.began = worker.New(), time.Now()
+	k.taken = map[string]time.Time{}
 	k.machine.Store(new(Obstacles))
 	k.wire.Store(new(Obstacles))
 	k.failed.load(stateDir, k.Log)
@@ -127,12 +131,39 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
+// latest returns a copy of the last Input with its ways, or nil.
+func (k *Keeper) latest() *Input {
+	in := k.input.Load()
+	if in == nil {
+		return nil
+	}
+	in = new(*in)
+	in.ways = Ways{To: Networks(in.Config, AllVIPs), Machine: k.Cluster.Interfaces()}
+	return in
+}
+
+// heldTimes returns Input.held.
+func (k *Keeper) heldTimes() map[string]time.Duration {
+	held := map[string]time.Duration{}
+	for _, g := range k.Cluster.Election().Groups {
+		if !g.State.Holds() {
+			delete(k.taken, g.Name)
+			held[g.Name] = 0
+			continue
+		}
+		k.taken[g.Name] = cmp.Or(k.taken[g.Name], time.Now())
+		held[g.Name] = time.Since(k.taken[g.Name])
+	}
+	return held
+}
+
 // update judges this director again. It returns when a level settles, or 0.
 func (k *Keeper) update() (next time.Duration) {
-	in := k.input.Load()
+	in := k.latest()
 	if in == nil {
 		return 0
 	}
+	in.unused, in.held = k.unused, k.heldTimes()
 	before, groups := k.own.Load().groups, judge(*in, *k.machine.Load(), *k.wire.Load())
 	for name, a := range groups {
 		if at := a.Settle(before[name], time.Since(k.began)); at > 0 && (next == 0 || at < next) {
@@ -176,6 +207,11 @@ func (k *Keeper) directors(group string) directors {
 	return all
 }
 
+// Untried returns the services of a group whose real servers a director can check only when it has had the VIPs for a moment.
+func (k *Keeper) Untried(director, group string) []core.Service {
+	return slices.DeleteFunc(slices.Clone(k.directors(group)[director].Services), func(s core.Service) bool { return !s.Untried })
+}
+
 // WouldServe returns whether a live director would serve each of the groups.
 func (k *Keeper) WouldServe(director string, groups []cluster.GroupStatus) (out []cluster.WouldServe) {
 	election := k.Cluster.Election()
@@ -185,7 +221,7 @@ func (k *Keeper) WouldServe(director string, groups []cluster.GroupStatus) (out 
 		w := cluster.WouldServe{Group: g.Name, Failed: all[director].Failed != ""}
 		w.Value, w.Reason = all.verdict(director)
 		lost, _ := all.lacks(director)
-		for _, s := range lost {
+		for _, s := range append(lost, k.Untried(director, g.Name)...) {
 			w.Lacks = append(w.Lacks, s.Name)
 		}
 		faulty := func(s core.GroupState) bool { return s.ID == core.ID(g.Name) && s.State == core.Faulty }
@@ -201,100 +237,4 @@ func (k *Keeper) WouldServe(director string, groups []cluster.GroupStatus) (out 
 		out = append(out, w)
 	}
 	return out
-}
-
-func (k *Keeper) examineOften(ctx context.Context) {
-	for wait := time.Second; ; wait = examineEvery { // at first, the director sets its sysctls
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		case <-k.examineNow:
-			worker.Sleep(ctx, time.Second)
-		}
-		k.examine(ctx)
-	}
-}
-
-// examine looks for obstacles. If ctx ends first, the last results stay.
-func (k *Keeper) examine(ctx context.Context) {
-	in := k.input.Load()
-	if in == nil || k.Examine == nil {
-		return
-	}
-	machine := k.Examine(ctx, Examination{Config: in.Config, Interfaces: k.Cluster.Interfaces(), Firewall: &k.firewall})
-	if in.KernelFails {
-		k.examineKernel(ctx, in, machine)
-	}
-	k.do(ctx, func() { k.machine.Store(&machine) })
-	if wire := k.Examine(ctx, k.networkExamination(in)); ctx.Err() == nil {
-		k.do(ctx, func() { k.wire.Store(&wire) })
-	}
-}
-
-func (k *Keeper) examineKernel(ctx context.Context, in *Input, found Obstacles) {
-	have, err := k.Kernel.ReadState(ctx)
-	for key := range in.Decision {
-		if err != nil {
-			found.Add(key.String(), core.ServesUnknown, "the kernel's table can't be read")
-		} else if have[key].Live() == 0 {
-			found.Add(key.String(), core.ServesNobody, "the kernel refuses the virtual service or its real servers")
-		}
-	}
-}
-
-func (k *Keeper) networkExamination(in *Input) Examination {
-	e := Examination{Config: in.Config, Network: true, Interfaces: k.Cluster.Interfaces(), Unproven: in.unproven()}
-	wire := *k.wire.Load()
-	for _, g := range k.Cluster.Election().Groups {
-		i := slices.IndexFunc(in.Config.Groups, func(c config.Group) bool { return c.Name == g.Name })
-		if i < 0 {
-			continue
-		}
-		vips := in.Config.Groups[i].VIPs
-		cutOff := slices.DeleteFunc(slices.Clone(vips), func(a netip.Addr) bool { return wire[a.String()].Level != core.ServesNobody })
-		switch {
-		case g.Holder != "" && g.Holder != k.Name:
-			e.Elsewhere = append(e.Elsewhere, vips...)
-		case len(cutOff) > 0:
-			e.CutOff = append(e.CutOff, cutOff...)
-		case g.Holder == k.Name && k.directors(g.Name).anyUnserved(k.Name):
-			e.Disputed = append(e.Disputed, vips...)
-		}
-	}
-	return e
-}
-
-// anyUnserved reports whether a director, except the named one, would serve nobody with one of its services.
-func (all directors) anyUnserved(except string) bool {
-	for name, a := range all {
-		if name != except && slices.ContainsFunc(a.Services, func(s core.Service) bool { return s.Level == core.ServesNobody }) {
-			return true
-		}
-	}
-	return false
-}
-
-// Refresh makes all directors look for obstacles now, and fetches their results. It gives up on those that take long.
-func (k *Keeper) Refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTime+500*time.Millisecond)
-	defer cancel()
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	for _, p := range k.reporting() {
-		tasks.Go(func() { _ = k.fetchReport(ctx, p.name, question{Refresh: true}) }) // the last report stays
-	}
-	k.refresh(ctx)
-}
-
-// refresh doesn't wait for a kernel that hangs: the addresses must be able to leave it.
-func (k *Keeper) refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTime)
-	defer cancel()
-	go func() {
-		k.firewall.Expire()
-		k.examine(ctx)
-		cancel()
-	}()
-	<-ctx.Done()
 }

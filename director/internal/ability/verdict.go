@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -77,7 +78,7 @@ func sharedProblems(in Input, name string, abilities func(group string) director
 		}
 		all := abilities(group)
 		lost, _ := all.lacks(name)
-		lost = slices.DeleteFunc(lost, func(s core.Service) bool { return !all.has(name, s.Key) })
+		lost = slices.DeleteFunc(lost, func(s core.Service) bool { return !has(all[name], s.Key) })
 		switch {
 		case len(dead[group]) > 0:
 			problems[group] = "no real server is up in " + config.JoinNames(dead[group])
@@ -91,6 +92,7 @@ func sharedProblems(in Input, name string, abilities func(group string) director
 }
 
 // has reports whether a director's file has a virtual service. A new one reaches the directors one after the other.
-func (all directors) has(name, key string) bool {
-	return slices.ContainsFunc(all[name].Services, func(s core.Service) bool { return s.Key == key })
+func has(a core.Ability, key string) bool {
+	_, found := slices.BinarySearchFunc(a.Services, key, func(s core.Service, key string) int { return strings.Compare(s.Key, key) })
+	return found
 }

@@ -6,17 +6,16 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/member"
 )
 
@@ -26,6 +25,7 @@ type Addresses struct {
 	Settings [sha256.Size]byte      // see settingsOf
 	Tracks   map[fingerprint]checker.State
 	Peers    []core.PeerStatus
+	Networks []netip.Prefix // see ability.Networks; of the VIPs on this director
 }
 
 // Address is the state of one VIP.
@@ -53,6 +53,7 @@ func AddressesOf(cfg *config.Config, states map[checker.ID]checker.State, holder
 		held, here := holder(addr)
 		a.VIPs[addr] = Address{Group: groups[addr], Held: held, Here: here, Alone: !balanced[addr]}
 	}
+	a.Networks = ability.Networks(cfg, func(addr netip.Addr) bool { return a.VIPs[addr].Here })
 	for _, w := range member.TrackWatches(cfg) {
 		a.Tracks[fingerprinter{}.of(*w.Spec)] = states[w.ID]
 	}
@@ -207,8 +208,7 @@ func (g *Gate) dependsOnThisDirector(addr netip.Addr, group string) bool {
 }
 
 func (g *Gate) refuseAddresses(v *Verdict, addrs []netip.Addr, line int, format string, why any) {
-	v.Refusal, v.Waits = append(v.Refusal, g.problem(line, fmt.Sprintf(format, names(addrs), why), "the file")), false
-	v.Stakes = append(v.Stakes, texts(addrs)...)
+	v.refuse(g.problem(line, fmt.Sprintf(format, names(addrs), why), "the file"), Wait{}, texts(addrs)...)
 }
 
 func names(addrs []netip.Addr) string { return config.JoinNames(texts(addrs)) }
@@ -218,35 +218,6 @@ func texts(addrs []netip.Addr) (list []string) {
 		list = append(list, addr.String())
 	}
 	return list
-}
-
-// askSegment finds the new addresses of a group for which another machine answers. A holder would take them at once. A
-// group without one waits until they are silent, which is how it replaces another program.
-func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelState, wants []vip.Want, hasHolder bool) {
-	added := map[string][]netip.Addr{}
-	for _, w := range wants {
-		if _, known := g.now.Addresses.VIPs[w.Addr.Addr()]; !known {
-			added[w.Interface] = append(added[w.Interface], w.Addr.Addr())
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(added)) {
-		link, _ := machine.Link(name)
-		answers, err := cluster.Strangers(ctx, machine, link, added[name])
-		if err != nil {
-			v.Warnings = append(v.Warnings, fmt.Sprintf("whether another machine has %s was not checked: %v", names(added[name]), err))
-		}
-		for _, a := range answers {
-			why := fmt.Sprintf("%s answers for it on %s", net.HardwareAddr(a.MAC[:]), name)
-			switch {
-			case slices.ContainsFunc(g.peers(), func(p core.PeerStatus) bool { return slices.Contains(p.MACs, core.MAC(a.MAC)) }):
-			case hasHolder:
-				g.refuseAddresses(v, []netip.Addr{a.Addr}, 0, `%s belongs to another machine: %s; a real server needs "ipvsd realserver setup"`, why)
-				v.Final = true
-			default:
-				v.Warnings = append(v.Warnings, fmt.Sprintf("%s belongs to another machine: %s", a.Addr, why))
-			}
-		}
-	}
 }
 
 // removedAddresses names the addresses that the file removes, and whose clients can't be seen.

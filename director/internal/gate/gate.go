@@ -2,7 +2,7 @@
 // It asks the code that decides at run time, and first measures what the running director can't know. A file that would
 // stop something is refused, unless it says so on purpose.
 //   - services.go: real servers and their checks; checks.go: how checks are tried
-//   - addresses.go: tracks, interfaces, the majority, and other machines that have an address
+//   - addresses.go: tracks, interfaces and the majority; strangers.go: other machines that have an address
 //   - steps.go: what would change in the kernel; take_over.go: the same beside another program
 //   - touched.go: what a trial watches, and which rollback is judged
 package gate
@@ -59,13 +59,32 @@ type Question struct {
 type Verdict struct {
 	Refusal config.Errors
 	Stakes  []string // the keys of the virtual services, and the addresses, that the file would stop
-	Waits   bool     // it lacks only real servers that don't pass their checks yet
-	Final   bool     // another machine has one of its addresses; its silence later on would prove nothing
+	Wait    Wait
+	Final   bool // it has the address of a machine that the farm needs, whose silence later on would prove nothing
 
 	Unfit    map[core.GroupID]config.Problem // with Question.All: the groups that this director could not hold
 	Warnings []string
 	Changes  []string // in words; the director sets them
 	Tried    bool     // something was measured, which takes time
+}
+
+// Wait says what lets a refused file load by itself, and within which time. The zero value means that nothing does.
+type Wait struct {
+	For   string
+	Limit time.Duration
+}
+
+var (
+	forServers = Wait{"these real servers pass their checks", time.Hour}
+	forAddress = Wait{"the other machine drops the address", time.Minute}
+)
+
+// refuse adds a reason. The shortest wait counts.
+func (v *Verdict) refuse(p config.Problem, w Wait, stakes ...string) {
+	if len(v.Refusal) == 0 || w.Limit < v.Wait.Limit {
+		v.Wait = w
+	}
+	v.Refusal, v.Stakes = append(v.Refusal, p), append(v.Stakes, stakes...)
 }
 
 // Err returns the refusal, or nil.
@@ -110,7 +129,7 @@ func New(now *Now, cfg *config.Config, q Question) *Gate {
 
 // Judge measures, and compares the outcome with the present one.
 func (g *Gate) Judge(ctx context.Context) Verdict {
-	v := Verdict{Tried: len(g.Checks) > 0, Waits: true}
+	v := Verdict{Tried: len(g.Checks) > 0}
 	began := time.Now()
 	g.tryChecks(ctx)
 	g.judgeServices(ctx, &v)
@@ -118,7 +137,6 @@ func (g *Gate) Judge(ctx context.Context) Verdict {
 		g.judgeAddresses(ctx, &v, time.Since(began))
 	}
 	v.Warnings = append(v.Warnings, g.removals()...)
-	v.Waits = v.Waits && len(v.Refusal) > 0
 	return v
 }
 
@@ -153,25 +171,4 @@ func label(name string, key table.ServiceKey) string {
 		return name
 	}
 	return name + " (" + key.String() + ")"
-}
-
-// Busy returns Now.Busy. The kernel lists a connection for minutes after its end. Where it doesn't, any client since the
-// virtual service was created counts.
-func Busy(cfg *config.Config, have table.Have) map[table.ServiceKey]string {
-	listed := map[table.ServiceKey]bool{}
-	for pair, c := range have.Reals {
-		listed[pair.Service] = listed[pair.Service] || c.Active+c.Inactive > 0
-	}
-	short := func(timeout time.Duration) bool { return timeout > 0 && timeout < time.Minute }
-	busy := map[table.ServiceKey]string{}
-	for i := range cfg.Virtuals {
-		v := &cfg.Virtuals[i]
-		key := v.Service.ServiceKey
-		forgets := v.Service.Flags&table.OnePacket != 0 ||
-			key.Protocol != table.UDP && short(cfg.IPVS.TCPFinTimeout) || key.Protocol != table.TCP && short(cfg.IPVS.UDPTimeout)
-		if listed[key] || forgets && have.Services[key].Conns > 0 {
-			busy[key] = v.Name
-		}
-	}
-	return busy
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -230,7 +231,7 @@ func (g *Gate) askRealServers(ctx context.Context, results map[table.Pair]*Check
 	found := doctor.ThisMachine.Obstacles(ctx, e)
 	for _, pair := range asked {
 		if o, ok := found[pair.String()]; ok {
-			results[pair] = &Check{Pair: pair, Result: checker.Result{Reason: o.Why}}
+			results[pair] = &Check{Pair: pair, Spec: checker.Spec{Target: pair.Real}, Result: checker.Result{Reason: o.Why}}
 		}
 	}
 }
@@ -249,11 +250,35 @@ func (g *Gate) judgeServices(ctx context.Context, v *Verdict) {
 			if g.now.Busy[key] != "" {
 				v.Warnings = append(v.Warnings, fmt.Sprintf("%s had clients just now; with this file, %s", label(r.Name, key), s.Why))
 			}
+		case s.Up() && !mistaken:
+			v.Warnings = append(v.Warnings, g.loss(r.Name+" falls to a later tier: it loses the real servers that serve", s, failed))
+		case !r.needed && r.serves(g.outcome(r.Virtual, g.withWaysToCome(fresh, failed))):
+			v.Warnings = append(v.Warnings, r.Name+" is untried: its real servers don't answer, but the way to them may come with a VIP")
+		case mistaken:
+			v.refuse(g.refusal(r, s, failed, "the check"), Wait{}, key.String())
+		case len(failed) > 0:
+			v.refuse(g.refusal(r, s, failed, "the real servers"), forServers, key.String())
 		default:
-			v.Refusal, v.Stakes = append(v.Refusal, g.refusal(r, s, failed)), append(v.Stakes, key.String())
-			v.Waits = v.Waits && len(failed) > 0 && !mistaken
+			v.refuse(g.refusal(r, s, failed, "the file"), Wait{}, key.String())
 		}
 	}
+}
+
+// withWaysToCome returns the verdicts if the real servers pass whose route this director gets only with the file, or with a VIP.
+func (g *Gate) withWaysToCome(fresh verdicts, failed []*Check) verdicts {
+	present := func(p netip.Prefix) bool { return slices.Contains(g.now.Addresses.Networks, p) }
+	ways := ability.Ways{To: slices.DeleteFunc(ability.Networks(g.cfg, ability.AllVIPs), present)}
+	if len(ways.To) == 0 || !g.Network {
+		return fresh
+	}
+	ways.Machine, _ = g.machine() // without its subnets, more is untried
+	hoped := maps.Clone(fresh)
+	for _, c := range failed {
+		if !g.isUp(c) && ways.Explain(c.Spec, c.Result) {
+			hoped[c.Pair.Real] = checker.Up
+		}
+	}
+	return hoped
 }
 
 // onPurpose reports whether the file takes out the real servers that a virtual service needs.
@@ -265,13 +290,18 @@ func (g *Gate) onPurpose(r *risk) bool {
 	return !r.intended.Up() && (len(r.Reals) == 0 && r.Discover == nil || slices.ContainsFunc(r.Reals, takenOut))
 }
 
-func (g *Gate) refusal(r *risk, s *decide.Service, failed []*Check) config.Problem {
+func (g *Gate) refusal(r *risk, s *decide.Service, failed []*Check, what string) config.Problem {
 	text := r.Name + " would lose all real servers that serve"
 	if s.Fallback {
 		text = r.Name + " would fall to its fallback"
 	}
+	return g.problem(r.Line, g.loss(text, s, failed), what)
+}
+
+// loss adds the cause to the text.
+func (g *Gate) loss(text string, s *decide.Service, failed []*Check) string {
 	if len(failed) == 0 {
-		return g.problem(r.Line, text+": "+s.Why, "the file")
+		return strings.TrimSuffix(text+": "+s.Why, ": ")
 	}
 	first := failed[max(slices.IndexFunc(failed, g.isUp), 0)]
 	where := g.cfg.RealNames.Label(first.Pair.Real)
@@ -279,7 +309,7 @@ func (g *Gate) refusal(r *risk, s *decide.Service, failed []*Check) config.Probl
 		where += fmt.Sprintf(" and %d more", len(failed)-1)
 	}
 	if g.isUp(first) {
-		return g.problem(r.Line, fmt.Sprintf("%s, because its changed check fails on %s: %s", text, where, first.Result.Reason), "the check")
+		return fmt.Sprintf("%s, because its changed check fails on %s: %s", text, where, first.Result.Reason)
 	}
-	return g.problem(r.Line, fmt.Sprintf("%s, and %s can't take their place: %s", text, where, first.Result.Reason), "the real servers")
+	return fmt.Sprintf("%s, and %s can't take their place: %s", text, where, first.Result.Reason)
 }

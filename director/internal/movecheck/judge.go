@@ -1,6 +1,7 @@
 package movecheck
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -121,35 +122,54 @@ type evidence struct {
 	before period // on the former holder
 	after  period // on its successor
 	behind period // on the former holder, after the move
-	hook   bool   // a hook may still be moving the VIPs in the network
+	move   Move
 }
 
-// failure describes how clients that were served before the move fail after it, and where. Without a text, they don't.
-func (e evidence) failure() (string, []served.Destination) {
-	for i, to := range e.Destinations {
-		if text := e.judge(e.before.Each[i], e.after.Each[i], e.behind.Each[i], to.UDP); text != "" {
-			return to.String() + ": " + text, []served.Destination{to}
+// failure says how clients that were served before the move fail after it, and where. Without a text, they don't.
+type failure struct {
+	text    string
+	at      []served.Destination
+	silence bool // none has arrived, which may be a pause
+}
+
+func (e evidence) failure() failure {
+	var quiet failure
+	for i := range e.Destinations {
+		f := e.judge(e.before.Each[i], e.after.Each[i], e.behind.Each[i], e.Destinations[i:i+1])
+		if f.text == "" {
+			continue
 		}
+		if f.text = f.at[0].String() + ": " + f.text; !f.silence {
+			return f
+		}
+		quiet = failure{text: cmp.Or(quiet.text, f.text), at: append(quiet.at, f.at...), silence: true}
 	}
-	return e.judge(e.before.All, e.after.All, e.behind.All, false), e.Destinations
+	if quiet.silence {
+		return quiet
+	}
+	return e.judge(e.before.All, e.after.All, e.behind.All, e.Destinations)
 }
 
-func (e evidence) judge(before, after, behind tally, udp bool) string {
+func (e evidence) judge(before, after, behind tally, at []served.Destination) failure {
 	earlier := fmt.Sprintf("%d of %d in the %.1f s before", before.Served, before.Served+before.Failed, e.before.Length.Seconds())
 	stopped := after.Served == 0 && e.chanceOfSilence(before) < silenceByChance/float64(len(e.Destinations))
+	udp := len(at) == 1 && at[0].UDP
 	switch {
 	case after.Failed > 0 && stopped, worse(before, after):
-		return fmt.Sprintf("%d of %d new connections got an answer, and %s", after.Served, after.Served+after.Failed, earlier)
+		return failure{at: at, text: fmt.Sprintf("%d of %d new connections got an answer, and %s", after.Served, after.Served+after.Failed, earlier)}
 	case !stopped || before.moments < minMoments:
-		return ""
+		return failure{}
 	case behind.Served > 0 && !udp: // the former holder is a real server, too
-		return ""
-	case e.hook && behind.Served+behind.Failed > 0:
-		return ""
+		return failure{}
+	case behind.Failed == 0 && !slices.ContainsFunc(at, e.move.forwards):
+		return failure{}
 	}
-	return fmt.Sprintf("no client arrived for %.1f s, and %d in the %.1f s before",
-		e.after.Length.Seconds(), before.Served, e.before.Length.Seconds())
+	text := fmt.Sprintf("no client arrived for %.1f s, and %d in the %.1f s before", e.after.Length.Seconds(), before.Served, e.before.Length.Seconds())
+	return failure{text: text, at: at, silence: true}
 }
+
+// leftBehind reports whether clients still reach the former holder.
+func (e evidence) leftBehind() bool { return e.behind.All.Served+e.behind.All.Failed > 0 }
 
 // chanceOfSilence returns how likely it is that clients who come at random all come before the move. A share before it would only
 // make that less likely.
@@ -215,7 +235,7 @@ func (e evidence) seen(successor string) string {
 		parts = append(parts, fmt.Sprintf("UDP packets of %d clients arrived at %s, whose answers can't be seen", udp.Served, successor))
 	}
 	switch {
-	case len(unseen) > 0 && e.behind.All.Served+e.behind.All.Failed > 0:
+	case len(unseen) > 0 && e.leftBehind():
 		parts = append(parts, fmt.Sprintf("clients of %s still arrive at the former director; check that they follow", unseen[0]))
 	case len(unseen) > 0:
 		parts = append(parts, fmt.Sprintf("too few clients came to judge whether %s serves %s", successor, strings.Join(unseen, ", ")))

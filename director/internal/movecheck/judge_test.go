@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	vip = netip.MustParseAddr("192.0.2.10")
-	web = served.Destination{Addr: netip.AddrPortFrom(vip, 80)}
-	dns = served.Destination{Addr: netip.AddrPortFrom(vip, 53), UDP: true}
+	address = netip.MustParseAddr("192.0.2.10")
+	web     = served.Destination{Addr: netip.AddrPortFrom(address, 80)}
+	dns     = served.Destination{Addr: netip.AddrPortFrom(address, 53), UDP: true}
 )
 
 // seen has one letter for each 50 ms: + a served client of web, s a slow one, x one without an answer, B a burst of six
@@ -39,7 +39,7 @@ func seen(letters string) (attempts []served.Attempt, from, to time.Time) {
 
 func evidenceOf(before, after, behind string) (e evidence) {
 	attempts, from, to := seen(before)
-	e.Destinations = busiest(attempts, []netip.Addr{vip}, from)
+	e.Destinations = busiest(attempts, []netip.Addr{address}, from)
 	e.Patience = patienceFor(attempts, e.Destinations)
 	e.before = e.count(attempts, from, to, to.Add(time.Second))
 	attempts, from, to = seen(after)
@@ -100,9 +100,9 @@ func TestFailure(t *testing.T) {
 func TestPortsWithOneClientAreNotJudged(t *testing.T) {
 	var answers []served.Attempt
 	for port := range uint16(20) {
-		answers = append(answers, served.Attempt{To: served.Destination{Addr: netip.AddrPortFrom(vip, 40000+port), UDP: true}, Answered: true})
+		answers = append(answers, served.Attempt{To: served.Destination{Addr: netip.AddrPortFrom(address, 40000+port), UDP: true}, Answered: true})
 	}
-	if list := busiest(answers, []netip.Addr{vip}, time.Time{}); len(list) > 0 {
+	if list := busiest(answers, []netip.Addr{address}, time.Time{}); len(list) > 0 {
 		t.Errorf("%v", list)
 	}
 }
@@ -115,10 +115,10 @@ func TestBusiestPortsOfTheGroupAreJudged(t *testing.T) {
 		}
 	}
 	for port := range uint16(21) {
-		add(vip, port)
+		add(address, port)
 	}
-	add(vip.Next(), 80)
-	if list := busiest(attempts, []netip.Addr{vip}, time.Time{}); len(list) != 12 || list[0].Addr.Port() != 20 || list[11].Addr.Port() != 9 {
+	add(address.Next(), 80)
+	if list := busiest(attempts, []netip.Addr{address}, time.Time{}); len(list) != 12 || list[0].Addr.Port() != 20 || list[11].Addr.Port() != 9 {
 		t.Errorf("%v", list)
 	}
 }

@@ -28,6 +28,7 @@ const (
 	shortestAfter = 1200 * time.Millisecond // a client repeats one lost SYN after 1 s
 	longestAfter  = 3500 * time.Millisecond
 	longestHook   = 10 * time.Second
+	followTime    = 10 * time.Second // after the hook, see Move.slow
 	moveTime      = 10 * time.Second // from the end of the first look until the successor has the VIPs
 )
 
@@ -48,21 +49,13 @@ type Result struct {
 	Text   string `json:"text"`
 }
 
-// Move is a planned move that has not begun yet.
-type Move struct {
-	Group string
-	VIPs  []netip.Addr
-	Hook  bool   // a program may have to move the VIPs in the network, which takes time
-	Ready func() // lets it begin
-}
-
 // Checker checks the moves away from this director, and takes part in those of others. Set its exported fields, and call Init.
 type Checker struct {
 	Name     string // of this director
 	Cluster  Cluster
 	Blame    func(ctx context.Context, director, group, text string) error // lets a successor know that its clients failed
 	Ended    func(group string, r Result)
-	HookRuns func(group string) bool // on this director; it may start the service, or move the VIPs in the network
+	Arriving func(group string) bool // on this director, its hook still runs, or its checks have only now got their routes
 
 	watch  watch
 	starts chan *check
@@ -98,7 +91,7 @@ func (c *Checker) Run(ctx context.Context) error {
 				k.result = c.check(ctx, k)
 				k.ended = time.Now()
 				if k.result.Text != "" {
-					c.Ended(k.Group, k.result)
+					c.Ended(k.group, k.result)
 				}
 			})
 		}
@@ -107,13 +100,13 @@ func (c *Checker) Run(ctx context.Context) error {
 
 // Observe begins the check of a move. It never blocks.
 func (c *Checker) Observe(m Move) {
-	c.Moved(m.Group, "")
+	c.Moved(m.group, "")
 	k := &check{Move: m, successor: make(chan string, 1), done: make(chan struct{})}
 	select {
 	case c.starts <- k:
-		c.checks.Store(m.Group, k)
+		c.checks.Store(m.group, k)
 	default:
-		m.Ready()
+		m.ready()
 	}
 }
 
@@ -131,10 +124,10 @@ func (c *Checker) Moved(group, successor string) {
 func (c *Checker) check(ctx context.Context, k *check) Result {
 	release := c.watch.keep()
 	defer release()
-	e, began, err := c.lookBefore(ctx, k.VIPs)
+	e, began, err := c.lookBefore(ctx, k.vips)
 	looked := time.Now()
-	e.hook = k.Hook
-	k.Ready()
+	e.move = k.Move
+	k.ready()
 	successor := ""
 	select {
 	case successor = <-k.successor:
@@ -151,35 +144,43 @@ func (c *Checker) check(ctx context.Context, k *check) Result {
 	case !c.answers(successor):
 		return unchecked(successor, errEarlierRelease)
 	}
-	return c.lookAfter(ctx, k.Group, successor, e, began, looked)
+	return c.lookAfter(ctx, successor, e, began, looked)
 }
 
 // lookAfter asks the successor until the result is clear. began and looked are the times of the look before the move.
-func (c *Checker) lookAfter(ctx context.Context, group, successor string, e evidence, began, looked time.Time) Result {
+func (c *Checker) lookAfter(ctx context.Context, successor string, e evidence, began, looked time.Time) Result {
 	_ = c.watch.do(ctx, func(a *served.Attempts) { e.Patience = patienceFor(a.List, e.Destinations) }) // it is open
 	shortest := min(max(shortestAfter, 2*e.Patience), longestAfter)
 	moved := time.Now()
-	from := moved // or the end of the successor's hook
+	arrived, from := moved, moved // the end of the successor's hook; the start of this look
 	for ok := true; ok; ok = worker.Sleep(ctx, lookEvery) {
-		a, err := c.askForClients(ctx, successor, question{Within: time.Since(from), subject: e.subject, Group: group})
+		a, err := c.askForClients(ctx, successor, question{Within: time.Since(from), subject: e.subject, Group: e.move.group})
 		switch e.after = a.Clients; {
 		case err != nil:
 			return unchecked(successor, err)
 		case a.Running && time.Since(moved) > longestHook:
-			return unchecked(successor, errors.New("its hook is still running"))
+			return unchecked(successor, errors.New("its hook or its first checks are still running"))
 		case a.Running:
-			from = time.Now().Add(lookEvery)
+			arrived = time.Now().Add(lookEvery)
+			from = arrived
 			continue
 		case e.after.Length < shortest && time.Since(from) < longestAfter:
 			continue
 		}
+		now := time.Now()
 		e.before, _ = c.watch.count(ctx, e.subject, began, looked) // again: the last ones have had time for their answers
-		e.behind, _ = c.watch.count(ctx, e.subject, from.Add(leastPatience), time.Now())
-		if failure, at := e.failure(); failure != "" {
-			return c.takeBack(ctx, group, successor, failure, subject{Destinations: at})
-		}
-		if e.clean() || time.Since(from) >= longestAfter {
+		e.behind, _ = c.watch.count(ctx, e.subject, moved.Add(max(leastPatience, from.Sub(moved))), now)
+		f, complete := e.failure(), arrived.Add(e.move.allowance())
+		switch {
+		case f.text == "" && (e.clean() || now.Sub(from) >= longestAfter):
 			return Result{Text: e.seen(successor)}
+		case f.text == "":
+		case from.Before(complete): // look anew
+			from = now.Add(min(complete.Sub(now), 0))
+		case e.move.slow && e.leftBehind(): // a return would only confuse a network that is about to follow
+			return Result{Text: e.seen(successor)}
+		default:
+			return c.takeBack(ctx, e.move, successor, f)
 		}
 	}
 	return unchecked(successor, ctx.Err())
@@ -207,43 +208,4 @@ func (c *Checker) lookBefore(ctx context.Context, vips []netip.Addr) (e evidence
 		}
 	}
 	return e, began, ctx.Err()
-}
-
-// takeBack undoes a move. The successor is at fault only if clients are served here again.
-func (c *Checker) takeBack(ctx context.Context, group, successor, failure string, s subject) Result {
-	r := Result{Failed: true, Text: fmt.Sprintf("clients failed on %s: %s", successor, failure)}
-	answers, err := c.Cluster.Move(ctx, core.Failover{Group: group, From: successor, To: c.Name, Force: true, Undo: true})
-	switch {
-	case err != nil:
-		r.Text += fmt.Sprintf("; the addresses could not go back to %s: %v", c.Name, err)
-		return r
-	case !answers[0].OK:
-		r.Text += fmt.Sprintf("; the addresses could not go back to %s: %s", c.Name, answers[0].Reason)
-		return r
-	case answers[0].From != successor:
-		return Result{Text: fmt.Sprintf("the addresses left %s again before its clients could be judged", successor)}
-	}
-	r.Back = true
-	r.Text += "; the addresses went back to " + c.Name
-	if !c.servesAgain(ctx, s) {
-		r.Text += fmt.Sprintf(", where no client was served either, so %s may not be the cause", successor)
-		return r
-	}
-	r.Text += ", which serves clients again"
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	text := fmt.Sprintf("its clients failed after a failover at %s: %s", time.Now().UTC().Format("2006-01-02 15:04 MST"), failure)
-	if err := c.Blame(ctx, successor, group, text); err != nil {
-		r.Text += fmt.Sprintf("; the status will not show this: %v", err)
-	}
-	return r
-}
-
-func (c *Checker) servesAgain(ctx context.Context, s subject) bool {
-	for back := time.Now(); time.Since(back) < longestAfter && worker.Sleep(ctx, lookEvery); {
-		if p, _ := c.watch.count(ctx, s, back, time.Now()); p.All.Served > 0 {
-			return true
-		}
-	}
-	return false
 }

@@ -28,7 +28,7 @@ type question struct {
 type answer struct {
 	Error   string `json:"error,omitempty"`
 	Clients period `json:"clients,omitzero"`
-	Running bool   `json:"running,omitempty"` // the hook of the successor, or the check of the former holder
+	Running bool   `json:"running,omitempty"` // Checker.Arriving of the successor, or the check of the former holder
 	Result  Result `json:"result,omitzero"`
 }
 
@@ -45,7 +45,7 @@ func (c *Checker) Answer(ctx context.Context, request []byte) []byte {
 func (c *Checker) answer(ctx context.Context, q question) (a answer) {
 	now := time.Now()
 	if len(q.Destinations) > 0 {
-		a.Running = c.HookRuns(q.Group)
+		a.Running = c.Arriving(q.Group)
 		var err error
 		if a.Clients, err = c.watch.count(ctx, q.subject, now.Add(-q.Within), now); err != nil {
 			a.Error = err.Error()

@@ -23,7 +23,7 @@ func (d Destination) String() string {
 	return d.Addr.String()
 }
 
-// Attempt is a new TCP connection, or the first UDP packet from a client's port.
+// Attempt is a new TCP connection, or a UDP packet from a client's port, of which one counts in udpAgain.
 type Attempt struct {
 	To Destination
 	At time.Time
@@ -43,7 +43,8 @@ type Attempts struct {
 	Share float64
 
 	sockets []int
-	flows   map[clientFlow]int // index in List
+	flows   map[clientFlow]int       // of TCP: index in List
+	senders map[clientFlow]time.Time // of UDP: the last attempt
 }
 
 type clientFlow struct {
@@ -57,13 +58,14 @@ const (
 	attemptPackets   = 512     // read from one socket at a time; more make the share smaller
 	maxAttempts      = 100_000 // later ones are not seen
 	maxControlPacket = 160     // bytes; larger TCP packets have data
+	udpAgain         = 2 * time.Second
 )
 
 var ipProtocols = [attemptProtocols]uint16{unix.ETH_P_IP, unix.ETH_P_IPV6}
 
 // WatchAttempts begins to watch all interfaces.
 func WatchAttempts() (*Attempts, error) {
-	a := &Attempts{Share: 1, flows: map[clientFlow]int{}}
+	a := &Attempts{Share: 1, flows: map[clientFlow]int{}, senders: map[clientFlow]time.Time{}}
 	for _, protocol := range ipProtocols {
 		fd, err := Listen(protocol, attemptFilter(protocol, a.Share), attemptBuffer)
 		if err != nil {
@@ -122,11 +124,7 @@ func (a *Attempts) thin(waiting [attemptProtocols]uint32) {
 	a.read(waiting, func([]byte) {})
 	a.read(a.waiting(), func([]byte) {})
 	a.List = slices.DeleteFunc(a.List, func(at Attempt) bool { return !at.Answered })
-	for flow := range a.flows {
-		if !flow.to.UDP {
-			delete(a.flows, flow)
-		}
-	}
+	clear(a.flows)
 }
 
 // add takes an IP packet that has passed the filter.
@@ -141,15 +139,20 @@ func (a *Attempts) add(packet []byte, now time.Time) {
 	i, known := a.flows[flow]
 	syn := !udp && tcpFlags(packet)&flagSYN != 0
 	switch {
-	case udp && known:
+	case udp && now.Sub(a.senders[flow]) < udpAgain:
 	case !udp && !syn:
 		if known && !a.List[i].Answered {
 			a.List[i].Answered, a.List[i].Took = true, now.Sub(a.List[i].At)
 		}
 	case syn && (s.size == 0 || known && a.List[i].seq == s.seq): // a scanner, or a repetition
-	case len(a.List) < maxAttempts:
+	case len(a.List) >= maxAttempts:
+		a.Share = 0
+	case udp:
+		a.senders[flow] = now
+		a.List = append(a.List, Attempt{To: flow.to, At: now, Answered: true})
+	default:
 		a.flows[flow] = len(a.List)
-		a.List = append(a.List, Attempt{To: flow.to, At: now, Answered: udp, seq: s.seq})
+		a.List = append(a.List, Attempt{To: flow.to, At: now, seq: s.seq})
 	}
 }
 

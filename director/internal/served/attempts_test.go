@@ -58,7 +58,7 @@ func TestAttempts(t *testing.T) {
 			"S": "false", "SS": "false", "SA": "true", "SR": "true", "SSAA": "true", "SAN": "true false", "UU": "true/udp",
 			"SD": "false", "SY": "false", "sA": "", "A": "", "Y": "",
 		} {
-			a := Attempts{flows: map[clientFlow]int{}}
+			a := Attempts{flows: map[clientFlow]int{}, senders: map[clientFlow]time.Time{}}
 			for _, kind := range []byte(packets) {
 				if packet := clientPacket(kind, client, 4000); passes(packet) {
 					a.add(packet, time.Time{})
@@ -78,7 +78,7 @@ func TestAttempts(t *testing.T) {
 // A smaller share has all packets of some clients, and blames none whose answer it may have missed.
 func TestShareOfAttempts(t *testing.T) {
 	for protocol, client := range clients {
-		a := Attempts{Share: 1, flows: map[clientFlow]int{}}
+		a := Attempts{Share: 1, flows: map[clientFlow]int{}, senders: map[clientFlow]time.Time{}}
 		a.add(clientPacket('S', client, 1), time.Time{})
 		a.add(clientPacket('S', client, 2), time.Time{})
 		a.add(clientPacket('A', client, 2), time.Time{})
@@ -100,7 +100,7 @@ func TestShareOfAttempts(t *testing.T) {
 func FuzzAttempts(f *testing.F) {
 	f.Add(clientPacket('S', clients[unix.ETH_P_IP], 1))
 	f.Fuzz(func(t *testing.T, packet []byte) {
-		a := Attempts{flows: map[clientFlow]int{}}
+		a := Attempts{flows: map[clientFlow]int{}, senders: map[clientFlow]time.Time{}}
 		if a.add(packet, time.Time{}); len(a.List) > 0 && !a.List[0].To.Addr.IsValid() {
 			t.Errorf("%+v", a.List)
 		}

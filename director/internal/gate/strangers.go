@@ -1,0 +1,98 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// askSegment finds the new addresses of a group for which another machine answers. A holder would take them at once. A
+// group without one waits until they are silent, which is how it replaces another program.
+func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelState, wants []vip.Want, hasHolder bool) {
+	added := map[string][]netip.Addr{}
+	for _, w := range wants {
+		if _, known := g.now.Addresses.VIPs[w.Addr.Addr()]; !known {
+			added[w.Interface] = append(added[w.Interface], w.Addr.Addr())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(added)) {
+		link, _ := machine.Link(name)
+		answers, err := cluster.Strangers(ctx, machine, link, added[name])
+		if err != nil && slices.ContainsFunc(texts(added[name]), g.needs) {
+			g.refuseAddresses(v, added[name], 0, "another machine may still have %s: %v", err)
+		} else if err != nil {
+			v.Warnings = append(v.Warnings, fmt.Sprintf("whether another machine has %s was not checked: %v", names(added[name]), err))
+		}
+		for _, a := range answers {
+			why := fmt.Sprintf("%s answers for it on %s", net.HardwareAddr(a.MAC[:]), name)
+			switch {
+			case slices.ContainsFunc(g.peers(), func(p core.PeerStatus) bool { return slices.Contains(p.MACs, core.MAC(a.MAC)) }):
+			case hasHolder:
+				g.refuseTaken(v, a.Addr, why)
+			default:
+				v.Warnings = append(v.Warnings, fmt.Sprintf("%s belongs to another machine: %s", a.Addr, why))
+			}
+		}
+	}
+}
+
+// refuseTaken refuses an address for which another machine answers.
+func (g *Gate) refuseTaken(v *Verdict, addr netip.Addr, why string) {
+	text, wait := fmt.Sprintf("%s belongs to another machine: %s; ", addr, why), forAddress
+	needed := needsMachine(g.cfg, addr) || g.question.Running != nil && needsMachine(g.question.Running, addr)
+	if needed || g.isRealServer(addr) || isGateway(addr) {
+		text += "it is a gateway, a witness or a real server"
+		wait, v.Final = Wait{}, true
+	} else {
+		text += `a real server needs "ipvsd realserver setup"`
+	}
+	v.refuse(g.problem(0, text, "the file"), wait, addr.String())
+}
+
+// needsMachine reports whether a file names an address as a witness or a gateway.
+func needsMachine(cfg *config.Config, addr netip.Addr) bool {
+	named := slices.Clone(cfg.Cluster.Witnesses)
+	for _, t := range cfg.Cluster.Tracks {
+		named = append(named, t.Gateway)
+	}
+	for _, v := range cfg.VIPs {
+		for line := range strings.Lines(string(v.Routes)) {
+			route, _ := host.ParseRoute(line, v.Address.Addr().Is6()) // the file is valid
+			named = append(named, route.Via)
+		}
+	}
+	return slices.ContainsFunc(named, func(a netip.Addr) bool { return a.WithZone("") == addr })
+}
+
+func (g *Gate) isRealServer(addr netip.Addr) bool {
+	for _, servers := range []Fingerprints{g.now.Fingerprints, FingerprintsOf(g.cfg)} {
+		for pair := range servers {
+			if pair.Real.Addr() == addr {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isGateway reports whether a route in any table uses an address, or may do so.
+func isGateway(addr netip.Addr) (found bool) {
+	ip := net.IP(addr.AsSlice())
+	err := netlink.RouteListFilteredIter(netlink.FAMILY_ALL, &netlink.Route{}, netlink.RT_FILTER_TABLE, func(r netlink.Route) bool {
+		found = ip.Equal(r.Gw) || slices.ContainsFunc(r.MultiPath, func(hop *netlink.NexthopInfo) bool { return ip.Equal(hop.Gw) })
+		return !found
+	})
+	return found || err != nil
+}
