@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // probeTimes are the times at which the probes for an address are sent. RFC
@@ -171,6 +173,18 @@ func QueryNeighbors(ctx context.Context, l Link, addrs []netip.Addr) (answers []
 func AskNeighbors(ctx context.Context, l Link, addrs []netip.Addr, own []netip.Prefix) (answers []Announcement, err error) {
 	rounds := min(max(routineLimit/max(len(addrs), 1), 1), len(probeTimes))
 	return queryNeighbors(ctx, l, addrs, own, rounds, turnsFor(len(addrs)))
+}
+
+// AwaitSilence asks about twice a second, within the ARP budget, until a machine no longer gives an answer. One lost packet
+// looks the same, so confirm the result with QueryNeighbors.
+func AwaitSilence(ctx context.Context, l Link, answer Announcement) error {
+	same := func(a Announcement) bool { return a.Addr == answer.Addr && a.MAC == answer.MAC }
+	for worker.Sleep(ctx, 350*time.Millisecond) {
+		if answers, err := queryNeighbors(ctx, l, []netip.Addr{answer.Addr}, nil, 1, turnsFor(1)); err == nil && !slices.ContainsFunc(answers, same) {
+			break
+		}
+	}
+	return ctx.Err()
 }
 
 // senderFor returns the own address in the subnet of addr, since a neighbor may ignore others; or else the first of its family.

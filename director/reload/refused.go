@@ -69,7 +69,7 @@ func (r *Reloader) refuse(ctx context.Context, a attempt, v gate.Verdict, err er
 		r.remember(a, v, until, err)
 		if v.Wait.Limit > 0 && a.again != nil {
 			err = fmt.Errorf("%w\nthe file loads by itself if %s by %s", err, v.Wait.For, until.Local().Format(time.TimeOnly))
-			r.await(ctx, wait{text: a.text, stakes: v.Stakes, until: until, load: a.again})
+			r.await(ctx, wait{text: a.text, stakes: v.Stakes, until: until, ends: v.Wait.Ends, load: a.again})
 		}
 	}
 	for line := range strings.Lines(err.Error()) {

@@ -25,7 +25,8 @@ type wait struct {
 	text    []byte
 	stakes  []string // see gate.Verdict. It is not enough that they are down anyway: an outage must not let a mistake in
 	until   time.Time
-	atStart bool // it also loads after that time, if the director has started with a file that serves nothing
+	ends    func(context.Context) error // see gate.Wait
+	atStart bool                        // it also loads after that time, if the director has started with a file that serves nothing
 	load    func(context.Context)
 }
 
@@ -59,11 +60,16 @@ func (r *Reloader) await(ctx context.Context, w wait) {
 
 // untilGood reports whether cfg has become good in time.
 func (w wait) untilGood(ctx context.Context, farm judge, cfg *config.Config, outage func() bool) bool {
+	if w.ends != nil {
+		ctx, cancel := context.WithDeadline(ctx, w.until)
+		defer cancel()
+		return w.ends(ctx) == nil // the load judges it
+	}
 	serves := func(needs []string) bool {
 		v, err := farm.Judge(ctx, cfg, gate.Question{Needs: needs})
 		return err == nil && v.Err() == nil
 	}
-	for began := time.Now(); worker.Sleep(ctx, min(max(time.Since(began)/60, shortestWait), longestWait)); {
+	for began := time.Now(); worker.Sleep(ctx, min(max(time.Since(began)/30, shortestWait), longestWait)); {
 		switch {
 		case time.Now().Before(w.until):
 			if serves(w.stakes) {

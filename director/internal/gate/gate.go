@@ -72,12 +72,10 @@ type Verdict struct {
 type Wait struct {
 	For   string
 	Limit time.Duration
+	Ends  func(context.Context) error // returns when the reason has probably ended; nil: only another verdict shows that
 }
 
-var (
-	forServers = Wait{"these real servers pass their checks", time.Hour}
-	forAddress = Wait{"the other machine drops the address", time.Minute}
-)
+var forServers = Wait{For: "these real servers pass their checks", Limit: time.Hour}
 
 // refuse adds a reason. The shortest wait counts.
 func (v *Verdict) refuse(p config.Problem, w Wait, stakes ...string) {

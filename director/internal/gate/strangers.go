@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -40,7 +41,7 @@ func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelSta
 			switch {
 			case slices.ContainsFunc(g.peers(), func(p core.PeerStatus) bool { return slices.Contains(p.MACs, core.MAC(a.MAC)) }):
 			case hasHolder:
-				g.refuseTaken(v, a.Addr, why)
+				g.refuseTaken(v, link, a, why)
 			default:
 				v.Warnings = append(v.Warnings, fmt.Sprintf("%s belongs to another machine: %s", a.Addr, why))
 			}
@@ -49,8 +50,11 @@ func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelSta
 }
 
 // refuseTaken refuses an address for which another machine answers.
-func (g *Gate) refuseTaken(v *Verdict, addr netip.Addr, why string) {
-	text, wait := fmt.Sprintf("%s belongs to another machine: %s; ", addr, why), forAddress
+func (g *Gate) refuseTaken(v *Verdict, link vip.Link, answer vip.Announcement, why string) {
+	addr := answer.Addr
+	text := fmt.Sprintf("%s belongs to another machine: %s; ", addr, why)
+	wait := Wait{For: "the other machine drops the address within a minute,", Limit: time.Minute}
+	wait.Ends = func(ctx context.Context) error { return vip.AwaitSilence(ctx, link, answer) }
 	needed := needsMachine(g.cfg, addr) || g.question.Running != nil && needsMachine(g.question.Running, addr)
 	if needed || g.isRealServer(addr) || isGateway(addr) {
 		text += "it is a gateway, a witness or a real server"
