@@ -29,7 +29,7 @@ export CGO_ENABLED ?= 0
 # With the same flags everywhere, Go compiles a package once for all binaries, tests and releases.
 export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
-.PHONY: all build lint docs test-long test-packages test-all test-stress test-kernels test-million test-debian13 test-swarm test-hashicorp test-recipes test-kubernetes pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser
+.PHONY: all build lint docs test-long test-packages test-all test-stress test-kernels test-million test-ordinary test-debian13 test-swarm test-hashicorp test-recipes test-kubernetes pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -65,7 +65,7 @@ test-all:
 	.ci/run
 
 test-long:
-	.ci/run test test-units test-election $(SCENARIO_PARTS) test-releases test-install test-ansible test-lintian
+	.ci/run test test-units test-election $(SCENARIO_PARTS) test-ordinary-sample test-releases test-install test-ansible test-lintian
 
 test-packages: deps-programs
 	$(GOTEST) ./test/packages/...
@@ -130,6 +130,15 @@ test-swarm: deps-nftables
 pictures: deps-browser
 	mkdir -p docs/pictures
 	$(BROWSER) pictures.mjs ../../docs/pictures
+
+# Healthy farms go through everyday chores. CELLS selects some by SET-UP/CHORE, PART=2/6 runs a sixth of them,
+# and BINARY names the ipvsd of another release.
+CELLS ?= .
+PART ?= 1/1
+BINARY ?= $(IPVSD_BINARY)
+test-ordinary: deps-programs
+	cd test/ordinary && IPVSD_BINARY='$(abspath $(BINARY))' $(GO) test -count=1 -timeout 0 -cells '$(CELLS)' -part $(PART)
+	$(TOOK)
 
 # A cluster under traffic suffers random faults for some minutes of the lab's clock; a
 # failure prints the SEED that repeats it.

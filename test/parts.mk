@@ -1,7 +1,7 @@
 # The parts of CI, for the Makefile. .ci/run has their order, and CONTRIBUTING.md what they cover.
 SCENARIO_PARTS := test-scenarios-1 test-scenarios-2 test-scenarios-3
 CI_PARTS := test check test-race test-units test-election $(SCENARIO_PARTS) test-releases test-install test-ansible test-lintian \
-	test-nftables test-new-kernel test-servers test-browser
+	test-ordinary-sample test-nftables test-new-kernel test-servers test-browser
 .PHONY: $(CI_PARTS)
 # The compiler, the linters and the election's simulator spend less time on garbage.
 $(CI_PARTS): export GOGC ?= 400
@@ -35,7 +35,7 @@ test-race: deps-programs
 	$(TOOK)
 
 SHORTENED = $(sort $(dir $(shell grep -rlF 'testing.Short()' $(filter-out ./cluster/core,$(NO_RACE:/...=)))))
-SUITES := ./test/scenario ./test/packages/... ./test/releases ./test/ansible ./test/demo
+SUITES := ./test/scenario ./test/ordinary ./test/packages/... ./test/releases ./test/ansible ./test/demo
 # The packages that no other part runs in full length, and the importer beside ldirectord's own parser.
 test-units: deps-programs
 	$(GOTEST) $(SHORTENED) $(call except,./...,$(PROGRAM) $(SUITES))
@@ -51,6 +51,11 @@ $(SCENARIO_PARTS): test-scenarios-%: deps-long
 	$(GO) test -vet=off -c -o bin/test/scenario.test ./test/scenario
 	@names="$$(bin/test/scenario.test -test.list . | grep -vxE '$(QUICK_SCENARIOS)' | sed -n '$*~$(words $(SCENARIO_PARTS))p' | paste -sd '|')"; \
 	cd test/scenario && ../../bin/test/scenario.test -test.timeout 30m -test.run "^($$names)\$$"
+	$(TOOK)
+
+# One chore for each set-up of make test-ordinary.
+test-ordinary-sample: deps-programs
+	cd test/ordinary && $(GOTEST)
 	$(TOOK)
 
 test-releases: deps-programs

@@ -9,6 +9,7 @@ import (
 
 // abilityOf has one letter for each of the services a, b, …: A all, N neighbors, F fallback, 0 nobody, M nobody by an
 // operator's choice, ? unknown, and - for none. Lower case, and o for 0, have not settled. ! marks a failed move, and ~ a failed track.
+// T is untried. U, G and X serve all: without clients, as a gateway, and with one more real server in the file.
 func abilityOf(letters string) (a Ability) {
 	letters, failed := strings.CutSuffix(letters, "!")
 	letters, a.Degraded = strings.CutSuffix(letters, "~")
@@ -16,9 +17,13 @@ func abilityOf(letters string) (a Ability) {
 		a.Failed = "clients failed"
 	}
 	levels := map[string]Level{"A": ServesAll, "N": ServesNeighbors, "F": ServesFallback, "0": ServesNobody, "O": ServesNobody, "M": ServesNobody}
+	levels["U"], levels["G"], levels["X"] = ServesAll, ServesAll, ServesAll
 	for i, letter := range strings.Split(letters, "") {
 		if name, upper := string(rune('a'+i)), strings.ToUpper(letter); letter != "-" {
-			a.Services = append(a.Services, Service{Key: name, Name: name, Level: levels[upper], Chosen: upper == "M", Settled: letter == upper})
+			a.Services = append(a.Services, Service{
+				Key: name, Name: name, Level: levels[upper], Chosen: upper == "M", Settled: letter == upper,
+				Untried: upper == "T", Unused: upper == "U", Gateway: upper == "G", Reals: strings.Count(upper, "X"),
+			})
 		}
 	}
 	return a
@@ -46,6 +51,11 @@ func TestCompare(t *testing.T) {
 		{"A-", "AA", ""},
 		{"AM", "AA", "chosen"},
 		{"AM", "AM", ""},
+		{"A0", "AX", "chosen"},
+		{"AA", "AT", ""},
+		{"A0", "AT", ""},
+		{"AU", "A-", ""},
+		{"AU", "A0", "lost b"},
 		{"AA", "A?", "doubt"},
 		{"A0", "A?", ""},
 		{"A?", "A?", ""},
@@ -99,7 +109,7 @@ func TestSettle(t *testing.T) {
 
 // serving adds phrases such as "serves A0" and "lb2 serves AA".
 func init() {
-	for i, letters := range []string{"AA", "A0", "0A", "00", "Ao", "Aa", "A?", "AM", "M0", "AA!", "AA~", "A0~", "0?"} {
+	for i, letters := range []string{"AA", "A0", "0A", "00", "Ao", "Aa", "A?", "AM", "M0", "AA!", "AA~", "A0~", "0?", "TT", "AG", "0G"} {
 		report := func(s *situation, director string) {
 			Abilities{Director: director, Digest: uint64(i + 1), Groups: map[string]Ability{"web": abilityOf(letters)}}.apply(s.c)
 		}
@@ -111,6 +121,8 @@ func init() {
 	ownPhrases["observed"] = func(s *situation) { Observed{"web"}.apply(s.c) }
 	ownPhrases["force"] = func(s *situation) { s.c.failover(Failover{Force: true}) }
 	ownPhrases["undo"] = func(s *situation) { s.c.failover(Failover{To: "lb1", From: "lb2", Force: true, Undo: true}) }
+	ownPhrases["redo"] = func(s *situation) { s.c.failover(Failover{To: "lb2", From: "lb1", Force: true, Undo: true}) }
+	ownPhrases["fewer reals"] = func(s *situation) { s.c.faults = []Fault{{Name: "fewer_reals", Weight: 50, Relative: true}} }
 	ownPhrases["gave way"] = func(s *situation) { s.gaveWay = true }
 	peerPhrases["has news"] = func(s *situation) { s.p.adv.Digest += 100; clear(s.c.comparisons) }
 	peerPhrases["lacking"] = func(s *situation) { s.its().Flags |= Lacking }
@@ -156,6 +168,8 @@ func TestGivingWay(t *testing.T) {
 		{"serves:A0, lb2 serves:AA~", "active"},
 		{"serves:00, lb2 serves:AA~", toLb2},
 		{"serves:A0~, lb2 serves:AA~", toLb2},
+		{"serves:A0~, lb2 serves:AA~, lb2 priority 50", "active"},
+		{"serves:00, lb2 serves:TT", "active"},
 		{"serves:A0, lb2 serves:AA, witnesses 2, reaches 2, lb2 reaches 1", "active"},
 		{"serves:00, lb2 serves:AA, lb2 priority 0", "active"},
 		{"serves:00", "active"},
@@ -199,10 +213,19 @@ func TestPlannedMoveNeedsAServingSuccessor(t *testing.T) {
 		{"lb2 serves:A0, sure fault 50", toLb2},
 		{"lb2 serves:00, sure fault 50", "active"},
 		{"lb2 serves:AA, fault 50, turn, after 5000", toLb2},
-		{"lb2 serves:A0, fault 50, turn, after 5000", "active"},
-		{"lb2 serves:A0, fault 65536, failover", toLb2},
+		{"lb2 serves:A0, fault 50, turn, after 5000", toLb2},
+		{"lb2 serves:TT, fault 50, turn, after 5000", toLb2},
+		{"lb2 serves:00, fault 50, turn, after 5000", "active"},
+		{"serves:00, lb2 serves:00, fault 50, turn, after 5000", toLb2},
+		{"serves:AG, lb2 serves:0G, fault 50, turn, after 5000", "active"},
+		{"lb2 serves:AA, fewer reals, turn, after 5000", toLb2},
+		{"lb2 serves:A0, fewer reals, turn, after 5000", "active"},
+		{"lb2 serves:A0, fault 65536, turn, after 5000", toLb2},
+		{"lb2 serves:A0, fault 2, failover", denied},
+		{"lb2 serves:TT, failover", toLb2},
 		{"lb2 serves:A0, withdrawn, failover", denied},
-		{"lb2 serves:A0, witnesses 1, reaches 0, failover", toLb2},
+		{"lb2 serves:A0, witnesses 2, reaches 1, lb2 reaches 2, turn, after 5000", toLb2},
+		{"lb2 serves:00, witnesses 2, reaches 1, lb2 reaches 2, turn, after 5000", "active"},
 		{"lb2 serves:A0, witnesses 1, reaches 0, lb2 no witness, failover", denied},
 		{"lb2 priority 150, lb2 serves:AA, lb2 preempts 5", toLb2},
 		{"lb2 priority 150, lb2 serves:A0, lb2 preempts 5", "active"},
@@ -219,11 +242,19 @@ func TestPlannedMoveNeedsAServingSuccessor(t *testing.T) {
 		{"serves:A0, failover", "standby, answer false"},
 		{"serves:A0, force", "standby, request 5 lb2"},
 		{"serves:A0, sure fault 50, failover", "standby, answer false"},
-		{"serves:A0, lb2 no witness, failover", "standby, request 5 lb2"},
+		{"serves:A0, lb2 no witness, failover", "standby, answer false"},
 		{"serves:00, lb2 no witness, failover", "standby, answer false"},
 		{"withdrawn, failover to lb1", "standby, answer false"},
 		{"withdrawn, undo", "standby, request 5 lb2"},
 		{"lb2 standby, undo", "candidate, answer true"},
+	})
+}
+
+func TestRepeatedMoveKeepsItsReason(t *testing.T) {
+	pins := func(s *situation) any { afterTwoTurns(s); return s.handover.operator }
+	expect(t, pair+"active", pins, []rule{
+		{"failover, turn, turn, lb2 refuses 6, redo", true},
+		{"lb2 priority 150, lb2 preempts 5, turn, lb2 refuses 6, redo", false},
 	})
 }
 
@@ -240,7 +271,9 @@ func TestPreemptNeedsToServe(t *testing.T) {
 		{"serves:AA, lb2 serves:AA, lb2 has news", "standby"},
 		{"serves:AA!, lb2 serves:AA~, lb2 has news", asks},
 		{"serves:AA~, lb2 serves:AA~, lb2 has news", "standby"},
-		{"serves:A0, lb2 serves:AA~", "standby"},
+		{"serves:A0, lb2 serves:AA~", asks},
+		{"serves:00, lb2 serves:AA~", "standby"},
+		{"serves:TT, lb2 serves:AA", asks},
 		{"gave way, serves:Aa, lb2 serves:AA", "standby"},
 		{"gave way, serves:AA, lb2 serves:AA", asks},
 		{"withdrawn, serves:AA, lb2 serves:AA", "standby"},

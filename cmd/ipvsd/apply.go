@@ -32,7 +32,8 @@ The director first tries what is new: checks, real servers, tracks, interfaces a
 addresses. If a virtual service would stop serving, an address would lose its
 holder, or another machine has a new address, it refuses the file, and so does a
 restart. --force loads it anyway. A file that lacks only real servers loads by
-itself if they pass their checks within an hour.
+itself if they pass their checks within an hour. So does one with the address
+of another machine, if that machine drops it within a minute.
 
 With --confirm 5m the file runs on trial: without "ipvsd confirm" within five
 minutes the director goes back to the previous file. It writes that to the path of

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -65,7 +66,7 @@ func (s *site) Troubles() map[string]string {
 func (s *site) Judge(_ context.Context, cfg *config.Config, q gate.Question) (v gate.Verdict, _ error) {
 	s.with(func() {
 		if !q.Force && slices.Contains(s.dead, serverOf(cfg)) && (len(q.Needs) > 0 || !slices.Contains(s.dead, s.server)) {
-			v = gate.Verdict{Refusal: config.Errors{{File: cfg.File, Text: "web would stop"}}, Stakes: []string{web}, Waits: true}
+			v = gate.Verdict{Refusal: config.Errors{{File: cfg.File, Text: "web would stop"}}, Stakes: []string{web}, Wait: gate.Wait{Limit: time.Hour}}
 		}
 	})
 	return v, nil
@@ -149,6 +150,27 @@ func TestRefusedFile(t *testing.T) {
 			s.kill()
 			s.wants(time.Hour, 1, "would stop")
 		},
+		"a restart begins no new hour": func(s *site) {
+			s.apply(2, "", Request{})
+			s.wants(50*time.Minute, 1, "would stop")
+			s.restart()
+			s.wants(11*time.Minute, 1, "last accepted file")
+			s.kill()
+			s.wants(time.Minute, 1, "last accepted file")
+			s.restart()
+			s.wants(2*time.Minute, 1, "last accepted file")
+			s.kill(1)
+			s.wants(time.Hour, 1, "last accepted file")
+		},
+		"it counts later if a start finds that only it would serve": func(s *site) {
+			s.apply(2, "", Request{})
+			s.wants(2*time.Hour, 1, "would stop")
+			s.kill(1, 2)
+			s.restart()
+			s.wants(2*time.Minute, 1, "last accepted file")
+			s.kill(1)
+			s.wants(10*time.Second, 2, "")
+		},
 		"nor after an edit": func(s *site) {
 			s.apply(2, "", Request{})
 			s.write(3, "# not finished")
@@ -228,6 +250,30 @@ func TestRefusedFile(t *testing.T) {
 			s.wants(0, 3, "")
 		},
 	})
+}
+
+func TestWaitOfEarlierRelease(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ipvsd.toml")
+	record, written := side(file, refusedSuffix), time.Unix(1e9, 0)
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.WriteFile(record, []byte("{}"), 0o600), os.Chtimes(record, written, written)); err != nil {
+		t.Fatal(err)
+	}
+	if f, err := readRefusal(file); err != nil || !f.Until.Equal(written.Add(time.Hour)) {
+		t.Errorf("%+v, %v", f, err)
+	}
+}
+
+func TestRenumbered(t *testing.T) {
+	listening := func(addr string) *config.Config {
+		return &config.Config{Cluster: &config.Cluster{Listen: netip.MustParseAddrPort(addr + ":7946")}}
+	}
+	gone, present := listening("203.0.113.77"), listening("127.0.0.1")
+	if !renumbered(gone, present) || renumbered(present, gone) {
+		t.Error("only an address that is gone counts")
+	}
+	if renumbered(gone, gone) {
+		t.Error("an address that both files have may just be late")
+	}
 }
 
 func TestRollback(t *testing.T) {

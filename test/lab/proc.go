@@ -178,3 +178,15 @@ func (o *output) String() string {
 	defer o.mu.Unlock()
 	return o.b.String()
 }
+
+// Megabytes returns the memory that the process has for itself. It must be running.
+func (p *Proc) Megabytes(t T) int {
+	t.Helper()
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	var kB int
+	if _, err := fmt.Sscan(rest, &kB); err != nil {
+		t.Fatalf("lab: memory of process %d: %v", p.PID(), err)
+	}
+	return kB >> 10
+}

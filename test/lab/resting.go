@@ -118,6 +118,16 @@ func askName(c net.Conn, limit time.Duration) (string, error) {
 	return strings.TrimSpace(name), err
 }
 
+// Forget leaves the connections to the named server out of [Resting.Broken]. They stay open until the test's end.
+func (r *Resting) Forget(server string) {
+	for c, name := range r.servers {
+		if name == server {
+			delete(r.servers, c)
+			r.host.t.Cleanup(func() { c.Close() })
+		}
+	}
+}
+
 // Broken uses each connection once more, closes it, and returns how many of all had no answer from their server.
 func (r *Resting) Broken() (broken, all int) {
 	var asking sync.WaitGroup

@@ -22,6 +22,7 @@ type Suite struct {
 	Separate bool                   // each test gets a lab of its own; several run side by side
 	Mem      map[string]string      // with Separate: Job.Mem for single tests, by their names
 	Long     []string               // with Separate: these start first, so that no processor waits for one at the end
+	Subtests []string               // instead of Separate: only these run, each in a lab of its own
 }
 
 // Main runs the tests of a package in one lab and exits with their status. Call it from TestMain; m is the *testing.M.
@@ -74,7 +75,7 @@ func (s Suite) run() (int, error) {
 		// The lab's clock is faster than the real one while the lab waits.
 		args = append(args, "-test.timeout="+(10*d).String())
 	}
-	var names []string
+	names := s.Subtests
 	if s.Separate {
 		if names, err = separateTests(exe); err != nil {
 			return 2, err
@@ -142,7 +143,7 @@ func (s Suite) runEach(ctx context.Context, job Job, args, names []string) (stat
 			defer func() { <-free }()
 			var out, problems bytes.Buffer
 			job := job
-			job.Argv = append(slices.Clone(args), "-test.run=^"+name+"$")
+			job.Argv = append(slices.Clone(args), "-test.run=^"+strings.ReplaceAll(name, "/", "$/^")+"$")
 			job.Mem = s.Mem[name]
 			job.Stdout, job.Stderr = &out, &problems
 			began := time.Now()

@@ -555,8 +555,7 @@ func TestFailoverOfAddressesGoesBack(t *testing.T) {
 			}
 		}
 	}()
-	undo := filterInSwitch(c.lbs[1].host, vip4)
-	say(1, vip4+":53/udp: no client arrived")
-	undo()
 	say(0, "clients arrived at loadb2, whose answers can't be seen")
+	filterInSwitch(c.lbs[0].host, vip4)
+	say(0, "too few clients came to judge whether loadb1 serves") // silence counts only for forwarded services
 }

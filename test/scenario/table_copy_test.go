@@ -11,14 +11,7 @@ import (
 )
 
 // megabytes returns the memory of a director, without its program.
-func (l *lb) megabytes() int {
-	_, rest, _ := strings.Cut(mustRead(l.t, fmt.Sprintf("/proc/%d/status", l.proc.PID())), "RssAnon:")
-	var kB int
-	if _, err := fmt.Sscan(rest, &kB); err != nil {
-		l.t.Fatal(err)
-	}
-	return kB >> 10
-}
+func (l *lb) megabytes() int { return l.proc.Megabytes(l.t) }
 
 // connectMany makes established connections from clients that don't exist.
 func (c *cluster) connectMany(n int) {

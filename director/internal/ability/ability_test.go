@@ -51,6 +51,9 @@ func inputOf(t *testing.T, reals, more string) Input {
 	}
 	return Input{
 		Config: cfg, Decision: decide.Table(cfg, f, table.Have{}, time.Now(), nil), Verdict: f.Verdict,
+		Status: func(p table.Pair) checker.Status {
+			return checker.Status{State: f.Verdict(p), LastFailure: &checker.Result{NoAnswer: true}}
+		},
 		Maintenance: func(p table.Pair) bool { return files[p] }, ClientsFail: func(string) bool { return false },
 	}
 }
@@ -75,7 +78,10 @@ func TestJudge(t *testing.T) {
 		{reals: "down/file down/file", more: fallback, want: "fallback 7s chosen"},
 		{reals: "up/drained up/zero", want: "nobody 7s chosen"},
 		{reals: "up/drained down", want: "nobody 7s"}, // all directors have the drain
-		{reals: "new", more: `check = { type = "off" }`, want: "nobody 7s"},
+		{reals: "new", more: `check = { type = "off" }`, want: "nobody 7s chosen"},
+		{more: fallback, want: "fallback 2s chosen"},
+		{reals: "down", more: `check = { type = "file", file = "/weight" }`, want: "nobody 7s chosen"},
+		{reals: "down/file down", want: "nobody 7s"},
 		{reals: "up", more: `check = { rise = 5 }`, want: "all 13s"},
 		{reals: "up", clientsFail: true, want: "unknown 7s"},
 		{reals: "up", obstacles: Obstacles{webKey: {core.ServesNeighbors, "no route"}}, want: "neighbors 12s"},

@@ -21,8 +21,8 @@ type Ways struct {
 
 // Explain reports whether a check may have failed only because its way is still to come.
 func (w Ways) Explain(s checker.Spec, r checker.Result) bool {
-	answered := !r.NoAnswer && (r.Refused || r.Sample != "") && s.Type != checker.External
-	return !r.OK && !answered && s.Type != checker.File && w.leadTo(s.Target.Addr())
+	silent := r.NoAnswer || !s.Connects() && s.Type != checker.File // only TCP tells silence from a wrong answer
+	return !r.OK && silent && w.leadTo(s.Target.Addr())
 }
 
 // leadTo reports whether one of the ways leads to an address, and is preferred to the machine's own subnets.

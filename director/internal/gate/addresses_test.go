@@ -87,7 +87,7 @@ func TestAddresses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			says := func(text any) bool { return c.why != "" && strings.Contains(fmt.Sprint(text), c.why) }
 			able, unable := func() []core.PeerStatus { return otherDirector(true) }, func() []core.PeerStatus { return otherDirector(false) }
-			if v := judgeHolder(t, pair, c.file, Question{}, unable); (v.Err() != nil || c.why != "") && (!says(v.Err()) || v.Waits) {
+			if v := judgeHolder(t, pair, c.file, Question{}, unable); (v.Err() != nil || c.why != "") && (!says(v.Err()) || v.Wait.Limit > 0) {
 				t.Errorf("%s, as the last director: %+v", c.name, v)
 			}
 			if v := judgeHolder(t, pair, c.file, Question{}, able); v.Err() != nil || (len(v.Warnings) > 0 || c.why != "") && !says(v.Warnings) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/decide"
@@ -59,7 +60,7 @@ func running(cfg *config.Config, reals ...string) *Now {
 // wordFor returns loads, warns, waits, loses or falls.
 func wordFor(v Verdict) string {
 	switch {
-	case v.Waits:
+	case v.Wait.Limit == time.Hour:
 		return "waits"
 	case v.Err() != nil && strings.Contains(v.Err().Error(), "ipvsd.toml:1: web would fall to its fallback"):
 		return "falls"
@@ -94,7 +95,8 @@ func TestServices(t *testing.T) {
 		{"the other is a backup", "", "1:up,2:up tier=2", "1:down,2:up tier=2", 1, "loses", true},
 		{"the backup serves already", "", "1:down,2:up tier=2", "1:down2,2:up tier=2", 0, "loads", false},
 		{"only the backup is left", "", "1:up,2:up tier=2", "1:up weight=0,2:up tier=2", 0, "loads", false},
-		{"a wrong server before the backup", "", "1:up,2:up tier=2", "3:down,2:up tier=2", 1, "waits", false},
+		{"a wrong server before the backup", "", "1:up,2:up tier=2", "3:down,2:up tier=2", 1, "warns", false},
+		{"a wrong server before the fallback", fallback, "1:up", "3:down", 1, "waits", false},
 		{"the other is no longer checked", "", "1:up,2:up", "1:down,2:off", 0, "loads", false},
 		{"a new one passes", "", "1:up", "1:down,2:up", 2, "loads", false},
 		{"a new one fails, too", "", "1:up", "1:down,2:down", 2, "loses", true},
@@ -244,6 +246,39 @@ func TestRefusalByResults(t *testing.T) {
 		g.judgeServices(t.Context(), &v)
 		if err := v.Err(); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestServersBehindARouteToCome(t *testing.T) {
+	const (
+		service = "[[virtual]]\naddress = \"192.0.2.100:80\"\nforward = \"nat\"\nreal = [\"%s\"]\n"
+		route   = "[[vip]]\naddress = \"192.0.2.100\"\nroutes = [\"10.6.0.0/24 via 192.0.2.1\"]\n"
+	)
+	silence := checker.Result{NoAnswer: true}
+	for _, c := range []struct {
+		name, had, server string
+		here              bool
+		result            checker.Result
+		needs             []string
+		want              string
+	}{
+		{"the file brings it", "", "10.6.0.1", true, silence, nil, "warns"},
+		{"on a standby", route, "10.6.0.1", false, silence, nil, "warns"},
+		{"the holder has it", route, "10.6.0.1", true, silence, nil, "waits"},
+		{"it leads elsewhere", "", "10.7.0.1", true, silence, nil, "waits"},
+		{"the server refuses", "", "10.6.0.1", true, checker.Result{Refused: true}, nil, "waits"},
+		{"the file was refused before a failover", route, "10.6.0.1", false, silence, []string{"192.0.2.100:80/tcp"}, "waits"},
+	} {
+		before := parse(t, fmt.Sprintf(service, "192.0.2.11")+c.had)
+		now := running(before, "up")
+		now.Addresses = AddressesOf(before, nil, func(netip.Addr) (bool, bool) { return true, c.here })
+		g := New(now, parse(t, fmt.Sprintf(service, c.server)+route), Question{Needs: c.needs})
+		g.Network, g.machine = true, func() (vip.KernelState, error) { return vip.KernelState{}, nil }
+		g.Checks[0].Result = c.result
+		var v Verdict
+		if g.judgeServices(t.Context(), &v); wordFor(v) != c.want {
+			t.Errorf("%s: %+v", c.name, v)
 		}
 	}
 }

@@ -231,7 +231,7 @@ func (g *Gate) askRealServers(ctx context.Context, results map[table.Pair]*Check
 	found := doctor.ThisMachine.Obstacles(ctx, e)
 	for _, pair := range asked {
 		if o, ok := found[pair.String()]; ok {
-			results[pair] = &Check{Pair: pair, Spec: checker.Spec{Target: pair.Real}, Result: checker.Result{Reason: o.Why}}
+			results[pair] = &Check{Pair: pair, Spec: checker.Spec{Target: pair.Real}, Result: checker.Result{NoAnswer: true, Reason: o.Why}}
 		}
 	}
 }

@@ -9,14 +9,25 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/served"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 var (
 	address = netip.MustParseAddr("192.0.2.10")
 	web     = served.Destination{Addr: netip.AddrPortFrom(address, 80)}
 	dns     = served.Destination{Addr: netip.AddrPortFrom(address, 53), UDP: true}
+
+	forwarded = []config.Virtual{virtualOn(table.TCP, web.Addr), virtualOn(table.UDP, dns.Addr)}
 )
+
+func virtualOn(protocol table.Protocol, addr netip.AddrPort) config.Virtual {
+	return config.Virtual{
+		Service: table.Service{ServiceKey: table.ServiceKey{Protocol: protocol, Addr: addr}},
+		Reals:   []config.Real{{Real: table.Real{Addr: netip.MustParseAddrPort("192.0.2.11:80")}}},
+	}
+}
 
 // seen has one letter for each 50 ms: + a served client of web, s a slow one, x one without an answer, B a burst of six
 // served ones, u a client of dns.
@@ -46,7 +57,7 @@ func evidenceOf(before, after, behind string) (e evidence) {
 	e.after = e.count(attempts, from, to, to)
 	attempts, from, to = seen(behind)
 	e.behind = e.count(attempts, from, to, to)
-	e.after.Share = 1
+	e.after.Share, e.move = 1, Move{virtuals: forwarded}
 	return e
 }
 
@@ -55,7 +66,7 @@ func TestFailure(t *testing.T) {
 	steady, silence := r("+", 10), r(" ", 24)
 	for _, c := range []struct {
 		name, before, after, behind string
-		hook                        bool
+		local                       bool
 		want                        string
 	}{
 		{name: "served", before: steady, after: r("+", 24)},
@@ -80,8 +91,9 @@ func TestFailure(t *testing.T) {
 		{name: "one of two services is more easily silent by chance", before: r("+u", 10), after: r("u", 21)},
 		{name: "only both services together had enough clients", before: r("+u", 5), after: silence, want: "no client arrived"},
 		{name: "routers don't follow", before: steady, after: silence, behind: "xxx" + silence, want: "no client arrived"},
-		{name: "a hook may make them follow", before: steady, after: silence, behind: "xxx" + silence, hook: true},
-		{name: "a hook, and they have followed", before: steady, after: silence, hook: true, want: "no client arrived"},
+		{name: "clients of a program on the director wait", before: steady, after: silence, local: true},
+		{name: "they fail", before: steady, after: r("x", 24), local: true, want: "0 of 17"},
+		{name: "they fail at the former holder", before: steady, after: silence, behind: "xxx" + silence, local: true, want: "no client arrived"},
 		{name: "the former holder serves them", before: steady, after: silence, behind: "+++"},
 		{name: "a few clients of another port don't return", before: "+u+u+u+u" + steady, after: r("+", 70)},
 		{name: "the service has started meanwhile", before: steady, after: r("x", 8) + r("B", 16)},
@@ -90,8 +102,10 @@ func TestFailure(t *testing.T) {
 		{name: "one of two services fails", before: r("+u", 10), after: r("xu", 12), want: "192.0.2.10:80: 0 of 9"},
 	} {
 		e := evidenceOf(c.before, c.after, c.behind)
-		e.hook = c.hook
-		if got, _ := e.failure(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if c.local {
+			e.move = Move{}
+		}
+		if got := e.failure().text; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -142,7 +156,7 @@ func TestMessageSizes(t *testing.T) {
 func TestSilenceInASample(t *testing.T) {
 	e := evidenceOf(strings.Repeat("+", 10), strings.Repeat(" ", 24), "")
 	e.after.Share = 1.0 / 16
-	if got, _ := e.failure(); got != "" {
+	if got := e.failure().text; got != "" {
 		t.Errorf("the successor sees few of the clients: %q", got)
 	}
 }
@@ -190,7 +204,7 @@ func TestHealthyMovesAreRarelyUndone(t *testing.T) {
 				continue
 			}
 			e := evidenceOf(before, after, "")
-			if failure, _ := e.failure(); failure != "" {
+			if e.failure().text != "" {
 				undone++
 				break
 			} else if e.clean() {

@@ -56,12 +56,13 @@ func TestAttempts(t *testing.T) {
 		passes := filtered(t, protocol, 1)
 		for packets, want := range map[string]string{
 			"S": "false", "SS": "false", "SA": "true", "SR": "true", "SSAA": "true", "SAN": "true false", "UU": "true/udp",
-			"SD": "false", "SY": "false", "sA": "", "A": "", "Y": "",
+			"UUU": "true/udp true/udp",
+			"SD":  "false", "SY": "false", "sA": "", "A": "", "Y": "",
 		} {
 			a := Attempts{flows: map[clientFlow]int{}, senders: map[clientFlow]time.Time{}}
-			for _, kind := range []byte(packets) {
+			for i, kind := range []byte(packets) {
 				if packet := clientPacket(kind, client, 4000); passes(packet) {
-					a.add(packet, time.Time{})
+					a.add(packet, time.Unix(int64(i), 0))
 				}
 			}
 			var got []string

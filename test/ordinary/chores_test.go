@@ -1,0 +1,214 @@
+package ordinary
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// chore is something that happens to every farm. No request may fail, no resting connection may break, and the VIP may
+// not move, unless it says so in the farm's outage, resting and active. It leaves the farm healthy.
+type chore struct {
+	name    string
+	needs   trait
+	prepare func(*farm) // before the directors start
+	do      func(*farm)
+}
+
+// noticeTime is how long the checks need to take a server out: fall times the interval, and a timeout.
+const noticeTime = 5 * time.Second
+
+var chores = []chore{
+	{name: "idle-hour", prepare: beCalm, do: func(*farm) { time.Sleep(time.Hour) }},
+	{name: "failover", needs: standby, do: func(f *farm) {
+		f.directors[0].ipvsd("failover")
+		f.expectMove()
+	}},
+	{name: "restart", do: func(f *farm) {
+		for _, d := range slices.Backward(f.directors) {
+			d.stop(syscall.SIGUSR2)
+			d.start()
+			time.Sleep(4 * time.Second)
+		}
+	}},
+	{name: "reboot", needs: standby | ownMachines, do: reboot},
+	{name: "add-server", needs: realServers, do: func(f *farm) { f.useServers(0, 1, 2) }},
+	{name: "replace-server", needs: realServers, do: func(f *farm) {
+		f.takesOut(f.servers[0], time.Second)
+		f.useServers(1, 2)
+	}},
+	{name: "add-vip", do: func(f *farm) { f.useSecondVIP(f.nextVIP) }},
+	{name: "replace-vip", prepare: func(f *farm) { f.vips = append(f.vips, f.nextVIP) }, do: func(f *farm) {
+		f.useSecondVIP(f.addr(f.vipSegment, 102))
+		lab.Eventually(f.t, "the former VIP is gone", func() bool { return len(f.holders(f.nextVIP)) == 0 })
+	}},
+	{name: "take-over-vip", needs: sharedLAN, do: takeOverVIP},
+	{name: "drain", needs: realServers, do: drain},
+	{name: "maintenance-page", needs: realServers | standby | fallback, prepare: addFallback, do: showMaintenancePage},
+	{name: "flapping-check", needs: realServers, do: flap},
+	{name: "dead-server", needs: realServers | ownMachines, do: killServer},
+	{name: "failed-track", needs: standby, prepare: trackUplink, do: func(f *farm) {
+		sh(f.directors[0].Host, "ip link set uplink down")
+		f.expectMove()
+		sh(f.directors[0].Host, "ip link set uplink up")
+		f.expectReturn()
+	}},
+	{name: "cable-out", needs: standby | sharedLAN | ownMachines, do: pullCable},
+}
+
+// beCalm saves the lab's time, and lets connections rest for an hour.
+func beCalm(f *farm) {
+	f.pace, f.checkInterval = time.Minute, "10s"
+	f.clusterKeys += "profile = \"relaxed\"\n"
+	f.tables += "[ipvs]\ntcp_timeout = \"2h\"\n"
+}
+
+func reboot(f *farm) {
+	d := f.directors[0]
+	d.stop(syscall.SIGTERM)
+	f.expectMove()
+	d.ForgetIPVS()
+	d.start()
+	f.expectReturn()
+}
+
+// takesOut allows what it costs if a living server gets no new clients: nothing, unless it is the one writer.
+func (f *farm) takesOut(s *server, change time.Duration) {
+	if f.oneWriter {
+		f.resting.Forget(s.Name)
+		f.outage = change
+	}
+}
+
+// expectUnused wants a server to get no new clients.
+func (f *farm) expectUnused(s *server) {
+	f.t.Helper()
+	for range 6 {
+		if name, err := f.client.Get(f.url(f.vip), time.Second); err != nil || name == s.Name {
+			f.t.Fatalf("%s should be out, and a client got %q, %v", s.Name, name, err)
+		}
+	}
+}
+
+// expectUsed waits until a server gets new clients.
+func (f *farm) expectUsed(s *server) {
+	f.t.Helper()
+	if !f.sticky {
+		f.awaitAnswer(f.vip, s.Name)
+	}
+}
+
+func (f *farm) useServers(numbers ...int) {
+	f.reals = nil
+	for _, n := range numbers {
+		f.reals = append(f.reals, f.servers[n].addr)
+	}
+	f.apply()
+	f.expectUsed(f.servers[2])
+}
+
+func (f *farm) useSecondVIP(vip string) {
+	f.vips = []string{f.vip, vip}
+	f.apply()
+	f.awaitAnswer(vip, "")
+}
+
+// takeOverVIP adds an address 3 s before its former machine drops it.
+func takeOverVIP(f *farm) {
+	old := f.machine("old", 9, front)
+	old.Route("default", f.addr(front, 254))
+	old.AddAddr(eth(front), f.alone(f.nextVIP))
+	old.Web(hostPort("", webPort), old.Name)
+	old.Echo("udp", hostPort(f.nextVIP, webPort), old.Name)
+	f.awaitAnswer(f.nextVIP, old.Name)
+	load := f.client.Load(f.url(f.nextVIP), lab.Every(f.pace))
+	f.vips = append(f.vips, f.nextVIP)
+	for _, d := range f.directors {
+		d.write()
+		d.proc.Signal(syscall.SIGHUP)
+	}
+	time.Sleep(3 * time.Second)
+	old.DelAddr(eth(front), f.alone(f.nextVIP))
+	time.Sleep(5 * time.Second)
+	f.expectLoss(load.Stop(), 2500*time.Millisecond)
+}
+
+func drain(f *farm) {
+	d, s := f.directors[len(f.directors)-1], f.servers[0]
+	deadline := map[bool]string{false: "10m", true: "1s"}[f.oneWriter] // until then, new clients wait for the writer
+	f.takesOut(s, 2*time.Second)
+	d.ipvsd("drain", s.addr, "--deadline", deadline)
+	time.Sleep(noticeTime)
+	f.expectUnused(s)
+	d.ipvsd("enable", s.addr)
+	f.expectUsed(s)
+}
+
+// addFallback uses the spare server.
+func addFallback(f *farm) {
+	keys := f.serverKeys
+	f.serverKeys = func() string {
+		return fmt.Sprintf("%s\nfallback = { address = %q, forward = %q }", keys(), f.servers[2].addr, f.forward)
+	}
+}
+
+// showMaintenancePage removes the real servers on the active director alone, for longer than a move would need.
+func showMaintenancePage(f *farm) {
+	d, reals := f.directors[0], f.reals
+	f.reals = nil
+	d.write()
+	d.ipvsd("apply")
+	time.Sleep(15 * time.Second)
+	f.expectUnused(f.servers[0])
+	f.expectUnused(f.servers[1])
+	f.reals = reals
+	f.apply()
+	f.expectUsed(f.servers[0])
+}
+
+// flap lets the check of a living server fail for a while.
+func flap(f *farm) {
+	s := f.servers[0]
+	f.takesOut(s, nextCheck)
+	s.health.Close()
+	time.Sleep(noticeTime + nextCheck)
+	f.expectUnused(s)
+	s.health.Reopen()
+	f.expectUsed(s)
+	time.Sleep(15 * time.Second) // the kernel keeps a connection for 10 s after a reset
+}
+
+// killServer lets a machine hang. It still answers ARP.
+func killServer(f *farm) {
+	s, iptables := f.servers[0], map[bool]string{false: "iptables", true: "ip6tables"}[f.ipv6]
+	f.outage = noticeTime
+	f.takesOut(s, noticeTime+nextCheck)
+	f.resting.Forget(s.Name)
+	sh(s.Host, "%s -A INPUT ! -p ipv6-icmp -j DROP", iptables)
+	time.Sleep(2 * noticeTime)
+	f.expectUnused(s)
+	sh(s.Host, "%s -F INPUT", iptables)
+	f.expectUsed(s)
+}
+
+func trackUplink(f *farm) {
+	f.tables += "[[cluster.track]]\ninterface = \"uplink\"\nweight = 50\n"
+	for _, d := range f.directors {
+		sh(d.Host, "ip link add uplink up type dummy")
+	}
+}
+
+// pullCable cuts a standby off from the cluster's messages. Clients are served, so nothing is critical.
+func pullCable(f *farm) {
+	d := f.directors[len(f.directors)-1]
+	d.Cut(eth(cable))
+	time.Sleep(8 * time.Second)
+	for _, text := range f.problems(func(status.Problem) bool { return true }) {
+		f.t.Errorf("without the cable: %s", text)
+	}
+	d.Heal(eth(cable))
+}

@@ -1,0 +1,217 @@
+package ordinary
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// The segments. A machine has the interface ethN on segment N. The router is number 254 on the first three, directors
+// begin at 2, real servers at 11, and VIPs at 100.
+const (
+	front   = iota // has the VIPs
+	back           // has the real servers
+	outside        // has the client
+	cable          // carries the cluster's messages
+	hidden         // further addresses on the segment back
+	routed         // VIPs that are on no segment
+)
+
+// The ports of a real server.
+const (
+	webPort   = 80 // TCP and UDP
+	checkPort = 81
+	restPort  = 7
+)
+
+// farm has a client behind a router, directors, and three real servers of which the last is spare.
+type farm struct {
+	setup
+	t              *testing.T
+	dir            string
+	net            *lab.Net
+	client, router *lab.Host
+	directors      []*director
+	servers        []*server
+	vip, nextVIP   string // the second is not in the file at first
+
+	// For the file:
+	vips, reals                      []string
+	clusterKeys, virtualKeys, tables string
+	gateway, checkInterval           string
+	vipKeys                          string                            // of each of vips
+	match                            func(vip string, port int) string // the keys that say which packets a virtual service gets
+	serverKeys                       func() string
+
+	afterWrite  func(*director) // an operator's further step for each new file
+	beforeChore func()
+	pace        time.Duration // of the requests
+
+	// What the chore expects:
+	active  []*director
+	outage  time.Duration
+	resting *lab.Resting
+}
+
+type server struct {
+	*lab.Host
+	addr   string
+	health *lab.Web
+}
+
+func (f *farm) addr(segment, n int) string {
+	if f.ipv6 {
+		return fmt.Sprintf("fd00:%d::%d", segment+1, n)
+	}
+	return fmt.Sprintf("10.%d.0.%d", segment+1, n)
+}
+
+func (f *farm) subnet(segment, n int) string {
+	return f.addr(segment, n) + map[bool]string{false: "/24", true: "/64"}[f.ipv6]
+}
+
+func (f *farm) alone(addr string) string {
+	return addr + map[bool]string{false: "/32", true: "/128"}[f.ipv6]
+}
+
+func hostPort(addr string, port int) string { return net.JoinHostPort(addr, strconv.Itoa(port)) }
+
+func (f *farm) url(vip string) string {
+	return map[bool]string{false: "http://", true: "udp://"}[f.udp] + hostPort(vip, webPort)
+}
+
+func eth(segment int) string { return fmt.Sprint("eth", segment) }
+
+func sh(h *lab.Host, script string, args ...any) { h.Run("sh", "-ec", fmt.Sprintf(script, args...)) }
+
+func (f *farm) machine(name string, n int, segments ...int) *lab.Host {
+	h := f.net.Bare(name)
+	for _, s := range segments {
+		f.net.Bridge(fmt.Sprint("segment", s))
+		h.Attach(fmt.Sprint("segment", s), eth(s), f.subnet(s, n))
+	}
+	return h
+}
+
+func newFarm(t *testing.T, s setup) *farm {
+	f := &farm{setup: s, t: t, dir: t.TempDir(), net: lab.New(t), pace: 100 * time.Millisecond, checkInterval: "2s"}
+	f.forward = cmp.Or(f.forward, "dr")
+	f.vip, f.nextVIP = f.addr(s.vipSegment, 100), f.addr(s.vipSegment, 101)
+	f.vips = []string{f.vip}
+	f.match, f.afterWrite, f.beforeChore = f.byAddress, func(*director) {}, func() {}
+	f.serverKeys = func() string { return "real = " + list(f.reals) }
+	f.router = f.machine("router", 254, front, back, outside)
+	f.router.SetSysctl("net.ipv4.ip_forward", "1")
+	f.router.SetSysctl("net.ipv6.conf.all.forwarding", "1")
+	f.client = f.machine("client", 1, outside)
+	f.client.Route("default", f.addr(outside, 254))
+	for i := range cmp.Or(s.size, 2) {
+		d := &director{Host: f.machine(fmt.Sprint("lb", i+1), 2+i, front, back, cable), farm: f, dir: t.TempDir()}
+		d.Route("default", f.addr(front, 254))
+		d.addr, d.priority = f.addr(cable, 2+i), 120-10*i
+		f.directors = append(f.directors, d)
+	}
+	f.active = f.directors[:1]
+	gateway := f.addr(back, 254)
+	if f.forward == "nat" {
+		gateway = f.addr(back, 100)
+		f.gateway = fmt.Sprintf("[[vip]]\naddress = %q\n", gateway)
+	}
+	for i := range 3 {
+		h := f.machine(fmt.Sprint("web", i+1), 11+i, back)
+		h.Route("default", gateway)
+		f.servers = append(f.servers, f.newServer(h, f.addr(back, 11+i)))
+	}
+	return f
+}
+
+func (f *farm) newServer(h *lab.Host, addr string) *server {
+	answersFrom := []string{addr}
+	if f.forward != "nat" {
+		h.Private("/var/lib/ipvsd")
+		answersFrom = []string{f.vip, f.nextVIP, f.addr(f.vipSegment, 102)}
+		sh(h, "%s realserver setup --method %s --vip %s", os.Getenv(binaryVar), f.forward, strings.Join(answersFrom, " --vip "))
+	}
+	for _, from := range answersFrom {
+		h.Echo("udp", hostPort(from, webPort), h.Name)
+	}
+	h.QuietServer(hostPort("", restPort))
+	h.Web(hostPort("", webPort), h.Name)
+	return &server{Host: h, addr: addr, health: h.Web(hostPort("", checkPort), h.Name)}
+}
+
+func list(texts []string) string { return strings.ReplaceAll(fmt.Sprintf("%q", texts), `" "`, `", "`) }
+
+func (f *farm) byAddress(vip string, port int) string {
+	keys := fmt.Sprintf("address = %q", hostPort(vip, port))
+	if f.udp && port == webPort {
+		keys += "\nprotocol = \"udp\""
+	}
+	return keys
+}
+
+func (f *farm) file(d *director) string {
+	text := fmt.Sprintf("[director]\nstate_dir = %q\ninherit_capabilities = true\n", d.path("state"))
+	if len(f.directors) > 1 {
+		var join []string
+		for _, other := range f.directors {
+			join = append(join, other.addr)
+		}
+		text += fmt.Sprintf("[cluster]\nname = %q\njoin = %s\nkey_file = %q\npriority = %d\n%s\n",
+			d.Name, list(join), filepath.Join(f.dir, "key"), d.priority, f.clusterKeys)
+	}
+	text += fmt.Sprintf("[check]\ntype = \"http\"\nport = %d\ninterval = %q\ntimeout = \"1s\"\nfall = 2\n", checkPort, f.checkInterval)
+	for _, vip := range f.vips {
+		text += fmt.Sprintf("[[vip]]\naddress = %q\n%s\n", vip, f.vipKeys)
+		for _, port := range []int{webPort, restPort} {
+			if f.lacks&realServers == 0 {
+				text += fmt.Sprintf("[[virtual]]\n%s\nforward = %q\n%s\n%s\n", f.match(vip, port), f.forward, f.virtualKeys, f.serverKeys())
+			}
+		}
+	}
+	return text + f.gateway + strings.ReplaceAll(f.tables, "$VIPS", list(f.vips))
+}
+
+func (f *farm) save(file, text string) {
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// hooks gives all directors shell commands for their two roles.
+func (f *farm) hooks(active, standby string) {
+	f.tables += fmt.Sprintf("[cluster.hooks]\nactive = [\"/bin/sh\", \"-c\", %q]\nstandby = [\"/bin/sh\", \"-c\", %q]\n", active, standby)
+}
+
+// follow stands for another program. It calls act some time after each change of a state.
+func (f *farm) follow(delay time.Duration, state func() string, act func(string)) {
+	var running sync.WaitGroup
+	f.t.Cleanup(running.Wait)
+	running.Go(func() {
+		for last := ""; f.t.Context().Err() == nil; time.Sleep(min(f.pace, time.Second)) {
+			if state() != last {
+				time.Sleep(delay)
+				last = state()
+				act(last)
+			}
+		}
+	})
+}
+
+// awaitAnswer waits until a client of a VIP is served, by the named server if there is one.
+func (f *farm) awaitAnswer(vip, name string) {
+	f.t.Helper()
+	lab.Eventually(f.t, vip+" is served by "+cmp.Or(name, "anybody"), func() bool {
+		got, err := f.client.Get(f.url(vip), time.Second)
+		return err == nil && (name == "" || got == name)
+	})
+}

@@ -1,0 +1,239 @@
+package ordinary
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// trait is something that a chore needs, and that a set-up may lack.
+type trait int
+
+const (
+	standby     trait = 1 << iota // one director is active, and another can take over
+	realServers                   // there are virtual services
+	ownMachines                   // the real servers are not the directors
+	sharedLAN                     // the VIPs are on a segment, so ARP shows who has them
+	fallback                      // a virtual service can have one
+)
+
+// setup is a healthy farm. The zero value has two directors, IPv4, TCP and direct routing.
+type setup struct {
+	name       string
+	sample     string // the chore that CI runs
+	forward    string
+	ipv6, udp  bool
+	size       int // of the cluster
+	vipSegment int
+	lacks      trait
+	build      func(*farm) // before the directors start
+
+	// What the manual says about it:
+	gap          time.Duration // new clients fail for so long after a move
+	standbyWarns []string      // problems that a standby always has
+	preempts     bool
+	sticky       bool // the client stays on one server
+	oneWriter    bool
+}
+
+// A standby can't check real servers whose route comes with the VIP. After a move, clients wait for the next check.
+var (
+	unchecked = []string{"real_down", "not_serving", "doctor"}
+	nextCheck = 3 * time.Second
+)
+
+// followTime is the time that a program or a router needs to follow the VIP.
+const followTime = 2 * time.Second
+
+var setups = []setup{
+	{name: "dr", sample: "take-over-vip"},
+	{name: "nat", sample: "maintenance-page", forward: "nat"},
+	{name: "tun", sample: "drain", forward: "tun"},
+	{name: "ipv6-dr", sample: "cable-out", ipv6: true},
+	{name: "ipv6-nat", sample: "reboot", ipv6: true, forward: "nat"},
+	{name: "udp", sample: "failover", udp: true},
+	{name: "one-director", sample: "idle-hour", size: 1, lacks: standby},
+	{name: "three-directors", sample: "restart", size: 3},
+	{name: "preempt", sample: "failed-track", preempts: true, build: func(f *farm) { f.clusterKeys += "preempt = true\n" }},
+	{name: "persistence", sample: "replace-server", sticky: true, build: func(f *farm) { f.virtualKeys += "persistence = \"5m\"\n" }},
+	{name: "one-writer", sample: "failover", sticky: true, oneWriter: true, lacks: fallback, build: func(f *farm) {
+		f.virtualKeys += "exclusive = true\n"
+	}},
+	{name: "firewall-mark", sample: "replace-vip", build: byFirewallMark},
+	{name: "discovery", sample: "add-server", lacks: fallback, build: byDiscovery},
+	{name: "route-with-vip", sample: "failed-track", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *farm) {
+		f.gateway += fmt.Sprintf("routes = [%q]\n", f.hideServers())
+	}},
+	{name: "prefix-with-vip", sample: "failover", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: prefixWithVIP},
+	{name: "hook-adds-route", sample: "failover", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *farm) {
+		route := f.hideServers()
+		f.hooks("ip route replace "+route, "ip route flush "+route)
+	}},
+	{name: "hook-opens-firewall", sample: "failover", gap: 500 * time.Millisecond, standbyWarns: []string{"doctor"}, build: hookOpensFirewall},
+	{name: "hook-starts-program", sample: "failover", lacks: realServers, gap: followTime + 600*time.Millisecond, build: hookStartsProgram},
+	{name: "routed-vip", sample: "failover", vipSegment: routed, lacks: sharedLAN, gap: followTime + 600*time.Millisecond, build: func(f *farm) {
+		f.vipKeys = `interface = "lo"`
+		f.clusterKeys += fmt.Sprintf("witnesses = [%q]\n", f.addr(front, 254))
+		f.routeToHolders()
+	}},
+	{name: "all-holders", sample: "add-vip", vipSegment: routed, lacks: sharedLAN | standby, build: allHolders},
+	{name: "directors-are-servers", sample: "failover", lacks: ownMachines | fallback, build: directorsAreServers},
+	{name: "strict-firewall", sample: "flapping-check", forward: "nat", build: strictFirewall},
+	{name: "rejects-own-packets", sample: "flapping-check", build: rejectsOwnPackets},
+	{name: "clients-behind-nat", sample: "flapping-check", build: clientsBehindNAT},
+	{name: "tracking-at-limit", sample: "dead-server", size: 1, lacks: standby, build: trackingAtLimit},
+}
+
+func byFirewallMark(f *farm) {
+	mark := func(vip string, port int) int { return int(netip.MustParseAddr(vip).As4()[3])*100 + port }
+	f.match = func(vip string, port int) string { return fmt.Sprint("family = \"ipv4\"\nfwmark = ", mark(vip, port)) }
+	f.afterWrite = func(d *director) {
+		for _, vip := range f.vips {
+			for _, port := range []int{webPort, restPort} {
+				sh(d.Host, "iptables -t mangle -A PREROUTING -d %s -p tcp --dport %d -j MARK --set-mark %d", vip, port, mark(vip, port))
+			}
+		}
+	}
+}
+
+func byDiscovery(f *farm) {
+	source := filepath.Join(f.dir, "servers.json")
+	f.serverKeys = func() string { return fmt.Sprintf("discover = { file = %q }", source) }
+	f.afterWrite = func(*director) { f.save(source, `[{"targets": `+list(f.reals)+`}]`) }
+}
+
+// hideServers gives the real servers addresses in a subnet that no director has, and returns the route to it.
+func (f *farm) hideServers() string {
+	for i, s := range f.servers {
+		s.addr = f.addr(hidden, 11+i)
+		s.AddAddr(eth(back), f.subnet(hidden, 11+i))
+	}
+	return f.subnet(hidden, 0) + " dev " + eth(back)
+}
+
+func prefixWithVIP(f *farm) {
+	f.gateway = fmt.Sprintf("[[vip]]\naddress = %q\ninterface = %q\n", f.subnet(back, 100), eth(back))
+	f.router.DelAddr(eth(back), f.subnet(back, 254))
+	for i, d := range f.directors {
+		d.DelAddr(eth(back), f.subnet(back, 2+i))
+	}
+}
+
+func hookOpensFirewall(f *farm) {
+	const rule = "INPUT -p tcp --dport 80 -j "
+	f.hooks("iptables-legacy -w -I "+rule+"ACCEPT", "while iptables-legacy -w -D "+rule+"ACCEPT; do :; done")
+	for _, d := range f.directors {
+		sh(d.Host, "iptables -A %s DROP", rule)
+	}
+}
+
+// hookStartsProgram has a hook that returns at once, like "systemctl start", and a program that listens later.
+func hookStartsProgram(f *farm) {
+	f.hooks("echo start >"+f.dir+"/$IPVSD_NAME", ": >"+f.dir+"/$IPVSD_NAME")
+	for _, d := range f.directors {
+		d.QuietServer(hostPort("", restPort))
+		program := d.Web(hostPort("", webPort), d.Name)
+		program.Close()
+		wanted := func() string {
+			text, _ := os.ReadFile(filepath.Join(f.dir, d.Name))
+			return string(text)
+		}
+		f.follow(followTime, wanted, func(state string) {
+			if program.Close(); state != "" {
+				program.Reopen()
+			}
+		})
+	}
+}
+
+// routeToHolders stands for a routing daemon.
+func (f *farm) routeToHolders() {
+	f.router.SetSysctl("net.ipv4.fib_multipath_hash_policy", "1")
+	hops := func() (text string) {
+		for _, d := range f.holders(f.vip) {
+			text += " nexthop via " + d.Addr("4").String()
+		}
+		return text
+	}
+	f.follow(followTime, hops, func(hops string) {
+		if hops != "" {
+			sh(f.router, "ip route replace %s %s", f.subnet(routed, 0), hops)
+		}
+	})
+}
+
+func allHolders(f *farm) {
+	f.virtualKeys += "scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]\n"
+	f.tables += "[[group]]\nname = \"edge\"\nvips = $VIPS\nholders = \"all\"\n"
+	f.active = f.directors
+	f.routeToHolders()
+}
+
+func directorsAreServers(f *farm) {
+	for i, d := range f.directors {
+		d.addr = f.addr(front, 2+i)
+		f.servers[i] = f.newServer(d.Host, d.addr)
+	}
+}
+
+// strictFirewall closes all but what "ipvsd firewall" opens.
+func strictFirewall(f *farm) {
+	for _, d := range f.directors {
+		sh(d.Host, `iptables -A INPUT -i lo -j ACCEPT; iptables -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+			iptables -P INPUT DROP; iptables -P FORWARD DROP`)
+	}
+	f.afterWrite = func(d *director) {
+		sh(d.Host, "%s", d.Run(os.Getenv(binaryVar), "firewall", "--format", "iptables", "-c", d.path("ipvsd.toml")))
+	}
+}
+
+// rejectsOwnPackets answers outgoing TCP that it doesn't know with a reset.
+func rejectsOwnPackets(f *farm) {
+	rules := []string{
+		"-o lo -j ACCEPT",
+		"-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
+		"-p tcp -m multiport --dports 7,80,81,7946 -j ACCEPT",
+		"-p tcp -j REJECT --reject-with tcp-reset",
+	}
+	for _, d := range f.directors {
+		sh(d.Host, "iptables -A OUTPUT %s", strings.Join(rules, "; iptables -A OUTPUT "))
+	}
+}
+
+// clientsBehindNAT has a router that has lost the entries of the resting connections, as after its reboot.
+func clientsBehindNAT(f *farm) {
+	sh(f.router, "iptables -t nat -A POSTROUTING -s %s -j SNAT --to-source %s", f.addr(outside, 1), f.addr(outside, 254))
+	f.beforeChore = func() {
+		var resting netlink.ConntrackFilter
+		_ = resting.AddProtocol(6)
+		_ = resting.AddPort(netlink.ConntrackOrigDstPort, restPort)
+		var deleted uint
+		err := f.router.Do(func() (err error) {
+			deleted, err = netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V4, &resting)
+			return err
+		})
+		if err != nil || deleted == 0 {
+			f.t.Fatalf("the router has lost %d entries: %v", deleted, err)
+		}
+	}
+}
+
+// trackingAtLimit fills the tracking table with unanswered flows, which the kernel evicts when it needs room.
+func trackingAtLimit(f *farm) {
+	d := f.directors[0]
+	sh(d.Host, "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; ip route add blackhole 198.18.0.0/15")
+	for _, key := range []string{"buckets", "max"} { // for the whole kernel
+		f.save("/proc/sys/net/netfilter/nf_conntrack_"+key, "1024")
+	}
+	d.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
+	d.SetSysctl("net.netfilter.nf_conntrack_tcp_timeout_syn_sent", "7200")
+	flows := lab.Flood{Via: d.MAC(), To: netip.AddrPortFrom(d.Addr("4"), 9), Flags: lab.SYN, N: 2000, Packets: 2000}
+	f.beforeChore = func() { f.router.Flood(flows) }
+}

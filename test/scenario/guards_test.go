@@ -1,0 +1,90 @@
+package scenario
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+const anyHook = slow + "\n[cluster.hooks]\nactive = [\"/bin/true\"]"
+
+func TestMoveWithHookIsJudgedLater(t *testing.T) {
+	s := newSite(t, "dr")
+	s.pair(anyHook, anyHook)
+	undo := filterInSwitch(s.two.host, siteVIP)
+	r := s.command(s.one, 1, "went back to lb1, which serves clients again", "failover")
+	if outage := r.Outage.Duration(); outage < 10*time.Second || outage > 12*time.Second {
+		t.Errorf("%v", r)
+	}
+	undo()
+
+	s.router.Run("ip", "neigh", "replace", siteVIP, "lladdr", s.one.host.MAC().String(), "dev", "eth0", "nud", "permanent")
+	s.command(s.one, 0, "still arrive at the former director", "failover")
+	s.expectHolder("while the router doesn't follow", s.two)
+}
+
+func TestSilenceAfterMove(t *testing.T) {
+	s := newSite(t, "dr")
+	s.more = fmt.Sprintf("[[virtual]]\naddress = \"%s:53\"\nprotocol = \"udp\"\ncheck = { port = 80 }\nreal = %s\n", siteVIP, s.reals)
+	s.pair(slow, slow)
+
+	t.Log("UDP clients return with the VIP")
+	load := s.client.Load("udp://"+siteVIP+":53", lab.Every(50*time.Millisecond))
+	undo := filterInSwitch(s.two.host, siteVIP)
+	s.say(s.one, 1, siteVIP+":53/udp: no client arrived", "failover")
+	s.expectHolder("with a filter", s.one)
+
+	t.Log("clients that pause don't")
+	command := s.one.host.Start(os.Getenv(binaryVar), "failover", "--socket", s.one.socket())
+	lab.Eventually(t, "the VIP moves", func() bool { return s.has(s.two) })
+	load.Stop()
+	undo()
+	if err := command.Wait(time.Minute); err != nil || !strings.Contains(command.Output(), "clients paused") {
+		t.Errorf("%v: %s", err, command.Output())
+	}
+	s.expectHolder("after a pause", s.two)
+	s.expectVerdict(s.two, "yes", "")
+}
+
+func TestStandbyLacksAService(t *testing.T) {
+	s := newSite(t, "dr")
+	s.pair(slow, slow)
+	s.nodes[0].Web(":81", "new")
+	s.one.reload(s.file(s.one, slow) + "[[virtual]]\naddress = \"" + siteVIP + ":81\"\ncheck = { port = 80 }\nreal = [\"10.8.0.11\"]\n")
+	time.Sleep(3 * time.Second)
+	s.say(s.two, 0, "", "failover")
+	s.say(s.two, 0, "", "failover")
+	s.expectHolder("while it has no clients", s.one)
+	if _, err := s.client.Get("http://"+siteVIP+":81/", time.Second); err != nil {
+		t.Fatal(err)
+	}
+	s.say(s.two, 1, "its file doesn't have it", "failover")
+}
+
+// Each address is refused while the router has it, and none may be taken when it becomes silent.
+func TestSilentAddressIsNotTaken(t *testing.T) {
+	s := newSite(t, "dr")
+	const keys = slow + "\nwitnesses = [\"10.9.0.254\", \"10.9.0.21\"]"
+	s.reals = `["10.8.0.11", "10.9.0.22"]`
+	s.one.host.Route("198.51.100.0/24", "10.9.0.23")
+	s.run(s.one, keys)
+	s.awaitServed()
+	for _, c := range []struct {
+		addr, words string
+		kept        time.Duration
+	}{
+		{"10.9.0.21", "a witness", 0}, {"10.9.0.22", "a real server", 0}, {"10.9.0.23", "a gateway", 0}, {"10.9.0.24", "within a minute", time.Minute},
+	} {
+		s.router.AddAddr("eth0", c.addr+"/32")
+		s.one.applies(s.file(s.one, slow)+"[[vip]]\naddress = \""+c.addr+"\"\n", "apply", 1, c.words)
+		time.Sleep(c.kept)
+		s.router.DelAddr("eth0", c.addr+"/32")
+		if time.Sleep(5 * time.Second); s.one.holds(place{addr: c.addr, ifname: "eth0"}) {
+			t.Fatalf("the director has taken %s", c.addr)
+		}
+	}
+}
