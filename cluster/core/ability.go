@@ -28,10 +28,11 @@ type Service struct {
 	Settled bool   `json:"settled,omitempty"` // the level has lasted for Wait
 
 	// Release 0.5 sends none of these.
-	Untried bool `json:"untried,omitempty"` // the level is unknown, because the way to its real servers comes with the VIP
-	Unused  bool `json:"unused,omitempty"`  // it had no clients lately; set only while another director's file lacks it
-	Gateway bool `json:"gateway,omitempty"` // a VIP beside services with nat, which is probably of no use without them
-	Reals   int  `json:"reals,omitempty"`   // how many real servers the file wants to use
+	Untried  bool `json:"untried,omitempty"`   // the level is unknown, because the way to its real servers comes with the VIP
+	Unused   bool `json:"unused,omitempty"`    // it had no clients lately; set only while another director's file lacks it
+	Gateway  bool `json:"gateway,omitempty"`   // a VIP beside services with nat, which is probably of no use without them
+	Reals    int  `json:"reals,omitempty"`     // how many real servers the file wants to use
+	SomeDown bool `json:"some_down,omitempty"` // one of these fails its checks
 
 	// Wait is how much later than this director another one may notice a change of the real servers.
 	Wait  time.Duration `json:"-"`
@@ -113,7 +114,7 @@ func (a Ability) Compare(other Ability) Comparison {
 		case there.Level < here.Level:
 			c.Lost = append(c.Lost, there)
 		case here.Level == ServesNeighbors: // it may have no other clients
-		case here.Chosen, here.Reals < there.Reals:
+		case here.Chosen, here.Reals < there.Reals && there.SomeDown: // those that are left here may be down for all
 			c.Chosen = true
 		default:
 			c.Gained = append(c.Gained, there)

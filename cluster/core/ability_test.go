@@ -9,7 +9,7 @@ import (
 
 // abilityOf has one letter for each of the services a, b, …: A all, N neighbors, F fallback, 0 nobody, M nobody by an
 // operator's choice, ? unknown, and - for none. Lower case, and o for 0, have not settled. ! marks a failed move, and ~ a failed track.
-// T is untried. U, G and X serve all: without clients, as a gateway, and with one more real server in the file.
+// T is untried. U, G and Y serve all: without clients, as a gateway, and with one more real server in the file. X is Y with one down.
 func abilityOf(letters string) (a Ability) {
 	letters, failed := strings.CutSuffix(letters, "!")
 	letters, a.Degraded = strings.CutSuffix(letters, "~")
@@ -17,12 +17,12 @@ func abilityOf(letters string) (a Ability) {
 		a.Failed = "clients failed"
 	}
 	levels := map[string]Level{"A": ServesAll, "N": ServesNeighbors, "F": ServesFallback, "0": ServesNobody, "O": ServesNobody, "M": ServesNobody}
-	levels["U"], levels["G"], levels["X"] = ServesAll, ServesAll, ServesAll
+	levels["U"], levels["G"], levels["X"], levels["Y"] = ServesAll, ServesAll, ServesAll, ServesAll
 	for i, letter := range strings.Split(letters, "") {
 		if name, upper := string(rune('a'+i)), strings.ToUpper(letter); letter != "-" {
 			a.Services = append(a.Services, Service{
 				Key: name, Name: name, Level: levels[upper], Chosen: upper == "M", Settled: letter == upper,
-				Untried: upper == "T", Unused: upper == "U", Gateway: upper == "G", Reals: strings.Count(upper, "X"),
+				Untried: upper == "T", Unused: upper == "U", Gateway: upper == "G", Reals: strings.Count("XY", upper), SomeDown: upper == "X",
 			})
 		}
 	}
@@ -52,6 +52,7 @@ func TestCompare(t *testing.T) {
 		{"AM", "AA", "chosen"},
 		{"AM", "AM", ""},
 		{"A0", "AX", "chosen"},
+		{"A0", "AY", "gained b"},
 		{"AA", "AT", ""},
 		{"A0", "AT", ""},
 		{"AU", "A-", ""},
@@ -297,6 +298,8 @@ func TestWithdrawnDirector(t *testing.T) {
 		{"after 5000", toLb2}, // an earlier release doesn't ask
 		{"lb2 serves:AA, after 5000", "active"},
 		{"lb2 serves:AA, lb2 preempts 5", toLb2},
+		{"serves:AA, lb2 serves:A0, lb2 preempts 5", "active"},
+		{"serves:AA, lb2 serves:A0, fault 50, lb2 preempts 5", toLb2},
 	})
 	expect(t, pair+"active, lb2 gave it, pinned", func(s *situation) any { s.turn(); return s.pinned }, []rule{
 		{"", true},

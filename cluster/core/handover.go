@@ -54,6 +54,9 @@ func (g *group) fulfill(w *handoverRequest) bool {
 		if w.to != "" && w.force {
 			return p.name == w.to && g.canTake(p) // the director that asks knows whether it may be a withdrawn one
 		}
+		if w.why.Code == Preempted {
+			return p.name == w.to && g.volunteer(p)
+		}
 		return (w.to == "" || p.name == w.to) && g.canTake(p) && g.objection(c.cfg.Name, p.name, w.force) == ""
 	})
 	if p == nil {

@@ -169,7 +169,17 @@ func TestRefusedFile(t *testing.T) {
 			s.restart()
 			s.wants(2*time.Minute, 1, "last accepted file")
 			s.kill(1)
-			s.wants(10*time.Second, 2, "")
+			s.wants(30*time.Second, 2, "")
+		},
+		"but not if all servers return together": func(s *site) {
+			s.apply(2, "", Request{})
+			s.wants(2*time.Hour, 1, "would stop")
+			s.kill(1, 2)
+			s.restart()
+			s.kill(1)
+			s.wants(5*time.Second, 1, "last accepted file")
+			s.kill()
+			s.wants(time.Hour, 1, "last accepted file")
 		},
 		"nor after an edit": func(s *site) {
 			s.apply(2, "", Request{})

@@ -16,8 +16,8 @@ const (
 	shortestWait = time.Second
 	longestWait  = 30 * time.Second
 
-	firstVerdicts = time.Minute     // after a start, it is known by then whether the accepted file serves
-	lastingOutage = 2 * time.Second // longer than an election
+	firstVerdicts = time.Minute // after a start, it is known by then whether the accepted file serves
+	electionTime  = 2 * time.Second
 )
 
 // wait is a refused file that may load by itself.
@@ -49,7 +49,7 @@ func (r *Reloader) await(ctx context.Context, w wait) {
 	r.stopWaiting = func() { cancel(); <-done }
 	go func() {
 		defer close(done)
-		if w.untilGood(ctx, farm, cfg, func() bool { return servesNothing(running, r.o.Farm.Troubles()) }) {
+		if w.untilGood(ctx, farm, cfg, running, r.o.Farm.Troubles) {
 			select {
 			case r.requests <- request:
 			case <-ctx.Done():
@@ -59,12 +59,13 @@ func (r *Reloader) await(ctx context.Context, w wait) {
 }
 
 // untilGood reports whether cfg has become good in time.
-func (w wait) untilGood(ctx context.Context, farm judge, cfg *config.Config, outage func() bool) bool {
+func (w wait) untilGood(ctx context.Context, farm judge, cfg, running *config.Config, troubles func() map[string]string) bool {
 	if w.ends != nil {
 		ctx, cancel := context.WithDeadline(ctx, w.until)
 		defer cancel()
 		return w.ends(ctx) == nil // the load judges it
 	}
+	outage := func() bool { return servesNothing(running, troubles()) }
 	serves := func(needs []string) bool {
 		v, err := farm.Judge(ctx, cfg, gate.Question{Needs: needs})
 		return err == nil && v.Err() == nil
@@ -76,7 +77,7 @@ func (w wait) untilGood(ctx context.Context, farm judge, cfg *config.Config, out
 				return true
 			}
 		case w.atStart && outage():
-			if worker.Sleep(ctx, lastingOutage) && serves(withServices(w.stakes, cfg)) && outage() {
+			if serves(withServices(w.stakes, cfg)) && worker.Sleep(ctx, recoveryTime(running)) && outage() {
 				return true
 			}
 		case !w.atStart || time.Since(began) > firstVerdicts:
@@ -84,6 +85,17 @@ func (w wait) untilGood(ctx context.Context, farm judge, cfg *config.Config, out
 		}
 	}
 	return false
+}
+
+// recoveryTime returns how long a director needs to serve again. After a power cut, the servers of both files may return together.
+func recoveryTime(cfg *config.Config) time.Duration {
+	longest := electionTime
+	for i := range cfg.Virtuals {
+		for _, r := range cfg.Virtuals[i].Reals {
+			longest = max(longest, time.Duration(max(r.Rise, 1))*r.Check.Interval+r.Check.Timeout)
+		}
+	}
+	return longest
 }
 
 // withServices adds the virtual services of a file to stakes that have none.

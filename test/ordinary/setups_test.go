@@ -45,7 +45,7 @@ type setup struct {
 
 // A standby can't check real servers whose route comes with the VIP. After a move, clients wait for the next check.
 var (
-	unchecked = []string{"real_down", "not_serving", "doctor"}
+	unchecked = []string{"real_down", "not_serving", "on_fallback"}
 	nextCheck = 3 * time.Second
 )
 
@@ -190,7 +190,7 @@ func strictFirewall(f *farm) {
 			iptables -P INPUT DROP; iptables -P FORWARD DROP`)
 	}
 	f.afterWrite = func(d *director) {
-		sh(d.Host, "%s", d.Run(os.Getenv(binaryVar), "firewall", "--format", "iptables", "-c", d.path("ipvsd.toml")))
+		sh(d.Host, "%s firewall --format iptables -c %s | sh -e", os.Getenv(binaryVar), d.path("ipvsd.toml"))
 	}
 }
 

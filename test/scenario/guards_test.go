@@ -27,6 +27,21 @@ func TestMoveWithHookIsJudgedLater(t *testing.T) {
 	s.expectHolder("while the router doesn't follow", s.two)
 }
 
+// The hook might add a route to the real servers, but doesn't.
+func TestFailedTryIsNotRepeated(t *testing.T) {
+	s := newSite(t, "nat")
+	s.reals = `["10.6.0.11"]`
+	s.nodes[0].AddAddr("eth1", "10.6.0.11/24")
+	s.one.host.Run("sh", "-c", "ip route add 10.6.0.0/24 dev eth1; ip link add spare up type dummy")
+	s.pair(anyHook+"\n[[cluster.track]]\ninterface = \"spare\"\nweight = 50", anyHook)
+	s.expectVerdict(s.two, "unknown", "may come with the VIP")
+	s.one.host.Run("ip", "link", "set", "spare", "down")
+	lab.Eventually(t, "the track moves the VIP", func() bool { return !s.has(s.one) })
+	lab.Within(t, 20*time.Second, "it is back", func() bool { return !s.has(s.two) })
+	s.stays("after the try", s.one, 30*time.Second)
+	s.expectVerdict(s.two, "no", "no real server is up")
+}
+
 func TestSilenceAfterMove(t *testing.T) {
 	s := newSite(t, "dr")
 	s.more = fmt.Sprintf("[[virtual]]\naddress = \"%s:53\"\nprotocol = \"udp\"\ncheck = { port = 80 }\nreal = %s\n", siteVIP, s.reals)

@@ -33,6 +33,7 @@ type Input struct {
 	// The Keeper adds these to its copy.
 	ways   Ways
 	held   map[string]time.Duration // for how long this director has had each group; without those that all directors hold
+	tried  map[string]bool          // see tries
 	unused map[string]bool          // see core.Service.Unused, by key
 }
 
@@ -108,8 +109,8 @@ func hindered(s core.Service, obstacles []Obstacles, keys ...string) core.Servic
 		for _, key := range keys {
 			switch o, ok := found[key]; {
 			case !ok, o.Level == core.ServesUnknown && s.Level < core.ServesNeighbors: // a doubt doesn't undo what is known
-			case o.Level < s.Level:
-				s.Level, s.Why, s.Wait = o.Level, o.Why, examineEvery+margin
+			case o.Level < s.Level, s.Untried && o.Level == core.ServesNobody:
+				s.Level, s.Why, s.Wait, s.Untried = o.Level, o.Why, examineEvery+margin, false
 			default:
 				s.Why = cmp.Or(s.Why, o.Why)
 			}

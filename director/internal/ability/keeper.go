@@ -1,7 +1,6 @@
 package ability
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -70,7 +69,7 @@ type Keeper struct {
 	owner          *worker.Worker // of the fields below
 	began          time.Time
 	failed         failedMoves
-	taken          map[string]time.Time // by group
+	tries          tries
 	unused         map[string]bool
 	sharedProblems map[string]string
 }
@@ -79,7 +78,7 @@ type Keeper struct {
 func (k *Keeper) Init(stateDir string) {
 	k.wake, k.fetch, k.examineNow = worker.NewSignal(), worker.NewSignal(), worker.NewSignal()
 	k.owner, k.began = worker.New(), time.Now()
-	k.taken = map[string]time.Time{}
+	k.tries = tries{taken: map[string]time.Time{}, failed: map[string]bool{}}
 	k.machine.Store(new(Obstacles))
 	k.wire.Store(new(Obstacles))
 	k.failed.load(stateDir, k.Log)
@@ -142,28 +141,13 @@ func (k *Keeper) latest() *Input {
 	return in
 }
 
-// heldTimes returns Input.held.
-func (k *Keeper) heldTimes() map[string]time.Duration {
-	held := map[string]time.Duration{}
-	for _, g := range k.Cluster.Election().Groups {
-		if !g.State.Holds() {
-			delete(k.taken, g.Name)
-			held[g.Name] = 0
-			continue
-		}
-		k.taken[g.Name] = cmp.Or(k.taken[g.Name], time.Now())
-		held[g.Name] = time.Since(k.taken[g.Name])
-	}
-	return held
-}
-
-// update judges this director again. It returns when a level settles, or 0.
+// update judges this director again. It returns when a level may settle or change by itself, or 0.
 func (k *Keeper) update() (next time.Duration) {
 	in := k.latest()
 	if in == nil {
 		return 0
 	}
-	in.unused, in.held = k.unused, k.heldTimes()
+	in.unused, in.held, in.tried = k.unused, k.tries.heldTimes(k.Cluster.Election()), k.tries.failed
 	before, groups := k.own.Load().groups, judge(*in, *k.machine.Load(), *k.wire.Load())
 	for name, a := range groups {
 		if at := a.Settle(before[name], time.Since(k.began)); at > 0 && (next == 0 || at < next) {
@@ -174,6 +158,9 @@ func (k *Keeper) update() (next time.Duration) {
 		all[k.Name] = a
 		a.Failed = k.failed.review(name, all, k.Name)
 		groups[name] = a
+		if at := time.Since(k.began) + tryPause; k.tries.review(name, all, k.Name) && (next == 0 || at < next) {
+			next = at
+		}
 	}
 	if !reflect.DeepEqual(groups, before) {
 		k.publish(groups)

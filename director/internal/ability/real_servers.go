@@ -14,7 +14,7 @@ import (
 // service returns the level that follows from the real servers of a virtual service.
 func (in Input) service(group string, v *config.Virtual) core.Service {
 	d, sum, key := in.Decision.Of(v.Service.ServiceKey), in.reals(v), v.Service.ServiceKey.String()
-	s := core.Service{Key: key, Name: v.Name, Unused: in.unused[key], Reals: sum.inFile, Wait: sum.wait + margin}
+	s := core.Service{Key: key, Name: v.Name, Unused: in.unused[key], Reals: sum.inFile, SomeDown: sum.someDown, Wait: sum.wait + margin}
 	if d.Up() && sum.usable {
 		if in.ClientsFail(v.Name) {
 			s.Why = "its checks pass, but its clients fail" // clients must not be able to move a VIP
@@ -28,7 +28,7 @@ func (in Input) service(group string, v *config.Virtual) core.Service {
 	switch {
 	case d.Waiting || sum.unchecked && why.fault:
 		s.Why = "not all real servers were checked yet"
-	case why.noWay && elected && held < sum.wait:
+	case why.noWay && elected && held < sum.wait && !in.tried[key]:
 		s.Untried, s.Why = true, "its real servers don't answer, but the way to them may come with the VIP"
 	case d.Serving:
 		s.Level, s.Why = core.ServesFallback, cmp.Or(d.Why, "no real server is up")
@@ -44,7 +44,8 @@ type reals struct {
 	unchecked bool // one has no verdict yet
 	up        bool // one passes its checks, or has none
 	usable    bool // such a one has weight, and no operator has taken it out
-	inFile    int
+	inFile    int  // see core.Service.Reals
+	someDown  bool // of these
 	wait      time.Duration
 }
 
@@ -59,6 +60,7 @@ func (in Input) reals(v *config.Virtual) (sum reals) {
 		sum.usable = sum.usable || up && r.Weight > 0 && decision.Of(r.Addr).Rule != decide.Overridden
 		if fileWants(r) && v.Discover == nil { // a shorter list may just be older
 			sum.inFile++
+			sum.someDown = sum.someDown || verdict == checker.Down
 		}
 		sum.wait = max(sum.wait, noticeTime(*r.Check, r.Rise, r.Fall))
 		for _, c := range r.Further {

@@ -21,7 +21,7 @@ type Ways struct {
 
 // Explain reports whether a check may have failed only because its way is still to come.
 func (w Ways) Explain(s checker.Spec, r checker.Result) bool {
-	silent := r.NoAnswer || !s.Connects() && s.Type != checker.File // only TCP tells silence from a wrong answer
+	silent := r.NoAnswer || s.Datagrams() || !s.Connects() && s.Type != checker.File // only TCP tells silence from a wrong answer
 	return !r.OK && silent && w.leadTo(s.Target.Addr())
 }
 

@@ -56,6 +56,13 @@ func TestUntried(t *testing.T) {
 	}
 }
 
+func TestObstacleOutranksUntried(t *testing.T) {
+	s := hindered(core.Service{Untried: true}, []Obstacles{{webKey: {core.ServesNobody, "a firewall"}}}, webKey)
+	if s.Level != core.ServesNobody || s.Untried {
+		t.Errorf("%+v", s)
+	}
+}
+
 func TestAnswerShowsTheWay(t *testing.T) {
 	ways := Ways{To: []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")}}
 	spec := checker.Spec{Type: checker.HTTP, Target: netip.MustParseAddrPort("192.0.2.11:80")}

@@ -168,8 +168,10 @@ func (e evidence) judge(before, after, behind tally, at []served.Destination) fa
 	return failure{text: text, at: at, silence: true}
 }
 
-// leftBehind reports whether clients still reach the former holder.
-func (e evidence) leftBehind() bool { return e.behind.All.Served+e.behind.All.Failed > 0 }
+// leftBehind reports whether clients still reach the former holder. Those that it serves may have come through the successor.
+func (e evidence) leftBehind(f failure) bool {
+	return e.behind.All.Failed > 0 || f.silence && e.behind.All.Served > 0
+}
 
 // chanceOfSilence returns how likely it is that clients who come at random all come before the move. A share before it would only
 // make that less likely.
@@ -235,7 +237,7 @@ func (e evidence) seen(successor string) string {
 		parts = append(parts, fmt.Sprintf("UDP packets of %d clients arrived at %s, whose answers can't be seen", udp.Served, successor))
 	}
 	switch {
-	case len(unseen) > 0 && e.leftBehind():
+	case len(unseen) > 0 && e.behind.All.Served+e.behind.All.Failed > 0:
 		parts = append(parts, fmt.Sprintf("clients of %s still arrive at the former director; check that they follow", unseen[0]))
 	case len(unseen) > 0:
 		parts = append(parts, fmt.Sprintf("too few clients came to judge whether %s serves %s", successor, strings.Join(unseen, ", ")))

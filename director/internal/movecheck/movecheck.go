@@ -177,7 +177,7 @@ func (c *Checker) lookAfter(ctx context.Context, successor string, e evidence, b
 		case f.text == "":
 		case from.Before(complete): // look anew
 			from = now.Add(min(complete.Sub(now), 0))
-		case e.move.slow && e.leftBehind(): // a return would only confuse a network that is about to follow
+		case e.move.slow && e.leftBehind(f): // a return would only confuse a network that is about to follow
 			return Result{Text: e.seen(successor)}
 		default:
 			return c.takeBack(ctx, e.move, successor, f)
