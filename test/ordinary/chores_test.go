@@ -1,6 +1,7 @@
 package ordinary
 
 import (
+	"strings"
 	"fmt"
 	"slices"
 	"syscall"
@@ -191,6 +192,12 @@ func killServer(f *farm) {
 	sh(s.Host, "%s -A INPUT ! -p ipv6-icmp -j DROP", iptables)
 	time.Sleep(2 * noticeTime)
 	f.expectUnused(s)
+	others := func(p status.Problem) bool { return p.Code != "real_down" }
+	reported := f.problems(others)
+	unrelated := func(text string) bool { return !strings.Contains(text, " is down") }
+	if len(reported) == 0 && !f.oneWriter || slices.ContainsFunc(reported, unrelated) {
+		f.t.Errorf("want the server to be down, and nothing critical: %q", reported)
+	}
 	sh(s.Host, "%s -F INPUT", iptables)
 	f.expectUsed(s)
 }

@@ -192,17 +192,25 @@ func (f *farm) hooks(active, standby string) {
 	f.tables += fmt.Sprintf("[cluster.hooks]\nactive = [\"/bin/sh\", \"-c\", %q]\nstandby = [\"/bin/sh\", \"-c\", %q]\n", active, standby)
 }
 
-// follow stands for another program. It calls act some time after each change of a state.
-func (f *farm) follow(delay time.Duration, state func() string, act func(string)) {
+// repeat calls step in the background until the test's end.
+func (f *farm) repeat(pause time.Duration, step func()) {
 	var running sync.WaitGroup
 	f.t.Cleanup(running.Wait)
 	running.Go(func() {
-		for last := ""; f.t.Context().Err() == nil; time.Sleep(min(f.pace, time.Second)) {
-			if state() != last {
-				time.Sleep(delay)
-				last = state()
-				act(last)
-			}
+		for ; f.t.Context().Err() == nil; time.Sleep(pause) {
+			step()
+		}
+	})
+}
+
+// follow stands for another program. It calls act followTime after each change of a state.
+func (f *farm) follow(state func() string, act func(string)) {
+	last := ""
+	f.repeat(min(f.pace, time.Second), func() {
+		if state() != last {
+			time.Sleep(followTime)
+			last = state()
+			act(last)
 		}
 	})
 }

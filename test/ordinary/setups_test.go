@@ -145,7 +145,7 @@ func hookStartsProgram(f *farm) {
 			text, _ := os.ReadFile(filepath.Join(f.dir, d.Name))
 			return string(text)
 		}
-		f.follow(followTime, wanted, func(state string) {
+		f.follow(wanted, func(state string) {
 			if program.Close(); state != "" {
 				program.Reopen()
 			}
@@ -162,7 +162,7 @@ func (f *farm) routeToHolders() {
 		}
 		return text
 	}
-	f.follow(followTime, hops, func(hops string) {
+	f.follow(hops, func(hops string) {
 		if hops != "" {
 			sh(f.router, "ip route replace %s %s", f.subnet(routed, 0), hops)
 		}
@@ -235,5 +235,15 @@ func trackingAtLimit(f *farm) {
 	d.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
 	d.SetSysctl("net.netfilter.nf_conntrack_tcp_timeout_syn_sent", "7200")
 	flows := lab.Flood{Via: d.MAC(), To: netip.AddrPortFrom(d.Addr("4"), 9), Flags: lab.SYN, N: 2000, Packets: 2000}
-	f.beforeChore = func() { f.router.Flood(flows) }
+	fill := func() bool {
+		f.router.Flood(flows)
+		flows.First += flows.N
+		n := d.Sysctl("net.netfilter.nf_conntrack_count")
+		return n == "1024" || n == "1023"
+	}
+	f.beforeChore = func() {
+		lab.Eventually(f.t, "the table is at its limit", fill)
+		flows.N, flows.Packets = 100, 100
+		f.repeat(f.pace, func() { fill() })
+	}
 }
