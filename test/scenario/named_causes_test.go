@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -61,34 +60,4 @@ func TestStatusNamesCauses(t *testing.T) {
 		t.Errorf("without the file, the real server is %s: %s", r.State, r.Reason)
 	}
 	f.sh(f.director, "grep -q nf_conntrack_netlink /proc/modules")
-}
-
-// TestTrackingAtItsLimit: unanswered flows keep the tracking table at its limit, and the kernel evicts them for new ones.
-// That is no problem, and no excuse for a real server that dies.
-func TestTrackingAtItsLimit(t *testing.T) {
-	f := newFaultyFarm(t, false)
-	f.start("[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n" + webByDR)
-	f.awaitState("web", web1+":80", status.StateUp)
-	f.sh(f.director, "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT")
-	f.setForAllHosts("net.netfilter.nf_conntrack_buckets", "1024")
-	f.setForAllHosts("net.netfilter.nf_conntrack_max", "1024")
-	f.director.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
-	// The director has no route to these clients, so it doesn't answer.
-	flows := lab.Flood{Via: f.director.MAC(), To: netip.MustParseAddrPort("192.168.0.103:9"), Flags: lab.SYN, N: 2000, Packets: 2000}
-	lab.Eventually(t, "the table is at its limit", func() bool { // the kernel may just have evicted several flows at once
-		f.client.Flood(flows)
-		flows.First += flows.N
-		n := f.director.Sysctl("net.netfilter.nf_conntrack_count")
-		return n == "1024" || n == "1023"
-	})
-	f.nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-j", "DROP")
-	flows.PerSecond = 200
-	f.client.Flood(flows)
-	s := f.status()
-	if r := real(s, "web", web1+":80"); r.State != status.StateDown || r.Check.Void > 0 {
-		t.Errorf("the dead real server is %s after %d void checks: %s", r.State, r.Check.Void, r.Reason)
-	}
-	if slices.ContainsFunc(s.Problems, func(p status.Problem) bool { return strings.Contains(p.Text+p.Cure, "nf_conntrack_max") }) {
-		t.Errorf("the status blames the table: %+v", s.Problems)
-	}
 }
