@@ -9,7 +9,7 @@ type WouldServe struct {
 
 	Failed bool `json:"last_failover_failed,omitempty"` // whether clients failed when the group last moved to it
 
-	Lacks []string `json:"-"` // names of the virtual services that another director would serve better
+	Lacks []string `json:"-"` // names of the virtual services that another director would serve better, or that it can check only with the VIPs
 }
 
 // The values of WouldServe.Value.

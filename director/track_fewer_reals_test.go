@@ -135,7 +135,7 @@ func TestFewerRealsLowersThePriority(t *testing.T) {
 		}
 		cluster.want(t, "after one look")
 		time.Sleep(2 * time.Second)
-		fault := core.Fault{Name: "fewer_reals", Text: "1 of 2 real servers are up here, 2 on lb2", Weight: 20}
+		fault := core.Fault{Name: "fewer_reals", Text: "1 of 2 real servers are up here, 2 on lb2", Weight: 20, Relative: true}
 		cluster.want(t, "after three looks", fault)
 		if c := cluster.last(); c.Faults != fault.Text+" (priority -20)" {
 			t.Errorf("the others are told %+v", c)

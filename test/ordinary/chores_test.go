@@ -1,9 +1,9 @@
 package ordinary
 
 import (
-	"strings"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
