@@ -198,6 +198,7 @@ func killServer(f *farm) {
 	if len(reported) == 0 && !f.oneWriter || slices.ContainsFunc(reported, unrelated) {
 		f.t.Errorf("want the server to be down, and nothing critical: %q", reported)
 	}
+	f.active[0].expectNoExcuse()
 	sh(s.Host, "%s -F INPUT", iptables)
 	f.expectUsed(s)
 }

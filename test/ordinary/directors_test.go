@@ -133,6 +133,27 @@ func (f *farm) problems(allowed func(status.Problem) bool) (list []string) {
 	return list
 }
 
+// expectNoExcuse wants each check to have counted, and no problem to blame connection tracking.
+func (d *director) expectNoExcuse() {
+	t := d.farm.t
+	t.Helper()
+	var s status.Status
+	out, _ := d.try("status", "--json") // it may have problems
+	if err := json.Unmarshal([]byte(out), &s); err != nil {
+		t.Fatalf("%s: ipvsd status: %v", d, err)
+	}
+	for _, v := range s.Virtuals {
+		for _, r := range v.Reals {
+			if r.Check.Void > 0 {
+				t.Errorf("%s has %d void checks: %s", r.Address, r.Check.Void, r.Reason)
+			}
+		}
+	}
+	if slices.ContainsFunc(s.Problems, func(p status.Problem) bool { return strings.Contains(p.Text+p.Cure, "nf_conntrack_max") }) {
+		t.Errorf("the status blames the tracking table: %+v", s.Problems)
+	}
+}
+
 // expectCleanStatus gives the directors half a minute to notice that all is well.
 func (f *farm) expectCleanStatus() {
 	f.t.Helper()
