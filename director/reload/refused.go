@@ -26,7 +26,7 @@ type refusal struct {
 	Hash     string          `json:"hash"` // see hashOnDisk
 	Reason   string          `json:"reason"`
 	Stakes   []string        `json:"stakes,omitempty"` // see gate.Verdict; none: the file had errors
-	Final    bool            `json:"final,omitempty"`  // it never loads by itself
+	Final    bool            `json:"final,omitempty"`  // with Stakes, it never loads by itself; without, another director has refused it
 	Until    time.Time       `json:"until"`            // until then it loads by itself when it would serve
 	Request  Request         `json:"request"`
 	Accepted json.RawMessage `json:"accepted"` // the configuration that went on running
@@ -147,7 +147,7 @@ func renumbered(accepted, other *config.Config) bool {
 	})
 }
 
-// resumeRefusal goes on waiting for a file that the last director has refused.
+// resumeRefusal continues to wait for a file that the last director has refused.
 func (r *Reloader) resumeRefusal(ctx context.Context) {
 	f, _ := readRefusal(r.o.File) // LastAccepted has reported an error
 	if f == nil || !bytes.Equal(f.Accepted, r.running.Pack()) || f.Hash != hashOnDisk(r.o.File, r.running) {

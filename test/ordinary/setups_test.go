@@ -20,7 +20,7 @@ const (
 	standby     trait = 1 << iota // one director is active, and another can take over
 	realServers                   // there are virtual services
 	ownMachines                   // the real servers are not the directors
-	sharedLAN                     // the VIPs are on a segment, so ARP shows who has them
+	sharedLAN                     // the VIPs are in a local subnet, where their holder answers ARP requests
 	fallback                      // a virtual service can have one
 )
 

@@ -25,7 +25,7 @@ type Input struct {
 	Config      *config.Config
 	Decision    decide.Decision
 	Verdict     func(table.Pair) checker.State
-	Status      func(table.Pair) checker.Status // dearer than Verdict
+	Status      func(table.Pair) checker.Status // slower than Verdict
 	Maintenance func(table.Pair) bool           // a file on this director takes the real server out
 	ClientsFail func(virtual string) bool       // on this director, now
 	KernelFails bool                            // the kernel's table may differ from the decision

@@ -14,7 +14,7 @@ type tries struct {
 	taken map[string]time.Time // by group
 
 	// failed has the keys of the services that it didn't serve even then, while a standby would have. They are not untried
-	// again until they serve, or the VIPs would come back for ever new tries.
+	// again until they serve, or the VIPs would return to this director again and again.
 	failed map[string]bool
 }
 

@@ -81,14 +81,14 @@ func needsMachine(cfg *config.Config, addr netip.Addr) bool {
 }
 
 func (g *Gate) isRealServer(addr netip.Addr) bool {
-	for _, servers := range []Fingerprints{g.now.Fingerprints, FingerprintsOf(g.cfg)} {
-		for pair := range servers {
-			if pair.Real.Addr() == addr {
-				return true
-			}
+	for pair := range g.now.Fingerprints {
+		if pair.Real.Addr() == addr {
+			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(g.cfg.Virtuals, func(v config.Virtual) bool {
+		return slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Addr.Addr() == addr })
+	})
 }
 
 // isGateway reports whether a route in any table uses an address, or may do so.

@@ -175,7 +175,7 @@ func (c *Checker) lookAfter(ctx context.Context, successor string, e evidence, b
 		case f.text == "" && (e.clean() || now.Sub(from) >= longestAfter):
 			return Result{Text: e.seen(successor)}
 		case f.text == "":
-		case from.Before(complete): // look anew
+		case from.Before(complete): // clients may still be following, so start counting again
 			from = now.Add(min(complete.Sub(now), 0))
 		case e.move.slow && e.leftBehind(f): // a return would only confuse a network that is about to follow
 			return Result{Text: e.seen(successor)}
