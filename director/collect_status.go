@@ -35,7 +35,8 @@ func (l *loop) publish() {
 	v := view{
 		Snapshot: report.Snapshot{
 			Running: l.run, Decision: l.facts.Last, Causes: l.overrides.Causes(), DownHere: maps.Clone(l.facts.DownHere),
-			Refused: l.refused, NotCut: l.cutter.Problems(), Checker: l.opts.Checks, Discovery: l.opts.Discovery,
+			Refused: l.refused, NotCut: l.cutter.Problems(), Spared: l.cutter.Spared(),
+			Checker: l.opts.Checks, Discovery: l.opts.Discovery,
 		},
 		config: l.configStatus, kernel: l.kernelStatus, directors: l.sharing.Directors, others: l.others,
 	}

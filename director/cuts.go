@@ -1,6 +1,7 @@
 package director
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -22,12 +23,13 @@ func (l *loop) cuts(have, want table.State) (cuts []deadconns.Cut) {
 		pair := table.Pair{Service: key, Real: r.Addr}
 		entry, compared := want[key]
 		_, stays := entry.Reals[r.Addr]
-		hasTCP := key.Protocol == table.TCP || key.FWMark != 0
-		if compared && !stays && hasTCP && !seen[pair] {
+		if compared && !stays && hasTCP(key) && !seen[pair] {
 			seen[pair] = true
 			v := l.run.Virtuals[key]
 			confirmed := l.opts.holds(key) || l.writers.Confirmed(v.Name, l.facts.Last.Of(key).Writer)
-			cuts = append(cuts, deadconns.Cut{Service: key, Real: r, Tell: v.Exclusive, Confirmed: confirmed})
+			cuts = append(cuts, deadconns.Cut{
+				Service: key, Real: r, CheckPort: checkPort(v, r), Exclusive: v.Exclusive, Confirmed: confirmed,
+			})
 		}
 	}
 	for _, v := range l.run.Exclusive {
@@ -51,6 +53,37 @@ func (l *loop) cuts(have, want table.State) (cuts []deadconns.Cut) {
 		}
 	}
 	return cuts
+}
+
+// members returns the real servers that the last decision leaves in the table, and that can have TCP clients.
+func (l *loop) members() (members []deadconns.Member) {
+	for _, key := range slices.SortedFunc(maps.Keys(l.facts.Last), table.ServiceKey.Compare) {
+		s := l.facts.Last[key]
+		if !s.Wanted || !hasTCP(key) || l.run.Config.Director.IsCheckMark(key) {
+			continue
+		}
+		for _, r := range s.Entry.Reals {
+			members = append(members, deadconns.Member{
+				Name: l.run.ServiceName(key), Service: s.Entry.Service, Real: r, CheckPort: checkPort(l.run.Virtuals[key], r),
+			})
+		}
+	}
+	return members
+}
+
+func hasTCP(key table.ServiceKey) bool { return key.Protocol == table.TCP || key.FWMark != 0 }
+
+// checkPort returns the port on which a real server of a firewall mark is checked, or 0.
+func checkPort(v config.Virtual, r table.Real) uint16 {
+	if v.Service.FWMark == 0 {
+		return 0
+	}
+	for i := range v.Reals {
+		if v.Reals[i].Addr == r.Addr {
+			return v.Reals[i].Check.Target.Port()
+		}
+	}
+	return 0
 }
 
 func ordersCut(cause override.Cause) bool {

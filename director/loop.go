@@ -81,8 +81,8 @@ func newLoop(d *Director) *loop {
 		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),
 		liveness:   d.liveness,
 		deadConns:  d.deadConns,
-		cutter:     deadconns.NewCutter(d.opts.holds, d.opts.OwnAddresses, d.opts.Log),
 	}
+	l.cutter = deadconns.NewCutter(d.opts.holds, d.opts.OwnAddresses, l.members, d.opts.Log)
 	// Published maps are never modified, including those of the first snapshot.
 	l.configStatus.Reloads, l.kernelStatus.Drifts = maps.Clone(first.config.Reloads), maps.Clone(first.kernel.Drifts)
 	l.overrides.Describe = func(p table.Pair) string { return l.run.Describe(p) }

@@ -3,6 +3,8 @@
 package scenario
 
 import (
+	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -70,4 +72,64 @@ func TestDebianCutsNothingAsShadow(t *testing.T) {
 	f.shadow(f.file())
 	awaitWriter(t, f, web1+":7")
 	atMostBroken(t, "beside the shadow", pool, 0)
+}
+
+// TestDebianCutSparesOtherService: the director is a real server of web and mail, and is disabled in one after the other.
+func TestDebianCutSparesOtherService(t *testing.T) {
+	const (
+		webMark   = "fwmark = 1\nfamily = 'ipv4'"
+		mailMark  = "fwmark = 2\nfamily = 'ipv4'"
+		webPort   = "address = '" + vip4 + ":80'"
+		mailPort  = "address = '" + vip4 + ":143'"
+		allPorts  = "address = '" + vip4 + ":0'\npersistence = '5m'"
+		exclusive = "\nexclusive = true"
+		own       = "192.168.0.103"
+		service   = "[[virtual]]\nname = %q\n%s\ncheck = { port = %d }\nreal = ['" + own + "']\n"
+	)
+	for _, tt := range []struct {
+		name, web, mail string
+		webCut, mailCut int // of 10 connections each
+		note            string
+	}{
+		{"marks", webMark, mailMark, 0, 0, "spared 20 connections on this machine that may belong to mail"},
+		{"web has a mark", webMark, mailPort, 10, 0, "spared 10 connections"},
+		{"mail has a mark", webPort, mailMark, 10, 0, ""},
+		{"all ports", allPorts, mailPort, 10, 0, "spared 10 connections"},
+		{"writer beside a port", webMark + exclusive, mailPort, 10, 0, "spared 10 connections"},
+		{"writer beside a mark", webMark + exclusive, mailMark, 10, 10, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f, _ := drFarm(t, 1)
+			for mark, port := range map[string]string{"1": "80", "2": "143"} {
+				f.director.QuietServer(":" + port)
+				f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-p", "tcp", "--dport", port, "-j", "MARK", "--set-mark", mark)
+			}
+			f.start("[[vip]]\naddress = '" + vip4 + "'\n" + fmt.Sprintf(service+service, "web", tt.web, 80, "mail", tt.mail, 143))
+			lab.Eventually(t, "both serve", func() bool {
+				v := f.status().Virtuals
+				return v[0].Serving && v[1].Serving
+			})
+			var web, mail []net.Conn
+			for range 10 {
+				web = append(web, waitingClient(t, f.client, vip4+":80"))
+				mail = append(mail, waitingClient(t, f.client, vip4+":143"))
+			}
+			if out := f.must("disable", own, "--virtual", "web"); !strings.Contains(out, tt.note) {
+				t.Errorf("want %q in:\n%s", tt.note, out)
+			}
+			if got := countResets(time.Second, web...); got != tt.webCut {
+				t.Errorf("%d connections of web were cut, want %d", got, tt.webCut)
+			}
+			if got := countResets(time.Second, mail...); got != tt.mailCut {
+				t.Errorf("%d connections of mail were cut, want %d", got, tt.mailCut)
+			}
+			if problem := f.status().Virtuals[0].NotCut; problem != "" {
+				t.Errorf("the status has a problem: %s", problem)
+			}
+			f.must("disable", own, "--virtual", "mail")
+			if got, want := countResets(time.Second, append(web, mail...)...), 20-tt.webCut-tt.mailCut; got != want {
+				t.Errorf("the second cut ended %d connections, want the remaining %d", got, want)
+			}
+		})
+	}
 }

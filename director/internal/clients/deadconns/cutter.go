@@ -24,9 +24,10 @@ const (
 
 // Cut is a real server that must have no connections.
 type Cut struct {
-	Service table.ServiceKey
-	Real    table.Real
-	Tell    bool // its clients get an error, even if they only wait
+	Service   table.ServiceKey
+	Real      table.Real
+	CheckPort uint16
+	Exclusive bool // its clients get an error, even if they only wait
 
 	// Confirmed says that the director with the VIP has decided so. A standby that has just started may be out of date.
 	Confirmed bool
@@ -40,7 +41,9 @@ func (c Cut) pair() table.Pair { return table.Pair{Service: c.Service, Real: c.R
 type Cutter struct {
 	holds   func(table.ServiceKey) bool
 	own     func() (map[netip.Addr]bool, error)
+	members func() []Member
 	destroy func(port uint16, selects func(local, remote netip.AddrPort) bool) (int, error)
+	list    func(context.Context, time.Duration, *records.Filter) ([]records.Conn, error)
 	log     *slog.Logger
 
 	cuts    map[table.Pair]*progress
@@ -50,7 +53,9 @@ type Cutter struct {
 // progress is the state of one cut.
 type progress struct {
 	Cut
-	listed  map[endpoints]bool // what the kernel had before the cut
+	listed  []records.Conn // what the kernel had before the cut
+	active  uint32         // how many of them it counted for this virtual service
+	spared  string         // says which sockets were left for other services
 	done    bool
 	problem string
 }
@@ -58,44 +63,59 @@ type progress struct {
 type endpoints struct{ virtual, client netip.AddrPort }
 
 // NewCutter returns a Cutter. holds reports whether this director holds the address of a virtual service, and own
-// returns the addresses of this machine.
-func NewCutter(holds func(table.ServiceKey) bool, own func() (map[netip.Addr]bool, error), log *slog.Logger) *Cutter {
-	return &Cutter{holds: holds, own: own, destroy: destroySockets, log: log, cuts: map[table.Pair]*progress{}}
+// returns the addresses of this machine. members returns the real servers that stay, in all virtual services.
+func NewCutter(holds func(table.ServiceKey) bool, own func() (map[netip.Addr]bool, error), members func() []Member, log *slog.Logger) *Cutter {
+	return &Cutter{holds: holds, own: own, members: members, list: listEstablished, destroy: destroySockets, log: log, cuts: map[table.Pair]*progress{}}
 }
 
 // Begin must be called before the kernel's table changes from have to want, which lacks the real servers in cuts.
 // The caller must pass the steps that have succeeded to finish.
 func (c *Cutter) Begin(ctx context.Context, cuts []Cut, have table.Have, want table.State) (finish func([]table.Step)) {
-	listed := c.list(ctx, cuts, have)
+	listed := c.listBefore(ctx, cuts, have)
 	return func(steps []table.Step) {
+		members := sync.OnceValue(c.members)
 		var told []Cut
+		var clients []records.Conn
 		for _, cut := range cuts {
 			p := cut.pair()
 			_, wasInTable := have.State[p.Service].Reals[p.Real]
 			deletes := func(s table.Step) bool { return s.Op == table.DeleteReal && s.Pair() == p }
 			switch {
 			case wasInTable && slices.ContainsFunc(steps, deletes):
-				c.cuts[p] = &progress{Cut: cut, listed: endpointsOf(listed, cut)}
-				told = append(told, cut)
+				c.add(&progress{Cut: cut, listed: fitting(listed, cut), active: have.Reals[p].Active})
+				if c.mayTell(cut) {
+					told = append(told, cut)
+					clients = append(clients, c.cuts[p].unclaimed(members())...)
+				}
 			case !wasInTable && c.cuts[p] == nil && cut.Confirmed:
-				c.cuts[p] = &progress{Cut: cut}
+				c.add(&progress{Cut: cut})
 			}
 		}
-		c.resetSockets(want, steps)
-		c.tell(ctx, told, listed)
+		c.resetSockets(want, steps, members)
+		c.tell(ctx, told, clients)
 	}
 }
 
-// list reads the connections that are about to be cut from the kernel. They are needed to notify the clients of a former
+// add begins a cut. Earlier ones that have spared sockets run again, because it may end their reason for that.
+func (c *Cutter) add(cut *progress) {
+	for _, earlier := range c.cuts {
+		if earlier.spared != "" {
+			earlier.done = false
+		}
+	}
+	c.cuts[cut.pair()] = cut
+}
+
+// listBefore reads the connections that are about to be cut from the kernel. They are needed to notify the clients of a former
 // writer, and to find the local sockets of a virtual service without a port.
-func (c *Cutter) list(ctx context.Context, cuts []Cut, have table.Have) (list []records.Conn) {
+func (c *Cutter) listBefore(ctx context.Context, cuts []Cut, have table.Have) (list []records.Conn) {
 	pick := filterOf(cuts, func(cut Cut) bool {
 		return have.Reals[cut.pair()].Active > 0 && (c.mayTell(cut) || c.lacksPort(cut))
 	})
 	if pick == nil {
 		return nil
 	}
-	list, err := listEstablished(ctx, cutDelay, pick)
+	list, err := c.list(ctx, cutDelay, pick)
 	if err != nil {
 		c.log.Warn("some clients of a real server that is cut may wait until their own timeout", "found", len(list), "err", err)
 	}
@@ -111,7 +131,7 @@ func (c *Cutter) lacksPort(cut Cut) bool {
 	return IsLocal(cut.Service, cut.Real, own)
 }
 
-func (c *Cutter) mayTell(cut Cut) bool { return cut.Tell && c.holds(cut.Service) }
+func (c *Cutter) mayTell(cut Cut) bool { return cut.Exclusive && c.holds(cut.Service) }
 
 // tell makes the clients send a packet. It belongs to no connection any more, so the kernel answers with a reset.
 func (c *Cutter) tell(ctx context.Context, cuts []Cut, list []records.Conn) {
@@ -128,7 +148,7 @@ func (c *Cutter) tell(ctx context.Context, cuts []Cut, list []records.Conn) {
 }
 
 // resetSockets works on the unfinished cuts of the virtual services in want.
-func (c *Cutter) resetSockets(want table.State, steps []table.Step) {
+func (c *Cutter) resetSockets(want table.State, steps []table.Step, members func() []Member) {
 	readOwn := sync.OnceValues(c.own)
 	for p, cut := range c.cuts {
 		entry, compared := want[p.Service]
@@ -144,14 +164,33 @@ func (c *Cutter) resetSockets(want table.State, steps []table.Step) {
 		left := 0
 		own, err := readOwn()
 		if err == nil && IsLocal(p.Service, cut.Real, own) && !HasLocal(entry, own) {
-			left, err = c.destroy(p.Service.Addr.Port(), cut.selects)
+			left, err = c.reset(cut, members(), own)
 		}
 		cut.record(left, err)
 	}
 }
 
-func (p *progress) selects(local, remote netip.AddrPort) bool {
-	return local == p.Service.Addr || p.listed[endpoints{local, remote}]
+// reset resets the sockets of one cut, and notes those that it spares. It returns how many the kernel could not reset.
+func (c *Cutter) reset(cut *progress, members []Member, own map[netip.Addr]bool) (left int, err error) {
+	claims := cut.claims(members)
+	onAddress := cut.claimOnAddress(members, own)
+	var sparedFor []string
+	left, err = c.destroy(cut.Service.Addr.Port(), func(local, remote netip.AddrPort) bool {
+		other, fits := claims[endpoints{local, remote}]
+		if local == cut.Service.Addr {
+			other, fits = onAddress, true
+		}
+		if other != "" {
+			sparedFor = append(sparedFor, other)
+		}
+		return fits && other == ""
+	})
+	note := sparedNote(sparedFor)
+	if note != "" && note != cut.spared {
+		c.log.Info("connections spared", "service", cut.Service.String(), "real", cut.Real.Addr.String(), "reason", note)
+	}
+	cut.spared = note
+	return left, err
 }
 
 func (p *progress) record(left int, err error) {
@@ -162,13 +201,29 @@ func (p *progress) record(left int, err error) {
 	case err != nil:
 		p.problem = fmt.Sprintf("the connections to %s on this machine can't be listed: %v", p.Real.Addr, err)
 	default:
-		p.problem, p.listed = "", nil
+		p.problem = ""
 	}
+	if p.isOver() {
+		p.listed = nil
+	}
+}
+
+func (p *progress) isOver() bool { return p.done && p.spared == "" }
+
+// Spared says for each real server which of its connections a cut has left to other virtual services.
+func (c *Cutter) Spared() map[table.Pair]string {
+	notes := map[table.Pair]string{}
+	for p, cut := range c.cuts {
+		if cut.spared != "" {
+			notes[p] = cut.spared
+		}
+	}
+	return notes
 }
 
 // Forget drops the cuts of the virtual services that have left the configuration, and the finished ones.
 func (c *Cutter) Forget(configured func(table.ServiceKey) bool) {
-	maps.DeleteFunc(c.cuts, func(p table.Pair, cut *progress) bool { return cut.done || !configured(p.Service) })
+	maps.DeleteFunc(c.cuts, func(p table.Pair, cut *progress) bool { return cut.isOver() || !configured(p.Service) })
 }
 
 // Problems says in which virtual services connections may have survived a cut. Those on a standby get no packets.
@@ -196,13 +251,16 @@ func HasLocal(e table.Entry, own map[netip.Addr]bool) bool {
 	return slices.ContainsFunc(e.Addrs(), func(a netip.AddrPort) bool { return IsLocal(e.Service.ServiceKey, e.Reals[a], own) })
 }
 
-func endpointsOf(list []records.Conn, cut Cut) map[endpoints]bool {
+func endpointsOf(c records.Conn) endpoints { return endpoints{c.Virtual, c.Client} }
+
+// fitting returns the connections that may belong to a cut.
+func fitting(list []records.Conn, cut Cut) []records.Conn {
 	pick := filterOf([]Cut{cut}, func(Cut) bool { return true })
-	set := map[endpoints]bool{}
+	var fit []records.Conn
 	for _, c := range list {
 		if pick.Selects(c) {
-			set[endpoints{c.Virtual, c.Client}] = true
+			fit = append(fit, c)
 		}
 	}
-	return set
+	return fit
 }

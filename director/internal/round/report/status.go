@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -24,6 +25,7 @@ type Snapshot struct {
 	DownHere map[table.Pair]decide.DownHere
 	Refused  []config.Refusal // the discovered real servers that can't be used
 	NotCut   map[table.ServiceKey]string
+	Spared   map[table.Pair]string // what a cut has left to other virtual services
 
 	// The latest results of checks and sources don't wait for a round.
 	Checker   facts.Checker
@@ -67,6 +69,9 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		_, rs.InKernel = held[r.Addr]
 		if c, ok := s.Causes[pair]; ok {
 			c.Describe(&rs)
+		}
+		if note := s.Spared[pair]; note != "" {
+			rs.Reason = strings.TrimPrefix(rs.Reason+"; "+note, "; ")
 		}
 		if reason := decision.Of(r.Addr); reason.Rule != decide.Overridden {
 			rs.WeightReason, rs.Passing, rs.Damped = reason.Why, reason.Passing, reason.Damped
