@@ -44,7 +44,7 @@ func (l *loop) cuts(have, want table.State) (cuts []deadconns.Cut) {
 		}
 	}
 	for pair, cause := range l.overrides.Causes() {
-		if _, compared := want[pair.Service]; !compared || !ordersCut(cause) {
+		if _, compared := want[pair.Service]; !compared || !l.ordersCut(pair, cause, have) {
 			continue
 		}
 		reals := l.run.Virtuals[pair.Service].Reals
@@ -86,9 +86,15 @@ func checkPort(v config.Virtual, r table.Real) uint16 {
 	return 0
 }
 
-func ordersCut(cause override.Cause) bool {
+func (l *loop) ordersCut(p table.Pair, cause override.Cause, have table.State) bool {
 	var r status.Real
 	cause.Describe(&r)
 	overdue := r.Hold.Deadline != nil && !time.Now().Before(*r.Hold.Deadline)
-	return r.State == status.StateDisabled || overdue
+	if r.State != status.StateDisabled && !overdue {
+		return false
+	}
+	// A server that is out already may have been enabled while this director was stopped.
+	_, inTable := have[p.Service].Reals[p.Real]
+	removesNow := inTable && r.State != status.StateDraining
+	return removesNow || l.overrides.MayCut(p.Service, r.Hold.Since)
 }

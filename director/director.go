@@ -242,6 +242,9 @@ func New(cfg *config.Config, opts Options) *Director {
 		opts.Cluster.HandleRequests(peers.Problems.ID, d.problems.Answer)
 		d.replicator = override.NewReplicator(opts.Cluster, d.overrides, d.mergeOverrides, opts.Log)
 		d.replicator.Answer = d.answerUses
+		d.overrides.MayCut = func(key table.ServiceKey, requested time.Time) bool {
+			return d.replicator.MayCut(requested, opts.holds(key))
+		}
 	}
 	return d
 }

@@ -102,7 +102,9 @@ func ClockText(t time.Time) string {
 // A file in the maintenance directory has the effect of a failed health check,
 // as with ldirectord: weight 0, or removal if quiescent = false. If an
 // operator's request applies too, the stronger effect wins.
-func inEffect(cfg *config.Config, set Set, files maintenanceFiles, now time.Time) (out map[table.Pair]Cause, next time.Time) {
+func inEffect(cfg *config.Config, set Set, files maintenanceFiles, now time.Time,
+	mayCut func(table.ServiceKey, time.Time) bool,
+) (out map[table.Pair]Cause, next time.Time) {
 	out = map[table.Pair]Cause{}
 	if set.Len()+len(files) == 0 {
 		return out, next
@@ -120,6 +122,8 @@ func inEffect(cfg *config.Config, set Set, files maintenanceFiles, now time.Time
 					if !m.Deadline.IsZero() && (next.IsZero() || m.Deadline.Before(next)) {
 						next = m.Deadline
 					}
+				} else if m.Wish == Drain && !mayCut(pair.Service, m.Version.At()) {
+					c.effect = Quiesce
 				}
 			}
 			if c.file = files.of(pair); c.file != "" {
@@ -135,6 +139,8 @@ func inEffect(cfg *config.Config, set Set, files maintenanceFiles, now time.Time
 	}
 	return out, next
 }
+
+func always(table.ServiceKey, time.Time) bool { return true }
 
 func effectsOf(causes map[table.Pair]Cause) Effects {
 	out := make(Effects, len(causes))
@@ -164,7 +170,7 @@ func (b Set) Applied(base *config.Config) (*config.Config, Effects, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	found, _ := inEffect(cfg, set, maintainedBy(cfg.Director.MaintenanceDir, names, cfg.RealNames, nil), time.Now())
+	found, _ := inEffect(cfg, set, maintainedBy(cfg.Director.MaintenanceDir, names, cfg.RealNames, nil), time.Now(), always)
 	return cfg, effectsOf(found), nil
 }
 

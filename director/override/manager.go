@@ -26,6 +26,9 @@ type Manager struct {
 	Trial    atomic.Pointer[status.Trial] // nil: the file is confirmed. Until then, no override ends because its real server left the file
 	Disk     *worker.Task                 // writes the file, so that a disk that hangs doesn't stop the caller; nil: the caller waits
 
+	// MayCut reports whether the deadline of a drain applies in a virtual service; see [Replicator.MayCut]. By default it does.
+	MayCut func(key table.ServiceKey, requested time.Time) bool
+
 	log         *slog.Logger
 	base        *config.Config      // without the changes of `ipvsd real`
 	cfg         *config.Config      // with them
@@ -51,6 +54,7 @@ type Manager struct {
 func NewManager(cfg *config.Config, log *slog.Logger) *Manager {
 	m := &Manager{
 		log: log, changed: worker.NewSignal(), maintenance: newMaintenance(cfg.Director.MaintenanceDir, log),
+		MayCut: always,
 	}
 	m.configure(cfg, m.set)
 	m.maintenance.setNames(cfg.RealNames)
@@ -189,7 +193,7 @@ func (m *Manager) Update(now time.Time, verdict func(table.Pair) string) []event
 		m.replace(m.set)
 	}
 	before := m.causes
-	m.causes, m.deadline = inEffect(m.cfg, m.set, m.maintenance.files(), now)
+	m.causes, m.deadline = inEffect(m.cfg, m.set, m.maintenance.files(), now, m.MayCut)
 	m.effects, m.outdated = effectsOf(m.causes), false
 	events := m.events
 	m.events = nil

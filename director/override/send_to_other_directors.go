@@ -59,6 +59,7 @@ type Replicator struct {
 	Answer func(ctx context.Context, question []byte) []byte
 
 	lease   lease
+	first   firstAnswers
 	peers   Peers
 	manager *Manager // only Published and Changed
 	merge   func(ctx context.Context, records []Override) error
@@ -69,6 +70,7 @@ type Replicator struct {
 // on. merge must have the director's loop merge records into m.
 func NewReplicator(p Peers, m *Manager, merge func(context.Context, []Override) error, log *slog.Logger) *Replicator {
 	r := &Replicator{peers: p, manager: m, merge: merge, log: log}
+	r.first = firstAnswers{began: time.Now(), answered: map[string]bool{}}
 	p.HandleRequests(MsgOverrides, r.answer)
 	return r
 }
@@ -86,10 +88,15 @@ func (r *Replicator) Run(ctx context.Context) {
 			news = true
 		case <-time.After(pause):
 		}
+		others := r.peers.Peers()
+		if len(others) == 0 || r.manager.Published() == nil {
+			pause = peerScanInterval // the director may still be starting
+			continue
+		}
 		pause = replicateEvery
 		alive := map[string]time.Time{}
 		var due []string
-		for _, p := range r.peers.Peers() {
+		for _, p := range others {
 			switch {
 			case !p.Alive:
 				pause = peerScanInterval
@@ -113,11 +120,12 @@ func (r *Replicator) Run(ctx context.Context) {
 }
 
 // syncWith makes the overrides of another director and ours equal.
-func (r *Replicator) syncWith(ctx context.Context, name string) error {
+func (r *Replicator) syncWith(ctx context.Context, name string) (err error) {
 	mine := r.manager.Published()
 	if mine == nil {
 		return nil // the loop is still reading them and will wake Run
 	}
+	defer func() { r.first.record(name, err == nil) }()
 	b, err := r.request(ctx, name, []byte{msgDigest}, 8)
 	if err != nil || [8]byte(b) == mine.Digest() {
 		return err

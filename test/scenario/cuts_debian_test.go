@@ -133,3 +133,35 @@ func TestDebianCutSparesOtherService(t *testing.T) {
 		})
 	}
 }
+
+// TestDebianCutAfterStart: a standby that is a real server is stopped during its drain, and starts after the deadline.
+func TestDebianCutAfterStart(t *testing.T) {
+	c, _ := newTwoMachines(t)
+	one, two := c.lbs[0], c.lbs[1]
+	two.host.QuietServer(":9")
+	file := func(i int) string {
+		return c.twoMachinesWith(i, "[[virtual]]\naddress = '"+vip4+":9'\ncheck = { type = 'on' }\nreal = ['"+web2+"']\n")
+	}
+	one.reload(file(0))
+	two.reload(file(1))
+	lab.Eventually(t, "the service serves", func() bool { return one.status().Virtuals[0].Serving })
+	pool := c.client.Rest(5, vip4+":9")
+	for _, canceled := range []bool{true, false} {
+		one.must("drain", web2, "--deadline", "6s")
+		two.stop()
+		want := 0
+		if canceled {
+			one.must("enable", web2)
+			want = 5
+		}
+		time.Sleep(7 * time.Second)
+		two.start(file(1))
+		time.Sleep(5 * time.Second)
+		if sockets := two.host.Run("ss", "-Htn", "src", vip4+":9"); strings.Count(sockets, "ESTAB") != want {
+			t.Fatalf("canceled: %t; want %d connections, got:\n%s", canceled, want, sockets)
+		}
+		if canceled {
+			atMostBroken(t, "after a canceled drain", pool, 0)
+		}
+	}
+}
