@@ -76,6 +76,7 @@ func (n *Node) persistence(have State, rec Record) persistence {
 // folder, and the reason for this result.
 func Detect(root string) (scheme, why string, err error) {
 	networks := configFiles(root, ".network", "/etc/systemd/network", "/run/systemd/network")
+	networks = slices.DeleteFunc(networks, func(name string) bool { return name == networkFile })
 	switch {
 	case len(networks) > 0 && runsNetworkd(root):
 		return Networkd, "systemd-networkd is enabled and has " + networks[0], nil

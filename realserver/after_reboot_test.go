@@ -26,6 +26,7 @@ func TestDetect(t *testing.T) {
 			"/usr/lib/systemd/systemd", wants + "systemd-networkd.service", "/run/systemd/network/10-netplan-eth0.network",
 		}},
 		{"networkd enabled but without files", Ifupdown, append([]string{wants + "systemd-networkd.service"}, ifupdownNode...)},
+		{"networkd with only our file", Ifupdown, append([]string{wants + "systemd-networkd.service", networkFile}, ifupdownNode...)},
 		{"ifupdown", Ifupdown, ifupdownNode},
 		{"ifupdown without systemd", Ifupdown, []string{"/usr/sbin/ifup", "/etc/network/interfaces=source-directory interfaces.d\n"}},
 		{"ifupdown that does not read interfaces.d", Ifupdown, []string{

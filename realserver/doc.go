@@ -11,8 +11,8 @@
 //     redirects that bypass the director.
 //
 // The Record on disk holds the previous state: it is written before the first change and deleted when everything is
-// restored. The package changes only the addresses, files and values in its record. It never changes routes or the
-// IPVS table.
+// restored. The package changes only the addresses, files and values in its record. It never changes the operator's
+// routes or the IPVS table.
 //   - setup_options.go: which VIPs, methods and ports are accepted, also in a second setup; the default port for GUE
 //   - desired_state.go: labels such as lo:0; sysctl.go: which kernel settings are changed, to which values
 //   - plan_setup.go: the order of the steps, and what makes a setup impossible; step.go: how they are printed

@@ -20,19 +20,64 @@ while read -r _ name _ parent _ <"/proc/$caller/stat" && [ "$parent" != 0 ]; do
   caller=$parent
 done
 
-# A stanza fails if its address exists, so no VIP is added while a process has one of these files.
+# A stanza fails if its address exists, so add does nothing while a process has one of these files.
 all_stanzas=/run/ipvsd-realserver.all.$caller # it runs with -a
 one_stanza=/run/ipvsd-realserver.one.$caller  # it is about to add a VIP
 
-add() {
-  for file in /run/ipvsd-realserver.*.*; do
-    [ ! -d "/proc/${file##*.}" ] || return
+# Succeeds if the processes of all these files have ended.
+have_ended() {
+  for file; do
+    [ ! -d "/proc/${file##*.}" ] || return 1
     [ ! -e "$file" ] || rm -f "$file"
   done
-  echo "$addresses" | while read -r address; do echo "address add $address"; done | ip -force -batch - 2>/dev/null
 }
 
+# While stanzas or the unit run, a local route stands in for each VIP. The kernel then accepts an IPv4 VIP as the source of
+# a route or socket, and others can still add or delete the address. $1 is add or del. Teardown knows the metric, too.
+stand_ins() {
+  echo "$addresses" | while read -r prefix _ link _; do
+    echo "route $1 local $prefix dev $link table local metric 4105"
+  done
+}
+
+batch() { ip -force -batch - 2>/dev/null; }
+
+add() {
+  have_ended /run/ipvsd-realserver.*.* || return
+  {
+    echo "$addresses" | while read -r address; do echo "address add $address"; done
+    if [ -d /run/ipvsd-realserver-vips ]; then stand_ins add; else stand_ins del; fi
+  } | batch
+}
+
+# ifupdown2 accepts addresses that exist, and runs the pre-up hooks after it has added its own.
+is_ifupdown2() { command -v ifreload >/dev/null; }
+
+query() { is_ifupdown2 || ifquery "$@" 2>/dev/null; }
+
 adds_address='.*(ip( +-[46])? +a[a-z]* +ad*|ifconfig) '
+ipv6_address='([0-9A-Fa-f]*:){2,}[0-9A-Fa-f]*'
+
+# Prints the local routes of the IPv6 addresses that pre-up commands add. In these, ip spells them as this file does.
+pre_up_routes() {
+  for name in $(query --list) $(query --list --allow=hotplug); do
+    for address in $(query "$name" | grep -E "^pre-up:$adds_address" | grep -oE "$ipv6_address"); do
+      ip -6 route show table local "$address" 2>/dev/null
+    done
+  done
+}
+
+# Makes the VIPs usable in stanzas. For IPv6, the kernel needs the address itself.
+provide() {
+  prepare # a stanza may need a tunnel's interface
+  stand_ins add | batch
+  echo "$addresses" | grep '^[^ ]*/128 ' | while read -r prefix rest; do
+    [ -z "$(ip address show to "$prefix")" ] || continue
+    # A pre-up command runs before this hook could remove its address again.
+    pre_up_routes | grep -qF "local ${prefix%/*} " && continue
+    have_ended /run/ipvsd-realserver.one.* && echo "address add $prefix $rest"
+  done | batch
+}
 
 # Prints the addresses that ifup is about to add.
 stanza_addresses() {
@@ -42,8 +87,7 @@ stanza_addresses() {
     grep -qxF "$IFACE" "$all_stanzas" && return
     echo "$IFACE" >>"$all_stanzas"
   fi
-  ifquery "$LOGICAL" 2>/dev/null | grep -E "^(post-)?up:$adds_address" |
-    grep -oE '([0-9]+\.){3}[0-9]+|([0-9A-Fa-f]*:){2,}[0-9A-Fa-f]*'
+  query "$LOGICAL" | grep -E "^(post-)?up:$adds_address" | grep -oE "([0-9]+\.){3}[0-9]+|$ipv6_address"
 }
 
 # Removes the VIPs that ifup is about to add.
@@ -54,6 +98,7 @@ release() {
     ip -o address show to "$address" 2>/dev/null | while read -r _ link _ prefix _; do
       if echo "$addresses" | grep -qE "^$prefix dev $link( |\$)"; then
         touch "$one_stanza"
+        stand_ins add | batch # another ifup may have ended meanwhile
         ip address del "$prefix" dev "$link"
       fi
     done
@@ -67,6 +112,7 @@ start)
   ;;
 add) add ;;
 watch)
+  trap 'stand_ins del | batch' TERM
   # The file is read again each time, because a later setup may add VIPs.
   ip -o monitor address | while read -r event _; do
     [ "$event" != Deleted ] || "$0" add
@@ -74,10 +120,14 @@ watch)
   ;;
 pre-up:--all)
   : >"$all_stanzas"
-  prepare # a stanza may need a tunnel's interface
+  provide
   ;;
 pre-down:--all) : >"$all_stanzas" ;;
-pre-up:*) release ;;
+pre-up:*)
+  [ -e "$all_stanzas" ] || provide
+  is_ifupdown2 || release
+  ;;
+pre-down:*) [ -e "$all_stanzas" ] || stand_ins add | batch ;; # or the kernel would delete the routes whose source is a VIP
 post-up:* | up:*) # ifupdown2 calls this phase up
   [ "$IFACE" != --all ] || rm -f "$all_stanzas"
   rm -f "$one_stanza"
@@ -87,7 +137,7 @@ post-down:--all) rm -f "$all_stanzas" ;;
 post-down:*)
   rm -f "$one_stanza"
   # A pre-up command runs before this hook could remove its address again.
-  ifquery "$LOGICAL" 2>/dev/null | grep -qE "^pre-up:$adds_address" || add
+  query "$LOGICAL" | grep -qE "^pre-up:$adds_address" || add
   ;;
 esac
 # A hook that fails would keep the interface down.

@@ -1,6 +1,7 @@
 package realserver
 
 import (
+	"crypto/sha256"
 	_ "embed" // the script and its unit
 	"fmt"
 	"maps"
@@ -21,7 +22,26 @@ const (
 	watcherFile    = "/etc/systemd/system/" + watcherName
 	watcherEnabled = "/etc/systemd/system/multi-user.target.wants/" + watcherName
 	watcherRuntime = "/run/ipvsd-realserver-vips" // exists while the unit runs
+
+	// networkFile sorts last, so that networkd prefers any file of the operator for the same interface.
+	networkFile = "/etc/systemd/network/zzzzz-ipvsd-realserver.network"
 )
+
+const networkText = `# systemd-networkd adds a route with a VIP as its source only if it manages the VIP's interface.
+[Match]
+Name=%s
+
+[Link]
+RequiredForOnline=no
+
+[Network]
+KeepConfiguration=yes
+LinkLocalAddressing=no
+IPv6AcceptRA=no
+`
+
+// earlierScriptSum is the SHA-256 of restore.sh in release 0.6.
+const earlierScriptSum = "c152bcb8e4e8333337d16b54787646894d999e3484586492579163073b64d334"
 
 var (
 	//go:embed restore.sh
@@ -40,11 +60,29 @@ func (p persistence) scriptFiles() []File {
 	}
 	if p.rec.Persist == Networkd {
 		list = append(list, File{Path: watcherFile, Content: header + watcherText}, File{Path: watcherEnabled, Target: watcherFile})
+		list = append(list, File{Path: networkFile, Content: header + fmt.Sprintf(networkText, strings.Join(p.want.Links, " "))})
 	}
 	return list
 }
 
 func (p persistence) script() string {
+	commands, addresses := p.scriptSettings()
+	return scriptHeader + strings.NewReplacer("@COMMANDS@", commands, "@ADDRESSES@", addresses).Replace(scriptText)
+}
+
+// hasEarlierScript reports whether the node has exactly the script that release 0.6 writes for this setup.
+func (p persistence) hasEarlierScript() bool {
+	f, _ := readFile(p.node.Root, scriptFile)
+	if f == nil {
+		return false
+	}
+	commands, addresses := p.scriptSettings()
+	template := strings.NewReplacer(scriptHeader, "", commands, "@COMMANDS@", addresses, "@ADDRESSES@").Replace(f.Content)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(template))) == earlierScriptSum
+}
+
+// scriptSettings returns the parts of the script that depend on the node.
+func (p persistence) scriptSettings() (commandLines, addressLines string) {
 	var commands, addresses []string
 	for _, link := range p.want.Links {
 		if module := tunnels[link]; module != "" {
@@ -65,8 +103,7 @@ func (p persistence) script() string {
 	for _, a := range p.want.Addrs {
 		addresses = append(addresses, a.arguments())
 	}
-	fill := strings.NewReplacer("@COMMANDS@", strings.Join(commands, "\n  "), "@ADDRESSES@", strings.Join(addresses, "\n"))
-	return scriptHeader + fill.Replace(scriptText)
+	return strings.Join(commands, "\n  "), strings.Join(addresses, "\n")
 }
 
 // watcherSteps returns the step that starts or stops the script's unit, if one is needed.

@@ -144,6 +144,8 @@ func (n *Node) apply(steps []Step) error {
 			err = n.delete(s.File.Path)
 		case opStart, opStop:
 			err = controlWatcher(s.Op)
+		case opFlush:
+			err = flushStandIns()
 		default:
 			err = n.Kernel.Do(s)
 			if s.Op == OpAdd && errors.Is(err, unix.EEXIST) {
@@ -214,6 +216,9 @@ func (n *Node) summary(have State, rec Record, steps []Step, why string) {
 	if rec.Goal.NAT && len(steps) > 0 {
 		n.printf("note: routes are not changed; `ipvsd realserver status` shows whether answers pass through the director")
 	}
+	if slices.ContainsFunc(steps, func(s Step) bool { return s.Op == OpWrite && s.File.Path == networkFile }) {
+		n.printf("note: if a route with a VIP as its source is missing, `networkctl reload` adds it")
+	}
 	switch {
 	case !rec.Goal.Persist:
 		n.printf("note: this setup is lost at the next reboot; --persist keeps it")
@@ -235,6 +240,7 @@ func (n *Node) Teardown() error {
 		var steps []Step
 		if rec.Goal.Persist {
 			steps = n.watcherSteps(false) // first, or it would restore the VIPs
+			steps = append(steps, n.standInSteps()...)
 			rec.Addresses = n.withoutShared(have, rec.Addresses)
 		}
 		steps = append(steps, PlanTeardown(have, rec)...)

@@ -22,6 +22,7 @@ const (
 	OpDelete Op = "delete" // File
 	opStart  Op = "start"  // the unit watcherName
 	opStop   Op = "stop"   // the same
+	opFlush  Op = "flush"  // the routes that stand in for the VIPs
 )
 
 // Step is one change to the node. Steps are comparable with ==.
@@ -102,6 +103,9 @@ func (s Step) texts() (command, done, problem string) {
 	case opStop:
 		command = "systemctl stop " + watcherName
 		done = "stopped " + watcherName
+	case opFlush:
+		command = fmt.Sprintf("ip -4 route flush table local metric %d\nip -6 route flush table local metric %[1]d", standInMetric)
+		done = "removed the local routes that stood in for the VIPs"
 	default:
 		panic("realserver: step without operation")
 	}

@@ -86,7 +86,7 @@ func matches(pattern, text string) bool { return regexp.MustCompile(pattern).Mat
 func holdsVIPs(link string) bool { return link == "lo" || tunnels[link] != "" }
 
 func writtenFile(name string) bool {
-	current := matchesPath(name, sysctlFile, unitFile, unitEnabled, scriptFile, hookPattern, watcherFile, watcherEnabled)
+	current := matchesPath(name, sysctlFile, unitFile, unitEnabled, scriptFile, hookPattern, watcherFile, watcherEnabled, networkFile)
 	return !strings.ContainsFunc(name, unicode.IsControl) && (current || earlierFile(name))
 }
 

@@ -14,11 +14,13 @@ import (
 
 // The versions of the packages, and the folder that holds them.
 const (
-	sticky    = builds.Released + "261810f" // the last release whose /etc/ipvsd the group ipvsd could write to
-	credulous = builds.Released + "146d8e9" // the last whose ipvsd-ldirectord believed any process that a pid file named
-	older     = builds.Older
-	newer     = builds.Newer
-	folderVar = "IPVSD_PACKAGES"
+	sticky     = builds.Released + "261810f"  // the last release whose /etc/ipvsd the group ipvsd could write to
+	credulous  = builds.Released + "146d8e9"  // the last whose ipvsd-ldirectord believed any process that a pid file named
+	ownEntries = builds.Released + "4a71842d" // the last that wrote the VIPs into a node's network configuration
+	lateVIPs   = builds.Released + "bc94802f" // it added a node's VIPs only after the routes and stanzas
+	older      = builds.Older
+	newer      = builds.Newer
+	folderVar  = "IPVSD_PACKAGES"
 )
 
 func TestMain(m *testing.M) {
@@ -51,6 +53,11 @@ func buildPackages(dir string) error {
 	}
 	if out, err := exec.Command("bash", "testdata/go-install.sh", dir, newer).CombinedOutput(); err != nil {
 		return fmt.Errorf("go install: %v\n%s", err, out)
+	}
+	// ifupdown2 can't be installed beside ifupdown.
+	const unpack = `cd "$0"; apt-get -qq -o APT::Sandbox::User=root download ifupdown2; dpkg -x ifupdown2_*.deb ifupdown2; rm ifupdown2_*.deb`
+	if out, err := exec.Command("sh", "-ec", unpack, dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("download ifupdown2; apt-get update may help: %v\n%s", err, out)
 	}
 	return os.Setenv(folderVar, dir)
 }

@@ -145,9 +145,9 @@ func TestPersistIfup(t *testing.T) {
 // persistReleases returns the releases whose files TestPersistUpgrade replaces.
 func persistReleases() []string {
 	if !*allNodes {
-		return []string{credulous}
+		return []string{credulous, lateVIPs}
 	}
-	return []string{builds.Released + "c0e3c23", sticky, credulous, builds.Released + "d537bcdb", builds.Released + "4a71842d"}
+	return []string{builds.Released + "c0e3c23", sticky, credulous, builds.Released + "d537bcdb", ownEntries, lateVIPs}
 }
 
 // TestPersistUpgrade: the files of an earlier release keep working, until setup --persist replaces them.
@@ -162,7 +162,7 @@ func TestPersistUpgrade(t *testing.T) {
 				n.change(software.restart)
 				n.expectServing("with the old files")
 				n.run("ipvsd", "realserver", "setup", "--persist")
-				if left := n.run("find", "/etc/network/interfaces.d", "/etc/systemd/network", "-name", "*ipvsd*"); left != "" {
+				if left := n.run("find", "/etc/network/interfaces.d", "/etc/systemd/network", "-name", "*ipvsd*", "!", "-name", "zz*"); left != "" {
 					t.Errorf("setup left:\n%s", left)
 				}
 				n.change(software.apply)

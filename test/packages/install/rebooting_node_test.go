@@ -196,4 +196,5 @@ func (n *rebootingNode) tearDown(operators ...string) {
 	if left := n.run("find", "/mnt/etc", "/etc/systemd/system", "/run", "-name", "*ipvsd-realserver*"); left != "" {
 		n.t.Errorf("teardown left:\n%s", left)
 	}
+	n.expectNoStandIns("after teardown")
 }

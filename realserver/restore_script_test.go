@@ -1,0 +1,57 @@
+package realserver
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestStatusWithEarlierScript: the script of 0.6 causes a note until the next setup. A damaged one is still a problem.
+func TestStatusWithEarlierScript(t *testing.T) {
+	earlier, err := os.ReadFile("testdata/restore-0.6.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name, script string
+		node         []string
+		intact       bool
+	}{
+		{"ifupdown", string(earlier), ifupdownNode, true},
+		{"networkd", string(earlier), networkdNode, true},
+		{"cut short", string(earlier[:1000]), ifupdownNode, false},
+		{"other VIPs", strings.Replace(string(earlier), "@ADDRESSES@", "192.0.2.1/32 dev lo", 1), ifupdownNode, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			h := newHost(t, c.node...)
+			expect := func(wantOK, wantNote bool) {
+				t.Helper()
+				r, err := h.Status(Goal{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if r.OK() != wantOK {
+					t.Errorf("OK is %t, want %t: %v", r.OK(), wantOK, r.Missing)
+				}
+				if got := slices.ContainsFunc(r.Notes, func(f Finding) bool { return strings.Contains(f.What, "(0.6)") }); got != wantNote {
+					t.Errorf("a note names 0.6: %t, want %t", got, wantNote)
+				}
+			}
+			current := scriptText
+			scriptText = c.script
+			_, err := h.setup(t, many)
+			scriptText = current
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = os.Remove(filepath.Join(h.Root, networkFile)) // 0.6 has none
+			expect(c.intact, c.intact)
+			if err := h.Setup(Goal{}); err != nil {
+				t.Fatal(err)
+			}
+			expect(true, false)
+		})
+	}
+}

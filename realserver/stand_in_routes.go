@@ -1,0 +1,45 @@
+package realserver
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
+)
+
+// standInMetric marks the local routes that restore.sh adds for the VIPs. An ifup that fails leaves them
+// behind. Teardown must remove them, or the node would answer ARP for the VIPs once it has its previous sysctls.
+const standInMetric = 4105
+
+func standIns() ([]netlink.Route, error) {
+	routes, err := host.Dump(func() ([]netlink.Route, error) {
+		return netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_LOCAL}, netlink.RT_FILTER_TABLE)
+	})
+	return slices.DeleteFunc(routes, func(r netlink.Route) bool { return r.Priority != standInMetric }), err
+}
+
+// standInSteps returns the step that removes these routes, if there may be any.
+func (n *Node) standInSteps() []Step {
+	if _, isRunning := n.Kernel.(Linux); !isRunning {
+		return nil
+	}
+	if routes, err := standIns(); err == nil && len(routes) == 0 {
+		return nil
+	}
+	return []Step{{Op: opFlush}}
+}
+
+func flushStandIns() error {
+	routes, err := standIns()
+	for _, r := range routes {
+		err = errors.Join(err, netlink.RouteDel(&r))
+	}
+	if err != nil {
+		return fmt.Errorf("remove the local routes with metric %d: %w", standInMetric, err)
+	}
+	return nil
+}
