@@ -2,7 +2,7 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 GO ?= go
-RELEASE := 0.6.0
+RELEASE := 0.7.0
 # The commit's time comes first, so that a later package is the newer version.
 VERSION ?= $(RELEASE)+git.$(shell TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=%cd.%h HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION)
@@ -100,7 +100,7 @@ test-kernels: deps-nftables
 test-million: deps-nftables
 	GUEST_MEGABYTES=6144 test/lab/debian-kernel 'TestMillion.*'
 
-# realserver setup --persist beside the operator's entries for lo: the whole table, of which CI runs a sample.
+# realserver setup --persist beside the operator's entries for lo and routes: the whole table, of which CI runs a sample.
 .PHONY: test-nodes
 test-nodes: deps-programs
 	cd test/packages/install && $(GOTEST) -timeout 90m -run TestPersist -all-nodes

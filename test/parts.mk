@@ -24,7 +24,7 @@ test: deps-test
 
 # lint, and the exported Go names beside those of the releases.
 check: lint
-	test/releases/exported-names 261810f 146d8e9 d537bcdb 4a71842d
+	test/releases/exported-names 261810f 146d8e9 d537bcdb 4a71842d bc94802f
 	$(TOOK)
 
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.

@@ -42,7 +42,7 @@ func (d *director) waits() string {
 // accepts the confirmations of the active director while its messages are lost, and takes over when it dies.
 func TestHolderFramesWithRelease(t *testing.T) {
 	var pairs [][2]string
-	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d"} {
+	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d", "bc94802f"} {
 		pairs = append(pairs, [2]string{release, thisTree}, [2]string{thisTree, release})
 	}
 	for _, pair := range pairs {

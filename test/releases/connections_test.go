@@ -12,7 +12,7 @@ import (
 
 // TestRollingUpgradeKeepsConnections starts from the last release that has only multicast, and from those with the stream.
 func TestRollingUpgradeKeepsConnections(t *testing.T) {
-	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d"} {
+	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d", "bc94802f"} {
 		t.Run(release, func(t *testing.T) { rollingUpgrade(t, release) })
 	}
 }

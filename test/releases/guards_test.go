@@ -20,10 +20,19 @@ func stop(t *testing.T, p *lab.Proc) {
 	}
 }
 
-// TestWriterAndAcceptedFileOfRelease: 0.5 has chosen the second server as the writer, and has refused a file.
-func TestWriterAndAcceptedFileOfRelease(t *testing.T) {
+// withGuards runs a test for each release that stores writers, failed moves and the accepted file.
+func withGuards(t *testing.T, test func(t *testing.T, release string)) {
+	for _, release := range []string{"4a71842d", "bc94802f"} {
+		t.Run(release, func(t *testing.T) { test(t, release) })
+	}
+}
+
+// TestWriterAndAcceptedFileOfRelease: a release has chosen the second server as the writer, and has refused a file.
+func TestWriterAndAcceptedFileOfRelease(t *testing.T) { withGuards(t, writerAndAcceptedFile) }
+
+func writerAndAcceptedFile(t *testing.T, release string) {
 	d := &director{Host: lab.New(t).Host("director", "192.0.2.1/24"), t: t, dir: t.TempDir()}
-	old := d.start("4a71842d", service("db", 5432, "exclusive = true\nreal = [\"192.0.2.11\", \"192.0.2.12\"]"))
+	old := d.start(release, service("db", 5432, "exclusive = true\nreal = [\"192.0.2.11\", \"192.0.2.12\"]"))
 	d.Run(d.command("disable", "192.0.2.11")...)
 	time.Sleep(3 * time.Second)
 	d.Run(d.command("enable", "192.0.2.11")...)
@@ -41,8 +50,10 @@ func TestWriterAndAcceptedFileOfRelease(t *testing.T) {
 	}
 }
 
-// TestFailedMoveOfRelease: clients fail on a director of 0.5. Both directors know that, before and after its upgrade.
-func TestFailedMoveOfRelease(t *testing.T) {
+// TestFailedMoveOfRelease: clients fail on a director of a release. Both directors know that, before and after its upgrade.
+func TestFailedMoveOfRelease(t *testing.T) { withGuards(t, failedMove) }
+
+func failedMove(t *testing.T, release string) {
 	net, key := lab.New(t), keyFile(t)
 	client := net.Host("client", "192.0.2.254/24")
 	one := &director{Host: net.Host("lb1", "192.0.2.1/24"), t: t, dir: t.TempDir()}
@@ -59,7 +70,7 @@ func TestFailedMoveOfRelease(t *testing.T) {
 	one.Web(":80", one.Name)
 	start(one, thisTree)
 	lab.Eventually(t, "lb1 has the VIP", one.hasVIP)
-	old := start(two, "4a71842d")
+	old := start(two, release)
 	load := client.Load("http://192.0.2.10/", lab.Every(50*time.Millisecond))
 	if out, err := one.Try(one.command("failover")...); err == nil {
 		t.Fatalf("a failover to a director without a web server: %s", out)

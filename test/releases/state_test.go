@@ -22,7 +22,7 @@ import (
 var releases = []struct {
 	commit string
 	lists  bool
-}{{"c0e3c23", false}, {"261810f", true}, {"146d8e9", true}, {"d537bcdb", true}, {"4a71842d", true}}
+}{{"c0e3c23", false}, {"261810f", true}, {"146d8e9", true}, {"d537bcdb", true}, {"4a71842d", true}, {"bc94802f", true}}
 
 // folderVar names the folder with a binary for each release, and with that of this tree.
 const (
