@@ -32,8 +32,8 @@ have_ended() {
   done
 }
 
-# While stanzas or the unit run, a local route stands in for each VIP. The kernel then accepts an IPv4 VIP as the source of
-# a route or socket, and others can still add or delete the address. $1 is add or del. Teardown knows the metric, too.
+# A local route stands in for each VIP while others may add or delete the address. The kernel then accepts packets for
+# the VIP, and an IPv4 VIP as the source of a route or socket. $1 is add or del. Teardown knows the metric, too.
 stand_ins() {
   echo "$addresses" | while read -r prefix _ link _; do
     echo "route $1 local $prefix dev $link table local metric 4105"
@@ -46,7 +46,8 @@ add() {
   have_ended /run/ipvsd-realserver.*.* || return
   {
     echo "$addresses" | while read -r address; do echo "address add $address"; done
-    if [ -d /run/ipvsd-realserver-vips ]; then stand_ins add; else stand_ins del; fi
+    # systemd-networkd and ifupdown2 delete addresses without calling a hook first.
+    if [ -d /run/ipvsd-realserver-vips ] || is_ifupdown2; then stand_ins add; else stand_ins del; fi
   } | batch
 }
 

@@ -167,7 +167,10 @@ func (n *Node) apply(steps []Step) error {
 func (n *Node) write(f File) error {
 	full := filepath.Join(n.Root, f.Path)
 	if f.Path == scriptFile {
-		return host.WriteFile(full, []byte(f.Content), 0o755)
+		if err := host.WriteFile(full, []byte(f.Content), 0o755); err != nil {
+			return err
+		}
+		return n.updateStandIns()
 	}
 	if f.Target == "" {
 		return host.WriteFile(full, []byte(f.Content), 0o644)

@@ -3,6 +3,7 @@ package realserver
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -11,8 +12,8 @@ import (
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
-// standInMetric marks the local routes that restore.sh adds for the VIPs. An ifup that fails leaves them
-// behind. Teardown must remove them, or the node would answer ARP for the VIPs once it has its previous sysctls.
+// standInMetric marks the local routes that restore.sh adds for the VIPs. Teardown must remove them,
+// or the node would answer ARP for the VIPs once it has its previous sysctls.
 const standInMetric = 4105
 
 func standIns() ([]netlink.Route, error) {
@@ -22,9 +23,25 @@ func standIns() ([]netlink.Route, error) {
 	return slices.DeleteFunc(routes, func(r netlink.Route) bool { return r.Priority != standInMetric }), err
 }
 
+func (n *Node) isThisMachine() bool {
+	_, isLinux := n.Kernel.(Linux)
+	return isLinux && n.Root == ""
+}
+
+// updateStandIns runs a new script, which knows whether this node needs the routes all the time.
+func (n *Node) updateStandIns() error {
+	if !n.isThisMachine() {
+		return nil
+	}
+	if out, err := exec.Command("/bin/sh", scriptFile, "add").CombinedOutput(); err != nil {
+		return fmt.Errorf("run %s: %v: %s", scriptFile, err, out)
+	}
+	return nil
+}
+
 // standInSteps returns the step that removes these routes, if there may be any.
 func (n *Node) standInSteps() []Step {
-	if _, isRunning := n.Kernel.(Linux); !isRunning {
+	if !n.isThisMachine() {
 		return nil
 	}
 	if routes, err := standIns(); err == nil && len(routes) == 0 {

@@ -89,7 +89,7 @@ func (s Step) texts() (command, done, problem string) {
 			command = fmt.Sprintf("ln -s %s %s", s.File.Target, s.File.Path)
 		}
 		if s.File.Path == scriptFile {
-			command += "\nchmod 755 " + scriptFile
+			command += "\nchmod 755 " + scriptFile + "\nsh " + scriptFile + " add"
 		}
 		done = "wrote " + s.File.Path
 		problem = s.File.Path + " is missing or out of date"

@@ -50,7 +50,7 @@ func (n *rebootingNode) expectRoutes(when string) {
 			n.t.Errorf("%s: the route is %q, want the source %s", when, route, nodeVIPs[i])
 		}
 	}
-	if !n.is("test", "-d", "/run/ipvsd-realserver-vips") {
+	if !n.is("test", "-d", "/run/ipvsd-realserver-vips", "-o", "-e", "/sbin/ifreload") {
 		n.expectNoStandIns(when)
 	}
 }
@@ -168,7 +168,7 @@ func TestPersistTeardownAfterFailedIfup(t *testing.T) {
 	}
 }
 
-// TestPersistIfupdown2: the routes exist after a boot, and ifreload deletes no address.
+// TestPersistIfupdown2: the routes exist after a boot, and no request fails during ifreload.
 func TestPersistIfupdown2(t *testing.T) {
 	const install = `cd "$0"
 		cp -a usr/share/ifupdown2 /usr/share
@@ -180,28 +180,45 @@ func TestPersistIfupdown2(t *testing.T) {
 		printf '[Unit]\nAfter=networking.service\n' >>/etc/systemd/system/web.service`
 	for name, entry := range map[string]string{
 		"plain": "", "address": " address $4/32\n address $6/128\n", "alias": aliasStanzas, "commands": upLines,
+		"no-purge": " address-purge no\n",
 	} {
 		runRow(t, name, []string{"address"}, func(t *testing.T) {
 			n := bootNode(t, ifupdown, nil)
 			n.run("sh", "-ec", install, filepath.Join(os.Getenv(folderVar), "ifupdown2"))
 			n.setUp(newer, "dr")
+			n.reloadUnderLoad("after the setup")
 			n.write(interfacesFile, withVIPs(loStanza+entry+eth0Stanzas+routeLines))
 			n.reboot()
 			n.expectRoutes("after a reboot")
 
-			const reload = "PATH=/usr/sbin:/usr/bin ifreload -a" // with Debian's Python
 			monitor := n.Start("ip", "-o", "monitor", "address", "dev", "lo")
-			time.Sleep(time.Second)
-			n.change(reload + "; ip address add 192.0.2.7 dev lo")
-			lab.Eventually(t, "the monitor has all changes", func() bool { return strings.Contains(monitor.Output(), "192.0.2.7") })
-			if changes := monitor.Output(); strings.Contains(changes, "Deleted") {
+			n.reloadUnderLoad("after a reboot")
+			// Without an address line, ifupdown2 itself deletes the VIPs that have no label.
+			if changes := monitor.Output(); strings.Contains(entry, "address") && strings.Contains(changes, "Deleted") {
 				t.Errorf("ifreload has deleted an address:\n%s", changes)
 			}
 			n.expectRoutes("after ifreload")
 
 			n.write(interfacesFile, withVIPs(routedStanzas))
-			n.change(reload)
+			n.reloadUnderLoad("without the entry")
 			n.expectRoutes("without the entry")
+			n.tearDown()
 		})
+	}
+}
+
+// reloadUnderLoad runs ifreload while a client asks both VIPs. A request fails if one of its packets is lost.
+func (n *rebootingNode) reloadUnderLoad(when string) {
+	n.t.Helper()
+	n.expectServing(when)
+	var loads []*lab.Load
+	for _, host := range []string{nodeVIPs[0], "[" + nodeVIPs[1] + "]"} {
+		loads = append(loads, n.client.Load("http://"+host, lab.Every(10*time.Millisecond), lab.Deadline(900*time.Millisecond)))
+	}
+	n.run("sh", "-c", "mkdir -p /run/network; PATH=/usr/sbin:/usr/bin ifreload -a") // with Debian's Python
+	for _, load := range loads {
+		if r := load.Stop(); len(r.Failed) > 0 {
+			n.t.Errorf("ifreload %s: %v", when, r)
+		}
 	}
 }
