@@ -375,7 +375,7 @@ func waitDrained(ctx context.Context, w io.Writer, ask statusFunc, reals []overr
 				return fmt.Errorf("drain: %s", lost)
 			}
 			if tell(text); open == 0 {
-				tell(fmt.Sprintf("drained after %v", time.Since(began).Round(time.Second)))
+				tell(fmt.Sprintf("drained after %v%s", time.Since(began).Round(time.Second), sparedNotes(&st, reals)))
 				return nil
 			}
 		}
@@ -384,6 +384,16 @@ func waitDrained(ctx context.Context, w io.Writer, ask statusFunc, reals []overr
 		case <-ctx.Done():
 		}
 	}
+}
+
+// sparedNotes returns a note for each drained real server that keeps connections.
+func sparedNotes(st *status.Status, reals []override.Result) (text string) {
+	for _, want := range reals {
+		if hold := explain.FindReal(st, want.Virtual, want.Real).Hold; hold != nil && hold.Spared != "" {
+			text += "; in " + terminal.Clean(want.Virtual+": "+hold.Spared)
+		}
+	}
+	return text
 }
 
 // drainProgress returns the progress as text and the number of real servers that are still

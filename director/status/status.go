@@ -228,7 +228,8 @@ type Override struct {
 	Since    time.Time  `json:"since"`              // when the operator requested it; zero: only a file in maintenance_dir is the cause
 	Deadline *time.Time `json:"deadline,omitempty"` // when a drain ends at the latest
 	Ended    *time.Time `json:"ended,omitempty"`    // when the drain ended
-	Cut      uint32     `json:"cut,omitempty"`      // number of connections that were cut at the deadline
+	Cut      uint32     `json:"cut,omitempty"`      // number of connections that were cut at the deadline, including those in spared
+	Spared   string     `json:"spared,omitempty"`   // which connections a cut on this machine left, because they may belong to another virtual service
 }
 
 // Check is the state of a real server's health check.

@@ -92,6 +92,7 @@ func TestDebianCutSparesOtherService(t *testing.T) {
 		note            string
 	}{
 		{"marks", webMark, mailMark, 0, 0, "spared 20 connections on this machine that may belong to mail"},
+		{"deadline", webMark, mailMark, 0, 0, "spared 20 connections"},
 		{"web has a mark", webMark, mailPort, 10, 0, "spared 10 connections"},
 		{"mail has a mark", webPort, mailMark, 10, 0, ""},
 		{"all ports", allPorts, mailPort, 10, 0, "spared 10 connections"},
@@ -114,7 +115,11 @@ func TestDebianCutSparesOtherService(t *testing.T) {
 				web = append(web, waitingClient(t, f.client, vip4+":80"))
 				mail = append(mail, waitingClient(t, f.client, vip4+":143"))
 			}
-			if out := f.must("disable", own, "--virtual", "web"); !strings.Contains(out, tt.note) {
+			command := []string{"disable", own, "--virtual", "web"}
+			if tt.name == "deadline" {
+				command = []string{"drain", own, "--virtual", "web", "--deadline", "1s", "--wait"}
+			}
+			if out := f.must(command...); !strings.Contains(out, tt.note) {
 				t.Errorf("want %q in:\n%s", tt.note, out)
 			}
 			if got := countResets(time.Second, web...); got != tt.webCut {

@@ -174,6 +174,9 @@ func (c *Cutter) resetSockets(want table.State, steps []table.Step, members func
 func (c *Cutter) reset(cut *progress, members []Member, own map[netip.Addr]bool) (left int, err error) {
 	claims := cut.claims(members)
 	onAddress := cut.claimOnAddress(members, own)
+	if onAddress != "" && cut.spared == "" && c.countSockets(cut.Service.Addr) <= cut.active {
+		onAddress = "" // the kernel has counted all of them for this service
+	}
 	var sparedFor []string
 	left, err = c.destroy(cut.Service.Addr.Port(), func(local, remote netip.AddrPort) bool {
 		other, fits := claims[endpoints{local, remote}]
@@ -191,6 +194,16 @@ func (c *Cutter) reset(cut *progress, members []Member, own map[netip.Addr]bool)
 	}
 	cut.spared = note
 	return left, err
+}
+
+func (c *Cutter) countSockets(at netip.AddrPort) (n uint32) {
+	_, _ = c.destroy(at.Port(), func(local, _ netip.AddrPort) bool { // reset reports an error
+		if local == at {
+			n++
+		}
+		return false
+	})
+	return n
 }
 
 func (p *progress) record(left int, err error) {

@@ -35,7 +35,7 @@ func TestSparedSockets(t *testing.T) {
 		name       string
 		cut, stays Member
 		exclusive  bool
-		hasBoth    bool // the kernel counts both connections for the service that is cut
+		counted    int // the kernel counts 1 plus this many connections for the service that is cut
 		survive    []uint16
 		note       string
 	}{
@@ -50,14 +50,15 @@ func TestSparedSockets(t *testing.T) {
 		{name: "mark, mark of another server", cut: mark(1, 80), stays: remote},
 		{name: "port, all ports", cut: port(80), stays: port(0), survive: mail},
 		{name: "port, mark", cut: port(80), stays: mark(2, 143), survive: mail},
-		{name: "port, mark on that port", cut: port(80), stays: mark(2, 80), survive: both, note: "1 connection"},
+		{name: "port, mark on that port", cut: port(80), stays: mark(2, 80), counted: -1, survive: both, note: "1 connection"},
+		{name: "port, mark on that port of another VIP", cut: port(80), stays: mark(2, 80), survive: mail},
 		{name: "port, mark of another server", cut: port(80), stays: remote, survive: mail},
 		{name: "writer: two marks", exclusive: true, cut: mark(1, 80), stays: mark(2, 143)},
 		{name: "writer: mark, port", exclusive: true, cut: mark(1, 80), stays: port(143), survive: mail, note: "1 connection"},
 		{name: "writer: mark, all ports", exclusive: true, cut: mark(1, 80), stays: port(0)},
 		{name: "writer: mark, data of FTP", exclusive: true, cut: mark(1, 80), stays: ftp},
-		{name: "writer: port, mark on that port", exclusive: true, cut: port(80), stays: mark(2, 80), survive: mail},
-		{name: "writer: mark covers the port", exclusive: true, cut: mark(1, 143), stays: port(143), hasBoth: true},
+		{name: "writer: port, mark on that port", exclusive: true, cut: port(80), stays: mark(2, 80), counted: -1, survive: mail},
+		{name: "writer: mark covers the port", exclusive: true, cut: mark(1, 143), stays: port(143), counted: +1},
 		{name: "writer: mark is only checked there", exclusive: true, cut: mark(1, 143), stays: port(143), survive: mail, note: "1 connection"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -90,7 +91,7 @@ func TestSparedSockets(t *testing.T) {
 				return cut.pair()
 			}
 
-			pair := takeOut(tt.cut, map[bool]uint32{false: 1, true: 2}[tt.hasBoth])
+			pair := takeOut(tt.cut, uint32(1+tt.counted))
 			if !slices.Equal(open, tt.survive) {
 				t.Errorf("the connections to %v survive, want %v", open, tt.survive)
 			}

@@ -69,6 +69,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		_, rs.InKernel = held[r.Addr]
 		if c, ok := s.Causes[pair]; ok {
 			c.Describe(&rs)
+			rs.Hold.Spared = s.Spared[pair]
 		}
 		if note := s.Spared[pair]; note != "" {
 			rs.Reason = strings.TrimPrefix(rs.Reason+"; "+note, "; ")
