@@ -193,7 +193,7 @@ func TestPersistIfupdown2(t *testing.T) {
 
 			monitor := n.Start("ip", "-o", "monitor", "address", "dev", "lo")
 			n.reloadUnderLoad("after a reboot")
-			// Without an address line, ifupdown2 itself deletes the VIPs that have no label.
+			// Without "address" or "address-purge no", ifupdown2 itself deletes the VIPs that have no label.
 			if changes := monitor.Output(); strings.Contains(entry, "address") && strings.Contains(changes, "Deleted") {
 				t.Errorf("ifreload has deleted an address:\n%s", changes)
 			}

@@ -64,8 +64,13 @@ type endpoints struct{ virtual, client netip.AddrPort }
 
 // NewCutter returns a Cutter. holds reports whether this director holds the address of a virtual service, and own
 // returns the addresses of this machine. members returns the real servers that stay, in all virtual services.
-func NewCutter(holds func(table.ServiceKey) bool, own func() (map[netip.Addr]bool, error), members func() []Member, log *slog.Logger) *Cutter {
-	return &Cutter{holds: holds, own: own, members: members, list: listEstablished, destroy: destroySockets, log: log, cuts: map[table.Pair]*progress{}}
+func NewCutter(holds func(table.ServiceKey) bool, own func() (map[netip.Addr]bool, error),
+	members func() []Member, log *slog.Logger,
+) *Cutter {
+	return &Cutter{
+		holds: holds, own: own, members: members, log: log,
+		list: listEstablished, destroy: destroySockets, cuts: map[table.Pair]*progress{},
+	}
 }
 
 // Begin must be called before the kernel's table changes from have to want, which lacks the real servers in cuts.
