@@ -2,6 +2,7 @@ package director
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -47,9 +48,8 @@ func (l *loop) cuts(have, want table.State) (cuts []deadconns.Cut) {
 		if _, compared := want[pair.Service]; !compared || !l.ordersCut(pair, cause, have) {
 			continue
 		}
-		reals := l.run.Virtuals[pair.Service].Reals
-		if i := slices.IndexFunc(reals, func(r config.Real) bool { return r.Addr == pair.Real }); i >= 0 {
-			add(pair.Service, reals[i].Real)
+		if r := configuredReal(l.run.Virtuals[pair.Service], pair.Real); r != nil {
+			add(pair.Service, r.Real)
 		}
 	}
 	return cuts
@@ -78,12 +78,18 @@ func checkPort(v config.Virtual, r table.Real) uint16 {
 	if v.Service.FWMark == 0 {
 		return 0
 	}
-	for i := range v.Reals {
-		if v.Reals[i].Addr == r.Addr {
-			return v.Reals[i].Check.Target.Port()
-		}
+	if configured := configuredReal(v, r.Addr); configured != nil {
+		return configured.Check.Target.Port()
 	}
 	return 0
+}
+
+// configuredReal returns the real server with an address, or nil.
+func configuredReal(v config.Virtual, addr netip.AddrPort) *config.Real {
+	if i := slices.IndexFunc(v.Reals, func(r config.Real) bool { return r.Addr == addr }); i >= 0 {
+		return &v.Reals[i]
+	}
+	return nil
 }
 
 func (l *loop) ordersCut(p table.Pair, cause override.Cause, have table.State) bool {

@@ -19,7 +19,7 @@ func TestOldDeadline(t *testing.T) {
 	for _, tt := range []struct {
 		name, holder         string
 		canceled, gone, mute bool // about lb1
-		third                bool // lb3 has missed the news, too
+		third                bool // lb3 has not received the enable either
 		want                 map[string]uint32
 	}{
 		{name: "standby, canceled", holder: "lb1", canceled: true, want: in},

@@ -33,7 +33,7 @@ have_ended() {
 }
 
 # A local route stands in for each VIP while others may add or delete the address. The kernel then accepts packets for
-# the VIP, and an IPv4 VIP as the source of a route or socket. $1 is add or del. Teardown knows the metric, too.
+# the VIP, and an IPv4 VIP as the source of a route or socket. $1 is add or del. Teardown uses the same metric.
 stand_ins() {
   echo "$addresses" | while read -r prefix _ link _; do
     echo "route $1 local $prefix dev $link table local metric 4105"
@@ -59,7 +59,7 @@ query() { is_ifupdown2 || ifquery "$@" 2>/dev/null; }
 adds_address='.*(ip( +-[46])? +a[a-z]* +ad*|ifconfig) '
 ipv6_address='([0-9A-Fa-f]*:){2,}[0-9A-Fa-f]*'
 
-# Prints the local routes of the IPv6 addresses that pre-up commands add. In these, ip spells them as this file does.
+# Prints the local routes of the IPv6 addresses that pre-up commands add. The routes have them in canonical form.
 pre_up_routes() {
   for name in $(query --list) $(query --list --allow=hotplug); do
     for address in $(query "$name" | grep -E "^pre-up:$adds_address" | grep -oE "$ipv6_address"); do
@@ -75,7 +75,8 @@ provide() {
   echo "$addresses" | grep '^[^ ]*/128 ' | while read -r prefix rest; do
     [ -z "$(ip address show to "$prefix")" ] || continue
     # A pre-up command runs before this hook could remove its address again.
-    pre_up_routes | grep -qF "local ${prefix%/*} " && continue
+    : "${added_by_pre_up=$(pre_up_routes)}" # read once for all VIPs
+    echo "$added_by_pre_up" | grep -qF "local ${prefix%/*} " && continue
     have_ended /run/ipvsd-realserver.one.* && echo "address add $prefix $rest"
   done | batch
 }

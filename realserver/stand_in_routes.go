@@ -28,7 +28,7 @@ func (n *Node) isThisMachine() bool {
 	return isLinux && n.Root == ""
 }
 
-// updateStandIns runs a new script, which knows whether this node needs the routes all the time.
+// updateStandIns runs the script that setup has just written. The script decides whether this node needs the routes all the time.
 func (n *Node) updateStandIns() error {
 	if !n.isThisMachine() {
 		return nil

@@ -14,7 +14,7 @@ type firstAnswers struct {
 	began time.Time
 
 	mu       sync.Mutex
-	answered map[string]bool // false: it was asked in vain
+	answered map[string]bool // by director; false: all comparisons have failed; no entry: none has finished yet
 }
 
 func (a *firstAnswers) record(director string, answered bool) {
@@ -23,8 +23,9 @@ func (a *firstAnswers) record(director string, answered bool) {
 	a.answered[director] = a.answered[director] || answered
 }
 
-// MayCut reports whether this director may cut connections for a request of that time. For one from before its start, all
-// other directors must have answered. Otherwise only a holder of the address may, after it has asked those that are alive.
+// MayCut reports whether this director may cut connections for an override that was requested at the given time.
+// An override from before this director's start needs an answer from all other directors. If an answer is missing, only
+// the holder of the address may cut, after it has asked all directors that are alive.
 func (r *Replicator) MayCut(requested time.Time, isHolder bool) bool {
 	a := &r.first
 	if !requested.Before(a.began) {

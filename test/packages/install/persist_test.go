@@ -162,7 +162,8 @@ func TestPersistUpgrade(t *testing.T) {
 				n.change(software.restart)
 				n.expectServing("with the old files")
 				n.run("ipvsd", "realserver", "setup", "--persist")
-				if left := n.run("find", "/etc/network/interfaces.d", "/etc/systemd/network", "-name", "*ipvsd*", "!", "-name", "zz*"); left != "" {
+				const current = "zzzzz-ipvsd-realserver.network"
+				if left := n.run("find", "/etc/network/interfaces.d", "/etc/systemd/network", "-name", "*ipvsd*", "!", "-name", current); left != "" {
 					t.Errorf("setup left:\n%s", left)
 				}
 				n.change(software.apply)

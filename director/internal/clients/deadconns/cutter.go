@@ -79,6 +79,7 @@ func (c *Cutter) Begin(ctx context.Context, cuts []Cut, have table.Have, want ta
 	listed := c.listBefore(ctx, cuts, have)
 	return func(steps []table.Step) {
 		members := sync.OnceValue(c.members)
+		begun := false
 		var told []Cut
 		var clients []records.Conn
 		for _, cut := range cuts {
@@ -87,28 +88,32 @@ func (c *Cutter) Begin(ctx context.Context, cuts []Cut, have table.Have, want ta
 			deletes := func(s table.Step) bool { return s.Op == table.DeleteReal && s.Pair() == p }
 			switch {
 			case wasInTable && slices.ContainsFunc(steps, deletes):
-				c.add(&progress{Cut: cut, listed: fitting(listed, cut), active: have.Reals[p].Active})
+				c.cuts[p] = &progress{Cut: cut, listed: fitting(listed, cut), active: have.Reals[p].Active}
+				begun = true
 				if c.mayTell(cut) {
 					told = append(told, cut)
 					clients = append(clients, c.cuts[p].unclaimed(members())...)
 				}
 			case !wasInTable && c.cuts[p] == nil && cut.Confirmed:
-				c.add(&progress{Cut: cut})
+				c.cuts[p] = &progress{Cut: cut}
+				begun = true
 			}
+		}
+		if begun {
+			c.retrySpared()
 		}
 		c.resetSockets(want, steps, members)
 		c.tell(ctx, told, clients)
 	}
 }
 
-// add begins a cut. Earlier ones that have spared sockets run again, because it may end their reason for that.
-func (c *Cutter) add(cut *progress) {
+// retrySpared repeats the cuts that have spared sockets. A new cut may have removed the server from the other service, too.
+func (c *Cutter) retrySpared() {
 	for _, earlier := range c.cuts {
 		if earlier.spared != "" {
 			earlier.done = false
 		}
 	}
-	c.cuts[cut.pair()] = cut
 }
 
 // listBefore reads the connections that are about to be cut from the kernel. They are needed to notify the clients of a former

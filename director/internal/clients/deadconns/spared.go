@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -24,17 +25,18 @@ type Member struct {
 // claims has the connections that fit a cut. Each has the name of the virtual service for which it is spared, or "".
 type claims map[endpoints]string
 
-// claims sorts the listed connections. Normally a cut spares those that may belong to a service in which the real server
-// stays. That of a former writer spares only those that surely do.
+// claims decides which listed connections are spared: those that may belong to a service in which the real server stays.
+// A cut in an exclusive service spares only those that surely do.
 func (p *progress) claims(members []Member) claims {
 	result := claims{}
 	for _, c := range p.listed {
 		result[endpointsOf(c)] = ""
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Real.Addr.Addr() != p.Real.Addr.Addr() })
+	allFound := sync.OnceValue(func() bool { return p.countElsewhere(members) >= p.active })
 	for _, m := range members {
-		if p.Exclusive && !p.isSure(m, members) {
-			continue
+		if p.Exclusive && mayCover(p.Service, p.Real, p.CheckPort, m.Service.ServiceKey) && !allFound() {
+			continue // some of the former writer's connections may go to the address and port of m
 		}
 		service := records.Service{Key: m.Service.ServiceKey, Reals: []table.Real{m.Real}, Persistence: m.Service.Timeout}
 		fits := records.NewFilter([]records.Service{service}, []netip.Addr{m.Service.Addr.Addr()})
@@ -53,19 +55,14 @@ func (p *progress) unclaimed(members []Member) []records.Conn {
 	return slices.DeleteFunc(slices.Clone(p.listed), func(c records.Conn) bool { return claims[endpointsOf(c)] != "" })
 }
 
-// isSure reports whether all connections to the address and port of m's service are its own. If the mark that is cut may
-// cover that port, the connections elsewhere must account for all that the kernel has counted for the mark.
-func (p *progress) isSure(m Member, members []Member) bool {
-	if !mayCover(p.Service, p.Real, p.CheckPort, m.Service.ServiceKey) {
-		return true
-	}
-	elsewhere := uint32(0)
+// countElsewhere counts the listed connections that don't go to the address and port of a member's service.
+func (p *progress) countElsewhere(members []Member) (elsewhere uint32) {
 	for _, c := range p.listed {
 		if !slices.ContainsFunc(members, func(m Member) bool { return m.Service.Addr == c.Virtual }) {
 			elsewhere++
 		}
 	}
-	return elsewhere >= p.active
+	return elsewhere
 }
 
 // claimOnAddress returns the virtual service for which the local sockets at the cut's own address and port are spared, or "".
