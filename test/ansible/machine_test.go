@@ -36,6 +36,9 @@ func boot(t *testing.T, h *lab.Host, sshKey string) *machine {
 		m.pid = strings.TrimSpace(string(children))
 		return m.pid != "" && m.has("/run/systemd/private")
 	})
+	lab.Within(t, patience, h.Name+"'s systemd answers", func() bool { // its socket exists before it listens
+		return strings.HasSuffix(m.sh("systemctl list-jobs && printf answered || :"), "answered")
+	})
 	script, err := os.ReadFile("testdata/server.sh")
 	if err != nil {
 		t.Fatal(err)

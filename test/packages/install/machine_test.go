@@ -52,6 +52,9 @@ func boot(t *testing.T, h *lab.Host, folder ...string) *machine {
 		_, err = os.Stat("/proc/" + pid + "/root/run/systemd/private")
 		return string(comm) == "systemd\n" && err == nil
 	})
+	lab.Within(t, patience, h.Name+"'s systemd answers", func() bool { // its socket exists before it listens
+		return m.is("systemctl", "list-jobs")
+	})
 	m.run("systemctl", "start", "machine.target")
 	// Debian's protection of links and sticky directories, from procps or linux-sysctl-defaults. It is the whole lab kernel's.
 	m.run("sysctl", "fs.protected_regular=2", "fs.protected_fifos=1", "fs.protected_hardlinks=1", "fs.protected_symlinks=1")
