@@ -33,6 +33,14 @@ func (c *Checker) Handshake(ctx context.Context, from netip.Addr, to netip.AddrP
 // firewall that tracks connections counts them as one. Only a reset is a refusal: if a firewall rejects the SYN by ICMP, which
 // says nothing about the port, the result is void. It needs CAP_NET_RAW.
 func (c *Checker) SendSYN(ctx context.Context, from netip.Addr, to netip.AddrPort, waits []time.Duration) Result {
+	return c.RepeatSYN(ctx, from, to, waits, nil)
+}
+
+// RepeatSYN is like SendSYN. If no answer comes, it passes that result to more, and goes on with the same SYN for the
+// waits that more returns. more may be nil.
+func (c *Checker) RepeatSYN(ctx context.Context, from netip.Addr, to netip.AddrPort, waits []time.Duration,
+	more func(Result) []time.Duration,
+) Result {
 	to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
 	return c.runBetween(ctx, func(ctx context.Context, e *env) Result {
 		vrf, err := e.vrfs.of(&Spec{}, to.Addr())
@@ -44,20 +52,29 @@ func (c *Checker) SendSYN(ctx context.Context, from netip.Addr, to netip.AddrPor
 			return void(err.Error())
 		}
 		defer socket.close()
-		began := time.Now()
-		for _, wait := range waits {
-			switch flags, err := socket.exchange(ctx, wait); {
-			case err != nil:
-				return void(err.Error())
-			case flags == tcpSYN:
-				return connected
-			case flags != 0:
-				return failed(unix.ECONNREFUSED, connecting, 0)
-			}
+		result := socket.repeat(ctx, waits)
+		if result.NoAnswer && more != nil {
+			return socket.repeat(ctx, more(result))
 		}
-		took := time.Since(began).Round(10 * time.Millisecond)
-		return Result{NoAnswer: true, Reason: fmt.Sprintf("no answer to %d attempts to connect within %s", len(waits), took)}
+		return result
 	})
+}
+
+// repeat sends the SYN once for each wait, until one is answered.
+func (s *synSocket) repeat(ctx context.Context, waits []time.Duration) Result {
+	began := time.Now()
+	for _, wait := range waits {
+		switch flags, err := s.exchange(ctx, wait); {
+		case err != nil:
+			return void(err.Error())
+		case flags == tcpSYN:
+			return connected
+		case flags != 0:
+			return failed(unix.ECONNREFUSED, connecting, 0)
+		}
+	}
+	took := time.Since(began).Round(10 * time.Millisecond)
+	return Result{NoAnswer: true, Reason: fmt.Sprintf("no answer to %d attempts to connect within %s", len(waits), took)}
 }
 
 // SendEcho runs a ping check whose result counts for no watch. from may be zero. Run must be running.

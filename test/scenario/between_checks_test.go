@@ -53,7 +53,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 	load := f.client.Load(url, lab.Deadline(4*time.Second))
 	time.Sleep(500 * time.Millisecond)
 	victim := 0
-	if load.Report().Servers["web1"].Count == 0 { // by a hash or persistence
+	if load.Report().Servers["web1"].Count == 0 { // by a hash
 		victim = 1
 	}
 
@@ -73,7 +73,7 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 
 	began = time.Now()
 	time.Sleep(300 * time.Millisecond)
-	if load.Since(began.Add(100*time.Millisecond), f.nodes[victim].Name) == 0 { // persistence has moved the client
+	if load.Since(began.Add(100*time.Millisecond), f.nodes[victim].Name) == 0 { // wlc still counts the refused connections
 		victim = 1 - victim
 	}
 	began = time.Now()
@@ -119,7 +119,6 @@ func TestDeathWithEachScheduler(t *testing.T) {
 		"scheduler = \"sh\"\nscheduler_flags = [\"sh-fallback\"]",
 		"scheduler = \"sh\"\nquiescent = false",
 		"scheduler = \"mh\"\nscheduler_flags = [\"mh-port\"]\nquiescent = false",
-		"scheduler = \"rr\"\npersistence = \"5m\"",
 		"scheduler = \"rr\"\nfwmark = 7\nfamily = \"ipv4\"",
 	} {
 		t.Log(keys)
@@ -379,20 +378,30 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
 	f.client.Run("iptables", "-A", "OUTPUT", "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "DROP")
 	f.nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "icmp") // only counts
-	// Lost ARP packets can silence all pings, which costs the watch its last SYN. TestLostNeighborEntry loses them.
-	f.nodes[0].Run("ip", "neigh", "replace", "192.168.0.103", "lladdr", f.director.MAC().String(), "dev", "eth0")
-	f.director.Run("ip", "neigh", "replace", web1, "lladdr", f.nodes[0].MAC().String(), "dev", "eth0")
 	f.director.LossIn(20)
 	f.director.LossOut(20)
 	defer sendSYNs(t, f.client, 1024, 50*time.Millisecond, true)()
 	began := time.Now()
+	const step = 100 * time.Millisecond
+	var suspended, longest time.Duration // of the time in which the process runs
 	for time.Since(began).Minutes() < *lossMinutes {
-		time.Sleep(rand.N(2 * time.Second))
+		for range rand.N(20) {
+			time.Sleep(step)
+			if suspended += step; allServe(f) {
+				suspended = 0
+			}
+			longest = max(longest, suspended)
+		}
 		f.proc.Signal(syscall.SIGSTOP)
 		time.Sleep(rand.N(1500 * time.Millisecond))
 		f.proc.Signal(syscall.SIGCONT)
 	}
-	if log := f.proc.Output(); strings.Contains(log, unresponsive) || strings.Contains(log, "real server is down") {
+	log := f.proc.Output()
+	t.Logf("%d suspensions, the longest for %v", strings.Count(log, unresponsive), longest)
+	if longest > time.Second {
+		t.Errorf("a healthy server had weight 0 for %v, want at most 1 s:\n%s", longest, log)
+	}
+	if strings.Contains(log, "real server is down") {
 		t.Fatalf("a healthy server was taken out:\n%s", log)
 	}
 	var attempts int

@@ -11,6 +11,11 @@ import (
 // A server can't wait for checks that are further apart than this. While it fails, its budget doesn't apply.
 const rareInterval = 5 * time.Minute
 
+const (
+	together  = time.Second     // failures that begin within this time probably have one cause
+	returnLag = 2 * time.Second // after one of those servers is back, the others get this time to follow
+)
+
 // followUpPause returns the time until the next SYN to a server that has failed for so long.
 func (s *server) followUpPause(failed time.Duration) time.Duration {
 	if s.rare {
@@ -22,12 +27,15 @@ func (s *server) followUpPause(failed time.Duration) time.Duration {
 // followUp ends the failures of the servers that pass their checks, and tries the others that are due.
 func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 	for _, s := range slices.Clone(w.failed) {
-		if passed, ok := w.passedCheck(s); ok {
-			if s.roundTrip == 0 && !s.failure.Refused { // it may be far away, and not silent
-				s.roundTrip = min(passed.Duration, singleTimeout)
-			}
+		if _, passed := w.passedCheck(s, s.failure.Since); passed {
 			s.trusted, s.nextTry = s.checked, now // otherwise the SYNs may say nothing about the server
-			w.setFailure(s, nil)
+			w.endFailure(s, now)
+			continue
+		}
+		if s.stopCopies != nil {
+			if now >= s.nextTry {
+				w.renewFailure(s)
+			}
 			continue
 		}
 		if now < s.nextTry || w.followUps.count(now, time.Second) >= followUpsPerSecond {
@@ -44,23 +52,56 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 			s.attempts.add(now)
 		}
 		failure := s.failure
+		renews := failure.Outdated
 		s.nextTry = now + s.followUpPause(w.began.Add(now).Sub(failure.Since))
 		if last && s.down { // a SYN would leave nothing for the check
 			w.recheck(ctx, s)
 			continue
 		}
 		w.start(ctx, s, probes.single, func(a answer, now time.Duration) {
-			if s.failure == failure {
-				w.applyFollowUp(ctx, s, a, now)
+			if s.failure != failure {
+				return
 			}
+			if renews && !a.OK && !a.Void {
+				w.renewFailure(s)
+			}
+			s.note(a)
+			w.applyFollowUp(ctx, s, a, now)
 		})
 	}
 }
 
-// isNeeded reports whether another server of one of its virtual services has failed well after it, as in a rolling restart.
+// endFailure is for a server that is back. It outdates the failures of those that failed together with it, so that it
+// doesn't get all their clients.
+func (w *Watcher) endFailure(s *server, now time.Duration) {
+	s.endAttempt(now)
+	if s.roundTrip == 0 && !s.failure.Refused { // it may be far away, and not silent
+		latest, _ := w.passedCheck(s, time.Time{})
+		s.roundTrip = min(latest.Duration, singleTimeout)
+	}
+	for _, o := range w.failed {
+		sameCause := o.failure.Refused == s.failure.Refused && o.failure.Since.Sub(s.failure.Since).Abs() <= together
+		if o != s && sameCause && !o.down && o.sharesService(s) {
+			o.failure.Outdated = true
+			o.nextTry = now + returnLag
+		}
+	}
+	w.setFailure(s, nil)
+}
+
+// renewFailure is for a server that was just seen to fail still.
+func (w *Watcher) renewFailure(s *server) {
+	if s.failure.Outdated {
+		s.failure.Outdated = false
+		w.publish()
+	}
+}
+
+// isNeeded reports whether a server is worth its last SYN: its failure is outdated, or another server of one of its
+// virtual services has failed well after it, as in a rolling restart.
 func (w *Watcher) isNeeded(s *server) bool {
-	return slices.ContainsFunc(w.failed, func(o *server) bool {
-		return o.failure.Since.Sub(s.failure.Since) > time.Second && o.sharesService(s)
+	return s.failure.Outdated || slices.ContainsFunc(w.failed, func(o *server) bool {
+		return o.failure.Since.Sub(s.failure.Since) > together && o.sharesService(s)
 	})
 }
 
@@ -71,11 +112,10 @@ func (w *Watcher) recheck(ctx context.Context, s *server) {
 }
 
 func (w *Watcher) applyFollowUp(ctx context.Context, s *server, a answer, now time.Duration) {
-	s.note(a)
 	switch {
 	case a.OK:
-		w.setFailure(s, nil)
-		if s.down {
+		w.endFailure(s, now)
+		if s.down && s.attemptsLeft(now) > 0 {
 			s.attempts.add(now)
 			w.recheck(ctx, s)
 		}
@@ -86,9 +126,9 @@ func (w *Watcher) applyFollowUp(ctx context.Context, s *server, a answer, now ti
 	}
 }
 
-// passedCheck returns a result of one of the server's real servers whose checks have all succeeded since the failure.
-func (w *Watcher) passedCheck(s *server) (_ checker.Result, ok bool) {
-	notPassed := func(c checker.Status) bool { return !c.Last.OK || c.Last.Start.Before(s.failure.Since) }
+// passedCheck returns a result of one of the server's real servers whose checks have all succeeded since a time.
+func (w *Watcher) passedCheck(s *server, since time.Time) (_ checker.Result, ok bool) {
+	notPassed := func(c checker.Status) bool { return !c.Last.OK || c.Last.Start.Before(since) }
 	for _, r := range s.reals {
 		if status, _ := w.checks.Status(r.id); !notPassed(status) && !slices.ContainsFunc(status.Checks, notPassed) {
 			return status.Last, true

@@ -51,6 +51,9 @@ type Failure struct {
 	Refused bool // as in checker.Result; otherwise it is silent
 	Reason  string
 	Since   time.Time
+
+	// A server that failed together with it is back, so it is probably back, too. That is no reason to begin a suspension.
+	Outdated bool
 }
 
 // Input is what a Watcher watches. Nothing in it may be modified.
@@ -89,6 +92,7 @@ type Watcher struct {
 type answer struct {
 	checker.Result
 	echoed bool // meanwhile the machine has answered a ping
+	missed bool // a ping had no answer in time
 	apply  func(a answer, now time.Duration)
 }
 
@@ -199,17 +203,21 @@ func (w *Watcher) suspect(s *server) {
 	}
 }
 
-// start runs a probe in a goroutine. Run passes its answer to apply.
+// start runs a probe in a goroutine. Run passes its answers to apply, until ctx ends.
 func (w *Watcher) start(ctx context.Context, s *server, probe func(probes, context.Context) answer, apply func(answer, time.Duration)) {
-	p := probes{w.sender, s.target, s.roundTrip}
-	w.running.Go(func() {
-		a := probe(p, ctx)
-		a.apply = apply
+	report := func(a answer) {
+		a.apply = func(a answer, now time.Duration) {
+			if ctx.Err() == nil {
+				apply(a, now)
+			}
+		}
 		select {
 		case w.answers <- a:
 		case <-ctx.Done():
 		}
-	})
+	}
+	p := probes{w.sender, s.target, s.roundTrip, s.lossy(), report}
+	w.running.Go(func() { report(probe(p, ctx)) })
 }
 
 func (w *Watcher) setFailure(s *server, f *Failure) {

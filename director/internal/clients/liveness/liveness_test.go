@@ -25,41 +25,72 @@ type farm struct {
 	answer          func() checker.Result // the zero Result: none
 	delay           time.Duration
 	lastCheck       checker.Result
-	noEchoes        bool // otherwise the machines answer pings unless they are silent
+	echoes          func() bool // if nil, the machines answer pings unless they are silent
+	healthy         netip.Addr  // this one accepts, whatever the answer is
+	stalled         bool        // the connections of all have stopped ending
+	answered        []time.Time // a firewall counts a SYN at this time
 	syns, solicited []time.Time
 	rechecks        int
 }
 
-func (f *farm) SendSYN(ctx context.Context, _ netip.Addr, _ netip.AddrPort, waits []time.Duration) checker.Result {
+func (f *farm) RepeatSYN(ctx context.Context, _ netip.Addr, to netip.AddrPort, waits []time.Duration,
+	more func(checker.Result) []time.Duration,
+) checker.Result {
 	f.do(func() { f.syns = append(f.syns, time.Now()) })
+	r := f.repeat(ctx, to.Addr(), waits)
+	if r.NoAnswer && more != nil {
+		r = f.repeat(ctx, to.Addr(), more(r))
+	}
+	if !r.NoAnswer {
+		f.do(func() { f.answered = append(f.answered, time.Now()) })
+	}
+	return r
+}
+
+func (f *farm) repeat(ctx context.Context, to netip.Addr, waits []time.Duration) checker.Result {
 	var left time.Duration
 	for _, wait := range waits {
 		left += wait
 	}
 	for _, wait := range waits {
-		if r, delay := f.next(); r != silent && delay < left {
+		if r, delay := f.next(to); r != silent && delay < left {
 			worker.Sleep(ctx, delay)
 			r.Duration = delay
 			return r
 		}
-		worker.Sleep(ctx, wait)
+		if !worker.Sleep(ctx, wait) {
+			break
+		}
 		left -= wait
 	}
 	return checker.Result{NoAnswer: true, Reason: fmt.Sprintf("no answer to %d attempts", len(waits))}
 }
 
-func (f *farm) SendEcho(ctx context.Context, _, _ netip.Addr, timeout time.Duration) checker.Result {
-	var echoes bool
-	f.do(func() { echoes = !f.noEchoes })
-	if r, delay := f.next(); r != silent && delay < timeout && echoes {
-		return accepts
+func (f *farm) SendEcho(ctx context.Context, _, to netip.Addr, timeout time.Duration) checker.Result {
+	began := time.Now()
+	for range 3 {
+		r, delay := f.next(to)
+		echoes := r != silent && delay < timeout
+		f.do(func() {
+			if f.echoes != nil {
+				echoes = f.echoes()
+			}
+		})
+		if echoes {
+			return checker.Result{OK: true, Duration: time.Since(began)}
+		}
+		worker.Sleep(ctx, timeout/3)
 	}
-	worker.Sleep(ctx, timeout)
-	return silent
+	return checker.Result{Duration: time.Since(began)}
 }
 
-func (f *farm) next() (r checker.Result, delay time.Duration) {
-	f.do(func() { r, delay = f.answer(), f.delay })
+func (f *farm) next(to netip.Addr) (r checker.Result, delay time.Duration) {
+	f.do(func() {
+		r, delay = f.answer(), f.delay
+		if to == f.healthy {
+			r = accepts
+		}
+	})
 	return r, delay
 }
 
@@ -72,6 +103,13 @@ func (f *farm) Status(checker.ID) (s checker.Status, ok bool) {
 
 func (f *farm) suspects(all *servers, _ time.Time) (list []*server, _ time.Duration) {
 	list = append(list, all.all...)
+	f.do(func() {
+		for _, s := range list {
+			if f.stalled {
+				s.load.streak, s.load.unanswered = briskStreak, stalledFrom
+			}
+		}
+	})
 	return list, shortPause
 }
 
@@ -247,8 +285,8 @@ func TestDistantServerFailsOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := runFarm(t, 1, checkOf(80, checker.DefaultInterval), checker.Up, accepts)
 		f.do(func() { f.delay = 700 * time.Millisecond })
-		f.want(t, 2*time.Second, "no answer")
 		f.do(func() { f.lastCheck = checker.Result{OK: true, Start: time.Now(), Duration: f.delay} })
+		f.want(t, time.Second, "no answer")
 		f.want(t, time.Second, "")
 		<-f.Changed()
 		f.never(t, 5*time.Minute)
@@ -262,7 +300,7 @@ func TestBudgetOfOneServer(t *testing.T) {
 		for _, answer := range []checker.Result{accepts, refuses, silent} {
 			synctest.Test(t, func(t *testing.T) {
 				f := runFarm(t, 1, checkOf(80, interval), checker.Up, answer)
-				f.do(func() { f.noEchoes = true })
+				f.do(func() { f.echoes = func() bool { return false } })
 				time.Sleep(5 * time.Minute)
 				f.do(func() {
 					if most := mostWithin(f.syns, limitWindow); most > allowed || most == 0 && allowed > 0 {

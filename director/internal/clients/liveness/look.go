@@ -22,7 +22,7 @@ func (w *Watcher) lookAtSuspects(ctx context.Context, now time.Duration) {
 // lookAt tries a server as far as its budget allows. Most suspicions are only long connections, so the last SYN is kept for
 // a server that has stalled or stopped answering pings.
 func (w *Watcher) lookAt(ctx context.Context, s *server, now time.Duration) {
-	look := func(probe func(probes, context.Context) answer, apply func(answer, time.Duration)) {
+	look := func(ctx context.Context, probe func(probes, context.Context) answer, apply func(answer, time.Duration)) {
 		w.looks.add(now)
 		w.looking = append(w.looking, s)
 		s.lookBegan = now
@@ -34,25 +34,35 @@ func (w *Watcher) lookAt(ctx context.Context, s *server, now time.Duration) {
 	left, stalled, mute := s.attemptsLeft(now), s.load.stalled(), s.mute
 	s.mute = false
 	s.load.settle()
+	if now > s.nextPing+ownWindow { // old pings say nothing about the network
+		s.repeated = 0
+	}
 	switch {
 	case left <= 0:
 	case !s.trusted:
 		if now >= s.nextTry {
 			s.nextTry = now + trustPause
 			s.attempts.add(now)
-			look(probes.single, func(a answer, _ time.Duration) { s.note(a) })
+			look(ctx, probes.single, func(a answer, _ time.Duration) { s.note(a) })
 		}
 	case left > 1 || stalled || mute:
 		s.attempts.add(now)
 		s.load.forget()
-		look(probes.confirm, func(a answer, now time.Duration) {
+		var attempt context.Context
+		attempt, s.stopCopies = context.WithCancel(ctx)
+		look(attempt, probes.confirm, func(a answer, now time.Duration) {
+			if s.failure != nil { // this attempt has found it silent before
+				s.endAttempt(now)
+				w.applyFollowUp(ctx, s, a, now)
+				return
+			}
 			if a.OK && left == 1 {
 				s.wasMisled(mute)
 			}
 			w.applyConfirmation(s, a, now)
 		})
 	case now >= s.nextPing:
-		look(probes.ping, func(a answer, now time.Duration) { w.applyPing(s, a, now) })
+		look(ctx, probes.ping, func(a answer, now time.Duration) { w.applyPing(s, a, now) })
 	}
 }
 
@@ -78,8 +88,13 @@ func (w *Watcher) applyConfirmation(s *server, a answer, now time.Duration) {
 	if a.Void { // a firewall has banned the director, and counts a rejected SYN twice
 		s.attempts.add(now)
 	}
-	onlyUs := a.NoAnswer && a.echoed && s.load.unanswered < stalledFrom // as behind a limit that drops what is over it
-	if a.OK || a.Void || onlyUs {
+	onlyUs := a.echoed && s.load.unanswered < stalledFrom // as behind a limit that drops what is over it
+	lost := a.echoed && a.missed                          // the answers to the SYN may have been lost, too
+	silent := a.NoAnswer && !onlyUs && !lost
+	if !silent {
+		s.endAttempt(now)
+	}
+	if !silent && !a.Refused {
 		return
 	}
 	w.setFailure(s, &Failure{Refused: a.Refused, Reason: a.Reason, Since: w.began.Add(now)})
@@ -93,6 +108,10 @@ func (w *Watcher) applyPing(s *server, a answer, now time.Duration) {
 	switch {
 	case a.OK:
 		s.noPings = false
+		s.repeated <<= 1
+		if a.missed {
+			s.repeated |= 1
+		}
 		s.nextPing = now + pingPause
 	case a.Void || s.noPings:
 		s.nextPing = now + trustPause

@@ -4,9 +4,11 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // A server is silent if none of the copies of a SYN gets an answer. They are counted and not timed, so a pause of this
@@ -17,15 +19,23 @@ const (
 	firstGap  = 40 * time.Millisecond // most servers answer the first one within this time, and get no second one
 	lastGap   = 40 * time.Millisecond
 
+	// A silent server gets the same SYN for 8 s more. A firewall counts it once, so the way back needs no budget.
+	// After that time the kernel may have lost the neighbor entry, and copies would cause ARP requests.
+	lateCopies = 40
+	lateGap    = 200 * time.Millisecond
+
 	singleTimeout = time.Second // for a SYN without copies
 
 	pings       = 4 // of three echo requests each
 	pingTimeout = 30 * time.Millisecond
+	lossyPings  = 24                     // they last until several solicitations have been sent
+	echoLost    = 100 * time.Millisecond // an answer that takes longer is not just late
 )
 
 // sender is the part of the checker that sends the Watcher's packets.
 type sender interface {
-	SendSYN(ctx context.Context, from netip.Addr, to netip.AddrPort, waits []time.Duration) checker.Result
+	RepeatSYN(ctx context.Context, from netip.Addr, to netip.AddrPort, waits []time.Duration,
+		more func(checker.Result) []time.Duration) checker.Result
 	SendEcho(ctx context.Context, from, to netip.Addr, timeout time.Duration) checker.Result
 }
 
@@ -34,31 +44,60 @@ type probes struct {
 	sender
 	target
 	roundTrip time.Duration // 0: not known
+	lossy     bool          // many of its latest pings had to be repeated
+	report    func(answer)  // passes on an answer before the probe has ended
 }
 
 // single sends one SYN, whose loss does no harm.
 func (p probes) single(ctx context.Context) answer {
-	return answer{Result: p.SendSYN(ctx, p.from, p.to, []time.Duration{singleTimeout})}
+	return answer{Result: p.RepeatSYN(ctx, p.from, p.to, []time.Duration{singleTimeout}, nil)}
 }
 
-// confirm repeats a SYN until the server answers or counts as silent.
+// confirm repeats a SYN until the server answers. It reports when the server counts as silent, and then goes on slowly.
 func (p probes) confirm(ctx context.Context) answer {
 	waits := slices.Repeat([]time.Duration{synGap}, synCopies)
 	waits[0] = firstGap + p.roundTrip
 	waits[synCopies-1] = lastGap
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	pinged := make(chan answer)
-	go func() { pinged <- p.ping(ctx) }()
-	result := p.SendSYN(ctx, p.from, p.to, waits)
-	cancel()
-	return answer{Result: result, echoed: (<-pinged).OK}
+
+	var path answer
+	var pinging sync.WaitGroup
+	defer pinging.Wait()
+	pingCtx, stopPings := context.WithCancel(ctx)
+	defer stopPings()
+	pinging.Go(func() { path = p.testPath(pingCtx) })
+
+	result := p.RepeatSYN(ctx, p.from, p.to, waits, func(silence checker.Result) []time.Duration {
+		stopPings()
+		pinging.Wait()
+		path.Result = silence
+		p.report(path)
+		return slices.Repeat([]time.Duration{lateGap}, lateCopies)
+	})
+	return answer{Result: result}
+}
+
+// testPath pings the machine until ctx ends, to find out whether it answers, and whether packets get lost.
+func (p probes) testPath(ctx context.Context) (a answer) {
+	a.echoed = p.ping(ctx).OK
+	a.missed = p.lossy || !a.echoed
+	limit := echoLost + p.roundTrip
+	for worker.Sleep(ctx, synGap) {
+		echo := p.SendEcho(ctx, p.from, p.to.Addr(), 3*limit) // it repeats its request after a third of that
+		a.echoed = a.echoed || echo.OK
+		a.missed = a.missed || echo.Duration >= limit
+	}
+	return a
 }
 
 // ping finds out whether the server's machine answers. Limits for connections don't count that.
 func (p probes) ping(ctx context.Context) (a answer) {
-	for range pings {
+	tries := pings
+	if p.lossy {
+		tries = lossyPings
+	}
+	for range tries {
 		a.Result = p.SendEcho(ctx, p.from, p.to.Addr(), pingTimeout+p.roundTrip)
+		a.missed = a.missed || a.Duration >= p.roundTrip+pingTimeout/3
 		if a.OK || a.Void || ctx.Err() != nil {
 			break
 		}

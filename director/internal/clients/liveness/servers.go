@@ -1,6 +1,8 @@
 package liveness
 
 import (
+	"context"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"time"
@@ -36,15 +38,18 @@ type server struct {
 	trusted, checked bool
 
 	suspected bool
-	down      bool // by the verdict on one of its real servers
-	mute      bool // it has just stopped answering pings
-	noPings   bool // it accepts connections without answering pings
-	rare      bool // all its checks have an interval above rareInterval
+	down      bool   // by the verdict on one of its real servers
+	mute      bool   // it has just stopped answering pings
+	noPings   bool   // it accepts connections without answering pings
+	rare      bool   // all its checks have an interval above rareInterval
+	repeated  uint32 // a bit for each of the latest pings that it answered: the request had to be repeated
 	failure   *Failure
 	roundTrip time.Duration // the shortest one; 0: not known
 
 	checkRuns int     // the checks' connections to the port in the window of the limit
 	attempts  history // the watch's own
+
+	stopCopies context.CancelFunc // not nil while the SYN of the latest attempt is being repeated
 
 	// These count from Watcher.began, which needs a third of the memory of a time.Time.
 	nextTry   time.Duration // to get the first answer, or of a server that has failed
@@ -56,6 +61,24 @@ type server struct {
 func (s *server) attemptsLeft(now time.Duration) int {
 	return attemptsBeside(s.checkRuns) - s.attempts.count(now, ownWindow)
 }
+
+// endAttempt stops the copies of a SYN. The server may have got only the last one, so the attempt counts from now.
+func (s *server) endAttempt(now time.Duration) {
+	if s.stopCopies == nil {
+		return
+	}
+	s.stopCopies()
+	s.stopCopies = nil
+	if n := len(s.attempts); n > 0 {
+		s.attempts[n-1] = now
+	}
+}
+
+// lossyFrom of the latest 32 pings is more than a few pauses can cause.
+const lossyFrom = 5
+
+// lossy reports whether the network to the server loses many packets. Then lost ARP packets silence it now and then.
+func (s *server) lossy() bool { return bits.OnesCount32(s.repeated) >= lossyFrom }
 
 func (s *server) sharesService(other *server) bool {
 	return slices.ContainsFunc(s.reals, func(a real) bool {

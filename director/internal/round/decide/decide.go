@@ -20,7 +20,8 @@
 // the last weight away, and don't apply with one writer:
 //
 //  9. Role. If directors are real servers, too, only one gives weight to the others.
-//  10. Suspension. A real server that accepts no connections has weight 0.
+//  10. Suspension. A real server that accepts no connections has weight 0, unless that would move its clients for good,
+//     or refuse them.
 package decide
 
 import (
@@ -269,10 +270,22 @@ func (s *Service) judge(v *config.Virtual, servers []pool.Server, d pool.Decisio
 
 // suspend leaves the real servers in the table, because the kernel would end the connections of one that is removed.
 func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
+	// Without their fallback flag, sh and mh would refuse the clients of a suspended real server. With quiescent = false,
+	// the file asks for another real server.
+	needsFlag := v.Service.RefusesClients()
+	mayGetFlag := !v.Quiescent && v.Service.Scheduler != "dh"
+	refuses := needsFlag && !mayGetFlag
+	if persistent := v.Service.Timeout > 0; persistent || refuses {
+		return
+	}
 	var suspended []netip.AddrPort
 	for i, a := range d.Assignments {
-		if a.Suspended {
-			suspended = append(suspended, v.Reals[i].Addr)
+		if !a.Suspended {
+			continue
+		}
+		pair := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[i].Addr}
+		if !in.Unresponsive[pair].Outdated || in.Last.Reason(pair).Rule == Suspended {
+			suspended = append(suspended, pair.Real)
 		}
 	}
 	suspended = s.dispensable(suspended)
@@ -280,9 +293,7 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 		failure := in.Unresponsive[table.Pair{Service: v.Service.ServiceKey, Real: addr}]
 		s.zero(addr, Suspended, "suspended, it accepts no connections: "+failure.Reason)
 	}
-	// Without their fallback flag, sh and mh would refuse the clients of these real servers. With quiescent = false,
-	// the file asks for another real server.
-	if len(suspended) > 0 && !v.Quiescent && v.Service.RefusesClients() && v.Service.Scheduler != "dh" {
+	if len(suspended) > 0 && needsFlag {
 		s.Entry.Service.Flags |= table.Sched1
 		s.WhyEntry = "the clients of a suspended real server need another one"
 	}

@@ -66,6 +66,13 @@ func TestWeights(t *testing.T) {
 		// Suspension.
 		{"", "up silent, up", "0 suspended, 5"},
 		{"not-quiescent", "up silent, up", "0 suspended, 5"},
+		{"persistent", "up silent, up resets, up", "5, 5, 5"},
+		{"sh", "up silent, up", "5, 5"},
+		{"mh", "up resets, up", "5, 5"},
+		{"dh not-quiescent", "up silent, up", "5, 5"},
+		{"sh not-quiescent", "up silent, up", "0 suspended, 5"},
+		{"sh hash-fallback", "up silent, up", "0 suspended, 5"},
+		{"", "up outdated, up silent, up", "5, 0 suspended, 5"},
 		{"", "up silent, up resets, down", "5, 5, 0 down"},
 		{"", "up silent hand=0, up silent, up", "0 manual, 0 suspended, 5"},
 		{"fail-open", "up silent, up resets, up silent refuses-check, up", "5, 0 suspended, 0 suspended, 5"},
@@ -153,6 +160,13 @@ func TestClientsOfSuspendedServer(t *testing.T) {
 			t.Errorf("%+v: flags %v, %q", c, s.Entry.Service.Flags, s.WhyEntry)
 		}
 	}
+}
+
+func TestOutdatedFailureEndsNoSuspension(t *testing.T) {
+	f := newFarm(t, "", "up silent, up")
+	f.expect(t, "0 suspended, 5")
+	f.Unresponsive = newFarm(t, "", "up outdated, up").Unresponsive
+	f.expect(t, "0 suspended, 5")
 }
 
 func TestRetain(t *testing.T) {

@@ -82,6 +82,8 @@ func (f *farm) setting(t *testing.T, word string) {
 		f.v.Service.Scheduler = word
 	case "hash-fallback":
 		f.v.Service.Flags = table.Sched1
+	case "persistent":
+		f.v.Service.Timeout = 300
 	case "not-quiescent":
 		f.v.Quiescent = false
 	case "exclusive":
@@ -151,8 +153,8 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 		f.Overrides[pair] = Override{override.Remove, "disabled by root"}
 	case "only-here", "only-here-for-long":
 		f.DownHere[pair] = DownHere{UpOn: []string{"lb2"}, Until: start.Add(time.Second), Settled: word != "only-here"}
-	case "silent", "resets":
-		f.Unresponsive[pair] = liveness.Failure{Reason: word, Refused: word == "resets"}
+	case "silent", "resets", "outdated":
+		f.Unresponsive[pair] = liveness.Failure{Reason: word, Refused: word == "resets", Outdated: word == "outdated"}
 	case "refuses-check":
 		f.Refusing[pair] = true
 	case "hand", "hand-removed":
