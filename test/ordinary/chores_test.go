@@ -37,8 +37,8 @@ var chores = []chore{
 		}
 	}},
 	{name: "reboot", needs: standby | ownMachines, do: reboot},
-	{name: "add-server", needs: realServers, do: func(f *farm) { f.useServers(0, 1, 2) }},
-	{name: "replace-server", needs: realServers, do: func(f *farm) {
+	{name: "add-server", needs: realServers | otherServer, do: func(f *farm) { f.useServers(0, 1, 2) }},
+	{name: "replace-server", needs: realServers | otherServer, do: func(f *farm) {
 		f.takesOut(f.servers[0], time.Second)
 		f.useServers(1, 2)
 	}},
@@ -48,10 +48,10 @@ var chores = []chore{
 		lab.Eventually(f.t, "the former VIP is gone", func() bool { return len(f.holders(f.nextVIP)) == 0 })
 	}},
 	{name: "take-over-vip", needs: sharedLAN, do: takeOverVIP},
-	{name: "drain", needs: realServers, do: drain},
-	{name: "maintenance-page", needs: realServers | standby | fallback, prepare: addFallback, do: showMaintenancePage},
-	{name: "flapping-check", needs: realServers, do: flap},
-	{name: "dead-server", needs: realServers | ownMachines, do: killServer},
+	{name: "drain", needs: realServers | otherServer, do: drain},
+	{name: "maintenance-page", needs: realServers | otherServer | standby | fallback, prepare: addFallback, do: showMaintenancePage},
+	{name: "flapping-check", needs: realServers | otherServer, do: flap},
+	{name: "dead-server", needs: realServers | otherServer | ownMachines, do: killServer},
 	{name: "failed-track", needs: standby, prepare: trackUplink, do: func(f *farm) {
 		sh(f.directors[0].Host, "ip link set uplink down")
 		f.expectMove()
@@ -63,7 +63,7 @@ var chores = []chore{
 
 // beCalm saves the lab's time, and lets connections rest for an hour.
 func beCalm(f *farm) {
-	f.pace, f.checkInterval = time.Minute, "10s"
+	f.pace, f.check.interval = time.Minute, 10*time.Second
 	f.clusterKeys += "profile = \"relaxed\"\n"
 	f.tables += "[ipvs]\ntcp_timeout = \"2h\"\n"
 }

@@ -31,6 +31,7 @@ const (
 	webPort   = 80 // TCP and UDP
 	checkPort = 81
 	restPort  = 7
+	ftpPort   = 21
 )
 
 // farm has a client behind a router, directors, and three real servers of which the last is spare.
@@ -47,7 +48,8 @@ type farm struct {
 	// For the file:
 	vips, reals                      []string
 	clusterKeys, virtualKeys, tables string
-	gateway, checkInterval           string
+	gateway, directorKeys            string
+	check                            checkKeys
 	vipKeys                          string                            // of each of vips
 	match                            func(vip string, port int) string // the keys that say which packets a virtual service gets
 	serverKeys                       func() string
@@ -62,10 +64,16 @@ type farm struct {
 	resting *lab.Resting
 }
 
+type checkKeys struct {
+	port, fall        int
+	interval, timeout time.Duration
+}
+
 type server struct {
 	*lab.Host
-	addr   string
-	health *lab.Web
+	addr        string
+	health      *lab.Web
+	stop, start func() // the program that users visit
 }
 
 func (f *farm) addr(segment, n int) string {
@@ -102,8 +110,9 @@ func (f *farm) machine(name string, n int, segments ...int) *lab.Host {
 	return h
 }
 
-func newFarm(t *testing.T, s setup) *farm {
-	f := &farm{setup: s, t: t, dir: t.TempDir(), net: lab.New(t), pace: 100 * time.Millisecond, checkInterval: "2s"}
+func newFarm(t *testing.T, s setup, prepare func(*farm)) *farm {
+	f := &farm{setup: s, t: t, dir: t.TempDir(), net: lab.New(t), pace: 100 * time.Millisecond}
+	f.check = checkKeys{port: checkPort, fall: 2, interval: 2 * time.Second, timeout: time.Second}
 	f.forward = cmp.Or(f.forward, "dr")
 	f.vip, f.nextVIP = f.addr(s.vipSegment, 100), f.addr(s.vipSegment, 101)
 	f.vips = []string{f.vip}
@@ -131,6 +140,11 @@ func newFarm(t *testing.T, s setup) *farm {
 		h.Route("default", gateway)
 		f.servers = append(f.servers, f.newServer(h, f.addr(back, 11+i)))
 	}
+	for _, change := range []func(*farm){prepare, s.build} {
+		if change != nil {
+			change(f)
+		}
+	}
 	return f
 }
 
@@ -145,8 +159,8 @@ func (f *farm) newServer(h *lab.Host, addr string) *server {
 		h.Echo("udp", hostPort(from, webPort), h.Name)
 	}
 	h.QuietServer(hostPort("", restPort))
-	h.Web(hostPort("", webPort), h.Name)
-	return &server{Host: h, addr: addr, health: h.Web(hostPort("", checkPort), h.Name)}
+	web := h.Web(hostPort("", webPort), h.Name)
+	return &server{Host: h, addr: addr, health: h.Web(hostPort("", checkPort), h.Name), stop: web.Close, start: web.Reopen}
 }
 
 func list(texts []string) string { return strings.ReplaceAll(fmt.Sprintf("%q", texts), `" "`, `", "`) }
@@ -159,8 +173,16 @@ func (f *farm) byAddress(vip string, port int) string {
 	return keys
 }
 
+// ports returns those of a VIP. Users visit the first one.
+func (f *farm) ports() []int {
+	if f.ftp {
+		return []int{ftpPort, webPort, restPort}
+	}
+	return []int{webPort, restPort}
+}
+
 func (f *farm) file(d *director) string {
-	text := fmt.Sprintf("[director]\nstate_dir = %q\ninherit_capabilities = true\n", d.path("state"))
+	text := fmt.Sprintf("[director]\nstate_dir = %q\ninherit_capabilities = true\n%s", d.path("state"), f.directorKeys)
 	if len(f.directors) > 1 {
 		var join []string
 		for _, other := range f.directors {
@@ -169,10 +191,11 @@ func (f *farm) file(d *director) string {
 		text += fmt.Sprintf("[cluster]\nname = %q\njoin = %s\nkey_file = %q\npriority = %d\n%s\n",
 			d.Name, list(join), filepath.Join(f.dir, "key"), d.priority, f.clusterKeys)
 	}
-	text += fmt.Sprintf("[check]\ntype = \"http\"\nport = %d\ninterval = %q\ntimeout = \"1s\"\nfall = 2\n", checkPort, f.checkInterval)
+	text += fmt.Sprintf("[check]\ntype = \"http\"\nport = %d\ninterval = %q\ntimeout = %q\nfall = %d\n",
+		f.check.port, f.check.interval, f.check.timeout, f.check.fall)
 	for _, vip := range f.vips {
 		text += fmt.Sprintf("[[vip]]\naddress = %q\n%s\n", vip, f.vipKeys)
-		for _, port := range []int{webPort, restPort} {
+		for _, port := range f.ports() {
 			if f.lacks&realServers == 0 {
 				text += fmt.Sprintf("[[virtual]]\n%s\nforward = %q\n%s\n%s\n", f.match(vip, port), f.forward, f.virtualKeys, f.serverKeys())
 			}

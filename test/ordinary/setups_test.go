@@ -22,15 +22,19 @@ const (
 	ownMachines                   // the real servers are not the directors
 	sharedLAN                     // the VIPs are in a local subnet, where their holder answers ARP requests
 	fallback                      // a virtual service can have one
+	tcp                           // clients repeat a lost packet
+	otherServer                   // the clients of a real server with weight 0 get another one
 )
 
 // setup is a healthy farm. The zero value has two directors, IPv4, TCP and direct routing.
 type setup struct {
 	name       string
-	sample     string // the chore that CI runs
+	sample     string // the chores and disturbances that CI runs
 	forward    string
 	ipv6, udp  bool
-	size       int // of the cluster
+	ftp        bool
+	ldirectord string // its keys for such a virtual service; empty if it can't run the set-up
+	size       int    // of the cluster
 	vipSegment int
 	lacks      trait
 	build      func(*farm) // before the directors start
@@ -40,6 +44,7 @@ type setup struct {
 	standbyWarns []string      // problems that a standby always has
 	preempts     bool
 	sticky       bool // the client stays on one server
+	fallsBack    bool // but has another one while that is suspended
 	oneWriter    bool
 }
 
@@ -53,20 +58,27 @@ var (
 const followTime = 2 * time.Second
 
 var setups = []setup{
-	{name: "dr", sample: "take-over-vip"},
-	{name: "nat", sample: "maintenance-page", forward: "nat"},
-	{name: "tun", sample: "drain", forward: "tun"},
-	{name: "ipv6-dr", sample: "cable-out", ipv6: true},
-	{name: "ipv6-nat", sample: "reboot", ipv6: true, forward: "nat"},
-	{name: "udp", sample: "failover", udp: true},
-	{name: "one-director", sample: "idle-hour", size: 1, lacks: standby},
+	{name: "dr", sample: "take-over-vip pause-all", ldirectord: roundRobin},
+	{name: "nat", sample: "maintenance-page", forward: "nat", ldirectord: roundRobin},
+	{name: "tun", sample: "drain", forward: "tun", ldirectord: roundRobin},
+	{name: "ipv6-dr", sample: "cable-out", ipv6: true, ldirectord: roundRobin},
+	{name: "ipv6-nat", sample: "reboot", ipv6: true, forward: "nat", ldirectord: roundRobin},
+	{name: "udp", sample: "failover", udp: true, lacks: tcp},
+	{name: "one-director", sample: "idle-hour packet-loss", size: 1, lacks: standby, ldirectord: roundRobin},
 	{name: "three-directors", sample: "restart", size: 3},
 	{name: "preempt", sample: "failed-track", preempts: true, build: func(f *farm) { f.clusterKeys += "preempt = true\n" }},
-	{name: "persistence", sample: "replace-server", sticky: true, build: func(f *farm) { f.virtualKeys += "persistence = \"5m\"\n" }},
+	{name: "persistence", sample: "replace-server rolling-restart", sticky: true, ldirectord: persistent, build: persist},
+	{name: "ftp", sample: "pause-one", ftp: true, sticky: true, ldirectord: persistent, build: serveFTP},
+	{name: "sh", sample: "pause-one", sticky: true, ldirectord: "scheduler=sh", build: func(f *farm) {
+		f.virtualKeys += "scheduler = \"sh\"\n"
+	}, lacks: otherServer},
+	{name: "sh-fallback", sample: "drain", sticky: true, fallsBack: true, build: func(f *farm) {
+		f.virtualKeys += "scheduler = \"sh\"\nscheduler_flags = [\"sh-fallback\"]\n"
+	}},
 	{name: "one-writer", sample: "failover", sticky: true, oneWriter: true, lacks: fallback, build: func(f *farm) {
 		f.virtualKeys += "exclusive = true\n"
 	}},
-	{name: "firewall-mark", sample: "replace-vip", build: byFirewallMark},
+	{name: "firewall-mark", sample: "replace-vip pause-director", ldirectord: roundRobin, build: byFirewallMark},
 	{name: "discovery", sample: "add-server", lacks: fallback, build: byDiscovery},
 	{name: "route-with-vip", sample: "failed-track", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *farm) {
 		f.gateway += fmt.Sprintf("routes = [%q]\n", f.hideServers())
@@ -90,6 +102,8 @@ var setups = []setup{
 	{name: "clients-behind-nat", sample: "flapping-check", build: clientsBehindNAT},
 	{name: "tracking-at-limit", sample: "dead-server", size: 1, lacks: standby, build: trackingAtLimit},
 }
+
+func persist(f *farm) { f.virtualKeys += "persistence = \"5m\"\n" }
 
 func byFirewallMark(f *farm) {
 	mark := func(vip string, port int) int { return int(netip.MustParseAddr(vip).As4()[3])*100 + port }

@@ -1,5 +1,5 @@
 // Package ordinary runs healthy but unusual farms through everyday chores, and expects nothing to go wrong. A cell is one
-// entry of setups with one of chores. It uses only files and commands, so it can test any release.
+// entry of setups with one of chores or disturbances. It uses only files and commands, so it can test any release.
 package ordinary
 
 import (
@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,11 +25,28 @@ var (
 )
 
 type cell struct {
-	setup setup
-	chore chore
+	setup  setup
+	column column
 }
 
-func (c cell) String() string { return c.setup.name + "/" + c.chore.name }
+func (c cell) String() string { return c.setup.name + "/" + c.column.name }
+
+// column is what happens to each set-up that has what it needs.
+type column struct {
+	name  string
+	needs trait
+	run   func(*testing.T, setup)
+}
+
+func columns() (list []column) {
+	for _, c := range chores {
+		list = append(list, column{c.name, c.needs, c.run})
+	}
+	for _, d := range disturbances {
+		list = append(list, column{d.name, realServers | ownMachines | tcp, d.run})
+	}
+	return list
+}
 
 // selectCells returns the cells that the flags ask for. A set-up that lacks what a chore needs has no cell for it.
 func selectCells() (cells []cell, _ error) {
@@ -41,15 +59,18 @@ func selectCells() (cells []cell, _ error) {
 		return nil, fmt.Errorf("-part %s: write it like 2/3", *part)
 	}
 	for _, s := range setups {
-		if !slices.ContainsFunc(chores, func(c chore) bool { return c.name == s.sample && c.needs&s.lacks == 0 }) {
-			return nil, fmt.Errorf("the set-up %s has no chore %q", s.name, s.sample)
+		for name := range strings.SplitSeq(s.sample, " ") {
+			if !slices.ContainsFunc(columns(), func(c column) bool { return c.name == name && c.needs&s.lacks == 0 }) {
+				return nil, fmt.Errorf("the set-up %s has no chore %q", s.name, name)
+			}
 		}
 	}
-	for _, chore := range chores {
+	for _, column := range columns() {
 		for _, setup := range setups {
-			c := cell{setup, chore}
-			selected := wanted.MatchString(c.String()) || *pattern == "sample" && setup.sample == chore.name
-			if !selected || chore.needs&setup.lacks != 0 {
+			c := cell{setup, column}
+			sampled := *pattern == "sample" && slices.Contains(strings.Fields(setup.sample), column.name)
+			selected := wanted.MatchString(c.String()) || sampled
+			if !selected || column.needs&setup.lacks != 0 {
 				continue
 			}
 			if seen%parts == nth-1 {
@@ -95,7 +116,7 @@ func buildBinary(dir string) error {
 
 func TestOrdinary(t *testing.T) {
 	for _, c := range cells {
-		t.Run(c.String(), c.run)
+		t.Run(c.String(), func(t *testing.T) { c.column.run(t, c.setup) })
 	}
 }
 
@@ -105,13 +126,8 @@ const (
 	mostGrowth = 10
 )
 
-func (c cell) run(t *testing.T) {
-	f := newFarm(t, c.setup)
-	for _, change := range []func(*farm){c.chore.prepare, c.setup.build} {
-		if change != nil {
-			change(f)
-		}
-	}
+func (c chore) run(t *testing.T, s setup) {
+	f := newFarm(t, s, c.prepare)
 	f.startAll()
 	f.resting = f.client.Rest(10, hostPort(f.vip, restPort))
 	load := f.client.Load(f.url(f.vip), lab.Every(f.pace))
@@ -119,11 +135,16 @@ func (c cell) run(t *testing.T) {
 	f.beforeChore()
 	memory := f.megabytes()
 
-	c.chore.do(f)
+	c.do(f)
 	time.Sleep(3 * time.Second)
 	f.expectCleanStatus()
 
 	f.expectLoss(load.Stop(), f.outage)
+	if f.ftp {
+		if _, err := f.visitor(f.client)(); err != nil {
+			t.Errorf("a new FTP user: %v", err)
+		}
+	}
 	if broken, all := f.resting.Broken(); broken > 0 {
 		t.Errorf("%d of %d resting connections broke", broken, all)
 	}
