@@ -78,12 +78,8 @@ func (s *site) balancers(interval int) []balancer {
 	}
 }
 
-// benchDyingServer counts the requests that fail when one of two real servers dies.
-func benchDyingServer(b *bench) {
-	s := b.site()
-	client := s.net.Host("client", "192.0.2.3/24")
-	var hosts []*lab.Host
-	var webs []*lab.Web
+// twoServers makes real servers for direct routing.
+func (s *site) twoServers() (hosts []*lab.Host, webs []*lab.Web) {
 	for i := range 2 {
 		h := s.net.Host(fmt.Sprintf("web%d", i+1), fmt.Sprintf("192.0.2.%d/24", 11+i))
 		h.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
@@ -91,6 +87,14 @@ func benchDyingServer(b *bench) {
 		h.AddAddr("lo", vip.String()+"/32")
 		hosts, webs = append(hosts, h), append(webs, h.Web(":80", h.Name))
 	}
+	return hosts, webs
+}
+
+// benchDyingServer counts the requests that fail when one of two real servers dies.
+func benchDyingServer(b *bench) {
+	s := b.site()
+	client := s.net.Host("client", "192.0.2.3/24")
+	hosts, webs := s.twoServers()
 	cut, heal := func() { hosts[0].Cut() }, func() { hosts[0].Heal() }
 	for _, death := range []struct {
 		what       string

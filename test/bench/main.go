@@ -57,6 +57,7 @@ func measurements() []measurement {
 		{name: "ldirectord", run: benchLdirectordCommand, debian: true, needs: "ldirectord perl"},
 		{name: "death", run: benchDeath},
 		{name: "dying", run: benchDyingServer},
+		{name: "persistent", run: benchPersistentDeath},
 		{name: "watching", run: benchWatching, debian: true},
 		{name: "cpu", run: benchCPU, debian: true},
 		{name: "mixed", run: benchMixed},

@@ -83,6 +83,9 @@ func (d disturbance) run(t *testing.T, s setup) {
 		}
 	}
 	if d.refuses {
+		if yardstick.failed == 0 {
+			t.Error("no user of the yardstick has noticed the disturbance")
+		}
 		yardstick.failed += users // one more request of each may fall into a restart
 	} else {
 		atMost("the busiest server's share soon after", got.soon, yardstick.soon+chance)

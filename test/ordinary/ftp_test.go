@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"net/textproto"
+	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -22,8 +24,19 @@ func serveFTP(f *farm) {
 			"seccomp_sandbox=NO\nisolate=NO\nisolate_network=NO\n", root))
 		var vsftpd *lab.Proc
 		s.start = func() { vsftpd = s.Start("/usr/sbin/vsftpd", root+".conf") }
-		s.stop = func() { _ = syscall.Kill(-vsftpd.PID(), syscall.SIGKILL) } // with its sessions
+		s.stop = func() { killTree(vsftpd.PID()) }
 		s.start()
+	}
+}
+
+// killTree ends a process and its descendants, as the restart of a unit does.
+func killTree(pid int) {
+	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
+	_ = syscall.Kill(pid, syscall.SIGKILL)
+	for text := range strings.FieldsSeq(string(children)) {
+		if child, err := strconv.Atoi(text); err == nil {
+			killTree(child)
+		}
 	}
 }
 

@@ -59,7 +59,7 @@ const followTime = 2 * time.Second
 
 var setups = []setup{
 	{name: "dr", sample: "take-over-vip pause-all", ldirectord: roundRobin},
-	{name: "nat", sample: "maintenance-page", forward: "nat", ldirectord: roundRobin},
+	{name: "nat", sample: "maintenance-page pause-director", forward: "nat", ldirectord: roundRobin},
 	{name: "tun", sample: "drain", forward: "tun", ldirectord: roundRobin},
 	{name: "ipv6-dr", sample: "cable-out", ipv6: true, ldirectord: roundRobin},
 	{name: "ipv6-nat", sample: "reboot", ipv6: true, forward: "nat", ldirectord: roundRobin},
@@ -78,7 +78,7 @@ var setups = []setup{
 	{name: "one-writer", sample: "failover", sticky: true, oneWriter: true, lacks: fallback, build: func(f *farm) {
 		f.virtualKeys += "exclusive = true\n"
 	}},
-	{name: "firewall-mark", sample: "replace-vip pause-director", ldirectord: roundRobin, build: byFirewallMark},
+	{name: "firewall-mark", sample: "replace-vip", ldirectord: roundRobin, build: byFirewallMark},
 	{name: "discovery", sample: "add-server", lacks: fallback, build: byDiscovery},
 	{name: "route-with-vip", sample: "failed-track", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *farm) {
 		f.gateway += fmt.Sprintf("routes = [%q]\n", f.hideServers())
