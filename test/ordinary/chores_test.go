@@ -29,13 +29,8 @@ var chores = []chore{
 		f.directors[0].ipvsd("failover")
 		f.expectMove()
 	}},
-	{name: "restart", do: func(f *farm) {
-		for _, d := range slices.Backward(f.directors) {
-			d.stop(syscall.SIGUSR2)
-			d.start()
-			time.Sleep(4 * time.Second)
-		}
-	}},
+	{name: "restart", do: restartInTurn},
+	{name: "restart-together", do: restartTogether},
 	{name: "reboot", needs: standby | ownMachines, do: reboot},
 	{name: "add-server", needs: realServers | otherServer, do: func(f *farm) { f.useServers(0, 1, 2) }},
 	{name: "replace-server", needs: realServers | otherServer, do: func(f *farm) {
@@ -66,6 +61,24 @@ func beCalm(f *farm) {
 	f.pace, f.check.interval = time.Minute, 10*time.Second
 	f.clusterKeys += "profile = \"relaxed\"\n"
 	f.tables += "[ipvs]\ntcp_timeout = \"2h\"\n"
+}
+
+func restartInTurn(f *farm) {
+	for _, d := range slices.Backward(f.directors) {
+		d.restart()
+	}
+	time.Sleep(4 * time.Second)
+}
+
+func restartTogether(f *farm) {
+	for _, d := range f.directors {
+		d.proc.Signal(syscall.SIGUSR2)
+	}
+	for _, d := range f.directors {
+		d.awaitEnd()
+		d.start()
+	}
+	time.Sleep(4 * time.Second)
 }
 
 func reboot(f *farm) {
@@ -205,9 +218,7 @@ func killServer(f *farm) {
 
 func trackUplink(f *farm) {
 	f.tables += "[[cluster.track]]\ninterface = \"uplink\"\nweight = 50\n"
-	for _, d := range f.directors {
-		sh(d.Host, "ip link add uplink up type dummy")
-	}
+	f.equip(func(d *director) { sh(d.Host, "ip link add uplink up type dummy") })
 }
 
 // pullCable cuts a standby off from the cluster's messages. Clients are served, so nothing is critical.

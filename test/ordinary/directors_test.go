@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
@@ -20,6 +21,7 @@ type director struct {
 	addr, dir string
 	priority  int
 	proc      *lab.Proc
+	proxy     *lab.Web // the program that it tracks, if any
 }
 
 func (d *director) String() string { return d.Name }
@@ -43,6 +45,22 @@ func (d *director) start() {
 
 func (d *director) stop(signal os.Signal) {
 	d.proc.Signal(signal)
+	d.awaitEnd()
+}
+
+// restart returns when "systemctl restart" would.
+func (d *director) restart() {
+	d.stop(syscall.SIGUSR2)
+	d.start()
+	lab.Eventually(d.farm.t, d.Name+" is ready", func() bool { return strings.Contains(d.proc.Output(), `msg="ready`) })
+}
+
+func (d *director) powerOff() {
+	d.Cut()
+	d.proc.Kill()
+}
+
+func (d *director) awaitEnd() {
 	if err := d.proc.Wait(20 * time.Second); err != nil {
 		d.farm.t.Fatalf("%s ended with %v", d, err)
 	}
@@ -62,7 +80,9 @@ func (d *director) ipvsd(args ...string) {
 
 // startAll makes the first director the active one.
 func (f *farm) startAll() {
-	f.reals = []string{f.servers[0].addr, f.servers[1].addr}
+	if f.reals == nil {
+		f.reals = []string{f.servers[0].addr, f.servers[1].addr}
+	}
 	f.client.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", filepath.Join(f.dir, "key"))
 	for _, d := range f.directors {
 		d.write()

@@ -42,6 +42,8 @@ type farm struct {
 	net            *lab.Net
 	client, router *lab.Host
 	directors      []*director
+	directorsMade  int
+	equipment      []func(*director)
 	servers        []*server
 	vip, nextVIP   string // the second is not in the file at first
 
@@ -124,10 +126,7 @@ func newFarm(t *testing.T, s setup, prepare func(*farm)) *farm {
 	f.client = f.machine("client", 1, outside)
 	f.client.Route("default", f.addr(outside, 254))
 	for i := range cmp.Or(s.size, 2) {
-		d := &director{Host: f.machine(fmt.Sprint("lb", i+1), 2+i, front, back, cable), farm: f, dir: t.TempDir()}
-		d.Route("default", f.addr(front, 254))
-		d.addr, d.priority = f.addr(cable, 2+i), 120-10*i
-		f.directors = append(f.directors, d)
+		f.directors = append(f.directors, f.newDirector(120-10*i))
 	}
 	f.active = f.directors[:1]
 	gateway := f.addr(back, 254)
@@ -146,6 +145,26 @@ func newFarm(t *testing.T, s setup, prepare func(*farm)) *farm {
 		}
 	}
 	return f
+}
+
+func (f *farm) newDirector(priority int) *director {
+	f.directorsMade++
+	n := f.directorsMade
+	h := f.machine(fmt.Sprint("lb", n), n+1, front, back, cable)
+	h.Route("default", f.addr(front, 254))
+	d := &director{Host: h, farm: f, dir: f.t.TempDir(), addr: f.addr(cable, n+1), priority: priority}
+	for _, equip := range f.equipment {
+		equip(d)
+	}
+	return d
+}
+
+// equip prepares the machine of each director, also of a later one.
+func (f *farm) equip(step func(*director)) {
+	f.equipment = append(f.equipment, step)
+	for _, d := range f.directors {
+		step(d)
+	}
 }
 
 func (f *farm) newServer(h *lab.Host, addr string) *server {

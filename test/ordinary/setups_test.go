@@ -67,6 +67,7 @@ var setups = []setup{
 	{name: "one-director", sample: "idle-hour packet-loss", size: 1, lacks: standby, ldirectord: roundRobin},
 	{name: "three-directors", sample: "restart", size: 3},
 	{name: "preempt", sample: "failed-track", preempts: true, build: func(f *farm) { f.clusterKeys += "preempt = true\n" }},
+	{name: "tracked-proxy", sample: "failover", preempts: true, lacks: realServers, gap: 200 * time.Millisecond, build: trackedProxy},
 	{name: "persistence", sample: "replace-server rolling-restart", sticky: true, ldirectord: persistent, build: persist},
 	{name: "ftp", sample: "pause-one", ftp: true, sticky: true, ldirectord: persistent, build: serveFTP},
 	{name: "sh", sample: "pause-one", sticky: true, ldirectord: "scheduler=sh", build: func(f *farm) {
@@ -165,6 +166,20 @@ func hookStartsProgram(f *farm) {
 			}
 		})
 	}
+}
+
+// trackedProxy has the priorities and the weight of docs/haproxy.md.
+func trackedProxy(f *farm) {
+	f.clusterKeys += "preempt = true\n"
+	f.tables += "[[cluster.track]]\ncheck = { type = \"connect\", address = \"127.0.0.1:80\" }\n" +
+		"weight = 2\ninterval = \"250ms\"\nfall = 1\n"
+	for i, d := range f.directors {
+		d.priority = 101 - i
+	}
+	f.equip(func(d *director) {
+		d.QuietServer(hostPort("", restPort))
+		d.proxy = d.Web(hostPort("", webPort), d.Name)
+	})
 }
 
 // routeToHolders stands for a routing daemon.

@@ -27,6 +27,7 @@ var (
 type cell struct {
 	setup  setup
 	column column
+	inCI   bool
 }
 
 func (c cell) String() string { return c.setup.name + "/" + c.column.name }
@@ -48,7 +49,19 @@ func columns() (list []column) {
 	return list
 }
 
-// selectCells returns the cells that the flags ask for. A set-up that lacks what a chore needs has no cell for it.
+// tableCells has no cell for a set-up that lacks what a column needs.
+func tableCells() (cells []cell) {
+	for _, c := range columns() {
+		for _, s := range setups {
+			if c.needs&s.lacks == 0 {
+				cells = append(cells, cell{s, c, slices.Contains(strings.Fields(s.sample), c.name)})
+			}
+		}
+	}
+	return cells
+}
+
+// selectCells returns the cells that the flags ask for.
 func selectCells() (cells []cell, _ error) {
 	wanted, err := regexp.Compile(*pattern)
 	if err != nil {
@@ -65,19 +78,15 @@ func selectCells() (cells []cell, _ error) {
 			}
 		}
 	}
-	for _, column := range columns() {
-		for _, setup := range setups {
-			c := cell{setup, column}
-			sampled := *pattern == "sample" && slices.Contains(strings.Fields(setup.sample), column.name)
-			selected := wanted.MatchString(c.String()) || sampled
-			if !selected || column.needs&setup.lacks != 0 {
-				continue
-			}
-			if seen%parts == nth-1 {
-				cells = append(cells, c)
-			}
-			seen++
+	for _, c := range slices.Concat(tableCells(), historyCells()) {
+		sampled := *pattern == "sample" && c.inCI
+		if !sampled && !wanted.MatchString(c.String()) {
+			continue
 		}
+		if seen%parts == nth-1 {
+			cells = append(cells, c)
+		}
+		seen++
 	}
 	if len(cells) == 0 {
 		return nil, fmt.Errorf("no cell matches %q", *pattern)
