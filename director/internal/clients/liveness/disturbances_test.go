@@ -57,30 +57,52 @@ func TestPausesStayWithinTheBudget(t *testing.T) {
 	})
 }
 
+// wantOutdated is about the only failure.
+func (f *farm) wantOutdated(t *testing.T, when string, outdated bool) {
+	t.Helper()
+	if n := len(f.Failures()); n != 1 {
+		t.Fatalf("%s: %d failures, want 1", when, n)
+	}
+	for _, failure := range f.Failures() {
+		if failure.Outdated != outdated {
+			t.Errorf("%s: outdated is %t, want %t", when, failure.Outdated, outdated)
+		}
+	}
+}
+
+func TestFirstOneBackWithoutBudget(t *testing.T) {
+	for _, answer := range []checker.Result{silent, refuses} {
+		synctest.Test(t, func(t *testing.T) {
+			f := runDefaultFarm(t, 2, silent)
+			time.Sleep(time.Second)
+			f.answers(answer)
+			time.Sleep(10 * time.Second) // the copies of the last SYN have ended
+			check := func() {
+				f.do(func() { f.lastCheck.Start = time.Now() })
+				time.Sleep(3 * time.Second)
+			}
+			f.do(func() { f.healthy = netip.MustParseAddr("10.0.0.0") })
+			check()
+			f.wantOutdated(t, "after the first one has passed its check", answer == silent)
+			check()
+			f.wantOutdated(t, "after the other one has failed a later check", false)
+		})
+	}
+}
+
 func TestFirstOneBackOutdatesOtherFailures(t *testing.T) {
 	for name, answer := range map[string]checker.Result{"silent": silent, "refused": refuses} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := runFarm(t, 2, checkOf(80, time.Minute), checker.Up, answer)
-				expect := func(when string, outdated bool) {
-					t.Helper()
-					if n := len(f.Failures()); n != 1 {
-						t.Fatalf("%s: %d failures, want 1", when, n)
-					}
-					for _, failure := range f.Failures() {
-						if failure.Outdated != outdated {
-							t.Errorf("%s: outdated is %t, want %t", when, failure.Outdated, outdated)
-						}
-					}
-				}
 				time.Sleep(time.Second)
 				<-f.Changed()
 				f.do(func() { f.healthy = netip.MustParseAddr("10.0.0.0") })
 				<-f.Changed()
 				time.Sleep(1900 * time.Millisecond)
-				expect("soon after the first one is back", true)
+				f.wantOutdated(t, "soon after the first one is back", true)
 				time.Sleep(300 * time.Millisecond)
-				expect("after the other one has failed again", false)
+				f.wantOutdated(t, "after the other one has failed again", false)
 			})
 		})
 	}

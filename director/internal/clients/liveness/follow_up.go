@@ -32,13 +32,10 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 			w.endFailure(s, now)
 			continue
 		}
-		if s.stopCopies != nil {
-			if now >= s.nextTry {
-				w.renewFailure(s)
-			}
-			continue
+		if s.failure.Outdated && w.failsStill(s, now) {
+			w.renewFailure(s)
 		}
-		if now < s.nextTry || w.followUps.count(now, time.Second) >= followUpsPerSecond {
+		if s.stopCopies != nil || now < s.nextTry || w.followUps.count(now, time.Second) >= followUpsPerSecond {
 			continue
 		}
 		left := s.attemptsLeft(now)
@@ -80,21 +77,42 @@ func (w *Watcher) endFailure(s *server, now time.Duration) {
 		s.roundTrip = min(latest.Duration, singleTimeout)
 	}
 	for _, o := range w.failed {
-		sameCause := o.failure.Refused == s.failure.Refused && o.failure.Since.Sub(s.failure.Since).Abs() <= together
-		if o != s && sameCause && !o.down && o.sharesService(s) {
+		if o != s && o.mayBeBackWith(s, now) {
 			o.failure.Outdated = true
+			o.outdatedAt = now
 			o.nextTry = now + returnLag
 		}
 	}
 	w.setFailure(s, nil)
 }
 
-// renewFailure is for a server that was just seen to fail still.
-func (w *Watcher) renewFailure(s *server) {
-	if s.failure.Outdated {
-		s.failure.Outdated = false
-		w.publish()
+// mayBeBackWith reports whether the return of another server outdates the failure of this one.
+func (s *server) mayBeBackWith(other *server, now time.Duration) bool {
+	if s.down || s.failure.Outdated {
+		return false
 	}
+	if s.failure.Refused && s.attemptsLeft(now) <= 0 { // a wrong guess would refuse its clients until the next check
+		return false
+	}
+	sameWay := s.failure.Refused == other.failure.Refused
+	sameTime := s.failure.Since.Sub(other.failure.Since).Abs() <= together
+	return sameWay && sameTime && s.sharesService(other)
+}
+
+// failsStill reports whether the copies of its SYN or a health check have failed since the server's failure was outdated.
+func (w *Watcher) failsStill(s *server, now time.Duration) bool {
+	if s.stopCopies != nil {
+		return now >= s.outdatedAt+returnLag
+	}
+	return slices.ContainsFunc(s.reals, func(r real) bool {
+		status, _ := w.checks.Status(r.id)
+		return status.LastFailure != nil && status.LastFailure.Start.After(w.began.Add(s.outdatedAt))
+	})
+}
+
+func (w *Watcher) renewFailure(s *server) {
+	s.failure.Outdated = false
+	w.publish()
 }
 
 // isNeeded reports whether a server is worth its last SYN: its failure is outdated, or another server of one of its

@@ -96,8 +96,16 @@ func (f *farm) next(to netip.Addr) (r checker.Result, delay time.Duration) {
 
 func (f *farm) Recheck(context.Context, checker.ID) { f.do(func() { f.rechecks++ }) }
 
-func (f *farm) Status(checker.ID) (s checker.Status, ok bool) {
-	f.do(func() { s.Last = f.lastCheck })
+func (f *farm) Status(id checker.ID) (s checker.Status, ok bool) {
+	f.do(func() {
+		s.Last = f.lastCheck
+		if strings.HasPrefix(string(id), f.healthy.String()+":") {
+			s.Last.OK = true
+		}
+	})
+	if !s.Last.OK {
+		s.LastFailure = &s.Last
+	}
 	return s, true
 }
 

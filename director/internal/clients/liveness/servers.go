@@ -52,9 +52,10 @@ type server struct {
 	stopCopies context.CancelFunc // not nil while the SYN of the latest attempt is being repeated
 
 	// These count from Watcher.began, which needs a third of the memory of a time.Time.
-	nextTry   time.Duration // to get the first answer, or of a server that has failed
-	nextPing  time.Duration
-	lookBegan time.Duration
+	nextTry    time.Duration // to get the first answer, or of a server that has failed
+	nextPing   time.Duration
+	lookBegan  time.Duration
+	outdatedAt time.Duration
 }
 
 // attemptsLeft returns how many SYNs the server may get now.
