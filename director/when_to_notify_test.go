@@ -183,3 +183,46 @@ func TestMailOfACleanStop(t *testing.T) {
 		}
 	})
 }
+
+func TestUpHooksAtStart(t *testing.T) {
+	const realUp, virtualUp = "real_up PHASE=starting PREVIOUS=", "virtual_up PHASE=starting PREVIOUS="
+	const realDown, virtualDown = "real_down PHASE=starting PREVIOUS=up", "virtual_down PHASE=starting PREVIOUS="
+	for _, c := range []struct {
+		name          string
+		real, virtual bool
+		before, now   checker.State // before a restart, and after it
+		want          []string
+	}{
+		{name: "real servers", real: true, now: checker.Up, want: []string{realUp, realUp}},
+		{name: "virtual service", virtual: true, now: checker.Up, want: []string{virtualUp}},
+		{name: "restart", virtual: true, before: checker.Up, now: checker.Up, want: []string{virtualUp}},
+		{
+			name: "recovery while stopped", virtual: true, before: checker.Down, now: checker.Up,
+			want: []string{virtualDown, "virtual_up PHASE=running PREVIOUS=down"}, // the fallback still serves at the start
+		},
+		{name: "failure while stopped", virtual: true, before: checker.Up, now: checker.Down, want: []string{realDown, realDown, virtualDown}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			kernel := ipvstest.New()
+			run := func(verdict checker.State) (hooks []string) {
+				synctest.Test(t, func(t *testing.T) {
+					file := filepath.Join(t.TempDir(), "told")
+					cfg := toldConfig(t, file)
+					cfg.Virtuals[0].Hooks.RealUpAtStart = c.real
+					cfg.Virtuals[0].Hooks.VirtualUpAtStart = c.virtual
+					b := runBench(t, kernel, cfg)
+					b.checks.say(pair(web1), verdict, "")
+					b.checks.say(pair(web2), verdict, "")
+					hooks = told(t, file, "PHASE", "PREVIOUS")
+				})
+				return hooks
+			}
+			if c.before != checker.Unknown {
+				run(c.before)
+			}
+			if diff := cmp.Diff(c.want, run(c.now)); diff != "" {
+				t.Errorf("hooks (-want +got):\n%s", diff)
+			}
+		})
+	}
+}

@@ -91,7 +91,7 @@ func (q *Hooks) Enqueue(c HookRun) {
 		q.retryCanceled = q.retryCanceled || c.Object == q.running
 		return
 	}
-	if len(q.waiting) >= maxQueuedRuns {
+	if len(q.waiting) >= maxQueuedRuns && c.Before != "" { // a start may bring a first result for each real server
 		q.dropped++
 	} else {
 		q.number++

@@ -261,3 +261,14 @@ func TestStop(t *testing.T) {
 		t.Error(out.String())
 	}
 }
+
+func TestFirstResultsAreNotDropped(t *testing.T) {
+	q := NewHooks(slog.New(slog.DiscardHandler))
+	const want = maxQueuedRuns + 7
+	for i := range want {
+		q.Enqueue(absent("real_up", fmt.Sprint(i), "", "up"))
+	}
+	if got := len(q.waiting); got != want {
+		t.Errorf("%d runs are queued, want %d", got, want)
+	}
+}

@@ -160,3 +160,35 @@ smtp = "192.168.0.1:25"
 	}
 	f.eventually("the status has the comment", func(s status.Status) bool { return s.Virtuals[0].Comment == "the shop" })
 }
+
+// TestHookForAddedService: the hook runs for a virtual service that a reload adds, and not again for the others.
+func TestHookForAddedService(t *testing.T) {
+	f, _ := drFarm(t, 1)
+	mail := newMailbox(t, f.client, "192.168.0.1:25")
+	told := filepath.Join(f.dir, "told")
+	file := fmt.Sprintf(`
+[hooks]
+virtual_up = ["/bin/sh", "-c", "echo $IPVSD_VIRTUAL $IPVSD_PHASE >>%s"]
+virtual_up_at_start = true
+[email]
+to = ["ops@example.org"]
+smtp = "192.168.0.1:25"
+`, told) + webByDR
+	f.start(file)
+	f.awaitState("web", f.node(0, false), status.StateUp)
+	f.reload(file + `
+[[virtual]]
+name = "unchecked"
+address = "192.168.0.105:81"
+check = { type = "on" }
+real = ["192.168.0.101"]
+`)
+	time.Sleep(20 * time.Second)
+	const want = "web starting\nunchecked reloading\n"
+	if got, _ := os.ReadFile(told); string(got) != want {
+		t.Errorf("the hook wrote %q, want %q", got, want)
+	}
+	if got := mail.got(); len(got) > 0 {
+		t.Errorf("got mail %q, want none", got)
+	}
+}

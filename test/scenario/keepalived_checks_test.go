@@ -260,7 +260,7 @@ func (k *checked) same(when string, how []string) {
 }
 
 // sameTold waits until both have run the same programs, which are run in any
-// order. keepalived says at its start that there is a quorum.
+// order.
 func (k *checked) sameTold() {
 	k.t.Helper()
 	var theirs, ours []string
@@ -272,9 +272,6 @@ func (k *checked) sameTold() {
 	}
 	for end := time.Now().Add(time.Minute); ; time.Sleep(2 * time.Second) {
 		theirs, ours = lines("keepalived"), lines("ipvsd")
-		if i := slices.Index(theirs, "quorum up"); i >= 0 {
-			theirs = slices.Delete(theirs, i, i+1)
-		}
 		if slices.Equal(theirs, ours) {
 			return
 		}

@@ -42,6 +42,8 @@ type importer struct {
 
 	realCount int // of all virtual servers that are written
 
+	initNotifies bool // rs_init_notifies
+
 	alerts alerts
 	cut    bool // the files were not read to their end
 	mixed  bool // a real server has another address family than its virtual server
@@ -99,6 +101,7 @@ func (im *importer) root(root *node) {
 		im.group(n)
 	}
 	im.mail(vrrp.global)
+	im.initNotifies = enabled(inner(vrrp.global, "rs_init_notifies"))
 	for _, n := range root.body {
 		switch n.key() {
 		case "virtual_server":

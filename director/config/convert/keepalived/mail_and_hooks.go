@@ -132,6 +132,25 @@ func (v *virtual) hooks(reals []*real) {
 			v.hook(n, k.key, argv)
 		}
 	}
+	if v.n.last("quorum_up") != nil { // keepalived runs it at its start, with or without alpha
+		v.t.Table("hooks").Set("virtual_up_at_start", true)
+	}
+	if slices.ContainsFunc(reals, v.notifiesAtStart) {
+		v.t.Table("hooks").Set("real_up_at_start", true)
+	}
+}
+
+// notifiesAtStart reports whether keepalived runs notify_up for a real server that is up from the beginning.
+func (v *virtual) notifiesAtStart(r *real) bool {
+	if r.bad != "" || r.n.last("notify_up") == nil {
+		return false
+	}
+	return v.initNotifies || slices.ContainsFunc(r.n.all(checkers...), func(check *node) bool {
+		if own := inner([]*node{check, r.n}, "alpha"); own != nil {
+			return enabled(own)
+		}
+		return v.n.last("alpha") != nil // keepalived ignores an argument here
+	})
 }
 
 func (v *virtual) hook(n *node, key string, argv []string) {

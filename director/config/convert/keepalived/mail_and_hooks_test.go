@@ -74,3 +74,20 @@ func manyAddresses() string {
 	}
 	return b.String()
 }
+
+// TestProgramsAtStart has the cases in which keepalived 2.2.7 runs quorum_up and notify_up at its start.
+func TestProgramsAtStart(t *testing.T) {
+	const up, key = "notify_up /bin/told\n", "real_up_at_start = true"
+	service := func(body string) string { return fmt.Sprintf(oneVirtual, body) }
+	for _, c := range []keyword{
+		{name: "without alpha", conf: service("quorum_up /bin/told\n" + reals(up)), want: "virtual_up_at_start = true", not: key},
+		{name: "alpha", conf: service("alpha\n" + reals(up)), want: key, not: "virtual_up_at_start"},
+		{name: "of a real server", conf: service(reals(up + "alpha")), want: key},
+		{name: "of a check", conf: service(reals(up + "PING_CHECK {\nalpha\n}")), want: key},
+		{name: "off for the real server", conf: service("alpha\n" + reals(up+"alpha off")), not: key},
+		{name: "rs_init_notifies", conf: "global_defs {\nrs_init_notifies\n}\n" + service(reals(up)), want: key},
+	} {
+		c.lost = []string{"need root"}
+		t.Run(c.name, func(t *testing.T) { c.run(t, c.conf) })
+	}
+}

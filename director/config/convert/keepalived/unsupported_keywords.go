@@ -30,7 +30,7 @@ const (
 // Keywords of each block that are converted; see
 // docs/migrating-from-keepalived.md.
 const (
-	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker smtp_alert_vrrp"
+	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker smtp_alert_vrrp rs_init_notifies"
 	instanceKept = "interface priority advert_int nopreempt preempt preempt_delay unicast_src_ip mcast_src_ip unicast_peer virtual_ipaddress " +
 		"virtual_ipaddress_excluded track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop " +
 		"authentication lvs_sync_daemon_interface virtual_routes virtual_rules smtp_alert"
@@ -39,11 +39,11 @@ const (
 	processKept = "process weight full_command"
 	virtualKept = "quorum hysteresis lvs_sched lb_algo lvs_method lb_kind protocol persistence_timeout persistence_granularity persistence_engine ops " +
 		"flag-1 flag-2 flag-3 sh-port sh-fallback mh-port mh-fallback snmp_name virtualhost delay_loop connect_timeout retry delay_before_retry weight " +
-		"inhibit_on_failure ip_family sorry_server sorry_server_lvs_method quorum_up quorum_down smtp_alert real_server"
-	realKept  = "weight lvs_method lb_kind uthreshold lthreshold inhibit_on_failure virtualhost delay_loop connect_timeout retry delay_before_retry notify_up notify_down smtp_alert "
+		"inhibit_on_failure ip_family sorry_server sorry_server_lvs_method quorum_up quorum_down alpha smtp_alert real_server"
+	realKept  = "weight lvs_method lb_kind uthreshold lthreshold inhibit_on_failure virtualhost delay_loop connect_timeout retry delay_before_retry notify_up notify_down alpha smtp_alert "
 	urlKept   = "path digest status_code virtualhost regex regex_options"
 	checkKept = "bindto connect_ip connect_port connect_timeout retry nb_get_retry delay_before_retry delay_loop url virtualhost helo_name host type name " +
-		"payload require_reply min_reply_length max_reply_length misc_path misc_timeout"
+		"payload require_reply min_reply_length max_reply_length misc_path misc_timeout alpha"
 )
 
 var topWords = []unsupported{
@@ -65,7 +65,6 @@ var globalWords = []unsupported{
 	{"enable_dbus dbus_*", "ipvsd has no D-Bus; use \"ipvsd status --json\" or its metrics"},
 	{"*notify_fifo* notify_fifo* vrrp_notify_fifo* lvs_notify_fifo* fifo_*", "ipvsd has no notify FIFO; write programs to [hooks] for changes of real servers and virtual services, and to [cluster.hooks] for changes of the director's role"},
 	{"startup_script* shutdown_script*", "write it as ExecStartPre=+PROGRAM or ExecStopPost=+PROGRAM to a drop-in of ipvsd's systemd unit"},
-	{"rs_init_notifies", "at its start ipvsd runs the programs in [virtual.hooks] for real servers that are down, not for those that are up"},
 	{"reload_time_file reload_repeat reload_file", "ipvsd reloads on SIGHUP, or by itself with autoreload = true in [director]"},
 	{"net_namespace* namespace_with_ipsets", "start ipvsd in the network namespace: NetworkNamespacePath= in its systemd unit"},
 	{"vmac_*", noVirtualMAC},
@@ -120,20 +119,20 @@ var virtualWords = []unsupported{
 	{"omega", "ipvsd runs no program of [virtual.hooks] when it stops; write it as ExecStopPost=+PROGRAM to a drop-in of its systemd unit"},
 	{"sorry_server_inhibit", "ipvsd adds and removes the fallback instead of setting its weight to 0"},
 	{"bind_if bindto bind_port fwmark", asRouted},
-	{"alpha ha_suspend warmup nat_mask log_all_failures", ""},
+	{"ha_suspend warmup nat_mask log_all_failures", ""},
 }
 
 var realWords = []unsupported{
 	{"BFD_CHECK", "ipvsd has no BFD"},
 	{"FILE_CHECK", "write a [[virtual.check]] with type = \"file\"; its file has a word such as \"50%\" or \"drain\", not keepalived's number"},
-	{"snmp_name alpha warmup log_all_failures", ""},
+	{"snmp_name warmup log_all_failures", ""},
 }
 
 var checkWords = []unsupported{
 	{"bind_if bind_port fwmark", asRouted},
 	{"misc_dynamic", "write dynamic_weight = true in [virtual.check], and weight = 100 in its real servers for the same numbers"},
 	{"user", noScripts},
-	{"alpha warmup log_all_failures http_protocol fast_recovery enable_sni tls_compliant", ""},
+	{"warmup log_all_failures http_protocol fast_recovery enable_sni tls_compliant", ""},
 }
 
 var urlWords = []unsupported{

@@ -92,7 +92,7 @@ func TestVirtual(t *testing.T) {
 		{name: "inhibit_on_failure", conf: "inhibit_on_failure", want: "quiescent = true"},
 		{name: "quorum of one", conf: "quorum 1\nhysteresis 0"},
 		{name: "quorum", conf: "hysteresis 1\nquorum 2", not: "min_up", lost: []string{":3: hysteresis"}, told: "the output has 1, as keepalived does"},
-		{name: "alpha", conf: "alpha", told: "alpha"},
+		{name: "alpha", conf: "alpha", not: "hooks"},
 		{name: "omega", conf: "omega", lost: []string{"omega: "}},
 		{name: "ha_suspend", conf: "ha_suspend", told: "ha_suspend"},
 		{name: "weight", conf: "weight 7", want: "weight = 7"},

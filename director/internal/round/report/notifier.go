@@ -51,6 +51,17 @@ type stateChange struct {
 	since   time.Time
 }
 
+// first reports whether the object had no state before.
+func (n stateChange) first() bool { return n.phase == config.Starting || n.phase == config.Reloading }
+
+// upAtStart reports whether the object's hook runs for a first "up", too.
+func (n stateChange) upAtStart() bool {
+	if n.real.IsValid() {
+		return n.virtual.Hooks.RealUpAtStart
+	}
+	return n.virtual.Hooks.VirtualUpAtStart
+}
+
 func upWord(up bool) string {
 	if up {
 		return checker.Up.String()
@@ -121,10 +132,13 @@ func (nt *Notifier) Changes(f *facts.Collector, news []table.Pair, all bool) (ev
 		if _, ok := sums[key]; !ok {
 			sums[key] = summary(f, n.virtual, nt.run.Config.RealNames)
 		}
+		nt.hooks.Enqueue(nt.hookCall(n, sums[key]))
+		if n.up && n.first() {
+			return // nothing has recovered, so there is no event and no mail
+		}
 		if !n.real.IsValid() {
 			events = append(events, serviceEvent(n, sums[key]))
 		}
-		nt.hooks.Enqueue(nt.hookCall(n, sums[key]))
 		if n.virtual.Exclusive && n.real.IsValid() {
 			return // see Writer
 		}
@@ -178,7 +192,7 @@ func (nt *Notifier) phase(known bool) config.Phase {
 
 // realNotice returns the change of a real server's verdict since the last
 // notification, if there is one. A first verdict is reported only if it is
-// down.
+// down, or if the hook asks for it.
 func (nt *Notifier) realNotice(f *facts.Collector, pair table.Pair) (stateChange, bool) {
 	now, id := f.Verdict(pair), nt.run.Checks[pair]
 	before, known := nt.sentReals[id]
@@ -191,7 +205,7 @@ func (nt *Notifier) realNotice(f *facts.Collector, pair table.Pair) (stateChange
 		virtual: nt.run.Virtuals[pair.Service], real: pair.Real, up: now == checker.Up, phase: nt.phase(known),
 		reason: status.Last.Reason, since: status.Since,
 	}
-	return n, known || !n.up
+	return n, known || !n.up || n.upAtStart()
 }
 
 // virtualNotice is like realNotice for a virtual service.
@@ -206,12 +220,32 @@ func (nt *Notifier) virtualNotice(f *facts.Collector, v config.Virtual) (stateCh
 	if known && up == before {
 		return stateChange{}, false
 	}
+	if !known && v.Hooks.VirtualUpAtStart && servesUnchecked(f, v) {
+		return stateChange{}, false
+	}
 	nt.sentVirtuals[key] = up
 	n := stateChange{virtual: v, up: up, phase: nt.phase(known), reason: "a real server is active", since: time.Now()}
 	if !up {
 		n.reason = s.Why
 	}
-	return n, known || !up
+	return n, known || !up || n.upAtStart()
+}
+
+// servesUnchecked reports whether the virtual service depends on weights that the director found in the kernel at its start.
+// Those real servers may have failed while it was stopped.
+func servesUnchecked(f *facts.Collector, v config.Virtual) (unchecked bool) {
+	key := v.Service.ServiceKey
+	entry := f.Last.Of(key).Entry
+	for _, r := range v.Reals {
+		if entry.Reals[r.Addr].Weight == 0 {
+			continue
+		}
+		if f.Verdict(table.Pair{Service: key, Real: r.Addr}) != checker.Unknown {
+			return false
+		}
+		unchecked = true
+	}
+	return unchecked
 }
 
 // serviceSummary is the current state of a virtual service.
@@ -258,6 +292,9 @@ func summary(f *facts.Collector, v config.Virtual, realNames config.RealNames) s
 func (nt *Notifier) hookCall(n stateChange, s serviceSummary) notify.HookRun {
 	key, h := n.virtual.Service.ServiceKey, n.virtual.Hooks
 	call := notify.HookRun{Event: "virtual_" + upWord(n.up), Object: key.String(), Before: upWord(!n.up), State: upWord(n.up)}
+	if n.first() && n.upAtStart() {
+		call.Before = "" // otherwise a second change in the queue would cancel both
+	}
 	address, active, real := key.Addr.String(), "no", ""
 	if key.Protocol == 0 {
 		address = strconv.FormatUint(uint64(key.FWMark), 10)
