@@ -247,6 +247,10 @@ func (b *listenSocket) next(fd uintptr, buf []byte) (c Announcement, ok bool, er
 	if from == nil || from.Pkttype == unix.PACKET_OUTGOING {
 		return c, false, err
 	}
+	// The socket also gets the frames of other VLANs: with the index of their interface, or as for another host if they have none.
+	if from.Ifindex != b.link || from.Pkttype == unix.PACKET_OTHERHOST {
+		return c, false, nil
+	}
 	if b.addrs[0].Is6() {
 		c, ok = claimNA(buf[:n], [6]byte(from.Addr[:6]))
 	} else {

@@ -32,6 +32,9 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
+	if name := os.Getenv(envWatch); name != "" {
+		watch(name)
+	}
 	lab.Main(m)
 }
 
