@@ -205,9 +205,11 @@ func (k *linux) Read() (KernelState, error) {
 	var f KernelState
 	byIndex := make(map[int]Link, len(list))
 	vrfs := host.VRFsOf(list)
+	albPorts := albPortsOf(list)
 	for _, l := range list {
 		link := linkOf(l.Attrs())
 		link.VRF = vrfs[link.Index]
+		link.albPorts = albPorts[link.Index]
 		f.Links = append(f.Links, link)
 		byIndex[link.Index] = link
 	}

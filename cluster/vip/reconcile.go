@@ -124,6 +124,7 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 		return
 	}
 	kernel := read.KernelState
+	k.announceOwnAddresses(l.links, kernel)
 	l.readErr, l.links = "", kernel.Links
 
 	placements := kernel.placements(live, l.last)
@@ -445,10 +446,10 @@ func (k *Keeper) hold(t *track, link Link, added bool, now time.Time) {
 	if added || t.status.State != Holding {
 		t.status.Up = time.Now()
 	}
-	// After a new interface, a new MAC address or a reconnected cable, the
+	// After a new interface, a new MAC address, a reconnected cable or a change in a balance-alb bond, the
 	// neighbors and the switch need the announcements again.
 	if added || t.status.State != Holding || t.link.Index != link.Index ||
-		t.link.MAC != link.MAC || (link.Carrier && !t.link.Carrier) {
+		t.link.MAC != link.MAC || (link.Carrier && !t.link.Carrier) || t.link.albPorts != link.albPorts {
 		t.schedule = schedule{next: now, pauses: burstPauses}
 	}
 	t.link, t.heldAt = link, now

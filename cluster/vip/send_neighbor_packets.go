@@ -42,6 +42,9 @@ func (w *packetSender) Announce(l Link, addr netip.Addr) error {
 	if err != nil {
 		return err
 	}
+	if l.albPorts != "" {
+		return nil // the bond would put the MAC address of one port into the reply
+	}
 	return w.send(l, ethARP, broadcast, arp(arpReply, l.MAC, addr, l.MAC, addr))
 }
 

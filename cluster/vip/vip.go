@@ -98,6 +98,8 @@ type Link struct {
 	Carrier  bool // up, and the cable is connected
 
 	VRF host.VRF // zero: the default VRF
+
+	albPorts string // see albPortsOf; "": it is on no balance-alb bond
 }
 
 // Default is a default route in the VRF of its interface.
