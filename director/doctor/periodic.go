@@ -77,6 +77,7 @@ func (r *PeriodicCheck) Wake() { r.wake.Set() }
 // Run checks the host until ctx ends, then returns nil. It starts soon after programmed
 // is closed, because the director has set its sysctls by then.
 func (r *PeriodicCheck) Run(ctx context.Context, programmed <-chan struct{}) error {
+	r.tracking.Lately() // drops count from this reading on
 	select {
 	case <-programmed:
 	case <-ctx.Done():

@@ -15,14 +15,17 @@ import (
 const (
 	recent    = 15 * time.Second       // under load, the kernel frees some entries again and again
 	readPause = 100 * time.Millisecond // thousands of health checks may fail in a second
+	maxAge    = 15 * time.Minute       // of the reading before; longer than the doctor's interval
 	manyDrops = 0.1                    // of the connections that find the table full; fewer don't explain a failed check
 )
 
-// Drops reads the kernel only when it is asked. The zero value is ready, and safe for concurrent use.
+// Drops reads the kernel only when it is asked, and its first reading finds no drops.
+// The zero value is ready, and safe for concurrent use.
 type Drops struct {
-	mu   sync.Mutex
-	read time.Time
-	last counters
+	mu     sync.Mutex
+	read   time.Time
+	last   counters
+	lastAt time.Time
 
 	// When each was last seen.
 	full, some, many time.Time
@@ -52,16 +55,21 @@ func (d *Drops) update(isFull func() bool, read func() (counters, error)) {
 	if isFull() {
 		d.full = d.read
 	}
-	if time.Since(d.full) >= recent {
-		return // the counter of drops has other causes, too
-	}
 	now, err := read()
 	if err != nil {
 		return // what can't be measured doesn't count
 	}
 	dropped := float64(now.dropped - d.last.dropped)
 	admitted := float64(now.admitted - d.last.admitted)
+	undated := time.Since(d.lastAt) > maxAge
 	d.last = now
+	d.lastAt = d.read
+	if undated {
+		return // the drops may be from months ago
+	}
+	if time.Since(d.full) >= recent {
+		return // the counter of drops has other causes, too
+	}
 	if dropped > 0 {
 		d.some = d.read
 	}

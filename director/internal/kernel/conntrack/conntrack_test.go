@@ -39,6 +39,30 @@ func TestDrops(t *testing.T) {
 	})
 }
 
+func TestOldDropsAreNotNew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d Drops
+		for _, step := range []struct {
+			name       string
+			after      time.Duration
+			dropped    uint32 // since the boot
+			full, want bool
+		}{
+			{"the first reading", 0, 100, true, false},
+			{"a month later", 30 * 24 * time.Hour, 200, true, false},
+			{"drops with another cause", time.Minute, 300, false, false},
+			{"at its limit after those", time.Minute, 300, true, false},
+			{"new drops", 10 * time.Minute, 301, true, true},
+		} {
+			time.Sleep(step.after)
+			d.update(func() bool { return step.full }, func() (counters, error) { return counters{dropped: step.dropped}, nil })
+			if got := d.Lately(); got != step.want {
+				t.Errorf("%s: Lately is %v, want %v", step.name, got, step.want)
+			}
+		}
+	})
+}
+
 func FuzzParseCounters(f *testing.F) {
 	f.Add("drop\n1 2 x\n", uint32(0xab), uint32(math.MaxUint32))
 	f.Fuzz(func(t *testing.T, junk string, a, b uint32) {

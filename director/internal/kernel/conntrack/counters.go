@@ -17,10 +17,13 @@ type counters struct{ dropped, admitted uint32 }
 // readCounters prefers the file, which not every kernel has, because netlink loads a module.
 func readCounters() (counters, error) {
 	text, err := os.ReadFile("/proc/thread-self/net/stat/nf_conntrack")
-	if err != nil {
-		return askNetlink()
+	if err == nil {
+		return parseCounters(string(text)), nil
 	}
-	return parseCounters(string(text)), nil
+	if _, err := os.Stat("/proc/sys/net/netfilter/nf_conntrack_count"); err != nil {
+		return counters{}, nil // connection tracking is not loaded, and netlink would load it
+	}
+	return askNetlink()
 }
 
 // parseCounters reads a line of titles, and a line of numbers for each processor.
