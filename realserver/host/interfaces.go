@@ -5,6 +5,8 @@ import (
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 )
 
 // Merged reads a list that may never stand still: an active director renews its addresses all the time.
@@ -36,7 +38,28 @@ func Merged[T any, K comparable](read func() ([]T, error), key func(T) K) ([]T, 
 
 // ReadLinks returns the interfaces of this machine.
 func ReadLinks() ([]netlink.Link, error) {
-	return Merged(netlink.LinkList, func(l netlink.Link) int { return l.Attrs().Index })
+	return Merged(dumpLinks, func(l netlink.Link) int { return l.Attrs().Index })
+}
+
+// linksRequest differs from that of netlink.LinkList: it omits the SR-IOV functions, for each of which a driver may ask its card.
+func linksRequest() *nl.NetlinkRequest {
+	const skipStats = 1 << 3 // RTEXT_FILTER_SKIP_STATS; without any filter, the kernel reserves no room for large messages
+	req := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
+	req.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	req.AddData(nl.NewRtAttr(unix.IFLA_EXT_MASK, nl.Uint32Attr(skipStats)))
+	return req
+}
+
+func dumpLinks() (links []netlink.Link, _ error) {
+	messages, dumpErr := linksRequest().Execute(unix.NETLINK_ROUTE, unix.RTM_NEWLINK)
+	for _, m := range messages {
+		link, err := netlink.LinkDeserialize(nil, m)
+		if err != nil {
+			return nil, err
+		}
+		links = append(links, link)
+	}
+	return links, dumpErr
 }
 
 // Addr is an address on an interface.
