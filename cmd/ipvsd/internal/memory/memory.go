@@ -37,7 +37,7 @@ func TuneCollector(reals int) {
 
 const limitInterval = 10 * time.Second
 
-// FollowLimit keeps Go's memory limit below that of the systemd unit (MemoryMax) or container, which an operator can
+// FollowLimit keeps Go's memory limit below that of the systemd unit (MemoryMax, MemoryHigh) or container, which an operator can
 // change at any time. The garbage collector and the copy of the connection table keep to it. It returns nil when ctx ends.
 func FollowLimit(ctx context.Context) error {
 	for ok := os.Getenv("GOMEMLIMIT") == ""; ok; ok = worker.Sleep(ctx, limitInterval) {
@@ -56,9 +56,11 @@ func cgroupMemory(root string) int64 {
 	dir := filepath.Join(root, "sys/fs/cgroup")
 	for name := range strings.SplitSeq(group, "/") {
 		dir = filepath.Join(dir, name)
-		text, _ := os.ReadFile(filepath.Join(dir, "memory.max"))
-		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil { // otherwise it is "max"
-			lowest = min(lowest, limit)
+		for _, file := range []string{"memory.max", "memory.high"} { // above the second, the kernel stalls the process
+			text, _ := os.ReadFile(filepath.Join(dir, file))
+			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil { // otherwise it is "max"
+				lowest = min(lowest, limit)
+			}
 		}
 	}
 	return lowest

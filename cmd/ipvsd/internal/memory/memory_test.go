@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"testing"
+	"testing/fstest"
 )
 
 func TestTuneCollector(t *testing.T) {
@@ -50,5 +51,20 @@ func TestCgroupMemory(t *testing.T) {
 	}
 	if got := cgroupMemory(t.TempDir()); got != math.MaxInt64 {
 		t.Errorf("no /proc: %d", got)
+	}
+}
+
+func TestMemoryHighIsALimit(t *testing.T) {
+	root := t.TempDir()
+	err := os.CopyFS(root, fstest.MapFS{
+		"proc/self/cgroup":          {Data: []byte("0::/\n")},
+		"sys/fs/cgroup/memory.max":  {Data: []byte("2000\n")},
+		"sys/fs/cgroup/memory.high": {Data: []byte("1000\n")},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := cgroupMemory(root); got != 1000 {
+		t.Errorf("the limit is %d, want 1000", got)
 	}
 }
