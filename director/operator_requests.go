@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/round/decide"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -160,6 +161,10 @@ func (l *loop) warnAboutDrains(a *override.Response, keys []table.ServiceKey) {
 				a.Notes = append(a.Notes, v.Name+" is persistent: clients of this real server go to another one with their next connection (net.ipv4.vs.expire_quiescent_template = 1)")
 			}
 		}
+		if servesFTP(v) {
+			a.Notes = append(a.Notes, v.Name+" serves FTP: users who are logged in to this real server "+
+				"may have to log in again for their next transfer; see ftp.md")
+		}
 		if v.Service.RefusesClients() {
 			a.Warnings = append(a.Warnings, fmt.Sprintf("%s has the scheduler %s, which refuses the clients of a real server at weight 0 until it is out", v.Name, v.Service.Scheduler))
 		}
@@ -178,4 +183,11 @@ func (d *Director) mergeOverrides(ctx context.Context, records []override.Overri
 		return fmt.Errorf("the director's event loop did not respond in time: %v", err)
 	}
 	return nil
+}
+
+// servesFTP also recognizes a firewall mark or all ports, by their check.
+func servesFTP(v config.Virtual) bool {
+	return v.Service.Addr.Port() == config.FTPPort || slices.ContainsFunc(v.Reals, func(r config.Real) bool {
+		return r.AnyCheck(func(s checker.Spec) bool { return s.Type == checker.FTP })
+	})
 }

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"net/textproto"
 	"slices"
 	"strings"
 	"testing"
@@ -158,5 +159,45 @@ func TestFTPDirectRouting(t *testing.T) {
 			t.Errorf("persistence %s: config check: exit %d\n%s", persistence, code, out)
 		}
 		f.proc.Kill()
+	}
+}
+
+// TestFTPDrain: a user who is logged in to a drained server gets no more data connections, even with ip_vs_ftp.
+func TestFTPDrain(t *testing.T) {
+	f := newFTPFarm(t)
+	f.serve("listen=YES")
+	f.run(ftpService(vip4+":21", ""))
+	conn, err := f.client.Dial("tcp", vip4+":21", time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	control := textproto.NewConn(conn)
+	defer control.Close()
+	ask := func(command string) string {
+		_ = control.PrintfLine("%s", command)
+		answer, _ := control.ReadLine()
+		return answer
+	}
+	openData := func() error {
+		_, port, _ := strings.Cut(ask("EPSV"), "|||")
+		_, err := f.client.Dial("tcp", vip4+":"+strings.TrimSuffix(port, "|)"), 5*time.Second)
+		return err
+	}
+	_, _ = control.ReadLine()
+	ask("USER ftp")
+	ask("PASS x")
+	if err := openData(); err != nil {
+		t.Fatalf("before the drain: got %v, want a data connection", err)
+	}
+	server := "10.0.0.11"
+	if f.status().Virtuals[0].Reals[0].Active == 0 {
+		server = "10.0.0.12"
+	}
+	const note = "may have to log in again"
+	if got, _ := f.try("drain", server, "--socket", f.socket()); !strings.Contains(got, note) {
+		t.Errorf("drain prints %q, want %q in it", got, note)
+	}
+	if openData() == nil {
+		t.Error("after the drain: got a data connection, want none, as docs/ftp.md says")
 	}
 }
