@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -93,6 +94,9 @@ real = ["fd00::101", "fd00::102"]
 		}
 	}
 
+	if sysctl.ReadHost("/proc/sys").KernelMajor < 6 {
+		behindNAT = f.client // dead connections behind a router with Linux 5.10 stay counted; see docs/pool.md
+	}
 	resting := []*lab.Resting{f.client.Rest(4, v4, v6), behindNAT.Rest(4, v4)}
 	for range 2 {
 		connectAndForget(t, f.client, v4)
