@@ -15,7 +15,7 @@ DEPS_TEST := user-mode-linux iproute2 kmod procps iptables ipvsadm gcc libc6-dev
 # prometheus has promtool.
 DEPS_PROGRAMS := $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs lintian systemd dbus polkitd needrestart lksctp-tools \
 	curl jq ldirectord keepalived haproxy psmisc prometheus shellcheck frr isc-dhcp-client dnsmasq-base vsftpd logrotate \
-	pacemaker pacemaker-cli-utils corosync resource-agents heartbeat ifupdown netplan.io udev
+	pacemaker pacemaker-cli-utils corosync resource-agents heartbeat ifupdown netplan.io udev ethtool
 DEPS_LONG := $(DEPS_PROGRAMS) icinga2-bin ca-certificates openssl ansible-core openssh-client openssh-server sudo
 
 # Real servers for every check; test/servers starts them, and only on loopback.

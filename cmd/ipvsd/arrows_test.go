@@ -124,7 +124,7 @@ var arrows = map[string][]string{
 	},
 	"director/internal/clients/watch": {
 		"checker", "cluster/worker", "director/config", "director/event", "director/firewall", "director/internal/clients/served",
-		"director/internal/kernel/conntrack", "director/status", "director/table",
+		"director/internal/kernel/conntrack", "director/internal/kernel/packet", "director/status", "director/table", "realserver/host",
 	},
 	"director/internal/connsync/compare": {"director/table"},
 	"director/internal/connsync/mirror": {

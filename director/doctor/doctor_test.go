@@ -140,6 +140,31 @@ func TestDiagnose(t *testing.T) {
 				"# unless a rule limits or counts these connections, or changes their addresses"},
 			"accept them untracked",
 		},
+		{
+			"slow estimator", func(f *Facts) { f.withSums(1000, 256) },
+			[]string{"estimator 6.1.0-18-amd64: boot Linux 6.2 or newer, " +
+				"or add nr_cpus=4 to the kernel's command line if this machine needs no more processors"},
+			"1000 real servers for 256 possible processors",
+		},
+		{"estimator with few servers", func(f *Facts) { f.withSums(100, 256) }, nil, ""},
+		{"estimator with few processors", func(f *Facts) { f.withSums(10_000, 4) }, nil, ""},
+		{"estimator of Linux 6.2", func(f *Facts) { f.withSums(1000, 256); f.Host.KernelMinor = 2 }, nil, ""},
+		{"LRO", func(f *Facts) { f.lro = []string{"eth0"} }, []string{"lro eth0: ethtool -K eth0 lro off"}, "uploads"},
+		{
+			"gateway", (*Facts).asGateway,
+			[]string{"gateway eth1: " + acceptLocal, "local-clients 192.0.2.105:80: " + acceptLocal},
+			"gateway",
+		},
+		{
+			"no gateway without forwarding", func(f *Facts) { f.asGateway(); f.set("net/ipv4/ip_forward", "0") },
+			[]string{"local-clients 192.0.2.105:80: " + acceptLocal},
+			"",
+		},
+		{
+			"no gateway beside a router", func(f *Facts) { f.asGateway(); f.Net.Defaults = []vip.Default{{Interface: "eth1"}} },
+			[]string{"local-clients 192.0.2.105:80: " + acceptLocal},
+			"",
+		},
 		{"estimator on one processor", func(f *Facts) { f.set("net/ipv4/vs/run_estimation", "1", "net/ipv4/vs/est_cpulist", "0") }, nil, ""},
 
 		{

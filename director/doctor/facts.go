@@ -66,6 +66,9 @@ type Facts struct {
 	tracked     []config.Virtual // without need
 	kernelError string           // why the running director can't change the kernel
 
+	lro                       []string // the network cards below the VIPs that have it on
+	possibleCPUs, presentCPUs int      // 0: unknown
+
 	wrongSources []udpServer // those that answer from their own address
 
 	kernelErrorKind string                   // see status.Kernel

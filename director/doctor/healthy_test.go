@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -99,4 +100,19 @@ func (f *Facts) held() {
 func (f *Facts) answered(macs ...MAC) {
 	f.Answers = []ARPReply{{vip4, "eth0", macs}}
 	f.Who = map[MAC][]string{web1: {drReal.String()}, {2, 0, 0, 0, 0, 2}: {"192.0.2.2"}}
+}
+
+func (f *Facts) withSums(reals, possibleCPUs int) {
+	v := &f.Config.Virtuals[0]
+	v.Reals = slices.Repeat(v.Reals, reals)
+	f.possibleCPUs = possibleCPUs
+	f.presentCPUs = countCPUs("0-2,8\n")
+}
+
+const acceptLocal = "sysctl -w net.ipv4.conf.eth1.accept_local=1"
+
+// asGateway puts a real server with dr behind eth1.
+func (f *Facts) asGateway() {
+	f.set("net/ipv4/ip_forward", "1")
+	f.localPaths = []localPath{{service: netip.AddrPortFrom(vip4, 80), real: inside, link: "eth1"}}
 }

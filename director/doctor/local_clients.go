@@ -31,6 +31,7 @@ const (
 // localPath is how programs on this machine reach a virtual service with dr or tun.
 type localPath struct {
 	service    netip.AddrPort
+	real       netip.Addr // one of its real servers
 	link       string     // on which the real servers' answers arrive
 	own        netip.Addr // of this machine on link
 	fromVIP    bool       // the source is the VIP, or will be when this machine has it
@@ -53,7 +54,7 @@ func (f *Facts) readLocalPaths() {
 		if _, known := links[real]; !known {
 			links[real] = f.linkTo(real)
 		}
-		p := localPath{service: v.Service.Addr, link: links[real].Name, own: f.ownAddress(links[real].Name, addr)}
+		p := localPath{service: v.Service.Addr, real: real, link: links[real].Name, own: f.ownAddress(links[real].Name, addr)}
 		if !p.own.IsValid() {
 			continue
 		}

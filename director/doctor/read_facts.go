@@ -79,6 +79,9 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f.routes()
 	f.readMissingRoutes()
 	f.readLocalPaths()
+	if err := f.readLRO(); err != nil {
+		f.unknown("settings of network cards", err, "lro")
+	}
 	s.ftp(ctx, &f)
 	f.askUDPServers(ctx)
 	f.readIPVSRoutes()
@@ -119,6 +122,8 @@ func (s Sources) kernel(f *Facts) {
 	}
 	f.Release = unix.ByteSliceToString(uts.Release[:])
 	f.Host = sysctl.ReadHost(s.procSys())
+	f.possibleCPUs = readCPUs("possible")
+	f.presentCPUs = readCPUs("present")
 	if f.Config != nil {
 		f.Host.Answers, _ = sysctl.ReadReplyInterfaces(s.procSys(), f.Config) // without a route there is nothing to set
 	}

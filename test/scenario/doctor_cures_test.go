@@ -143,6 +143,32 @@ var cureCases = []cureCase{
 		f.behind()
 		time.Sleep(15 * time.Second) // until the director has seen enough clients
 	}},
+	{checks: "clients", name: "gateway", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
+		f.asGateway("tun")
+		f.client.Load("http://192.168.0.105:80/", lab.Every(500*time.Millisecond))
+		time.Sleep(20 * time.Second)
+	}, apply: func(f *faultyFarm, cure string) {
+		f.paste(f.director, f.quoted(cure, `is the gateway.*"(sysctl .*)"`))
+		time.Sleep(15 * time.Second)
+	}},
+	{checks: "clients", name: "gateway of a server without the VIP", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
+		f.inside()
+		f.run(webBy("dr", "10.0.0.11", ""))
+		f.client.Load("http://192.168.0.105:80/", lab.Every(500*time.Millisecond))
+		time.Sleep(20 * time.Second)
+	}, apply: func(f *faultyFarm, cure string) {
+		byEditing("the real server lacks the VIP", "10.0.0.11", "192.168.0.101")(f, cure)
+		time.Sleep(15 * time.Second)
+	}},
+	{checks: "gateway", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
+		f.director.SetSysctl("net.ipv4.ip_forward", "1")
+		f.asGateway("dr")
+	}},
+	{checks: "lro", cause: func(f *faultyFarm) { // a bond without ports stands for the card, because a veth has no LRO
+		f.sh(f.director, "ip link add card up type bond; ethtool -K card lro on")
+		f.write(f.text(strings.Replace(onEth0, "eth0", "card", 1) + webByDR))
+		f.served = nil
+	}},
 	{checks: "nat-bypass", hurts: true, cause: besideClient, apply: byEditing(`forward = "dr"`, `"nat"`, `"dr"`)},
 	{checks: "redirects", only: "IPv4", cause: func(f *faultyFarm) {
 		f.behind()
@@ -367,6 +393,7 @@ func outsideOfHosts(f *faultyFarm, script string) {
 // curesWithoutCase has the checks, or "check family", that no cureCase covers, with the reason.
 var curesWithoutCase = map[string]string{
 	"kernel":      "the cure is another kernel",
+	"estimator":   "the cure is another kernel, or another command line for it",
 	"clock":       "the cure needs a time server, and the lab has no way out",
 	"clock-skew":  "all hosts of the lab have one clock; the commands only show something",
 	"hash-chains": "it has the cure of hash-size",
@@ -374,6 +401,7 @@ var curesWithoutCase = map[string]string{
 	"routing":     "the cure is the files in deploy/routing, which TestRoutingDaemons runs with the doctor for both families",
 	"ftp-ports":   "it needs ufw: TestDebianFTPWithSNAT follows it for both families",
 
+	"gateway IPv6":     "IPv6 accepts packets from an own address",
 	"vip-check IPv6":   "IPv6 accepts packets from an own address",
 	"rp-filter IPv6":   "IPv6 has no such sysctl",
 	"redirects IPv6":   "IPv6 has no such sysctl",

@@ -114,6 +114,15 @@ func (f *faultyFarm) inside() *lab.Host {
 	return h
 }
 
+// asGateway serves by dr or tun from the real server of inside, with a strict reverse path filter on the director.
+func (f *faultyFarm) asGateway(method string) {
+	server := f.inside()
+	server.Private("/var/lib/ipvsd")
+	f.sh(server, "ipvsd realserver setup --vip 192.168.0.105 --method "+method)
+	f.director.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
+	f.run(webBy(method, "10.0.0.11", ""))
+}
+
 // alone returns the section of a cluster in which this director holds the addresses.
 func (f *faultyFarm) alone(keyFile string) string {
 	f.director.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", filepath.Join(f.dir, keyFile))

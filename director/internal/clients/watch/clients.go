@@ -37,6 +37,7 @@ type Watch struct {
 	Log         *slog.Logger
 	Journal     *event.Journal
 
+	routedAnswers    routedAnswers // only accessed by RunClients
 	trackingDrops    conntrack.Drops
 	clientFailures   atomic.Pointer[clientFailures]
 	addressConflicts atomic.Pointer[addressConflicts]
@@ -51,6 +52,7 @@ func (w *Watch) Failures() map[string]*status.ClientFailure {
 func (w *Watch) RunClients(ctx context.Context) {
 	clients := served.Watcher{Kernel: w.Kernel}
 	defer clients.Close()
+	defer w.routedAnswers.close()
 	logged := ""
 	var renewed time.Time
 	for ok := true; ok; ok = worker.Sleep(ctx, clients.Pause()) {
@@ -66,6 +68,7 @@ func (w *Watch) RunClients(ctx context.Context) {
 			logged = err.Error()
 			w.Log.Warn("can't see whether clients are served", "err", err)
 		}
+		w.routedAnswers.update(found)
 		before, now := w.Failures(), clientFailures{}
 		for i := 0; len(found) > 0 && i < len(cfg.Virtuals); i++ {
 			v := &cfg.Virtuals[i]
@@ -132,7 +135,7 @@ func (w *Watch) knownCause(ctx context.Context, key table.ServiceKey, f served.F
 		return "this director's connection tracking table is full, so the kernel drops new connections: raise net.netfilter.nf_conntrack_max"
 	}
 	if f.Cause != served.NotScheduled {
-		return ""
+		return w.routedAnswers.cause(f)
 	}
 	if chain := firewall.TranslatingChain(f.To); chain != "" {
 		return fmt.Sprintf("address translation (DNAT) in %s takes them first, as for a port that Docker publishes. "+
