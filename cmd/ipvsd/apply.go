@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,7 +47,9 @@ With --all, every director of the cluster gets this director's file, or FILE. Ea
 of them first checks it on its own machine; then all use it, or none. Each keeps
 its own name, listen, key_file, priority and interface in [cluster], and the
 settings like these in other tables. --confirm, "ipvsd confirm" and "ipvsd
-rollback" then apply to all directors.
+rollback" then apply to all directors. This replaces the files of the others, even
+newer ones. The command prints the changes on each director, and where that
+director keeps its replaced file.
 
 An ldirectord.cf is only read again; --confirm and --all are refused.
 
@@ -158,6 +161,12 @@ func (e *env) printReload(a reload.Result, asJSON bool) error {
 	for _, c := range a.Changes {
 		fmt.Fprintln(e.stdout, c)
 	}
+	if a.Kept != "" {
+		fmt.Fprintln(e.stdout, keptAs+a.Kept)
+	}
+	for _, other := range a.Others {
+		e.printReport(other, a)
+	}
 	if len(done) > 0 {
 		fmt.Fprintf(e.stdout, "done on %s\n", strings.Join(done, ", "))
 	}
@@ -168,4 +177,31 @@ func (e *env) printReload(a reload.Result, asJSON bool) error {
 		fmt.Fprintf(e.stdout, "on trial: without \"ipvsd confirm\" by %s, the previous file is loaded again\n", a.Deadline.Local().Format(time.TimeOnly))
 	}
 	return nil
+}
+
+const keptAs = "the replaced file is kept as "
+
+// printReport prints what has changed on another director. It doesn't repeat this director's own result.
+func (e *env) printReport(other reload.Report, own reload.Result) {
+	prefix := other.Name + ": "
+	for _, w := range other.Warnings {
+		if !slices.Contains(own.Warnings, w) {
+			fmt.Fprintln(e.stderr, terminal.Clean(prefix+w))
+		}
+	}
+	lines := other.Changes
+	switch {
+	case other.Unknown:
+		lines = []string{"it didn't report its changes; a release before 0.7 doesn't, and keeps no copy of its file"}
+	case len(lines) == 0:
+		lines = []string{"no setting has changed"}
+	case slices.Equal(lines, own.Changes):
+		lines = []string{"the same changes as on this director"}
+	}
+	for _, line := range lines {
+		fmt.Fprintln(e.stdout, terminal.Clean(prefix+line))
+	}
+	if other.Kept != "" {
+		fmt.Fprintln(e.stdout, terminal.Clean(prefix+keptAs+other.Kept))
+	}
 }

@@ -5,7 +5,7 @@
 //   - judge.go: each file passes package gate; refused.go: a refused file stays refused at a start; wait.go: it may load
 //     by itself; end_of_trial.go: what a trial watches, and which rollback is refused
 //   - steps_of_apply_all.go: this director's part in `ipvsd apply --all`, and what it refuses (package rollout directs
-//     all)
+//     all); replaced.go: the copies of the files that it replaces
 //   - ldirectord_file.go: autoreload and callback of an ldirectord.cf
 package reload
 
@@ -49,6 +49,8 @@ type Result struct {
 	Note     string    `json:"note,omitempty"`
 
 	Directors []DirectorResult `json:"directors,omitempty"` // with --all: the result on each director
+	Kept      string           `json:"kept,omitempty"`      // with --all: the copy of this director's replaced file
+	Others    []Report         `json:"others,omitempty"`    // with --all: what has changed on the other directors
 
 	Unfit map[core.GroupID]config.Problem `json:"-"` // after Check: the groups that this director could not hold
 }
@@ -57,6 +59,15 @@ type Result struct {
 type DirectorResult struct {
 	Name  string `json:"name"`
 	Error string `json:"error,omitempty"` // "": done
+}
+
+// Report is what `ipvsd apply --all` has changed on another director.
+type Report struct {
+	Name     string   `json:"name"`
+	Changes  []string `json:"changes,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+	Kept     string   `json:"kept,omitempty"`    // the copy of its replaced file, on its own machine
+	Unknown  bool     `json:"unknown,omitempty"` // it has sent no report, like releases before 0.7
 }
 
 // The limits of a trial: enough time to log in again, but not so much that the operator

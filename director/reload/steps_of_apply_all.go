@@ -90,7 +90,7 @@ type checkedFile struct {
 	change string
 	at     time.Time
 
-	stakes  []string // the addresses that this director could not hold
+	verdict gate.Verdict // its Stakes are the addresses that this director could not hold
 	confirm time.Duration
 }
 
@@ -158,7 +158,7 @@ func (r *Reloader) check(ctx context.Context, s Step, a *Result) error {
 	if err := write(path, checkedSuffix, text); err != nil {
 		return err
 	}
-	r.checked = &checkedFile{cfg, r.running.Hash, s.Change, time.Now(), v.Stakes, s.Confirm}
+	r.checked = &checkedFile{cfg, r.running.Hash, s.Change, time.Now(), v, s.Confirm}
 	a.Changes, a.Unfit = v.Changes, v.Unfit
 	for group, p := range a.Unfit {
 		a.Unfit[group] = s.place(p, r.o.File, lines)
@@ -261,6 +261,7 @@ func (r *Reloader) switchTo(ctx context.Context, s Step, a *Result) error {
 	if err := startTrial(r.o.File, before.Text, *t); err != nil {
 		return err
 	}
+	replaced := readText(path)
 	// After a crash at this point, the trial is one of the previous file.
 	if err := promote(path, checkedSuffix); err != nil {
 		return errors.Join(err, endTrial(r.o.File))
@@ -271,7 +272,15 @@ func (r *Reloader) switchTo(ctx context.Context, s Step, a *Result) error {
 		err = r.refuse(ctx, s.attempt(next.cfg.Text), gate.Verdict{}, err)
 		return errors.Join(err, r.restore(ctx, "the new file can't be used"))
 	}
-	a.Changes = config.Diff(before, next.cfg)
+	a.Changes = next.verdict.Changes
+	a.Warnings = warningsOf(next.verdict)
+	if bytes.Equal(replaced, next.cfg.Text) {
+		return nil
+	}
+	var err error
+	if a.Kept, err = keepReplaced(path, replaced); err != nil {
+		a.Warnings = append(a.Warnings, fmt.Sprintf("warning: the replaced file was not kept: %v", err))
+	}
 	return nil
 }
 
@@ -315,7 +324,8 @@ func (r *Reloader) giveUp(ctx context.Context, s Step) error {
 	}
 	if r.checked != nil && r.checked.change == s.Change {
 		if s.Refusal != nil {
-			v := gate.Verdict{Stakes: r.checked.stakes, Final: r.checked.stakes == nil} // only another director knows what is wrong
+			stakes := r.checked.verdict.Stakes
+			v := gate.Verdict{Stakes: stakes, Final: stakes == nil} // only another director knows what is wrong
 			s.Confirm = r.checked.confirm
 			_ = r.refuse(ctx, s.attempt(r.checked.cfg.Text), v, s.Refusal)
 		}

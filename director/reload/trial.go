@@ -26,6 +26,7 @@ import (
 //	FILE.rejected    after a failed trial: the file that was on trial
 //	FILE.checked     a file that all directors will use together, until they do
 //	FILE.refused     see refusal
+//	FILE.replaced.N  see keepReplaced
 //
 // If the director may not create files there, as in /etc/ipvsd, they are in its state directory ([host.SidePath]).
 // Other users may be able to create files beside FILE. Therefore only regular files that belong to this process's user

@@ -26,6 +26,7 @@ type server struct {
 	packed []byte // what was received of it
 	busy   bool   // it is being carried out
 	reply  stepReply
+	report []byte // what it has changed, compressed
 }
 
 // answer answers a request of another director. nil means that there is no
@@ -35,6 +36,9 @@ func (s *server) answer(_ context.Context, question []byte) []byte {
 	switch {
 	case len(question) >= partHead && question[1] == msgStep:
 		reply = s.receive(string(question[2:10]), int(binary.BigEndian.Uint32(question[10:])), int(binary.BigEndian.Uint32(question[14:])), question[partHead:])
+	case len(question) >= reportHead && question[1] == msgReport:
+		part := s.reportPart(string(question[2:10]), binary.BigEndian.Uint32(question[10:]))
+		return append([]byte{MsgRollout}, part...)
 	case len(question) >= 2 && question[1] == msgState:
 		state := s.reloader.State()
 		reply = stateReply{State: state, Left: time.Until(state.Deadline)}
@@ -77,9 +81,11 @@ func (s *server) run(ctx context.Context) {
 			return
 		case packed := <-s.steps:
 			a := s.do(ctx, packed)
+			report, _ := pack(reportOf(a)) // plain values
 			s.mu.Lock()
 			s.reply.Done, s.reply.Error, s.busy = true, shorten(a.Error), false
 			s.reply.Unfit = slices.Collect(maps.Keys(a.Unfit))
+			s.report, s.reply.Report = report, len(report)
 			s.mu.Unlock()
 		}
 	}

@@ -27,8 +27,9 @@ import (
 const (
 	MsgRollout = 'f'
 
-	msgStep  = 's' // request: checksum 8, size 4, offset 4, part of the stepRequest; reply: stepReply
-	msgState = 'q' // reply: stateReply
+	msgStep   = 's' // request: checksum 8, size 4, offset 4, part of the stepRequest; reply: stepReply
+	msgState  = 'q' // reply: stateReply
+	msgReport = 'r' // request: the step's checksum 8, offset 4; reply: part of the compressed reload.Report
 )
 
 const (
@@ -53,7 +54,10 @@ type stepReply struct {
 	Done  bool   `json:"done,omitempty"`
 	Error string `json:"error,omitempty"`
 
-	Unfit []core.GroupID `json:"unfit,omitempty"` // see reload.Result; 0.4 sends none
+	Unfit  []core.GroupID `json:"unfit,omitempty"`  // see reload.Result; 0.4 sends none
+	Report int            `json:"report,omitempty"` // size of the compressed report; releases before 0.7 have none
+
+	sum []byte // the step's checksum, which the sender adds
 }
 
 type stateReply struct {
@@ -61,14 +65,14 @@ type stateReply struct {
 	Left time.Duration `json:"left,omitempty"` // until the deadline; the directors' clocks may differ
 }
 
-func (r *Rollout) request(ctx context.Context, name string, s reload.Step) (unfit []core.GroupID, _ error) {
+func (r *Rollout) request(ctx context.Context, name string, s reload.Step) (none stepReply, _ error) {
 	s.From = r.o.Name
 	packed, err := pack(stepRequest{s, string(s.Text)})
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	if len(packed) > maxSent || len(s.Text) > MaxText {
-		return nil, fmt.Errorf("the file is too large: at most %d MB, and 2 MB when compressed; copy it to the directors", MaxText>>20)
+		return none, fmt.Errorf("the file is too large: at most %d MB, and 2 MB when compressed; copy it to the directors", MaxText>>20)
 	}
 	sum := sha256.Sum256(packed)
 	head := binary.BigEndian.AppendUint32(append([]byte{msgStep}, sum[:8]...), uint32(len(packed)))
@@ -76,22 +80,23 @@ func (r *Rollout) request(ctx context.Context, name string, s reload.Step) (unfi
 		offset := binary.BigEndian.AppendUint32(nil, uint32(sent))
 		b, err := r.ask(ctx, name, slices.Concat(head, offset, packed[sent:min(sent+maxPart, len(packed))]))
 		if err != nil {
-			return nil, err
+			return none, err
 		}
 		var reply stepReply
 		if json.Unmarshal(b, &reply) != nil || reply.Next < 0 || reply.Next > len(packed) {
-			return nil, gossip.ErrUnreadable
+			return none, gossip.ErrUnreadable
 		}
 		switch {
 		case reply.Done && reply.Error != "":
-			return nil, errors.New(reply.Error)
+			return none, errors.New(reply.Error)
 		case reply.Done:
-			return reply.Unfit, nil
+			reply.sum = sum[:8]
+			return reply, nil
 		case reply.Next <= sent: // it carries out this step, or another one
 			select {
 			case <-time.After(repeatAfter):
 			case <-ctx.Done():
-				return nil, errors.New("not finished in time")
+				return none, errors.New("not finished in time")
 			}
 		}
 		sent = reply.Next
@@ -114,19 +119,23 @@ func (r *Rollout) ask(ctx context.Context, name string, question []byte) ([]byte
 	}
 }
 
-func pack(q stepRequest) ([]byte, error) {
+func pack(value any) ([]byte, error) {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	err := errors.Join(json.NewEncoder(w).Encode(q), w.Close())
+	err := errors.Join(json.NewEncoder(w).Encode(value), w.Close())
 	return b.Bytes(), err
 }
 
 func unpack(packed []byte) (q stepRequest, err error) {
-	r, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		return q, err
-	}
-	err = json.NewDecoder(io.LimitReader(r, 2*MaxText)).Decode(&q) // JSON may need more bytes than the text
+	err = unpackInto(&q, packed)
 	q.Step.Text = []byte(q.Text)
 	return q, err
+}
+
+func unpackInto(value any, packed []byte) error {
+	r, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return err
+	}
+	return json.NewDecoder(io.LimitReader(r, 2*MaxText)).Decode(value) // JSON may need more bytes than the text
 }

@@ -7,7 +7,7 @@
 // A director that has switched is on trial from the beginning. If it reaches no other director, it returns to its
 // previous file by itself. Otherwise it asks another one how the change ended.
 //   - rollout.go: who may do this, the order of the steps, and how long each may take; carry_out_steps.go: the side of
-//     the other directors; messages.go: the size of a file and its parts
+//     the other directors; messages.go: the size of a file and its parts; report.go: what has changed on each
 //   - compare_config_files.go: how often directors compare how a change ended, what one catches up on, and the warning
 //     if some went back to the old file (other differences: package member)
 package rollout
@@ -172,6 +172,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 		a.Changes, a.Error = nil, fmt.Sprintf("apply --all: all directors go back to the previous file, within %v at the latest; the new one is kept as %s.rejected", switchTrial, host.SidePath(r.o.File))
 		return a, nil
 	}
+	c.addReports(&a)
 	if q.Confirm > 0 {
 		a.Directors = c.all(ctx, reload.Extend, q.Confirm, endTimeout)
 		a.Deadline = r.o.Reloader.State().Deadline
@@ -180,6 +181,18 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	}
 	a.Note = strings.TrimSpace(local.Note + "\n" + ended(a.Directors))
 	return a, nil
+}
+
+// addReports adds to the result what Switch has done on each director.
+func (c *change) addReports(a *reload.Result) {
+	a.Others = c.reports[:len(c.names)]
+	own := c.reports[len(c.names)]
+	a.Kept = own.Kept
+	for _, w := range own.Warnings {
+		if !slices.Contains(a.Warnings, w) {
+			a.Warnings = append(a.Warnings, w)
+		}
+	}
 }
 
 // refusal returns why the directors don't accept the file, after Check.
@@ -248,6 +261,8 @@ type change struct {
 	names []string // of the other directors
 	step  reload.Step
 	unfit map[core.GroupID]config.Problem // the groups that no director could hold, as far as they have checked the file
+
+	reports []reload.Report // of Switch, in the order of all
 }
 
 // all has all directors carry out a step. This one is the last in the result.
@@ -275,6 +290,9 @@ func (c *change) each(ctx context.Context, names []string, do reload.Action, con
 	out := make([]reload.DirectorResult, len(names))
 	for i, r := range results {
 		out[i] = reload.DirectorResult{Name: names[i], Error: r.err}
+		if do == reload.Switch {
+			c.reports = append(c.reports, r.report)
+		}
 		maps.DeleteFunc(c.unfit, func(g core.GroupID, _ config.Problem) bool { return !slices.Contains(r.unfit, g) })
 	}
 	return out
@@ -282,8 +300,9 @@ func (c *change) each(ctx context.Context, names []string, do reload.Action, con
 
 // stepResult is what one director says about a step.
 type stepResult struct {
-	err   string
-	unfit []core.GroupID
+	err    string
+	unfit  []core.GroupID
+	report reload.Report
 }
 
 func (c *change) stepOn(ctx context.Context, director string, s reload.Step) stepResult {
@@ -292,15 +311,18 @@ func (c *change) stepOn(ctx context.Context, director string, s reload.Step) ste
 		if err != nil {
 			a.Error = err.Error()
 		}
-		return stepResult{err: a.Error}
+		return stepResult{err: a.Error, report: reportOf(a)}
 	}
-	unfit, err := c.request(ctx, director, s)
+	reply, err := c.request(ctx, director, s)
 	if err != nil {
 		c.o.Log.Warn("a step of apply --all failed on another director",
 			"director", director, "step", string(s.Do), "err", strings.TrimSpace(err.Error()))
 		return stepResult{err: err.Error()}
 	}
-	return stepResult{unfit: unfit}
+	if s.Do == reload.Switch {
+		return stepResult{report: c.fetchReport(ctx, director, reply)}
+	}
+	return stepResult{unfit: reply.Unfit}
 }
 
 func failed(list []reload.DirectorResult) bool {
