@@ -113,9 +113,11 @@ func difference(mine, theirs reload.State, name string) string {
 	case mine.Change != "" || theirs.Change != "" || mine.File == theirs.File:
 		return ""
 	case theirs.Rejected == mine.File:
-		return fmt.Sprintf("%s has gone back to its previous file, but this director has the new one; run \"ipvsd apply --all\" here to give it to all", name)
+		return fmt.Sprintf("%s has gone back to its previous file, but this director has the new one; "+
+			`"ipvsd apply --all" here replaces the files of all others with it`, name)
 	case mine.Rejected == theirs.File:
-		return fmt.Sprintf("this director has gone back to its previous file, but %s has the new one; run \"ipvsd apply --all\" there to give it to all", name)
+		return fmt.Sprintf("this director has gone back to its previous file, but %s has the new one; "+
+			`"ipvsd apply --all" there replaces the files of all others with it`, name)
 	}
 	return ""
 }

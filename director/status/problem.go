@@ -62,10 +62,10 @@ var problemKinds = []ProblemKind{
 	{Code: "director_lost", Severity: Warning, Text: "director %s is %s", Cure: "look at that machine, and at the network to it"},
 	{Code: "director_stopped", Severity: Warning, Planned: true, Text: "director %s is stopped", Cure: "start ipvsd there"},
 	{Code: "director_degraded", Severity: Warning, Text: "director %s", Cure: "repair what [[cluster.track]] watches there"},
-	{Code: "files_differ", Severity: Warning, Text: "director %s: its file differs", Cure: `"ipvsd apply --all" gives all the same file`},
+	{Code: "files_differ", Severity: Warning, Text: "director %s: its file differs", Cure: filesCure},
 	{
 		Code: "names_differ", Severity: Warning, Text: "director %s: its real servers have other names",
-		Cure: `"ipvsd apply --all" gives all the same file; until then, drain by address`,
+		Cure: filesCure + "; until then, drain by address",
 	},
 	{Code: "hash_tables_differ", Severity: Warning, Text: "director %s: its hash tables differ", Cure: `compare "ipvsadm -Sn" of both`},
 	{Code: "lists_differ", Severity: Warning, Text: "director %s: it discovered other real servers", Cure: "compare their sources"},
@@ -114,10 +114,16 @@ var problemKinds = []ProblemKind{
 const ConflictCure = `clients may bypass this director; if that is a real server, run "ipvsd realserver setup" there, ` +
 	"otherwise remove the address there"
 
+// filesCure doesn't say "here" or "there", because the other directors show it, too.
+const filesCure = `see what differs with "ssh OTHER cat FILE | diff FILE -"; if the files should be equal, ` +
+	`run "ipvsd apply --all" on the director with the right one, which replaces the files of all others`
+
 // Cures that replace the one in the table.
 const (
-	majorityCure = "start ipvsd on another director, or repair the network to one that runs"
-	standbyCure  = "this director is a standby and has no clients; repair it before a failover"
+	majorityCure = "start ipvsd on another director, or repair the network to one that runs; " +
+		"if you can't, first make sure that the missing directors are switched off and stay off, " +
+		`then remove them from [cluster] join on each remaining director, and run "ipvsd apply" there`
+	standbyCure = "this director is a standby and has no clients; repair it before a failover"
 )
 
 // unheld is the Kind of a missing address whose group has no holder.

@@ -24,7 +24,7 @@ func Problems(kinds []status.ProblemKind) (string, error) {
 		} else if strings.Contains(example, "%!") {
 			errs = append(errs, fmt.Errorf("the example of the problem %s doesn't fit its text: %s", k.Code, example))
 		}
-		cure := strings.ReplaceAll(cmp.Or(k.Cure, "–"), `"`, "`")
+		cure := strings.NewReplacer(`"`, "`", "|", `\|`).Replace(cmp.Or(k.Cure, "–"))
 		fmt.Fprintf(&b, "| `%s` | %s | %s | `%s` | %s |\n", k.Code, severityText(k), d.meaning, example, cure)
 	}
 	for code := range problemDescriptions {

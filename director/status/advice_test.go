@@ -1,0 +1,32 @@
+package status
+
+import (
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/cluster"
+)
+
+// A cure that can do harm begins with the step that makes it safe.
+func TestAdviceIsSafe(t *testing.T) {
+	s := Status{Config: Config{File: "/etc/lb.toml"}, Cluster: &cluster.Status{
+		Members: []cluster.Member{{Name: "lb2", State: "alive", Skew: true}},
+		Groups:  []cluster.GroupStatus{{Name: "web", WaitCode: "no-majority"}},
+	}}
+	s.Diagnose(time.Now())
+	s.AddOtherNames("lb3")
+	cures := map[string]string{}
+	for _, p := range s.Problems {
+		cures[p.Code] = p.Cure
+	}
+	for code, want := range map[string]string{
+		"files_differ": "diff /etc/lb.toml .*apply --all.*replaces",
+		"names_differ": "diff /etc/lb.toml .*apply --all.*replaces",
+		"no_holder":    "switched off.*join.*ipvsd apply",
+	} {
+		if !regexp.MustCompile(want).MatchString(cures[code]) {
+			t.Errorf("the cure of %s is %q, want %q", code, cures[code], want)
+		}
+	}
+}
