@@ -284,8 +284,10 @@ groups:
           description: 'It is up for one director and down for another: the network path from one of them is broken, or a firewall accepts only one.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrealserverdisputed
 
+      # resets() counts the falls from 1 to 0. The value is NaN while the server is taken out or the director starts, and
+      # a step to or from NaN is no fall.
       - alert: IpvsdRealServerFlapping
-        expr: 'changes(ipvsd_real_server_up[15m]) >= 6 or ipvsd_real_server_damped == 1'
+        expr: '(changes(ipvsd_real_server_up[15m]) >= 6 and resets((NaN * (ipvsd_real_server_disabled == 1 or ipvsd_real_server_draining == 1 or ipvsd_real_server_agent_drains or (ipvsd_real_server_up and on (job, instance) ipvsd_ready == 0)) or 1 * ipvsd_real_server_up)[15m:10s]) >= 3) or ipvsd_real_server_damped == 1'
         labels:
           severity: warning
         annotations:
@@ -402,8 +404,9 @@ groups:
           description: 'Addresses moved to this director within the last 10 minutes.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdfailover
 
+      # changes() counts several groups that move together once. A restart makes two changes: to 0, and up again.
       - alert: IpvsdRoleFlaps
-        expr: 'increase(ipvsd_cluster_transitions_total{to="active"}[1h]) > 3'
+        expr: 'increase(ipvsd_cluster_transitions_total{to="active"}[1h]) > 3 and changes(ipvsd_cluster_transitions_total{to="active"}[1h]) - 2 * resets(ipvsd_cluster_transitions_total{to="active"}[1h]) > 3'
         labels:
           severity: warning
         annotations:

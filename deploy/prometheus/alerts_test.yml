@@ -244,6 +244,27 @@ tests:
       - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 7m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}]}
       - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 11m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', value: 1}]}
+  # IpvsdRealServerFlapping: three deployments, each enabled before its check passes; three starts of a director
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+      - {series: 'ipvsd_real_server_disabled{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '0 1 1 0 0 1 1 0 0 1 1 0 0x20'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+      - {series: 'ipvsd_real_server_draining{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0 1 0 0 0 1 0 0 0 1 0 0 0x20'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+      - {series: 'ipvsd_real_server_agent_drains{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: 'stale 1 1 stale stale 1 1 stale stale 1 1 stale _'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb2",virtual="web",real="10.0.0.1:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+      - {series: 'ipvsd_ready{job="ipvsd-web",instance="lb2"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 6m, exp_samples: []}
+  # IpvsdRealServerFlapping: a deployment doesn't hide three failures
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1 0 1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+      - {series: 'ipvsd_real_server_disabled{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1 1 0x30'}
+      - {series: 'ipvsd_ready{job="ipvsd-web",instance="lb1"}', values: '1x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}]}
   # IpvsdChecksOverdue: for a minute, then for good
   - interval: 15s
     input_series:
@@ -343,6 +364,13 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdRoleFlaps",alertstate="firing"}', eval_time: 14m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdRoleFlaps",alertstate="firing"}', eval_time: 18m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRoleFlaps",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",to="active"}', value: 1}]}
+  # IpvsdRoleFlaps: four restarts; one failover of four groups
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_cluster_transitions_total{job="ipvsd-web",instance="lb1",to="active"}', values: '1 1 0 1 1 0 1 1 0 1 0 1x20'}
+      - {series: 'ipvsd_cluster_transitions_total{job="ipvsd-web",instance="lb2",to="active"}', values: '0x10 4x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdRoleFlaps",alertstate="firing"}', eval_time: 6m, exp_samples: []}
   # IpvsdConfigSkew: while a new file is rolled out, then for good
   - interval: 15s
     input_series:
