@@ -61,6 +61,7 @@ type loop struct {
 	liveness   *liveness.Watcher
 	deadConns  *deadconns.Finder
 	cutter     *deadconns.Cutter
+	recentCuts recentCuts
 }
 
 func newLoop(d *Director) *loop {
@@ -81,6 +82,7 @@ func newLoop(d *Director) *loop {
 		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),
 		liveness:   d.liveness,
 		deadConns:  d.deadConns,
+		recentCuts: recentCuts{},
 	}
 	l.cutter = deadconns.NewCutter(d.opts.holds, d.opts.OwnAddresses, l.members, d.opts.Log)
 	// Published maps are never modified, including those of the first snapshot.
@@ -253,9 +255,11 @@ type reconcileFunc func(ctx context.Context, run facts.Running, have, want table
 
 // program carries out a decision.
 func (l *loop) program(ctx context.Context, change reconcileFunc, have table.Have, want table.State) error {
+	l.recentCuts.await(ctx, want)
 	l.recordWriters(want)
 	finishCuts := l.cutter.Begin(ctx, l.cuts(have.State, want), have, want)
 	a, err := change(ctx, l.run, have.State, want)
+	l.recentCuts.record(a.Steps, have, l.mustLoseConnections)
 	finishCuts(a.Steps)
 	l.recordApplied(a, have)
 	return err

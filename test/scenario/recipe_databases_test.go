@@ -72,7 +72,7 @@ func TestRecipePostgreSQL(t *testing.T) {
 	if isFree() {
 		t.Fatal("the session has no lock")
 	}
-	r.sh("lb1", "ipvsd drain db1 --deadline 1s --wait; sleep 1; ipvsd enable db1 --wait")
+	r.sh("lb1", "ipvsd drain db1 --deadline 1s --wait; ipvsd enable db1 --wait")
 	lab.Within(t, 35*time.Second, "the lock is free", isFree)
 	locker.Close(t.Context())
 	observer.Close(t.Context())
@@ -261,7 +261,7 @@ ipvsd realserver setup --vip 192.168.0.105`)
 	r.serve("client", `sh -c "(echo \"SELECT GET_LOCK('row', 0);\"; sleep 100) | `+login+vip4+`"`)
 	r.await("client", isFree+"0")
 	time.Sleep(time.Second) // keepalives begin only when the client has acknowledged the answer
-	r.sh("lb1", "ipvsd disable 192.168.0.101; sleep 1; ipvsd enable 192.168.0.101")
+	r.sh("lb1", "ipvsd disable 192.168.0.101; ipvsd enable 192.168.0.101")
 	time.Sleep(35 * time.Second)
 	r.sh("client", isFree+"1")
 
