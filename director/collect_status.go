@@ -125,6 +125,9 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 	case d.opts.Addresses != nil:
 		s.Addresses = d.opts.Addresses.Status()
 	}
+	if s.Cluster != nil && d.election != nil {
+		s.Config.Notes = append(s.Config.Notes, lightTrackNotes(v.Config, s.Cluster.Members, d.election.Election().Peers)...)
+	}
 	s.Addresses = d.watch.WithConflicts(s.Addresses)
 	if d.opts.Doctor != nil {
 		s.Doctor = d.opts.Doctor()

@@ -69,7 +69,8 @@ var arrows = map[string][]string{
 		"director/internal/gate", "director/internal/kernel/conns", "director/internal/kernel/owntable", "director/internal/peers",
 		"director/internal/peers/problems", "director/internal/peers/withdrawal", "director/internal/peers/writers",
 		"director/internal/round/decide", "director/internal/round/facts", "director/internal/round/reconcile",
-		"director/internal/round/report", "director/internal/state", "director/member", "director/notify", "director/override",
+		"director/internal/round/report", "director/internal/state", "director/internal/trackweight",
+		"director/member", "director/notify", "director/override",
 		"director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
 	"director/api": {
@@ -83,7 +84,7 @@ var arrows = map[string][]string{
 	"director/config/convert/emit":       {"realserver/host"},
 	"director/config/convert/heartbeat":  {"director/config/convert", "director/config/convert/emit"},
 	"director/config/convert/ipvsadm":    {"director/config/convert", "director/config/convert/emit"},
-	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit"},
+	"director/config/convert/keepalived": {"checker", "director/config/convert", "director/config/convert/emit", "director/internal/trackweight"},
 	"director/config/convert/ldirectord": {
 		"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table", "realserver/host",
 	},

@@ -44,7 +44,8 @@ type Config struct {
 	Trial *Trial `json:"trial,omitempty"` // the trial of the running configuration; nil: the configuration is confirmed
 
 	// Notes say which real servers of the file an operator has removed, which
-	// directors did not end the last "ipvsd apply --all" like this one, and which sysctls an ldirectord.cf needs.
+	// directors did not end the last "ipvsd apply --all" like this one, which sysctls an ldirectord.cf needs,
+	// and which tracks are too light to move a group.
 	Notes []string `json:"notes,omitempty"`
 
 	Reloads map[string]uint64 `json:"reloads"` // number of reloads by result: ok, refused

@@ -81,6 +81,7 @@ func (c *cluster) write() {
 	c.hooks()
 	c.roleMail()
 	c.writeTracks(tracks)
+	c.noteLightTracks(tracks)
 	c.noteUnusedVRRP()
 	for _, n := range slices.Concat(c.instances, c.syncs, c.scripts, c.processes) {
 		c.t.Comment(n.allComments()...)

@@ -1,0 +1,12 @@
+// Package trackweight predicts whether a failed track moves the VIPs. It is only for advice; cluster/core decides.
+package trackweight
+
+// Successor returns the lowest priority with which a healthy director takes over, when a track with a weight above 0
+// fails on a director with this priority.
+func Successor(priority, weight int, preempt bool) int {
+	lead := 10
+	if preempt {
+		lead = 1
+	}
+	return max(priority-weight, 1) + lead
+}
