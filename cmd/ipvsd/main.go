@@ -178,6 +178,12 @@ var otherNames = map[string]string{
 	"start":   `run "systemctl start ipvsd", or "ipvsd director" for the foreground`,
 	"stop":    `run "systemctl stop ipvsd"`,
 	"restart": `run "systemctl restart ipvsd"; "ipvsd apply" is enough to load a changed file`,
+
+	// For these, cobra would suggest the opposite command.
+	"undrain":    `"ipvsd enable" ends a drain`,
+	"undisable":  `"ipvsd enable" brings a real server back`,
+	"unwithdraw": `"ipvsd announce" ends a withdrawal`,
+	"unannounce": `"ipvsd withdraw" keeps the addresses away from a director`,
 }
 
 // unknownCommand returns an error if a group of commands is followed by an unknown name.

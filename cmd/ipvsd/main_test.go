@@ -17,6 +17,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"cluster", "rotat"}, "ipvsd: unknown command \"rotat\" for \"ipvsd cluster\"; there are keygen, rotate\n"},
 		{[]string{"completion", "tcsh"}, "ipvsd: unknown command \"tcsh\" for \"ipvsd completion\"; there are bash, fish, powershell, zsh\n"},
 		{[]string{"statsu"}, "ipvsd: unknown command \"statsu\" for \"ipvsd\"\n\nDid you mean this?\n\tstatus\n\n"},
+		{[]string{"undrain"}, "ipvsd: unknown command \"undrain\" for \"ipvsd\"; \"ipvsd enable\" ends a drain\n"},
 		{[]string{"reload"}, "ipvsd: unknown command \"reload\" for \"ipvsd\"; \"ipvsd apply\" loads the changed file, and prints its errors\n"},
 		{[]string{"config", "check", "ipvsd.toml"}, "ipvsd: \"ipvsd.toml\" is one argument too many; write ipvsd config check [flags]\n"},
 		{[]string{"config", "import"}, "ipvsd: an argument is missing; write ipvsd config import [--from FORMAT] [--join ADDRESS,...] [--secrets DIR] FILE... [flags]\n"},

@@ -216,7 +216,7 @@ func explained(err error, path string) error {
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("%w; the user that the director runs as needs write access to its directory", err)
 	case errors.Is(err, syscall.EPERM):
-		return fmt.Errorf("a rollback could not restore the previous file, because only its owner may: change its owner to the user that "+
+		return fmt.Errorf("the director can't replace the file, because only its owner may: change its owner to the user that "+
 			"the director runs as, such as chown ipvsd:ipvsd %s (%w)", path, syscall.EPERM)
 	}
 	return err

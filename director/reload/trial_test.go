@@ -231,6 +231,7 @@ func TestOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	as(t, nobody, begin, "chown ipvsd:ipvsd "+file)
+	as(t, nobody, begin, "the director can't replace the file")
 	if diff := cmp.Diff(map[string]string{"ipvsd.toml": "new"}, files(t, file)); diff != "" {
 		t.Error(diff)
 	}

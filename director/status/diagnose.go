@@ -180,7 +180,13 @@ func (d diagnosis) member(m *cluster.Member) {
 		d.add(Problem{Code: "director_stopped", About: name, Since: m.Since}, name)
 		return
 	case "dead", "absent", "silent":
-		d.add(Problem{Code: "director_lost", Kind: m.State, About: name, Reason: m.Error, Since: m.Since}, name, m.State)
+		p := Problem{Code: "director_lost", Kind: m.State, About: name, Reason: m.Error, Since: m.Since}
+		if d.hasOtherKey(m) {
+			p.Text = "director %s runs, but counts as %s"
+			p.Reason = "the cluster keys differ"
+			p.Cure = keyCure
+		}
+		d.add(p, name, m.State)
 		return
 	}
 	if m.Faults != "" {
@@ -200,6 +206,10 @@ func (d diagnosis) member(m *cluster.Member) {
 	if m.OtherRealServers {
 		d.add(Problem{Code: "lists_differ", About: name}, name)
 	}
+}
+
+func (d diagnosis) hasOtherKey(m *cluster.Member) bool {
+	return slices.ContainsFunc(d.Cluster.Details, func(p cluster.Problem) bool { return p.Kind == "key" && p.About == m.Address })
 }
 
 func (d diagnosis) shadowAndDoctor() {

@@ -38,6 +38,14 @@ func TestDiagnose(t *testing.T) {
 		{"cluster", func(s *Status) {
 			s.Cluster.AddProblem(cluster.Problem{Kind: "key", About: "lb2", Text: "another key"})
 		}, []string{"cluster|key|lb2|cluster: another key|"}},
+		{"a director with another key", func(s *Status) {
+			s.Cluster.Members = []cluster.Member{{Name: "lb2", Address: "a:1", State: "dead"}, {Name: "lb3", Address: "b:1", State: "dead"}}
+			s.Cluster.AddProblem(cluster.Problem{Kind: "key", About: "a:1", Text: "another key"})
+		}, []string{
+			"director_lost|dead|lb2|director lb2 runs, but counts as dead: the cluster keys differ|" + keyCure,
+			"director_lost|dead|lb3|director lb3 is dead|" + kindOf("director_lost").Cure,
+			"cluster|key|a:1|cluster: another key|",
+		}},
 		{"cluster of an earlier release", func(s *Status) {
 			s.Cluster.Problems = []string{"another key"}
 		}, []string{"cluster|||cluster: another key|"}},

@@ -124,6 +124,7 @@ const (
 		"if you can't, first make sure that the missing directors are switched off and stay off, " +
 		`then remove them from [cluster] join on each remaining director, and run "ipvsd apply" there`
 	standbyCure = "this director is a standby and has no clients; repair it before a failover"
+	keyCure     = "copy the [cluster] key_file of the active director to the other one, and restart ipvsd there"
 )
 
 // unheld is the Kind of a missing address whose group has no holder.

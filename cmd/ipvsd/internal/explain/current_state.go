@@ -202,6 +202,19 @@ func (s *explainer) discoveryNow(d *status.Discovery) {
 	s.say("%s.", text)
 }
 
+// The words for those states of a group and of a director whose names don't fit into a sentence.
+var (
+	groupStates = map[string]string{
+		"init":      "starting",
+		"suspect":   "checking whether its holder has failed",
+		"candidate": "a candidate for it",
+		"voting":    "asking for votes to take it over",
+		"releasing": "handing it over",
+		"fault":     "unable to hold it",
+	}
+	memberStates = map[string]string{"left": "stopped", "suspect": "not answering"}
+)
+
 // clusterNow explains which director holds each group, and which directors are missing.
 func (s *explainer) clusterNow() {
 	if s.status == nil || s.status.Cluster == nil {
@@ -220,15 +233,15 @@ func (s *explainer) clusterNow() {
 		if g.Waits != "" {
 			why += "; " + open(g.Waits)
 		}
-		s.say("Now, at %s, %s group %s (%s)%s; %s is %s for it since %s: %s.", s.clock(s.now), holder, g.Name,
-			strings.Join(g.Addresses, ", "), term, c.Name, g.State, s.when(g.Since), why)
+		s.say("Now, at %s, %s group %s (%s)%s; %s is %s since %s: %s.", s.clock(s.now), holder, g.Name,
+			strings.Join(g.Addresses, ", "), term, c.Name, cmp.Or(groupStates[g.State], g.State+" for it"), s.when(g.Since), why)
 	}
 	for _, m := range c.Members {
 		differs := render.Differences(&m)
 		if m.Self || m.State == "alive" && len(differs) == 0 {
 			continue
 		}
-		text := fmt.Sprintf("Director %s is %s ", cmp.Or(m.Name, m.Address), m.State)
+		text := fmt.Sprintf("Director %s is %s ", cmp.Or(m.Name, m.Address), cmp.Or(memberStates[m.State], m.State))
 		if m.Since.IsZero() {
 			text += "at " + s.clock(s.now)
 		} else {

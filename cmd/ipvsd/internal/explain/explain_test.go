@@ -177,6 +177,12 @@ func TestExplain(t *testing.T) {
 			s.entries = append(s.entries, fault, over)
 		}},
 		{"failover-never", "failover", func(s *explainer) { s.entries = s.entries[:2] }},
+		{"failover-waits", "failover", func(s *explainer) {
+			s.entries = s.entries[:2]
+			s.status.Cluster.Groups[0].State = "suspect"
+			s.status.Cluster.Groups[0].Holder = ""
+			s.status.Cluster.Members[0].State = "left"
+		}},
 		{"reload-refused", "reload", nil},
 		{"reload-taken", "reload", func(s *explainer) { s.entries = s.entries[:3]; s.status.Config.Error = "" }},
 		{"reload-never", "reload", func(s *explainer) { s.entries = nil }},
