@@ -36,6 +36,7 @@ type loop struct {
 	peers    map[string]netip.AddrPort // by the names that they use in messages
 	faults   faults
 
+	join      *joinList
 	surveyor  surveyor
 	holding   *heldGroups
 	prober    *prober
@@ -59,6 +60,8 @@ func newLoop(ctx context.Context, n *Node, echoes *icmpProber, snapshots <-chan 
 		history:   newHistory(e, o),
 	}
 	l.stopped, l.stopCore = context.WithCancel(context.WithoutCancel(ctx))
+	l.join = &joinList{env: e, peers: l.peers, senders: make(map[netip.AddrPort]string)}
+	l.join.set(o.Gossip.Join)
 	l.holding = &heldGroups{
 		env: e, ctx: ctx, host: n.host, tasks: &l.tasks, limit: o.changeLimit(),
 		leases: make(map[string]*lease), leftovers: make(map[string][]netip.Addr),
@@ -250,7 +253,7 @@ func (l *loop) received(g gossip.Message) {
 	if g.Report {
 		err = l.shared.receivedReport(g)
 	} else if m, err = core.Decode(g.Payload); err == nil && m.From == g.From && m.Boot == g.Boot {
-		l.peers[m.From] = g.Addr
+		l.join.heard(m.From, g.Addr)
 		l.push(core.Received{Message: m})
 		l.flush()
 	}

@@ -307,7 +307,8 @@ func (n *Node) Reload(o Options) error {
 	if o.Gossip.Listen != old.Gossip.Listen {
 		problems = []Problem{{Kind: "restart", Text: "[cluster] listen was changed in the file: restart the director to apply it"}}
 	}
-	n.gossip.SetJoin(o.Gossip.Join)
+	join := o.Gossip.Join
+	n.gossip.SetJoin(join)
 	o.Gossip, o.OnRoleChange, o.OnTransition, o.OnChange = old.Gossip, old.OnRoleChange, old.OnTransition, old.OnChange
 	o.Log, o.OnPrepare, o.host = old.Log, old.OnPrepare, old.host
 	o.OnObserve, o.OnMoved = old.OnObserve, old.OnMoved
@@ -322,6 +323,7 @@ func (n *Node) Reload(o Options) error {
 		}
 		l.holding.limit = o.changeLimit()
 		l.survey(nil, true)
+		l.join.set(join)
 	})
 	return nil
 }

@@ -176,6 +176,7 @@ type view struct {
 	transitions map[string]uint64
 	notes       []string
 	peers       map[string]netip.AddrPort
+	removed     []string           // see core.Removed
 	shared      []GroupStatus      // shared groups
 	sharedRoles []GroupRole        // the same groups
 	reports     map[string]*report // recent reports of the other directors
@@ -210,7 +211,7 @@ func (l *loop) publish(now time.Duration) {
 	}
 	v := &view{
 		start: l.start, core: status, failovers: maps.Clone(l.history.failovers), transitions: maps.Clone(l.history.transitions),
-		notes: notes, peers: maps.Clone(l.peers),
+		notes: notes, peers: maps.Clone(l.peers), removed: l.join.removed,
 	}
 	for _, g := range v.core.Groups {
 		if g.Holder != "" {
@@ -367,6 +368,13 @@ func (v *view) members(known []gossip.Member, self string) []Member {
 			}
 		}
 	}
+	out = slices.DeleteFunc(out, v.forgotten)
 	slices.SortStableFunc(out, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	return out
+}
+
+// forgotten reports whether a director was removed from the configuration and is absent. Gossip remembers it for longer.
+func (v *view) forgotten(m Member) bool {
+	counts := slices.ContainsFunc(v.core.Peers, func(p core.PeerStatus) bool { return p.Name == m.Name })
+	return !counts && slices.Contains(v.removed, m.Name)
 }

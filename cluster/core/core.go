@@ -16,6 +16,7 @@ type Core struct {
 	startedAt time.Duration // time of the first Step
 	next      time.Duration // deadline of the next Step
 	peers     []*peer       // sorted by name
+	removed   []string      // see Removed
 	groups    []*group      // in the order of the configuration
 	faults    []Fault       // of the director
 
@@ -97,6 +98,7 @@ func (c *Core) Step(now time.Duration, in Input) []Action {
 	}
 	in.apply(c) // runGroups then decides what to do
 	c.next = never
+	c.forgetRemoved()
 	c.updateSymptoms()
 	c.weighLosses()
 	c.runGroups()

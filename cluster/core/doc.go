@@ -14,6 +14,7 @@
 //   - config.go: the times of the profiles standard, fast and relaxed: after which silence a director is suspected and
 //     replaced; the waits after a start and after a fault; how many directors and groups there can be
 //   - other_directors.go: which directors count as alive, late or dead, also if their profiles differ
+//   - removed_directors.go: when a director that the configuration no longer lists stops counting
 //   - takeover.go: whether and when a standby takes over, and which one is first
 //   - lost_network.go: when a director that has lost its own address or a route gives way
 //   - probe_pace.go: when and how often it asks by ARP and by holder queries before

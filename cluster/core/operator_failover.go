@@ -111,6 +111,8 @@ func (g *group) beginOperation() {
 	case g.otherHolder != nil && o.to != c.cfg.Name && unable != "":
 		fail(unable)
 	case g.otherHolder != nil: // operate sends it the request
+	case g.state != Init && c.lacksMajority():
+		fail(Reason{Code: NoMajority, N: c.living(), Of: c.directors()}.String() + "; `ipvsd status` says what to do")
 	case o.to == c.cfg.Name || o.to == "":
 		if r, bad := g.hardFault(); bad {
 			fail(r.String())

@@ -139,7 +139,7 @@ func (g *group) obstacle() bool {
 	if _, ok := g.witnessed(); !ok && g.lastHolder.gone == "" {
 		return true
 	}
-	return c.cfg.Quorum == Majority && c.living() < c.majority() && !g.voteWanted()
+	return c.lacksMajority() && !g.voteWanted()
 }
 
 // voteWanted reports whether another director is a candidate. It may reach a majority although this one doesn't,

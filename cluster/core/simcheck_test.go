@@ -7,19 +7,20 @@ import (
 
 // check holds the invariants of the cluster against what happens.
 type check struct {
-	off     bool // only counts claims
-	failed  string
-	calm    bool          // no fault for long: nobody may change
-	touched time.Duration // the last fault or its end
-	dual    []span        // by group: two live holders that hear each other
-	free    []span        // no director holds it though somebody could
-	claims  []int
-	worst   worst
-	comp    []int
-	cutAt   [][]time.Duration // i and j last didn't hear each other
-	arpAt   [][]time.Duration // i last couldn't resolve j
-	idleAt  [][]time.Duration // by group and node: it last didn't hold it knowingly
-	goneAt  [][]time.Duration // by group and node: its kernel last didn't answer for it
+	off      bool // only counts claims
+	onlyDual bool // only looks for two holders
+	failed   string
+	calm     bool          // no fault for long: nobody may change
+	touched  time.Duration // the last fault or its end
+	dual     []span        // by group: two live holders that hear each other
+	free     []span        // no director holds it though somebody could
+	claims   []int
+	worst    worst
+	comp     []int
+	cutAt    [][]time.Duration // i and j last didn't hear each other
+	arpAt    [][]time.Duration // i last couldn't resolve j
+	idleAt   [][]time.Duration // by group and node: it last didn't hold it knowingly
+	goneAt   [][]time.Duration // by group and node: its kernel last didn't answer for it
 }
 
 // span is how long something has been so.
@@ -126,6 +127,9 @@ func (k *check) see(w *world) {
 			}
 		}
 		k.seeDual(w, g)
+		if k.onlyDual {
+			continue
+		}
 		k.seeFree(w, g)
 		for _, n := range w.nodes {
 			k.seeNode(w, n, g)
@@ -305,6 +309,9 @@ func (k *check) sent(n *node, m *Message) {
 
 func (k *check) transition(n *node, t Transition) {
 	w := n.w
+	if k.onlyDual {
+		return
+	}
 	if t.To == Active && t.From != Active && t.From != Releasing {
 		k.worst.claims++
 		g := n.group(t.Group)

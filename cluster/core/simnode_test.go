@@ -1,6 +1,9 @@
 package core
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // addr is the addresses of one group in one kernel.
 type addr struct {
@@ -42,12 +45,13 @@ type node struct {
 	late        time.Duration // its messages arrive that much later
 	stopped     bool
 	terms       []uint32
+	listed      int // the number of directors in its file; 0: all machines
 }
 
 func (n *node) config() Config {
 	p := n.w.plan
 	c := Config{
-		Name: n.name, Boot: n.boot, Seed: n.w.seed, Directors: p.n, Timers: p.timers, Quorum: p.quorum,
+		Name: n.name, Boot: n.boot, Seed: n.w.seed, Directors: cmp.Or(n.listed, p.n), Timers: p.timers, Quorum: p.quorum,
 		Witnesses: p.witnesses, Preempt: p.preempt, PreemptDelay: time.Second, RecoverDelay: time.Second, SyncTimeout: time.Second,
 		StartHold: p.startHold, DropIsolated: p.isolated, MACs: []MAC{n.mac},
 	}

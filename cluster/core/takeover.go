@@ -75,8 +75,8 @@ func (g *group) assess() (State, Reason) {
 	if !c.dueOrWake(g.holdTo) {
 		return g.waiting(silent), Reason{Code: Holding}
 	}
-	if n := c.living(); c.cfg.Quorum == Majority && n < c.majority() {
-		return g.waiting(silent), Reason{Code: NoMajority, N: n, Of: c.directors()}
+	if c.lacksMajority() {
+		return g.waiting(silent), Reason{Code: NoMajority, N: c.living(), Of: c.directors()}
 	}
 	switch mac, _ := g.probe.answer(); {
 	case silent && g.disproved() && !g.unanswered():

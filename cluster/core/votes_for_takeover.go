@@ -265,3 +265,5 @@ func (g *group) unconfirmedFor(d time.Duration) bool {
 func (c *Core) directors() int { return max(c.cfg.Directors, c.present()) }
 
 func (c *Core) majority() int { return c.directors()/2 + 1 }
+
+func (c *Core) lacksMajority() bool { return c.cfg.Quorum == Majority && c.living() < c.majority() }
