@@ -211,7 +211,7 @@ var arrows = map[string][]string{
 		"realserver/host",
 	},
 	"director/rollout": {
-		"cluster/core", "cluster/gossip", "cluster/worker", "director/config", "director/internal/peers", "director/override",
+		"cluster", "cluster/core", "cluster/gossip", "cluster/worker", "director/config", "director/internal/peers", "director/override",
 		"director/reload", "realserver/host",
 	},
 	"director/snat":   {"director/config", "director/internal/kernel/nft", "director/table", "realserver/host"},

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -167,6 +168,30 @@ func (r *Reloader) check(ctx context.Context, s Step, a *Result) error {
 		a.Note = "not changed on the other directors, because each has its own: " + strings.Join(own, ", ") + `; edit their files, and run "ipvsd apply" there`
 	}
 	return nil
+}
+
+// RemovedFromJoin returns the addresses that the running file has in [cluster] join, and the step's file doesn't.
+func (r *Reloader) RemovedFromJoin(ctx context.Context, s Step) (removed []string, _ error) {
+	a, err := r.do(ctx, func(context.Context, *Result) error {
+		text, lines, err := r.localText(s)
+		if err != nil {
+			return s.placeAll(err, r.o.File, nil)
+		}
+		next, _, err := config.LoadText(r.o.File, text, r.running)
+		if err != nil {
+			return s.placeAll(err, r.o.File, lines)
+		}
+		for _, addr := range r.running.Cluster.Join {
+			if next.Cluster != nil && !slices.Contains(next.Cluster.Join, addr) {
+				removed = append(removed, addr.String())
+			}
+		}
+		return nil
+	})
+	if a.Error != "" {
+		return nil, errors.New(a.Error)
+	}
+	return removed, err
 }
 
 // localText returns the new file with this director's own settings, and the line in s.Text of each line.

@@ -15,7 +15,7 @@ func TestSentFileIsRefused(t *testing.T) {
 	if err := os.WriteFile(secret, []byte("timeout = MARKER\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		one := net.nodes["lb1"]
 		head, _, _ := strings.Cut(one.text(""), "[director]")
 		head += "[[vip]]\naddress = \"192.0.2.10/32\"\ninterface = \"lo\"\n"
@@ -44,7 +44,7 @@ func TestSentFileIsRefused(t *testing.T) {
 // TestCheckedFileExpires: a program that the operator has removed doesn't come back with a
 // file that was checked while it was still allowed.
 func TestCheckedFileExpires(t *testing.T) {
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		const hook = "[hooks]\nreload = '/bin/true'\n"
 		one, two := net.nodes["lb1"], net.nodes["lb2"]
 		load := func(rest string) {

@@ -16,7 +16,7 @@ import (
 
 // Only lb2 has some virtual services, whose names need several messages.
 func TestReportNamesWhatAnotherDirectorLoses(t *testing.T) {
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		two := net.nodes["lb2"]
 		want := reload.Report{Name: "lb2", Kept: two.file + ".replaced.1"}
 		var services strings.Builder
@@ -47,7 +47,7 @@ func TestReportNamesWhatAnotherDirectorLoses(t *testing.T) {
 }
 
 func TestOwnReplacedFileIsKept(t *testing.T) {
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		one := net.nodes["lb1"]
 		a, _ := one.files.Apply(net.t.Context(), Request{Text: one.text(newFile), UID: os.Getuid()})
 		if got, _ := os.ReadFile(a.Kept); string(got) != one.text(oldFile) {
@@ -66,7 +66,7 @@ func TestMissingReportRefusesNothing(t *testing.T) {
 			return reply
 		},
 	} {
-		cluster(t, func(net *network) {
+		withDirectors(t, func(net *network) {
 			two := net.nodes["lb2"]
 			answer := two.answer
 			two.answer = func(ctx context.Context, question []byte) []byte { return alter(question, answer(ctx, question)) }

@@ -8,6 +8,7 @@
 // previous file by itself. Otherwise it asks another one how the change ended.
 //   - rollout.go: who may do this, the order of the steps, and how long each may take; carry_out_steps.go: the side of
 //     the other directors; messages.go: the size of a file and its parts; report.go: what has changed on each
+//   - participants.go: which directors must answer
 //   - compare_config_files.go: how often directors compare how a change ended, what one catches up on, and the warning
 //     if some went back to the old file (other differences: package member)
 package rollout
@@ -25,6 +26,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/peers"
@@ -55,6 +57,8 @@ type Options struct {
 	Peers    override.Peers
 	Notes    func([]string) // receives the differences from the other directors' files when they change
 	Log      *slog.Logger
+
+	Cluster func() cluster.Status // has the addresses of Peers; nil: all of them must answer
 }
 
 // Rollout changes the file of all directors, and carries out the steps that other
@@ -122,16 +126,6 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 		return a, nil
 	}
 	defer r.busy.Unlock()
-	var names []string
-	for _, p := range r.o.Peers.Peers() {
-		if names = append(names, p.Name); !p.Alive {
-			a.Directors = append(a.Directors, reload.DirectorResult{Name: p.Name, Error: "doesn't answer"})
-		}
-	}
-	if len(a.Directors) > 0 {
-		a.Error = "apply --all: not all directors can be reached; nothing was changed"
-		return a, nil
-	}
 	text := []byte(q.Text)
 	if q.Text == "" {
 		file, err := host.ReadFile(r.o.File, host.ReadOptions{Limit: config.MaxFile})
@@ -148,15 +142,23 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 		default:
 		}
 	}
-	c := change{Rollout: r, names: names, step: step}
-
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+	names, err := r.participants(limited, step, &a)
+	if err != nil {
+		a.Error = err.Error()
+		return a, nil
+	}
+	if len(a.Directors) > 0 {
+		a.Error = "apply --all: not all directors can be reached; nothing was changed"
+		return a, nil
+	}
+	c := change{Rollout: r, names: names, step: step}
 	local, err := r.o.Reloader.Step(limited, step)
 	if err != nil || local.Error != "" {
 		return local, err
 	}
-	a.Changes, a.Warnings = local.Changes, local.Warnings
+	a.Changes, a.Warnings = local.Changes, append(a.Warnings, local.Warnings...)
 	c.unfit = local.Unfit
 	a.Directors = c.each(ctx, names, reload.Check, 0, checkTimeout)
 	if c.step.Refusal = c.refusal(a.Directors); c.step.Refusal != nil {

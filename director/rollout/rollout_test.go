@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/reload"
@@ -110,6 +111,12 @@ func (n *node) start() {
 	prepare := func(context.Context, *config.Config) error { return nil }
 	reloader := reload.New(reload.Options{File: n.file, Running: cfg, Director: nothing{}, Prepare: prepare, Log: log})
 	files := New(Options{File: n.file, Name: n.name, Reloader: reloader, Peers: n, Notes: func(s []string) { n.notes = s }, Log: log})
+	files.o.Cluster = func() (s cluster.Status) {
+		for i, name := range names {
+			s.Members = append(s.Members, cluster.Member{Name: name, Address: fmt.Sprint("127.0.0.1:", i+1)})
+		}
+		return s
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	go reloader.Run(ctx, ctx)
 	go func() { _ = files.Run(ctx) }()
@@ -133,8 +140,8 @@ func (nothing) Reload(context.Context, *config.Config, string) {}
 func (nothing) RejectReload(context.Context, error, string)    {}
 func (nothing) SetTrial(*status.Trial)                         {}
 
-// cluster runs a test with three directors that have oldFile.
-func cluster(t *testing.T, test func(net *network)) {
+// withDirectors runs a test with three directors that have oldFile.
+func withDirectors(t *testing.T, test func(net *network)) {
 	t.Helper()
 	signal.Notify(make(chan os.Signal, 1)) // starts a goroutine of the runtime, outside of the bubble
 	defer signal.Reset()
@@ -189,7 +196,7 @@ func (net *network) have(when string, rest string) {
 }
 
 func TestApply(t *testing.T) {
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		if a := net.apply(0); a.Error != "" || a.Note != "" || failed(a.Directors) || len(a.Directors) != 3 || len(a.Changes) == 0 {
 			t.Errorf("apply: %+v", a)
 		}
@@ -207,7 +214,7 @@ func TestApply(t *testing.T) {
 func TestTrial(t *testing.T) {
 	for end, want := range map[string]string{"confirm": newFile, "rollback": oldFile, "": oldFile} {
 		t.Run(end, func(t *testing.T) {
-			cluster(t, func(net *network) {
+			withDirectors(t, func(net *network) {
 				if a := net.apply(5 * time.Minute); a.Error != "" || time.Until(a.Deadline) < 4*time.Minute {
 					t.Errorf("apply: %+v", a)
 				}
@@ -230,7 +237,7 @@ func TestTrial(t *testing.T) {
 
 // TestRefused: one director can't use the file, so all keep the previous one.
 func TestRefused(t *testing.T) {
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		two := net.nodes["lb2"]
 		if err := os.WriteFile(two.file, []byte(two.text(oldFile+"# changed\n")), 0o644); err != nil {
 			t.Fatal(err)
@@ -251,7 +258,7 @@ func TestRefused(t *testing.T) {
 // TestStepWithoutChange: without a cluster key, any machine can send steps. One without
 // a change must not match a director that has no trial.
 func TestStepWithoutChange(t *testing.T) {
-	cluster(t, func(net *network) {
+	withDirectors(t, func(net *network) {
 		for _, do := range []reload.Action{reload.Check, reload.Switch, reload.Extend, reload.Keep, reload.Restore} {
 			packed, err := pack(stepRequest{Step: reload.Step{Do: do, From: "lb9"}})
 			if err != nil {
@@ -271,7 +278,7 @@ func TestInterrupted(t *testing.T) {
 		for _, dies := range []bool{true, false} {
 			outcomes := map[bool]int{}
 			for k, done := 1, false; !done; k++ {
-				cluster(t, func(net *network) {
+				withDirectors(t, func(net *network) {
 					v := net.nodes[victim]
 					net.mu.Lock()
 					begin := net.messages

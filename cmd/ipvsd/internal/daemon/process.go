@@ -165,6 +165,7 @@ func (p *Process) listen() (err error) {
 		}
 		p.rollout = rollout.New(rollout.Options{
 			File: p.File, Name: p.Config.Cluster.Name, Reloader: p.reloader, Peers: m, Notes: d.SetFileNotes, Log: p.Log,
+			Cluster: m.Node.Snapshot,
 		})
 		commands.ApplyAll, commands.Confirm, commands.Rollback = p.rollout.Apply, p.rollout.Confirm, p.rollout.Rollback
 	}
