@@ -26,7 +26,7 @@ type walk struct {
 // is written there, and sees what they say that one sees. The tutorial builds the farm for the
 // other pages. Only apt, systemctl, reboot and scp are replaced, by those in testdata/tutorial.
 func TestGuide(t *testing.T) {
-	w := newWalk(t)
+	w := newWalk(t, furtherDirectors...)
 	w.env = append(w.env, "COLUMNS=80") // the output of a terminal
 	var last []*block
 	for _, page := range []string{"docs/tutorial.md", "docs/operations.md", "docs/guide.md"} {
@@ -60,9 +60,15 @@ func (w *walk) runAll(blocks []*block) {
 	}
 }
 
+// walkHost is a machine of a page.
+type walkHost struct{ name, address string }
+
+// furtherDirectors are those that docs/operations.md adds.
+var furtherDirectors = []walkHost{{"lb3", "192.168.0.108"}, {"lb4", "192.168.0.109"}}
+
 // newWalk builds the machines as the page assumes them: bare, in one network
 // with a gateway, and each with a disk of its own.
-func newWalk(t *testing.T) *walk {
+func newWalk(t *testing.T, more ...walkHost) *walk {
 	t.Helper()
 	w := &walk{t: t, hosts: map[string]*lab.Host{}, dir: t.TempDir()}
 	shims, err := filepath.Abs("testdata/tutorial")
@@ -75,7 +81,7 @@ func newWalk(t *testing.T) *walk {
 	n := lab.New(t)
 	n.Host("gateway", "192.168.0.1/24")
 	var text strings.Builder
-	for _, m := range []struct{ name, address string }{
+	for _, m := range append([]walkHost{
 		{"web1", "192.168.0.101"},
 		{"web2", "192.168.0.102"},
 		{"web3", "192.168.0.106"},
@@ -83,7 +89,7 @@ func newWalk(t *testing.T) *walk {
 		{"lb1", "192.168.0.103"},
 		{"lb2", "192.168.0.104"},
 		{"client", "192.168.0.10"},
-	} {
+	}, more...) {
 		h := n.Host(m.name, m.address+"/24")
 		h.Route("default", "192.168.0.1")
 		h.Own("/etc", "/var", "/run", "/usr/bin")
