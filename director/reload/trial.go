@@ -26,6 +26,7 @@ import (
 //	FILE.rejected    after a failed trial: the file that was on trial
 //	FILE.checked     a file that all directors will use together, until they do
 //	FILE.refused     see refusal
+//	FILE.replaced.N  see keepReplaced
 //
 // If the director may not create files there, as in /etc/ipvsd, they are in its state directory ([host.SidePath]).
 // Other users may be able to create files beside FILE. Therefore only regular files that belong to this process's user
@@ -215,7 +216,7 @@ func explained(err error, path string) error {
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("%w; the user that the director runs as needs write access to its directory", err)
 	case errors.Is(err, syscall.EPERM):
-		return fmt.Errorf("a rollback could not restore the previous file, because only its owner may: change its owner to the user that "+
+		return fmt.Errorf("the director can't replace the file, because only its owner may: change its owner to the user that "+
 			"the director runs as, such as chown ipvsd:ipvsd %s (%w)", path, syscall.EPERM)
 	}
 	return err

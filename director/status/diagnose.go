@@ -64,7 +64,7 @@ func (s *Status) AddProblems(director string, problems []Problem, leftOut int) {
 
 // AddOtherNames adds the problem that another director has other names for the real servers.
 func (s *Status) AddOtherNames(director string) {
-	diagnosis{Status: s, director: s.Director()}.add(Problem{Code: "names_differ", About: director}, director)
+	diagnosis{Status: s, director: s.Director()}.addOtherFile("names_differ", director)
 }
 
 // lacksHolder reports whether a problem says that a group has no holder. Each director sees that for itself, and
@@ -96,6 +96,12 @@ func (d diagnosis) add(p Problem, args ...any) {
 	} else {
 		d.Problems = append(d.Problems, p)
 	}
+}
+
+// addOtherFile adds a problem about the file of another director, with the file's path in the cure.
+func (d diagnosis) addOtherFile(code, director string) {
+	cure := strings.ReplaceAll(kindOf(code).Cure, "FILE", d.Config.File)
+	d.add(Problem{Code: code, About: director, Cure: cure}, director)
 }
 
 // servedElsewhere reports whether this is a standby that can't program its kernel, or that lacks a virtual service which
@@ -174,7 +180,13 @@ func (d diagnosis) member(m *cluster.Member) {
 		d.add(Problem{Code: "director_stopped", About: name, Since: m.Since}, name)
 		return
 	case "dead", "absent", "silent":
-		d.add(Problem{Code: "director_lost", Kind: m.State, About: name, Reason: m.Error, Since: m.Since}, name, m.State)
+		p := Problem{Code: "director_lost", Kind: m.State, About: name, Reason: m.Error, Since: m.Since}
+		if d.hasOtherKey(m) {
+			p.Text = "director %s runs, but counts as %s"
+			p.Reason = "the cluster keys differ"
+			p.Cure = keyCure
+		}
+		d.add(p, name, m.State)
 		return
 	}
 	if m.Faults != "" {
@@ -186,7 +198,7 @@ func (d diagnosis) member(m *cluster.Member) {
 		}
 	}
 	if m.Skew {
-		d.add(Problem{Code: "files_differ", About: name}, name)
+		d.addOtherFile("files_differ", name)
 	}
 	if m.OtherHashTables {
 		d.add(Problem{Code: "hash_tables_differ", About: name}, name)
@@ -194,6 +206,10 @@ func (d diagnosis) member(m *cluster.Member) {
 	if m.OtherRealServers {
 		d.add(Problem{Code: "lists_differ", About: name}, name)
 	}
+}
+
+func (d diagnosis) hasOtherKey(m *cluster.Member) bool {
+	return slices.ContainsFunc(d.Cluster.Details, func(p cluster.Problem) bool { return p.Kind == "key" && p.About == m.Address })
 }
 
 func (d diagnosis) shadowAndDoctor() {
