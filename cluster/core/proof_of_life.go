@@ -49,6 +49,7 @@ type proofs struct {
 	fence       time.Duration // of this process
 	confirmedBy MAC           // zero once it has answered that it no longer holds them
 	pingAt      time.Duration // when the VIP last answered a ping; 0: never
+	examinedAt  time.Duration // when the last examination ended; 0: none has
 	examineAt   time.Duration // when the next examination is due
 	noMachine   int           // consecutive examinations that found no machine
 }
@@ -214,6 +215,10 @@ func (g *group) disproved() bool {
 		return false
 	}
 	verified, old := g.possibleHolders()
+	if verified && !g.lastHolder.silent() && p.confirmedAt == 0 && p.examinedAt <= p.pingAt {
+		// Without a known holder, the groups take turns, so the VIP may not have been pinged lately.
+		return c.dueOrWake(at + fence)
+	}
 	if verified {
 		return p.pingAt == 0 || c.dueOrWake(min(p.pingAt+pingMemory, at+fence))
 	}
@@ -237,6 +242,7 @@ func (g *group) examine() {
 
 func (g *group) examined(in Examined) {
 	c, p := g.c, &g.probe.proofs
+	p.examinedAt = c.now
 	if in.Ping {
 		p.pingAt = c.now
 	}

@@ -136,8 +136,10 @@ func TestOnlyASwitchAnswers(t *testing.T) {
 	})
 	expect(t, "lb2 verified, lb2 silent 400, suspect, lb2 answers", func(s *situation) any { return s.disproved() }, []rule{
 		{"after 1999", false},
-		{"after 2000", true},
-		{"after 2000, directors 4", false},
+		{"after 2000", false},
+		{"after 2000, no machine found 1", true},
+		{"after 4000", true},
+		{"after 4000, directors 4", false},
 		{"after 60400, lb2 silent 400", false}, // it was last verified a minute before its silence
 	})
 }
