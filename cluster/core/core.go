@@ -46,7 +46,7 @@ type Core struct {
 
 	loss, delays     symptom // lost messages; late confirmations of our leases
 	confirmationLate bool
-	lastShortDead    uint64 // sequence number of our last message before ownDead became longer
+	lease            time.Duration // for how long the confirmation of a new message counts
 
 	actions         []Action
 	witnessInterval time.Duration // Every of the last AskWitnesses
@@ -62,13 +62,15 @@ const (
 )
 
 type sentAt struct {
-	seq uint64
-	at  time.Duration
+	seq    uint64
+	at     time.Duration
+	leased time.Duration // until when its confirmation counts
 }
 
 // New returns a Core. The first Step starts it.
 func New(cfg Config) *Core {
 	c := &Core{cfg: cfg.withDefaults(), abilities: map[string]Abilities{}, comparisons: map[move]Comparison{}}
+	c.updateLease()
 	c.rng = rand.New(rand.NewPCG(c.cfg.Seed, c.cfg.Boot))
 	for _, gc := range c.cfg.Groups {
 		c.groups = append(c.groups, newGroup(c, gc))
@@ -241,7 +243,7 @@ func (c *Core) ping() {
 func (c *Core) sendState(kind Kind, to string) {
 	m := c.message(kind)
 	m.Advert = c.state()
-	c.sent[m.Seq%sentRing] = sentAt{m.Seq, c.now}
+	c.sent[m.Seq%sentRing] = sentAt{m.Seq, c.now, c.now + c.lease}
 	c.do(Send{To: to, Message: m})
 }
 

@@ -104,7 +104,7 @@ func (w *world) margin(holder *node) time.Duration {
 			return moved
 		case n == holder && w.plan.quorum == Majority:
 			until, _ := g.leasedUntil()
-			confirmed, _ := g.confirmedUntil(0, 0)
+			confirmed, _ := g.confirmedUntil(func(s sentAt) time.Duration { return s.at })
 			left = min(left, until-now+max(w.aboutToBeConfirmed(holder)-confirmed, 0))
 		case n != holder && w.plan.quorum != Majority && !n.frozen:
 			unanswered := 0

@@ -66,11 +66,9 @@ func (c *Core) updateSymptoms() {
 		c.delays.add(c.now)
 	}
 	c.confirmationLate = late
-	if !c.delays.on {
-		c.lastShortDead = c.seq
-	}
 	c.noteCondition(&c.delays.on, c.now < c.delays.until, Reason{Code: LateConfirmations, Age: deadAfterDelay})
 	c.noteCondition(&c.loss.on, c.now < c.loss.until, Reason{Code: PacketLoss, Age: (quietAfterLoss - quietAfter) * c.cfg.Timers.Burst})
+	c.updateLease()
 }
 
 // ownDead returns the Dead of our adverts: for so long after one, the other

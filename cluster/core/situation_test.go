@@ -66,7 +66,7 @@ func (s *situation) director(name string) *peer {
 // hear records an advert of p, which confirms one of ours from the same time.
 func (s *situation) hear(p *peer, at time.Duration) {
 	s.c.seq++
-	s.c.sent[s.c.seq] = sentAt{s.c.seq, at}
+	s.c.sent[s.c.seq] = sentAt{s.c.seq, at, at + s.c.lease}
 	p.heard, p.advAt, p.confirm = at, at, s.c.seq
 }
 
@@ -143,7 +143,8 @@ func number[A Action](s *situation) any {
 var ownPhrases = map[string]func(*situation){
 	// The configuration.
 	"directors":     func(s *situation) { s.c.cfg.Directors = s.n },
-	"interval":      func(s *situation) { s.c.cfg.Timers.Interval = ms(s.n) },
+	"interval":      func(s *situation) { s.c.cfg.Timers.Interval = ms(s.n); s.c.updateLease() },
+	"dead after":    func(s *situation) { s.c.cfg.Timers.Dead = ms(s.n); s.c.updateLease() },
 	"no quorum":     func(s *situation) { s.c.cfg.Quorum = None },
 	"witnesses":     func(s *situation) { s.c.cfg.Quorum, s.c.cfg.Witnesses = Witness, s.n },
 	"drop isolated": func(s *situation) { s.c.cfg.DropIsolated = true },

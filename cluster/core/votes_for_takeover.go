@@ -13,7 +13,7 @@ type vote struct {
 	planned bool // the claim is part of a handover
 	why     Reason
 	granted []string
-	since   time.Duration // the lease counts the votes from this time
+	leased  time.Duration // until when the votes count as a lease
 }
 
 // grant is the vote that this director gave, to itself or to another one.
@@ -65,7 +65,7 @@ func (g *group) beginVote(term uint32, planned bool, why Reason) {
 		g.refuse()
 		return
 	}
-	v := vote{term: term, at: c.now, since: c.now, planned: planned, why: why, retry: c.now}
+	v := vote{term: term, at: c.now, leased: c.now + c.leaseTime(), planned: planned, why: why, retry: c.now}
 	g.grant = grant{c.cfg.Name, c.cfg.Boot, term, c.now, c.cfg.Timers.Dead}
 	g.highestTerm, g.voted = max(g.highestTerm, term), term
 	g.to(Voting, why)
@@ -210,31 +210,44 @@ func (c *Core) leaseTime() time.Duration {
 	return c.cfg.Timers.Dead - max(c.cfg.Timers.Interval/4, ms(20))
 }
 
+// updateLease follows a change of ownDead. The others keep to the last Dead that they have received. So a longer lease
+// applies only to new messages, and a shorter one also limits the earlier ones.
+func (c *Core) updateLease() {
+	before := c.lease
+	c.lease = c.leaseTime() + c.ownDead() - c.cfg.Timers.Dead
+	if c.lease >= before {
+		return
+	}
+	for i := range c.sent {
+		c.sent[i].leased = min(c.sent[i].leased, c.now+c.lease)
+	}
+	for _, g := range c.groups {
+		g.vote.leased = min(g.vote.leased, c.now+c.lease)
+	}
+}
+
 // leasedUntil returns the time until which no majority can have voted for
 // another director. The confirmation of each director counts from when the
 // confirmed message was sent.
 func (g *group) leasedUntil() (until time.Duration, confirmed int) {
-	return g.confirmedUntil(g.c.leaseTime(), g.c.ownDead()-g.c.cfg.Timers.Dead)
+	return g.confirmedUntil(func(s sentAt) time.Duration { return s.leased })
 }
 
-// confirmedUntil returns until when a majority confirms the holder, if each confirmation
-// counts for span. It counts for extra more if the message had the longer ownDead.
-func (g *group) confirmedUntil(span, extra time.Duration) (until time.Duration, confirmed int) {
+// confirmedUntil returns until when a majority confirms the holder. end says until when the confirmation of a message counts.
+func (g *group) confirmedUntil(end func(sentAt) time.Duration) (until time.Duration, confirmed int) {
 	c := g.c
 	times := make([]time.Duration, 0, MaxPeers)
 	confirmed = 1
 	for _, p := range c.peers {
-		at, ok := c.confirmedAt(p, g.claimSeq)
-		if p.confirm > c.lastShortDead {
-			at += extra
-		}
+		_, ok := c.confirmedAt(p, g.claimSeq)
+		sent := c.sent[p.confirm%sentRing]
 		voted := slices.Contains(g.vote.granted, p.name)
-		if voted && (!ok || at < g.vote.since) {
-			at, ok = g.vote.since, true
+		if voted && (!ok || sent.at < g.vote.at) {
+			sent, ok = sentAt{at: g.vote.at, leased: g.vote.leased}, true
 		}
 		if ok && (!p.left || voted) {
-			times = append(times, at)
-			if c.now < at+span {
+			times = append(times, end(sent))
+			if c.now < end(sent) {
 				confirmed++
 			}
 		}
@@ -247,16 +260,16 @@ func (g *group) confirmedUntil(span, extra time.Duration) (until time.Duration, 
 		return 0, confirmed
 	}
 	slices.Sort(times)
-	return times[len(times)-need] + span, confirmed
+	return times[len(times)-need], confirmed
 }
 
 // unconfirmedFor reports whether this director holds the group by a lease, and the
-// last message that a majority has confirmed is older than d.
+// last message that a majority has confirmed is older than d, or than half of its lease.
 func (g *group) unconfirmedFor(d time.Duration) bool {
 	if g.c.cfg.Quorum != Majority || !g.state.Holds() {
 		return false
 	}
-	until, _ := g.confirmedUntil(d, 0)
+	until, _ := g.confirmedUntil(func(s sentAt) time.Duration { return s.at + min(d, (s.leased-s.at)/2) })
 	return g.c.dueOrWake(until)
 }
 

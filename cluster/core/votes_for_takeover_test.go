@@ -128,7 +128,10 @@ func TestLease(t *testing.T) {
 		{"lb2 silent 100, lb3 silent 400", "215ms by 2"},
 		{"lb2 silent 100, lb3 silent 200, lb4 standby", "215ms by 4"},
 		{"lb2 silent 100, lb3 left", "215ms by 2"},
-		{"interval 25", "320ms by 3"},
+		{"interval 25, after 1", "320ms by 3"},
+		{"dead after 3000", "315ms by 3"}, // the others don't know the new profile yet
+		{"dead after 3000, after 1", "2.975s by 3"},
+		{"dead after 3000, lb2 silent 400, lb3 silent 400, dead after 340", "315ms by 3"},
 		{"unconfirmed", "0s by 1"},
 		{"delays", "315ms by 3"}, // the others don't know the longer time yet
 		{"delays, after 1", "675ms by 3"},
@@ -142,6 +145,13 @@ func TestLease(t *testing.T) {
 		{"lb2 left", "315ms"},
 		{"lb2 silent 1, after 100, lb3 left", "215ms"},
 	})
+}
+
+func TestShortLeaseIsRenewedAfterReloadToSlowerProfile(t *testing.T) {
+	expect(t, "active, lb2 silent 158, lb3 silent 158", func(s *situation) any {
+		s.c.ping()
+		return number[Send](s)
+	}, []rule{{"interval 500, dead after 3000", 1}})
 }
 
 func TestLeaseNeedsVoteOrConfirmation(t *testing.T) {
