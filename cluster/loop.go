@@ -55,7 +55,7 @@ func newLoop(ctx context.Context, n *Node, echoes *icmpProber, snapshots <-chan 
 		frames:    make(chan vip.HolderFrame),
 		core:      core.New(o.core(localNetwork{})),
 		peers:     make(map[string]netip.AddrPort),
-		faults:    faults{own: []core.Fault{{Name: "table", Text: "the table hasn't been programmed yet"}}},
+		faults:    faults{own: []core.Fault{{Name: "table", Text: "the table hasn't been programmed yet", Brief: true}}},
 		witnesses: &witnesses{env: e, query: n.host.Query, echoes: echoes, every: witnessEvery},
 		history:   newHistory(e, o),
 	}

@@ -296,7 +296,7 @@ func (n *Node) Reload(o Options) error {
 	n.mu.Lock()
 	old := n.opts
 	n.mu.Unlock()
-	o.Core.Boot = n.boot
+	o.Core.Boot, o.Core.Earlier = n.boot, old.Core.Earlier
 	if o.Core.Name != old.Core.Name {
 		return fmt.Errorf("name %q: restart the director to change its name from %q", o.Core.Name, old.Core.Name)
 	}

@@ -230,7 +230,8 @@ func (l *loop) publish(now time.Duration) {
 
 // sameElection runs after each message, for which reflect.DeepEqual is too slow.
 func sameElection(a, b core.Status) bool {
-	return slices.Equal(a.Groups, b.Groups) && slices.EqualFunc(a.Peers, b.Peers, samePeer)
+	sameMemory := a.Memory == b.Memory
+	return sameMemory && slices.Equal(a.Groups, b.Groups) && slices.EqualFunc(a.Peers, b.Peers, samePeer)
 }
 
 func samePeer(a, b core.PeerStatus) bool {

@@ -98,6 +98,8 @@ type Config struct {
 
 	PrepareTimeout time.Duration // how long a handover waits for Prepared; default: there is no Prepare
 	ObserveTimeout time.Duration // the same for Observed
+
+	Earlier Memory // the last Status.Memory of the earlier process; a Reload keeps it
 }
 
 // AddressTime is how much longer each limit for adding or removing VIPs is for each VIP. It is

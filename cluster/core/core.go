@@ -264,6 +264,7 @@ func (c *Core) send(to string, kind Kind, g *group, term uint32) *Message {
 // reload applies another configuration. Groups that remain keep their state.
 func (c *Core) reload(cfg Config) {
 	cfg.Name, cfg.Boot = c.cfg.Name, c.cfg.Boot
+	cfg.Earlier = c.cfg.Earlier
 	old := c.groups
 	c.cfg, c.groups = cfg.withDefaults(), nil
 	for _, gc := range c.cfg.Groups {

@@ -36,6 +36,7 @@
 //   - operator_failover.go: `ipvsd failover`, its time limit, why a director can't take over; the stop of one
 //   - two_holders.go: which of two active directors keeps the addresses; find_holder.go: who is active
 //   - group_states.go: what ends the wait after a start; the faults that lower a priority or exclude a director
+//   - restart.go: what a process leaves to the next one, and for how long that one gives no vote
 //   - core.go: Step, when adverts and pings are sent, and what follows if this process stood still
 //   - receive_message.go: ignores old and repeated messages; notes that a director has another configuration, has the
 //     same name or doesn't receive ours; message.go, message_encoding.go: the messages

@@ -10,6 +10,7 @@ import (
 type Status struct {
 	Groups []GroupStatus
 	Peers  []PeerStatus
+	Memory Memory
 }
 
 // RunsEarlierRelease reports whether another director is known to run a release before 0.5, which sends no digest.
@@ -47,7 +48,7 @@ type PeerStatus struct {
 // Status returns a snapshot. It changes nothing but the deadline, which may
 // become earlier.
 func (c *Core) Status() Status {
-	var s Status
+	s := Status{Memory: c.memory()}
 	for _, g := range c.groups {
 		prio, _, _ := g.effective()
 		s.Groups = append(s.Groups, GroupStatus{

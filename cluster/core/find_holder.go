@@ -39,7 +39,10 @@ func (g *group) findHolder() {
 	}
 	if p := g.otherHolder; p != nil {
 		s := p.holds(g.id)
-		if g.lastHolder.name != "" && (g.lastHolder.name != p.name || g.lastHolder.term != s.Term) && s.Flags&Planned == 0 {
+		last := &g.lastHolder
+		claimed := last.name != "" && (last.name != p.name || last.term != s.Term)
+		adopted := last.name == p.name && last.boot != p.boot
+		if claimed && !adopted && s.Flags&Planned == 0 {
 			g.claimBackoff.claim(c, g)
 		}
 		g.noteHolder(p.name, s.Term, p.heard)

@@ -23,7 +23,8 @@ type group struct {
 	faultAt      time.Duration // when a fault was last seen
 	broken       Reason        // why the VIPs could not be held
 	brokenTo     time.Duration
-	healthy      bool // has been without hard faults once
+	healthy      bool      // has been without hard faults once
+	unserved     condition // it has been repaired, and no other director serves
 	withdrawn    bool
 
 	highestTerm uint32 // the highest term seen, in a claim or a vote
@@ -144,7 +145,7 @@ func (g *group) turn() bool {
 // any claim.
 func (g *group) listen() bool {
 	c := g.c
-	_, bad := g.hardFault()
+	fault, bad := g.hardFault()
 	if g.otherHolder != nil {
 		return g.to(Standby, Reason{Code: HolderKnown, Node: g.otherHolder.name})
 	}
@@ -165,16 +166,21 @@ func (g *group) listen() bool {
 			return g.to(Candidate, Reason{Code: OnlyDirector})
 		case g.adopt && c.dueOrWake(c.startedAt+adoptAfter):
 			return g.to(Candidate, Reason{Code: Adopted})
-		case !quorum && !g.adopt && g.everyoneListened():
+		case !g.adopt && g.everyoneListened() && (!quorum || c.complete()):
 			return g.to(Candidate, Reason{Code: AllHeard})
+		case !g.adopt && c.listenedAfterRestart():
+			return g.to(Standby, Reason{Code: StartHeld})
 		}
+	}
+	if g.adopt && slices.ContainsFunc(g.allFaults(), Fault.lasting) && g.bestOther() != nil {
+		return g.to(Faulty, fault) // the others would wait for the adoption
 	}
 	if !c.dueOrWake(c.startedAt + c.cfg.StartHold) {
 		g.decide(Reason{Code: Listening})
 		return false
 	}
-	if r, bad := g.hardFault(); bad {
-		return g.to(Faulty, r)
+	if bad {
+		return g.to(Faulty, fault)
 	}
 	return g.to(Standby, Reason{Code: StartHeld})
 }
@@ -187,9 +193,10 @@ func (g *group) everyoneListened() bool {
 }
 
 // recover handles the Faulty state: it waits until the fault is over, and then
-// for RecoverDelay.
+// for RecoverDelay, unless clients need this director.
 func (g *group) recover() bool {
 	if r, bad := g.hardFault(); bad {
+		g.unserved = condition{}
 		g.decide(r)
 		return false
 	}
@@ -197,11 +204,31 @@ func (g *group) recover() bool {
 	if !g.healthy {
 		wait = 0 // this director was not ready yet; there was no fault to recover from
 	}
-	if !g.c.dueOrWake(g.faultAt + wait) {
+	if !g.c.dueOrWake(g.faultAt+wait) && !g.needed() {
 		return false
 	}
 	g.healthy = true
 	return g.to(Standby, Reason{Code: Recovered, Age: g.c.now - g.faultAt})
+}
+
+// needed reports whether no other director serves the group, or is about to.
+func (g *group) needed() bool {
+	c, t := g.c, g.c.cfg.Timers
+	if g.reason.Code == AddressFailed {
+		return false // nothing shows a repair, and each try runs the hooks
+	}
+	reporter, _ := g.seenByOthers()
+	unserved := reporter == nil
+	if p := g.otherHolder; p != nil {
+		effect := g.compare(p.name, c.cfg.Name)
+		unserved = !effect.Useless && (effect.Impaired || effect.Idle)
+	}
+	headStart := time.Duration(0) // of a director that had no fault
+	if g.best(func(p *peer) bool { return p != g.otherHolder && g.canTake(p) }) != nil {
+		headStart = t.Dead
+	}
+	listened := c.dueOrWake(g.faultAt + t.quiet()) // the fault may have kept the holder's adverts away
+	return g.unserved.lasted(c, unserved, headStart) && listened
 }
 
 // hardFault reports whether a hard fault excludes this director from serving the
@@ -216,7 +243,7 @@ func (g *group) hardFault() (Reason, bool) {
 		}
 	}
 	faults := g.allFaults()
-	if bad || slices.ContainsFunc(faults, func(f Fault) bool { return f.Weight == 0 && !f.Brief }) {
+	if bad || slices.ContainsFunc(faults, Fault.lasting) {
 		g.faultAt = g.c.now
 	}
 	if why, excluded := Excludes(faults); excluded && !bad {
@@ -268,6 +295,7 @@ func (g *group) to(s State, r Reason) bool {
 	}
 	g.state, g.since, g.reason = s, c.now, r
 	g.observing, g.preparing = condition{}, condition{}
+	g.unserved = condition{}
 	switch s {
 	case Suspect:
 		if !g.probe.on {

@@ -67,6 +67,8 @@ type Fault struct {
 	Relative bool // it only says that another director does better, so this one serves what it seems to
 }
 
+func (f Fault) lasting() bool { return f.Weight == 0 && !f.Brief }
+
 // LastResort is the weight of a fault that reduces the priority to 0. No other weight takes it below 1.
 const LastResort = 1 << 16
 

@@ -291,8 +291,8 @@ func (k *check) acts(n *node, acts []Action) {
 
 func (k *check) sent(n *node, m *Message) {
 	w := n.w
-	if m.Kind == KindGrant && n.kernelNow()-n.base < w.plan.startHold {
-		k.fail(w, "%s grants a vote right after its start", n.name)
+	if m.Kind == KindGrant {
+		k.granted(n, m)
 	}
 	if m.Advert == nil {
 		return
@@ -373,5 +373,23 @@ func (k *check) end(w *world) {
 		if n != 1 {
 			k.fail(w, "%d hold %s at the end", n, name)
 		}
+	}
+}
+
+// granted fails if the lease of an active director still relies on the voter, or on an earlier process of it.
+func (k *check) granted(voter *node, grant *Message) {
+	for _, o := range voter.w.nodes {
+		if o == voter || !o.runs() || o.vmLost > 0 {
+			continue
+		}
+		o.core.withGroup(grant.Group, func(g *group) {
+			p, candidate := o.core.peer(voter.name), voter.core.groups[o.group(g.name)].grant.node
+			if p == nil || p.left || g.state != Active || candidate == o.name || grant.Term <= g.handed {
+				return
+			}
+			if _, ok := o.core.confirmedAt(p, g.claimSeq); ok && o.core.sent[p.confirm%sentRing].leased > o.kernelNow()-o.base {
+				k.fail(voter.w, "%s votes for %s while the lease of %s relies on it", voter.name, candidate, o.name)
+			}
+		})
 	}
 }

@@ -27,6 +27,9 @@ func (w *world) holder() *node {
 
 // kill ends the process without a word. The kernel keeps the addresses.
 func (n *node) kill() {
+	if n.core != nil {
+		n.memory = n.core.memory()
+	}
 	n.core, n.frozen, n.inbox, n.unread = nil, false, nil, nil
 	n.epoch++
 }
@@ -35,6 +38,7 @@ func (n *node) kill() {
 func (n *node) off() {
 	n.kill()
 	n.vm, n.powered = false, false
+	n.memory = Memory{}
 	for g := range n.addrs {
 		n.addrs[g] = addr{version: n.addrs[g].version + 1}
 	}

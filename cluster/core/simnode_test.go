@@ -45,7 +45,8 @@ type node struct {
 	late        time.Duration // its messages arrive that much later
 	stopped     bool
 	terms       []uint32
-	listed      int // the number of directors in its file; 0: all machines
+	memory      Memory // of its last process
+	listed      int    // the number of directors in its file; 0: all machines
 }
 
 func (n *node) config() Config {
@@ -53,7 +54,7 @@ func (n *node) config() Config {
 	c := Config{
 		Name: n.name, Boot: n.boot, Seed: n.w.seed, Directors: cmp.Or(n.listed, p.n), Timers: p.timers, Quorum: p.quorum,
 		Witnesses: p.witnesses, Preempt: p.preempt, PreemptDelay: time.Second, RecoverDelay: time.Second, SyncTimeout: time.Second,
-		StartHold: p.startHold, DropIsolated: p.isolated, MACs: []MAC{n.mac},
+		StartHold: p.startHold, DropIsolated: p.isolated, MACs: []MAC{n.mac}, Earlier: n.memory,
 	}
 	if p.prepares>>n.i&1 == 1 {
 		c.PrepareTimeout = ms(500)
@@ -77,7 +78,7 @@ func (n *node) start() {
 	n.core = New(cfg)
 	early := w.rng.IntN(2) == 0 // it knows its state before the first step, else by inputs
 	if early {
-		n.core.faults = []Fault{{Name: "table", Text: "the table is not programmed yet"}}
+		n.core.faults = []Fault{{Name: "table", Text: "the table is not programmed yet", Brief: true}}
 		for g := range n.addrs {
 			n.expire(g)
 			n.core.groups[g].adopt = n.addrs[g].present
@@ -113,7 +114,7 @@ func (n *node) start() {
 func (n *node) health() {
 	var f []Fault
 	if !n.table {
-		f = append(f, Fault{Name: "table", Text: "the table is not programmed yet"})
+		f = append(f, Fault{Name: "table", Text: "the table is not programmed yet", Brief: true})
 	}
 	if n.fault {
 		f = append(f, Fault{Name: "interface", Text: "eth0 has no carrier"})
@@ -269,6 +270,7 @@ func (n *node) do(a Action) {
 		w.logf("%s %s: answer %v: %s, no holder for %s", n.name, a.Group, a.OK, a.Reason, a.Downtime)
 	case Stopped:
 		w.logf("%s stopped", n.name)
+		n.memory = n.core.memory()
 		n.core = nil
 		n.stopped = true
 	}

@@ -156,6 +156,9 @@ var ownPhrases = map[string]func(*situation){
 	// This director.
 	"alone":           func(s *situation) { s.c.peers = nil },
 	"started":         func(s *situation) { s.c.startedAt = s.ago() },
+	"promised":        func(s *situation) { s.c.cfg.Earlier.Promise = ms(s.n) },
+	"no table":        func(s *situation) { s.c.faults = []Fault{{Brief: true}} },
+	"repaired":        func(s *situation) { s.state, s.healthy, s.faultAt = Faulty, true, s.ago() },
 	"init":            func(s *situation) { s.state = Init },
 	"recovering":      func(s *situation) { s.state = Faulty },
 	"suspect":         func(s *situation) { s.to(Suspect, Reason{}); s.suspectAt = s.ago() },

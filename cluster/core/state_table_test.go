@@ -40,6 +40,9 @@ func active(t *testing.T, edit func(*Config)) (*rig, *actor) {
 		r.peer("lb3").state.Priority = 50
 	}
 	r.run(3100 * time.Millisecond)
+	for r.state() == Candidate { // between two votes
+		r.run(ms(100))
+	}
 	if r.state() == Voting {
 		lb2.send(&Message{Kind: KindGrant, Term: r.c.groups[0].vote.term})
 	}

@@ -233,9 +233,14 @@ func (g *group) waitRank(why Reason) bool {
 // rank returns how many live directors precede this one.
 func (g *group) rank() int {
 	n, own := 0, g.standing()
+	// After a fault of all directors, the others may be about to recover, too. Without votes, only the rank keeps them apart.
+	justRepaired := g.faultAt > 0 && g.c.now < g.faultAt+g.c.cfg.RecoverDelay && g.c.cfg.Quorum != Majority
 	for _, p := range g.c.peers {
 		s := p.group(g.id)
-		if s == nil || s.Flags&Eligible == 0 || p.adv.Flags&Leaving != 0 || s.State == Faulty || !g.c.alive(p) {
+		if s == nil || s.Flags&Eligible == 0 || p.adv.Flags&Leaving != 0 {
+			continue
+		}
+		if (s.State == Faulty || !g.c.alive(p)) && !justRepaired {
 			continue
 		}
 		if s.State == Init && g.lastHolder.name != "" {
@@ -289,7 +294,7 @@ func (a rankKey) before(b rankKey) bool {
 
 func (g *group) claim(term uint32, why Reason) {
 	c := g.c
-	if !g.planned {
+	if !g.planned && !g.adopt {
 		g.claimBackoff.claim(c, g)
 	}
 	g.phases.LastHeard, g.phases.Permitted, g.phases.Decided = g.lastHolder.heard, g.permitAt, c.now

@@ -39,7 +39,8 @@ func (g *group) votersBound() bool {
 // askVotes starts a vote unless our own vote is given to another director.
 func (g *group) askVotes(why Reason) bool {
 	c := g.c
-	if !c.dueOrWake(c.startedAt+c.cfg.StartHold) && !g.adopt {
+	exempt := g.adopt && c.cfg.Earlier.Promise == 0 // the earlier process was the holder, and its VIPs would not last for StartHold
+	if !exempt && g.boundByEarlierProcess(c.cfg.Name) {
 		g.decide(Reason{Code: Listening})
 		return false
 	}
@@ -105,7 +106,7 @@ func (g *group) collectVotes() bool {
 			return g.to(Standby, r)
 		}
 		g.failedVotes++
-		g.voteBackoffUntil = c.now + time.Duration(c.rng.Int64N(int64(4*g.voteLimit())))
+		g.voteBackoffUntil = c.now + g.voteBackoff()
 		return g.to(Candidate, r)
 	}
 	if c.dueOrWake(v.retry) {
@@ -115,6 +116,15 @@ func (g *group) collectVotes() bool {
 	c.wakeAt(v.retry)
 	g.decide(g.reason)
 	return false
+}
+
+// voteBackoff returns a random pause after a failed vote. It is longer if another candidate may have split the votes.
+func (g *group) voteBackoff() time.Duration {
+	longest := g.voteLimit()
+	if g.voteWanted() {
+		longest *= 4
+	}
+	return time.Duration(g.c.rng.Int64N(int64(longest)))
 }
 
 // abort cancels the vote and releases all votes given, including our own.
@@ -143,8 +153,8 @@ func (g *group) considerVote() {
 	}
 	again := g.grant == grant{m.From, m.Boot, m.Term, g.grant.at, g.grant.dead}
 	switch {
-	case !c.dueOrWake(c.startedAt + c.cfg.StartHold), p.advSeq == 0:
-		return // an earlier process of this director may have given its vote
+	case g.boundByEarlierProcess(m.From), p.advSeq == 0:
+		return
 	case m.Term <= max(g.voted, g.holderTerm) && !again:
 		return
 	case g.state == Active, g.state == Releasing && (g.handover.to != p || !m.Planned):

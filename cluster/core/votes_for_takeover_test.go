@@ -28,7 +28,7 @@ func TestWhoGetsOurVote(t *testing.T) {
 		{"lb2 holds 4, lb2 left, lb3 asks 5", "standby"},
 		{"no quorum, lb2 holds 5, lb2 offers 6, lb2 left, VIPs lost, then, lb3 asks 6", "standby"},
 		{"active, lb2 is heir, lb2 took 6, after 340, turn, then, lb3 asks 6", "standby"},
-		{"started 2999, lb3 asks 6", "standby"},
+		{"started 2999, lb2 silent 400, lb3 asks 6", "standby"},
 		{"lb3 no advert, lb3 asks 6", "standby"},
 		{"voting, lb3 asks 7", "voting"},
 		{"active, lb3 asks 6", "active"},
@@ -85,8 +85,9 @@ func TestOneVoteAtATime(t *testing.T) {
 func TestAskingForVotes(t *testing.T) {
 	expect(t, "forced, candidate", afterTurn, []rule{
 		{"", "voting"},
-		{"started 2999", "candidate"},
-		{"started 2999, adopting", "voting"},
+		{"started 2999, lb2 silent 400", "candidate"},
+		{"started 2999, lb2 silent 400, adopting", "voting"},
+		{"started 2999, lb2 silent 400, adopting, promised 3000", "candidate"},
 		{"lb2 asks 6, then", "candidate"},
 		{"lb2 asks 6, then, after 340, turn", "voting, vote 7"},
 		{"lb2 holds 5, lb2 silent 339", "candidate"},

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"reflect"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
@@ -21,6 +22,8 @@ type addressRecord struct {
 	Addresses []netip.Addr `json:"addresses"`
 	SyncID    uint8        `json:"sync_id,omitempty"`   // of the sync daemons, which may outlive the process; 0: it runs none
 	Streaming []string     `json:"streaming,omitempty"` // the addresses of the other directors that need no multicast
+
+	Election electionRecord `json:"election,omitzero"`
 }
 
 // readAddressRecord returns a record whose Addresses are nil if there is none.
@@ -61,13 +64,22 @@ func markedAddresses() (list []netip.Addr) {
 }
 
 func (m *Member) record() {
+	m.recording.Lock()
+	defer m.recording.Unlock()
 	_, _, streaming := m.sync.multicast.state()
-	recordAddresses(&m.addressRecord, m.cfg.Load(), streaming...)
+	m.recorded = m.Election().Memory
+	recordAddresses(&m.addressRecord, m.cfg.Load(), electionRecord{machineBoot(), m.recorded}, streaming...)
+}
+
+func (m *Member) electionIsRecorded() bool {
+	m.recording.Lock()
+	defer m.recording.Unlock()
+	return reflect.DeepEqual(m.recorded, m.Election().Memory)
 }
 
 // recordAddresses writes the record if it has changed.
-func recordAddresses(disk *worker.Task, cfg *config.Config, streaming ...string) {
-	dir, record := cfg.Director.StateDir, addressRecord{Addresses: managedAddresses(cfg), Streaming: streaming}
+func recordAddresses(disk *worker.Task, cfg *config.Config, election electionRecord, streaming ...string) {
+	dir, record := cfg.Director.StateDir, addressRecord{Addresses: managedAddresses(cfg), Streaming: streaming, Election: election}
 	if cfg.Cluster != nil && wantsSync(cfg) {
 		record.SyncID = uint8(cfg.Cluster.Sync.ID)
 	}

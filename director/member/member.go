@@ -12,7 +12,7 @@
 //   - ecmp_groups.go: addresses that all directors have: which one sends mail, when drains end; refuses to move them
 //   - cluster_status.go: data for `ipvsd status`, such as the reasons for a lower priority (cmd/ipvsd prints them)
 //   - single_director.go: which addresses the file asks for, also in a cluster; adds them without one
-//   - address_record.go: which addresses in the kernel a new process takes over
+//   - address_record.go: which addresses in the kernel a new process takes over; election_record.go: what its election knows
 package member
 
 import (
@@ -26,6 +26,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -52,6 +53,9 @@ type Member struct {
 
 	addressRecord, keyFile worker.Task // the disk may hang
 
+	recording sync.Mutex // keeps the writes of addressRecord in order
+	recorded  core.Memory
+
 	abilities ability.Keeper
 	moves     movecheck.Checker
 	serving   serving
@@ -77,6 +81,7 @@ func NewMember(cfg *config.Config, kernel table.Kernel, j *event.Journal, log *s
 	m.transfer = transfer.New(log, m.sync.tables)
 	o := ClusterOptions(cfg)
 	o.Log, o.Gossip.Answer, o.Gossip.KeyFile = log, m.answer, cfg.Cluster.KeyFile
+	o.Core.Earlier = earlierElection(cfg.Director.StateDir)
 	o.Gossip.Serve = m.sync.stream.Serve
 	if o.Gossip.KeyFile != "" {
 		keys, warnings, err := gossip.ReadKeyFile(o.Gossip.KeyFile)

@@ -46,7 +46,7 @@ func (k Single) Set(cfg *config.Config) {
 		earlier = earlierAddresses(cfg.Director.StateDir)
 	}
 	k.Claim(managedAddresses(cfg), earlier)
-	recordAddresses(k.Disk, cfg)
+	recordAddresses(k.Disk, cfg, electionRecord{})
 	if cfg.Director.LeaveAddresses {
 		k.Observe(WantedAddresses(cfg))
 	} else {

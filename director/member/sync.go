@@ -193,7 +193,7 @@ func (m *Member) followCluster() (names []string) {
 		}
 	}
 	c.stream.SetView(view)
-	if c.multicast.follow(cfg, s.Members, m.Active()) {
+	if c.multicast.follow(cfg, s.Members, m.Active()) || !m.electionIsRecorded() {
 		m.record()
 	}
 	sharing := map[string]bool{}

@@ -1,0 +1,59 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Memory is what a process leaves to the next one, until the machine reboots. The zero value means that nothing is known.
+type Memory struct {
+	// Promise is the longest time for which another director may rely on a vote or a confirmation of the process.
+	Promise time.Duration `json:"promise,omitempty"`
+}
+
+func (c *Core) memory() Memory {
+	return Memory{Promise: c.promise()}
+}
+
+// promise returns Memory.Promise. It includes the promises of the earlier process while they last.
+func (c *Core) promise() time.Duration {
+	longest := c.cfg.Timers.Dead
+	for _, p := range c.peers {
+		longest = max(longest, c.dead(p))
+	}
+	switch {
+	case c.now >= c.earlierPromisesEnd():
+		return longest
+	case c.cfg.Earlier.Promise == 0:
+		return 0
+	}
+	return max(longest, c.cfg.Earlier.Promise)
+}
+
+func (c *Core) earlierPromisesEnd() time.Duration {
+	return c.startedAt + cmp.Or(c.cfg.Earlier.Promise, c.cfg.StartHold)
+}
+
+// boundByEarlierProcess reports whether a director other than the candidate may still rely on an earlier process of this
+// one. If the adverts of all directors are current, they show who does: a holder, see boundToHolder, or one that collects votes.
+func (g *group) boundByEarlierProcess(candidate string) bool {
+	c := g.c
+	if c.dueOrWake(c.earlierPromisesEnd()) {
+		return false
+	}
+	return !c.complete() || slices.ContainsFunc(c.peers, func(p *peer) bool {
+		s := p.group(g.id)
+		return s != nil && s.State == Voting && p.name != candidate
+	})
+}
+
+// startMargin is how long a new process may take until it receives messages.
+const startMargin = 500 * time.Millisecond
+
+// listenedAfterRestart reports whether a holder would have been heard by now. After a boot that takes StartHold, because
+// the network and the other directors may be starting, too.
+func (c *Core) listenedAfterRestart() bool {
+	promise := c.cfg.Earlier.Promise
+	return promise > 0 && c.dueOrWake(c.startedAt+promise+startMargin)
+}

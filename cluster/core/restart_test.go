@@ -1,0 +1,76 @@
+package core
+
+import (
+	"testing"
+	"time"
+)
+
+func TestVoteAfterRestart(t *testing.T) {
+	expect(t, "started 340", effects, []rule{
+		{"lb3 asks 6", "standby, grant 6 lb3"},
+		{"lb3 voting, lb3 asks 6", "standby, grant 6 lb3"},
+		{"lb2 voting, lb3 asks 6", "standby"},
+		{"lb2 holds 5, lb3 asks 6", "standby"},
+		{"lb2 silent 200, lb3 asks 6", "standby"},
+		{"lb2 silent 200, promised 341, lb3 asks 6", "standby"},
+		{"lb2 silent 200, promised 340, lb3 asks 6", "standby, grant 6 lb3"},
+	})
+}
+
+func TestPromise(t *testing.T) {
+	expect(t, "", func(s *situation) any { return s.c.Status().Memory.Promise }, []rule{
+		{"", "340ms"},
+		{"lb2 dead after 3000", "3s"},
+		{"started 2999", "0s"},
+		{"started 2999, promised 3000", "3s"},
+		{"started 3000, promised 3000", "340ms"},
+	})
+}
+
+func TestListeningAfterRestart(t *testing.T) {
+	expect(t, "init, lb2 silent 400, started 840", stateAfterTurn, []rule{
+		{"", "init"},
+		{"promised 340", "standby"},
+		{"promised 341", "init"},
+		{"promised 340, adopting, no table", "init"},
+		{"adopting, fault", "fault"},
+		{"adopting, fault, lb3 fault", "init"},
+	})
+}
+
+func TestWaitAfterRepair(t *testing.T) {
+	expect(t, "repaired 200", stateAfterTurn, []rule{
+		{"alone", "standby"},
+		{"alone, repaired 199", "fault"},
+		{"lb2 recovering, lb3 recovering", "standby"},
+		{"turn, after 339", "fault"},
+		{"turn, after 340", "standby"},
+		{"lb2 holds 5, turn, after 4799", "fault"},
+		{"lb2 holds 5, turn, after 4800", "standby"},
+		{"lb2 sees lb9 5, turn, after 4799", "fault"},
+		{"alone, active, VIPs failed, turn, after 4999", "fault"},
+	})
+}
+
+func TestRankAfterRepair(t *testing.T) {
+	expect(t, "no quorum, lb2 priority 101", func(s *situation) any { return s.rank() }, []rule{
+		{"repaired 200, lb2 recovering", 1},
+		{"repaired 200, lb2 silent 1000", 1},
+		{"repaired 200, lb2 fault", 0},
+		{"repaired 5000, lb2 recovering", 0},
+	})
+}
+
+func TestRestartsDoNotSlowDownTakeover(t *testing.T) {
+	w := idle(1, plan{n: 2, quorum: Witness, timers: Standard})
+	holder := w.active()
+	for range 6 {
+		holder.kill()
+		holder.start()
+		w.run(w.now + time.Second)
+	}
+	holder.off()
+	if got, want := w.gap(3*time.Second), ms(285); got > want {
+		t.Errorf("no holder for %v, want at most %v", got, want)
+	}
+}
