@@ -316,7 +316,8 @@ func (g *group) to(s State, r Reason) bool {
 		g.adopt = false
 		c.do(Drop{g.name})
 	}
-	if s != Candidate && s != Voting {
+	keepsLease := from.Holds() && s.Holds()
+	if s != Candidate && s != Voting && !keepsLease {
 		g.vote, g.failedVotes = vote{}, 0
 	}
 	if s != Standby {

@@ -126,7 +126,7 @@ func (g *group) release() bool {
 	if p := g.otherHolder; p != nil {
 		s := p.holds(g.id)
 		switch {
-		case s.Term <= g.term && p != h.to:
+		case s.Term < g.term, s.Term == g.term && p != h.to: // an older claim, such as that of our predecessor, accepts nothing
 		case p != h.to:
 			return g.to(h.target, Reason{Code: SuccessorHas, Node: p.name})
 		case s.Flags&IsUp != 0:
@@ -287,6 +287,7 @@ func (g *group) take(p *peer, m *Message) {
 	g.from = p.name
 	g.pin(m.Operator)
 	if c.cfg.Quorum == Majority && c.directors() > 1 {
+		g.freeVote(p, g.lastHolder.term) // the offer may have overtaken the advert
 		g.beginVote(term, true, r)
 		return
 	}

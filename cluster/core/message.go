@@ -54,9 +54,10 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. The first versions also sent 2 and 8, which nobody reads.
+// The flags of an advert. The first versions also sent 2 and 8 with other meanings, but never SignsAnswers.
 const (
 	Leaving         Flags = 1  // the process is about to end
+	freesVotes      Flags = 2  // with SignsAnswers: see freeVote
 	WitnessesSilent Flags = 4  // no witness answers
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
 	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder

@@ -135,6 +135,9 @@ func (c *Core) applyAdvert(p *peer, m *Message) {
 		c.withGroup(s.ID, func(g *group) {
 			g.heard(s)
 			g.verify(p)
+			if s.State == Releasing {
+				g.freeVote(p, s.Term)
+			}
 		})
 	}
 }
@@ -170,7 +173,7 @@ func (c *Core) state() *Advert {
 		Suspect:     toMs(t.Suspect),
 		Dead:        toMs(c.ownDead()),
 		Fence:       toMs(c.lifetime() + fenceMargin),
-		Flags:       AnswersQueries | SignsAnswers,
+		Flags:       AnswersQueries | SignsAnswers | freesVotes,
 		Directors:   uint8(c.cfg.Directors),
 		Reach:       uint8(c.witnessReplies.best()),
 		Witnesses:   uint8(c.cfg.Witnesses),

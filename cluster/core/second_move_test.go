@@ -35,6 +35,7 @@ func TestSecondMove(t *testing.T) {
 		{"onward, asked on lb1", 3, 0, Failover{To: "lb3"}, "lb3"},
 		{"onward, asked on lb2", 3, 1, Failover{To: "lb3"}, "lb3"},
 		{"lb2 stops", 2, 1, Stop{}, "lb1"},
+		{"a hard fault on lb2", 2, 1, Health{Faults: []Fault{{Name: "track"}}}, "lb1"},
 		{"a track fails on lb2", 2, 1, fault, "lb1"},
 	} {
 		for _, p := range plans {
@@ -93,5 +94,13 @@ func TestFailoverThatWaits(t *testing.T) {
 		{"failover to lb1, lb2 standby", "active"},
 		{"after 6000, turn, lb2 standby", "active"}, // the operator was told that it timed out
 		{"fault", "releasing"},
+	})
+}
+
+func TestMoveRightAfterVote(t *testing.T) {
+	expect(t, "voting, lb2 grants 6, turn, VIPs up, failover", stateAfterTurn, []rule{
+		{"", "releasing"},
+		{"lb3 old release", "active"},
+		{"lb3 old release, after 360", "releasing"},
 	})
 }

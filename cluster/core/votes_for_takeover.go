@@ -30,10 +30,21 @@ func (g *group) bound(node string) bool {
 	return g.grant.node != "" && g.grant.node != node && !g.c.dueOrWake(g.grant.at+g.grant.dead)
 }
 
-// votersBound reports whether the directors that elected this holder can't yet vote for a successor.
+// freeVote ends our vote for a director that has won it and now hands the group over, so that its successor can get it.
+// boundToHolder still keeps it from other candidates.
+func (g *group) freeVote(p *peer, term uint32) {
+	if g.grant.node == p.name && g.grant.boot == p.boot && g.grant.term <= term {
+		g.grant = grant{}
+	}
+}
+
+// votersBound reports whether a director that may have elected this holder can't yet vote for a successor, because it
+// runs 0.6 or an earlier release.
 func (g *group) votersBound() bool {
+	const current = SignsAnswers | freesVotes
+	earlier := func(p *peer) bool { return p.adv.Flags&current != current }
 	lastVote := g.claimed + repeatInterval // the claim didn't wait for more than a majority
-	return len(g.vote.granted) > 0 && !g.c.dueOrWake(lastVote+g.c.ownDead())
+	return len(g.vote.granted) > 0 && slices.ContainsFunc(g.c.peers, earlier) && !g.c.dueOrWake(lastVote+g.c.ownDead())
 }
 
 // askVotes starts a vote unless our own vote is given to another director.
@@ -95,7 +106,8 @@ func (g *group) collectVotes() bool {
 		g.planned = v.planned
 		voted := *v
 		g.claim(v.term, v.why)
-		g.vote = voted // the votes are the first lease
+		g.vote = voted    // the votes are the first lease
+		g.grant = grant{} // a holder votes only for its successor
 		return true
 	}
 	if c.dueOrWake(v.at + g.voteLimit()) {
