@@ -163,6 +163,7 @@ func (r run) extend(p plan, s strain, limit time.Duration, seed uint64) (_ run, 
 	w := strained(r.seed, p, s)
 	holder, end := w.active(), w.now+time.Second
 	continueWhile := func(seed uint64, more func() bool) {
+		w.frames = rand.New(rand.NewPCG(seed, 80))
 		for w.rng = rand.New(rand.NewPCG(seed, 78)); more(); w.run(w.now + ms(1)) {
 			w.pinSymptoms(s.times)
 		}

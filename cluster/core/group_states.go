@@ -48,13 +48,14 @@ type group struct {
 
 	// In the states Active and Releasing.
 	up             bool
-	planned        bool      // received the group by a handover
-	from           string    // the director that handed it over
-	longOverlap    bool      // that director still has the VIPs, and will for long
-	pinned         bool      // an operator moved the group here
-	pinnedOff      int       // how much faults reduced the priority then
-	pinnedAt       int       // how many witnesses answered then
-	excused        []Service // what this director was known not to serve then
+	planned        bool          // received the group by a handover
+	from           string        // the director that handed it over
+	overlapped     bool          // neighbors may have taken the answer of another director, and must be told again
+	overlapEnd     time.Duration // when the VIPs of another director expire if it is not heard again; 0: none has them
+	pinned         bool          // an operator moved the group here
+	pinnedOff      int           // how much faults reduced the priority then
+	pinnedAt       int           // how many witnesses answered then
+	excused        []Service     // what this director was known not to serve then
 	giveWayAt      time.Duration
 	claimed        time.Duration
 	claimSeq       uint64

@@ -186,6 +186,8 @@ func (g *group) giveUp() bool {
 	c, h := g.c, g.handover
 	if h.to.maxSeq == h.seq && h.target != Faulty && h.why.Code != Stopping && c.cfg.Quorum != Majority {
 		r := Reason{Code: SuccessorSilent, Node: h.to.name}
+		g.overlapped = true // it may have announced the VIPs, and its kernel may still have them
+		g.expectExpiry(h.to)
 		g.endOperation(false, r)
 		return g.to(Active, r)
 	}
@@ -240,6 +242,7 @@ func (g *group) message(p *peer, m *Message) {
 		if s := p.group(g.id); s == nil || s.Term <= m.Term {
 			p.released[g.id] = m.Seq
 		}
+		g.otherDropped()
 	case KindRequest:
 		g.requested(p, m)
 	case KindVote: // the request may arrive just before our vote for the last holder expires

@@ -155,7 +155,7 @@ func TestAnnouncementAfterLongOverlap(t *testing.T) {
 		old.state.State = Releasing
 		old.send(&Message{Kind: KindHandover, Term: 2, Node: "lb1"})
 		r.step(AddressResult{Group: "web", Result: Up})
-		r.run(ms(300))
+		r.run(ms(100))
 		r.since()
 		old.stands()
 		r.run(time.Second)

@@ -1,5 +1,7 @@
 package core
 
+import "slices"
+
 // Version is the version of the message format that Encode writes, and MinVersion the
 // oldest one that Decode accepts.
 const (
@@ -106,6 +108,12 @@ type GroupState struct {
 	// gets none of them learns from this field that there is a holder.
 	Holder     string
 	HolderTerm uint32
+}
+
+func (s GroupState) hasVIPs() bool { return s.State.Holds() || s.Flags&Adopting != 0 }
+
+func (a *Advert) hasVIPs(id GroupID) bool {
+	return slices.ContainsFunc(a.Groups, func(s GroupState) bool { return s.ID == id && s.hasVIPs() })
 }
 
 // Heard reports when a director last heard another one.

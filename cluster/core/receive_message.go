@@ -112,6 +112,7 @@ func (c *Core) applyAdvert(p *peer, m *Message) {
 	if p.advSeq == 0 || p.adv.Digest != m.Advert.Digest {
 		clear(c.comparisons)
 	}
+	before := p.adv
 	p.advSeq, p.adv, p.advAt = m.Seq, m.Advert, c.now
 	deaf := c.now > p.since+2*c.dead(p)
 	for _, h := range p.adv.Heard {
@@ -135,6 +136,9 @@ func (c *Core) applyAdvert(p *peer, m *Message) {
 		c.withGroup(s.ID, func(g *group) {
 			g.heard(s)
 			g.verify(p)
+			if g.state.Holds() && !s.hasVIPs() && before.hasVIPs(g.id) {
+				g.otherDropped()
+			}
 			if s.State == Releasing {
 				g.freeVote(p, s.Term)
 			}

@@ -252,7 +252,7 @@ func TestRows(t *testing.T) {
 			r, lb2 := active(t, nil)
 			lb2.holds(9).says()
 			return r
-		}, "drop active>standby(higher-term)", Standby},
+		}, "drop yield active>standby(higher-term)", Standby},
 		{"active: another one with a lower term", func(t *testing.T) *rig {
 			r, lb2 := active(t, nil)
 			lb2.holds(0).says()

@@ -1,5 +1,10 @@
 package core
 
+import "time"
+
+// earlyRepeats is for how long after a claim the announcements of the VIPs follow each other closely.
+const earlyRepeats = 300 * time.Millisecond
+
 // yieldToRival resolves a conflict between two holders: one drops the group at
 // once, the other announces its VIPs again.
 func (g *group) yieldToRival() bool {
@@ -10,17 +15,17 @@ func (g *group) yieldToRival() bool {
 			// that received both announcements use our MAC address.
 			r := Reason{Code: Conflict, Node: g.rival}
 			c.note(g.name, r)
-			g.announce(AfterConflict)
+			g.overlapped = true
+			g.announceAfterOverlap()
 			c.do(ConflictOver{Group: g.name, At: c.now, Term: g.term, Reason: r})
 			g.rival = ""
-		} else if g.longOverlap && g.up {
-			g.announce(AfterConflict) // a neighbor that asked meanwhile may have taken the old holder's answer
 		}
-		g.longOverlap = false
+		g.announceAfterOverlap()
 		return g.yieldToUnseen()
 	}
+	g.expectExpiry(p)
 	if g.predecessorHolds() {
-		g.longOverlap = c.overlap() > 2*overlap // the first repetitions follow a short one anyway
+		g.overlapped = c.overlap() > 2*overlap // the first repetitions follow a short one anyway
 		return false
 	}
 	s := p.holds(g.id)
@@ -45,7 +50,30 @@ func (g *group) yieldToRival() bool {
 		}
 		return false
 	}
+	c.send("", KindYield, g, g.term) // the winner may not have noticed the conflict
 	return g.to(Standby, Reason{Code: why, Node: p.name})
+}
+
+// expectExpiry records that p has the VIPs, too. If its process ends, its kernel answers for the rest of their lifetime.
+func (g *group) expectExpiry(p *peer) { g.overlapEnd = p.heard + ms(int(p.adv.Fence)) - fenceMargin }
+
+// otherDropped handles the news that another director no longer has the VIPs.
+func (g *group) otherDropped() {
+	g.overlapEnd = 0
+	g.overlapped = g.overlapped || g.c.now > g.claimed+earlyRepeats
+}
+
+// announceAfterOverlap tells the neighbors again when another director has dropped the VIPs, or they expire there.
+// The repetitions last for longer than fenceMargin.
+func (g *group) announceAfterOverlap() {
+	c := g.c
+	if g.overlapEnd > 0 && c.dueOrWake(g.overlapEnd) {
+		g.otherDropped()
+	}
+	if g.overlapped && g.up && c.dueOrWake(c.quietUntil) {
+		g.overlapped = false
+		g.announce(AfterConflict)
+	}
 }
 
 // predecessorHolds reports whether the other holder is no rival, but is still handing the group over to this director.
@@ -71,6 +99,7 @@ func (g *group) yieldToUnseen() bool {
 		// receives both holders, and all directors choose the same one.
 		return false
 	}
+	g.c.send("", KindYield, g, g.term)
 	return g.to(Standby, Reason{Code: SeenElsewhere, Node: holder})
 }
 

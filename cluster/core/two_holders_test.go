@@ -43,7 +43,22 @@ func TestWinnerOfConflict(t *testing.T) {
 		{"after 179", "active"},
 		{"after 180", "active, announce"},
 		{"lb3 holds 5, lb3 priority 101", "active, announce"},
-		{"lb2 holds 6, lb2 priority 101", "standby, drop"},
+		{"lb2 holds 6, lb2 priority 101", "standby, yield 6, drop"},
 		{"lb2 releasing, after 180, witnesses 1, reaches 0", "active"},
+	})
+}
+
+func TestNeighborsAreToldAfterDoubleHolding(t *testing.T) {
+	expect(t, "no quorum, lb2 holds 5, lb2 releasing, lb2 offers 6, VIPs up, turn, then", afterTurn, []rule{
+		{"lb2 silent 1, after 1999", "active"},
+		{"lb2 silent 1, after 2000", "active, announce"},
+		{"after 30, lb2 yields 5, turn, after 2000", "active"},
+		{"after 400, lb2 yields 5", "active, announce"},
+	})
+	expect(t, "no quorum, active, after 400", afterTurn, []rule{
+		{"lb2 yields 4", "active, announce"}, // its adverts as a holder never arrived
+		{"stalled 200, lb2 yields 4", "active"},
+		{"stalled 200, lb2 yields 4, turn, after 200", "active, announce"},
+		{"lb2 is heir, after 700, turn", "active, announce"},
 	})
 }
