@@ -30,7 +30,17 @@ func (n *Node) Move(ctx context.Context, f core.Failover) ([]core.Answer, error)
 			return nil, fmt.Errorf("failover: %w", ctx.Err())
 		}
 	}
+	_ = n.do(ctx, func(l *loop) { l.publish(l.stepAt) }) // so that Election is not older than the answers
 	return answers, nil
+}
+
+// CancelMoves is for a restart: it cancels the moves that have not begun, and later ones. Election then shows the others.
+func (n *Node) CancelMoves(ctx context.Context) {
+	_ = n.do(ctx, func(l *loop) { // without the loop, nothing moves
+		l.push(core.Restart{})
+		l.flush()
+		l.publish(l.stepAt)
+	})
 }
 
 // SetAbilities passes on to the election what a director would serve.

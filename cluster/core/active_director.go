@@ -22,6 +22,7 @@ func (g *group) serve() bool {
 		g.pinned = false // the operator wanted the group away from there, and only for a time
 	}
 	g.giveWay()
+	g.reviewRequest()
 	waits := g.awaitsObservation() || g.awaitsPreparation()
 	if g.predecessorHolds() || g.votersBound() {
 		return false // the last move is not over, so an offer would fail

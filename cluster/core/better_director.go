@@ -61,6 +61,11 @@ func (g *group) best(suitable func(*peer) bool) *peer {
 
 func (g *group) canTake(p *peer) bool { return g.cannotTakeReason(p) == "" }
 
+// standbyCanTake reports whether a director other than this one and the holder can take the group.
+func (g *group) standbyCanTake() bool {
+	return slices.ContainsFunc(g.c.peers, func(p *peer) bool { return p != g.otherHolder && g.canTake(p) })
+}
+
 // preempt asks a holder with a lower priority, or a withdrawn one, to hand over. It never claims the
 // group itself.
 func (g *group) preempt() bool {

@@ -40,6 +40,7 @@ type Core struct {
 	reachTurn         int           // selects its group
 	connectionsSynced bool
 	missingSince      time.Duration
+	restarting        bool
 	stopping          bool
 	leavesSent        int
 	leaveAt           time.Duration
@@ -283,6 +284,7 @@ func (c *Core) reload(cfg Config) {
 		if g.state.Holds() {
 			c.send("", KindYield, g, g.term)
 		}
+		g.endOperation(false, Reason{Code: GroupRemoved})
 		g.to(Standby, Reason{Code: GroupRemoved})
 		c.do(Probe{Group: g.name})
 	}

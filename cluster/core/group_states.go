@@ -225,7 +225,7 @@ func (g *group) needed() bool {
 		unserved = !effect.Useless && (effect.Impaired || effect.Idle)
 	}
 	headStart := time.Duration(0) // of a director that had no fault
-	if g.best(func(p *peer) bool { return p != g.otherHolder && g.canTake(p) }) != nil {
+	if g.standbyCanTake() {
 		headStart = t.Dead
 	}
 	listened := c.dueOrWake(g.faultAt + t.quiet()) // the fault may have kept the holder's adverts away

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -46,6 +47,25 @@ type handoverState struct {
 	refused  []string
 }
 
+// reviewRequest cancels a requested handover that has not begun, if it can no longer succeed.
+func (g *group) reviewRequest() {
+	w, why := g.wanted, ""
+	switch {
+	case w == nil:
+	case g.c.restarting && !w.force:
+		why = g.c.cfg.Name + " is restarting, so nothing moved"
+	case !g.c.inDoubt():
+		why = g.whyNoSuccessor(w.to)
+	}
+	if why == "" {
+		return
+	}
+	g.wanted = nil
+	if o := g.operation; o != nil && o.begun {
+		g.failOperation(why)
+	}
+}
+
 // fulfill starts a requested handover. The abilities may have changed since the request.
 func (g *group) fulfill(w *handoverRequest) bool {
 	c, observed := g.c, g.observing.active
@@ -61,9 +81,7 @@ func (g *group) fulfill(w *handoverRequest) bool {
 	})
 	if p == nil {
 		c.note(g.name, Reason{Code: FailoverFailed, Text: "no director can take over: " + w.why.String()})
-		if text := g.objections(w.to, w.force); text != "" {
-			g.endOperation(false, Reason{Code: FailoverFailed, Text: text})
-		}
+		g.failOperation(cmp.Or(g.objections(w.to, w.force), g.whyNoSuccessor(w.to), "another failover was requested meanwhile"))
 		return false
 	}
 	g.lastMove = w.why
@@ -137,7 +155,7 @@ func (g *group) release() bool {
 			g.rival, g.rivalAt = p.name, c.now // if it fails now, it may have announced some of the VIPs
 		}
 	}
-	if h.taken && h.to.holds(g.id) == nil {
+	if h.to.left || h.taken && h.to.holds(g.id) == nil {
 		return g.refused(h.to)
 	}
 	if _, holder := g.seenByOthers(); holder != h.to.name && g.yieldToUnseen() {
@@ -184,14 +202,16 @@ func (g *group) successorIsUp() {
 // other directors may have voted for the successor already.
 func (g *group) giveUp() bool {
 	c, h := g.c, g.handover
+	r := Reason{Code: SuccessorSilent, Node: h.to.name}
+	if !h.taken { // otherwise its VIPs may still come up
+		g.endOperation(false, r)
+	}
 	if h.to.maxSeq == h.seq && h.target != Faulty && h.why.Code != Stopping && c.cfg.Quorum != Majority {
-		r := Reason{Code: SuccessorSilent, Node: h.to.name}
 		g.overlapped = true // it may have announced the VIPs, and its kernel may still have them
 		g.expectExpiry(h.to)
-		g.endOperation(false, r)
 		return g.to(Active, r)
 	}
-	g.dropFor(h.target, Reason{Code: SuccessorSilent, Node: h.to.name})
+	g.dropFor(h.target, r)
 	return true
 }
 
@@ -225,7 +245,7 @@ func (g *group) message(p *peer, m *Message) {
 	case KindTook:
 		if g.state == Releasing && m.Term > g.term && g.handover.to == p {
 			g.handover.taken = true
-			if o := g.operation; o != nil && o.begun { // otherwise it asks for the next move
+			if o := g.operation; o != nil && o.begun && o.accepts(p.name) { // otherwise it asks for the next move
 				g.endOperation(true, Reason{Code: SuccessorHas, Node: p.name})
 			}
 			g.highestTerm, g.holderTerm = max(g.highestTerm, m.Term), max(g.holderTerm, m.Term)

@@ -73,7 +73,7 @@ func TestOperatorsFailover(t *testing.T) {
 		{"lb2 holds 5, failover, stopping", "standby, answer false"},
 		{"lb2 holds 5, lb3 fault, lb3 is wanted", "standby, answer false"},
 		{"lb2 holds 5, lb3 is wanted", "standby, request 5 lb2"},
-		{"lb2 holds 5, lb3 is wanted, turn, then, lb4 holds 6, after 100", "standby"},
+		{"lb2 holds 5, lb3 is wanted, turn, then, lb4 holds 6, after 100", "standby, answer false"},
 		{"lb2 holds 5, lb3 is wanted, after 5000", "standby, answer false"},
 	})
 	expect(t, "lb2 holds 5, lb2 silent 400", afterTurn, []rule{
@@ -82,5 +82,35 @@ func TestOperatorsFailover(t *testing.T) {
 		{"failover, fault", "fault, answer false"},
 		{"failover, after 5000", "suspect, answer false"},
 		{"lb3 is wanted", "suspect, answer false"},
+	})
+}
+
+func TestFailoverEndsAtOnce(t *testing.T) {
+	expect(t, "observes 2500, active, lb3 is wanted, turn", answerText, []rule{
+		{"", ""},
+		{"lb3 silent 200", ""},
+		{"lb3 silent 340", "no adverts received from lb3"},
+		{"lb3 stopping", "lb3 is stopping"},
+		{"restarting", "lb1 is restarting, so nothing moved"},
+		{"observed, turn, restarting, lb3 took 6", "lb3 took over"},
+		{"observed, turn, lb3 left", "lb3 cannot take over"},
+		{"observed, turn, after 800", "lb3 doesn't answer the handover request"},
+		{"fault, turn, lb2 took 6, lb2 holds 6, after 30, turn", "lb2 took over instead of lb3"},
+	})
+	expect(t, "lb2 holds 5", answerText, []rule{
+		{"lb3 is wanted, turn, lb3 left", "no adverts received from lb3"},
+		{"lb3 is wanted, turn, lb3 stopping, lb2 releasing", ""},
+	})
+}
+
+func TestForcedClaimEndsWithItsFailover(t *testing.T) {
+	expect(t, "failover, turn, lb2 holds 6, turn", assessment, []rule{{"lb2 silent 200", HolderSilent}})
+}
+
+func TestFailoverDuringRestartOfHolder(t *testing.T) {
+	expect(t, "no quorum", afterTurn, []rule{
+		{"init, adopting, failover, turn, turn, VIPs up, then", "releasing"},
+		{"lb2 adopting, failover", "standby"},
+		{"lb2 adopting, failover, turn, lb2 holds 6", "standby, request 6 lb2"},
 	})
 }

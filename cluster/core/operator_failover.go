@@ -18,6 +18,8 @@ type operation struct {
 	dropped time.Duration // since when no director is known to have the VIPs; 0: one has had them all the time
 }
 
+func (o *operation) accepts(holder string) bool { return o.to == "" || o.to == holder }
+
 const operationLimit = 5 * time.Second
 
 // failover begins an operation for each selected group, or for none if a successor is known to harm clients.
@@ -89,29 +91,20 @@ func (g *group) objections(to string, force bool) string {
 func (g *group) beginOperation() {
 	c, o := g.c, g.operation
 	o.begun, o.from = true, g.holder()
-	fail := func(text string) { g.endOperation(false, Reason{Code: FailoverFailed, Text: text}) }
-	unable := "" // why the requested director can't take the group
-	if p := c.peer(o.to); p != nil {
-		unable = g.cannotTakeReason(p)
-	} else if o.to != "" {
-		unable = "no adverts received from a director " + o.to
-	}
+	fail := g.failOperation
+	unable := g.whyNoSuccessor(o.to)
 	switch {
 	case c.stopping:
 		fail("stopping")
 	case o.from != "" && o.from == o.to:
 		g.endOperation(true, Reason{Code: HolderKnown, Node: o.to})
 	case g.state == Releasing:
-	case g.state == Active && unable != "":
+	case o.from != "" && unable != "":
 		fail(unable)
-	case g.state == Active && o.to == "" && g.bestOther() == nil:
-		fail(g.nobodyElse())
 	case g.state == Active:
 		g.wanted = &o.handoverRequest
-	case g.otherHolder != nil && o.to != c.cfg.Name && unable != "":
-		fail(unable)
 	case g.otherHolder != nil: // operate sends it the request
-	case g.state != Init && c.lacksMajority():
+	case c.lacksMajority():
 		fail(Reason{Code: NoMajority, N: c.living(), Of: c.directors()}.String() + "; `ipvsd status` says what to do")
 	case o.to == c.cfg.Name || o.to == "":
 		if r, bad := g.hardFault(); bad {
@@ -122,6 +115,27 @@ func (g *group) beginOperation() {
 	default:
 		fail("no director holds it; run the failover on " + o.to)
 	}
+}
+
+// whyNoSuccessor returns why the named director can't take the group from its holder, or none can if to is "". Otherwise it returns "".
+func (g *group) whyNoSuccessor(to string) string {
+	c := g.c
+	if p := c.peer(to); p != nil {
+		return g.cannotTakeReason(p)
+	}
+	switch {
+	case to != "" && to != c.cfg.Name:
+		return "no adverts received from a director " + to
+	case to == "" && g.state.Holds() && g.bestOther() == nil:
+		return g.nobodyElse()
+	case to == "" && g.standbyCanTake():
+		return ""
+	}
+	if faults := g.allFaults(); slices.ContainsFunc(faults, Fault.lasting) {
+		why, _ := Excludes(faults)
+		return c.cfg.Name + " has a fault: " + why
+	}
+	return ""
 }
 
 // nobodyElse returns why no other director can take the group.
@@ -154,9 +168,15 @@ func (g *group) cannotTakeReason(p *peer) string {
 	return ""
 }
 
+// settled reports whether it is clear from which director a failover would take the group, and which could get it.
+func (g *group) settled() bool {
+	restart := g.state == Init || g.adopt || g.holder() == "" && g.restartedHolder() != nil
+	return !restart && !g.c.inDoubt() && !g.replaced()
+}
+
 func (g *group) operate() {
 	c, o := g.c, g.operation
-	if o != nil && !o.begun && !c.inDoubt() && !g.replaced() {
+	if o != nil && !o.begun && (g.settled() || c.dueOrWake(o.until)) {
 		g.beginOperation()
 	}
 	if g.operation == nil || !o.begun {
@@ -169,13 +189,19 @@ func (g *group) operate() {
 	if o.dropped == 0 && o.from != "" && !g.served() {
 		o.dropped = c.now
 	}
+	moved := holder != "" && holder != o.from && up
+	asks := g.otherHolder != nil && !g.state.Holds() && g.otherHolder.name == o.from
+	unable := g.whyNoSuccessor(o.to)
 	switch {
-	case holder != "" && holder != o.from && up && (o.to == "" || o.to == holder):
+	case moved && o.accepts(holder):
 		g.endOperation(true, Reason{Code: HolderKnown, Node: holder})
+	case moved:
+		g.failOperation(holder + " took over instead of " + o.to)
+	case unable != "" && asks && g.otherHolder.holds(g.id).State == Active && !c.inDoubt():
+		g.failOperation(unable)
 	case c.dueOrWake(o.until):
-		g.force = false
-		g.endOperation(false, Reason{Code: FailoverFailed, Text: "timed out"})
-	case g.otherHolder != nil && !g.state.Holds() && g.otherHolder.name == o.from && c.dueOrWake(o.retry):
+		g.failOperation(cmp.Or(unable, "timed out"))
+	case asks && c.dueOrWake(o.retry):
 		o.retry = c.now + c.cfg.Timers.Interval
 		m := c.send(g.otherHolder.name, KindRequest, g, g.lastHolder.term)
 		m.Node, m.Operator, m.Force = o.to, true, o.force
@@ -190,12 +216,16 @@ func (g *group) served() bool {
 	})
 }
 
+func (g *group) failOperation(text string) {
+	g.endOperation(false, Reason{Code: FailoverFailed, Text: text})
+}
+
 func (g *group) endOperation(ok bool, r Reason) {
 	o := g.operation
 	if o == nil {
 		return
 	}
-	g.operation = nil
+	g.operation, g.force = nil, false
 	if g.wanted == &o.handoverRequest {
 		g.wanted = nil
 	}
@@ -224,6 +254,9 @@ func (c *Core) stop() {
 		c.sendState(KindAdvert, "")
 	}
 	if c.leavesSent++; c.leavesSent > leaveRepeats {
+		for _, g := range c.groups {
+			g.failOperation("stopping")
+		}
 		c.do(Stopped{})
 		return
 	}

@@ -6,6 +6,12 @@ import (
 	"time"
 )
 
+// Restart says that the process is about to end, and to leave its VIPs to the next one. It then begins no move whose
+// clients it would have to watch.
+type Restart struct{}
+
+func (Restart) apply(c *Core) { c.restarting = true }
+
 // Memory is what a process leaves to the next one, until the machine reboots. The zero value means that nothing is known.
 type Memory struct {
 	// Promise is the longest time for which another director may rely on a vote or a confirmation of the process.

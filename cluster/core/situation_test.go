@@ -156,6 +156,7 @@ var ownPhrases = map[string]func(*situation){
 	// This director.
 	"alone":           func(s *situation) { s.c.peers = nil },
 	"started":         func(s *situation) { s.c.startedAt = s.ago() },
+	"restarting":      func(s *situation) { Restart{}.apply(s.c) },
 	"promised":        func(s *situation) { s.c.cfg.Earlier.Promise = ms(s.n) },
 	"no table":        func(s *situation) { s.c.faults = []Fault{{Brief: true}} },
 	"repaired":        func(s *situation) { s.state, s.healthy, s.faultAt = Faulty, true, s.ago() },

@@ -1,13 +1,16 @@
 package member
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/clients/movecheck"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -37,6 +40,8 @@ func (m *Member) Failover(ctx context.Context, group, to string) (status.Failove
 
 // Move is like Failover. It returns when the clients have been judged, and the addresses are back if they failed.
 func (m *Member) Move(ctx context.Context, q Move) (status.FailoverResult, error) {
+	m.commands.Add(1)
+	defer m.commands.Add(-1)
 	if err := m.checkFailover(q.Group); err != nil {
 		return status.FailoverResult{}, err
 	}
@@ -70,6 +75,19 @@ func (m *Member) Move(ctx context.Context, q Move) (status.FailoverResult, error
 	return r, nil
 }
 
+// restartWait is how long a restart waits for moves. The unit's TimeoutStopSec is longer.
+const restartWait = 10 * time.Second
+
+// FinishMoves prepares a restart. It cancels the moves that have not begun, and waits for the results of the others.
+func (m *Member) FinishMoves(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, restartWait)
+	defer cancel()
+	m.Node.CancelMoves(ctx)
+	m.moves.Finish(ctx)
+	for m.commands.Load() > 0 && worker.Sleep(ctx, 10*time.Millisecond) {
+	}
+}
+
 // awaitTables waits a moment for the directors that are receiving the connections.
 func (m *Member) awaitTables(ctx context.Context, q Move) (last cluster.Status, warnings map[string]string) {
 	wait := status.ConnectionWait{To: q.To, Limit: warningWait, Every: 50 * time.Millisecond}
@@ -93,6 +111,7 @@ func (m *Member) renewVerdicts(ctx context.Context) {
 func (m *Member) resultOf(ctx context.Context, answers []core.Answer, forced bool, requested time.Time) status.FailoverResult {
 	r := status.FailoverResult{OK: true}
 	var seen, stay []string // stay: groups that have moved for good
+	var passed []core.Answer
 	for _, a := range answers {
 		r.Downtime = max(r.Downtime, a.Downtime.Seconds())
 		moved := a.OK && a.From != ""
@@ -111,13 +130,22 @@ func (m *Member) resultOf(ctx context.Context, answers []core.Answer, forced boo
 		}
 		seen = append(seen, clients.Text)
 		if !clients.Failed {
-			stay = append(stay, a.Group)
+			passed = append(passed, a)
 		}
 		if clients.Failed && r.OK {
 			r.OK, r.Reason, r.Holder, r.Undone = false, clients.Text, a.Reason.Node, clients.Back
 			if clients.Back {
 				r.Holder = a.From
 			}
+		}
+	}
+	for _, a := range passed { // the successor may have failed while the clients were watched
+		switch holder := m.moves.Holder(ctx, a.Group); {
+		case holder == a.Reason.Node:
+			stay = append(stay, a.Group)
+		case r.OK:
+			r.OK, r.Holder = false, holder
+			r.Reason = fmt.Sprintf("%s took group %s over, but didn't keep it; %s holds it now", a.Reason.Node, a.Group, cmp.Or(holder, "no director"))
 		}
 	}
 	if !r.OK && len(stay) > 0 {

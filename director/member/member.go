@@ -27,6 +27,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -59,6 +60,7 @@ type Member struct {
 	abilities ability.Keeper
 	moves     movecheck.Checker
 	serving   serving
+	commands  atomic.Int32 // calls of Move that have not returned
 
 	transfer *transfer.Keeper // of connections in their handshake
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them

@@ -38,3 +38,39 @@ func TestDeathWhileStandbyRestarts(t *testing.T) {
 		t.Errorf("no holder for %v after the start, want at most %v", got, want)
 	}
 }
+
+// duringFailover runs "ipvsd failover" under traffic, and event when lb2 has the VIP. The command must fail and leave it on lb1.
+func (s *site) duringFailover(on *lb, event func()) {
+	s.t.Helper()
+	load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
+	defer load.Stop()
+	exit := make(chan int, 1)
+	go func() {
+		out, code := tryOn(s.t, on.host, "failover", "--socket", on.socket())
+		s.t.Log(out)
+		exit <- code
+	}()
+	lab.Eventually(s.t, "lb2 has the VIP", func() bool { return s.has(s.two) })
+	event()
+	if got := <-exit; got != 1 {
+		s.t.Errorf("exit status: got %d, want 1", got)
+	}
+	time.Sleep(10 * time.Second)
+	s.expectHolder("after the command", s.one)
+}
+
+func TestSecondEventDuringFailover(t *testing.T) {
+	s := newSite(t, "dr")
+	s.pair("", "")
+	undo := filterInSwitch(s.two.host, siteVIP)
+	t.Log("the source restarts")
+	s.duringFailover(s.two, func() { restartTogether(nil, s.one) })
+	t.Log("the target restarts")
+	s.duringFailover(s.one, func() { restartTogether(nil, s.two) })
+	t.Log("the source restarts, and a hook delays the verdict")
+	s.one.reload(s.file(s.one, "hooks.active = [\"/bin/true\"]"))
+	s.duringFailover(s.one, func() { restartTogether(nil, s.one) })
+	undo()
+	t.Log("the target stops")
+	s.duringFailover(s.one, s.two.stop)
+}

@@ -230,6 +230,9 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 
 	if p.reloader.Run(ctx, stop) {
 		log.Info("stopping for a restart, addresses and table stay")
+		if m != nil {
+			m.FinishMoves(ctx)
+		}
 		cancel(fmt.Errorf("restart: %w", context.Canceled)) // with a cause, clean_stop has no effect
 	} else if context.Cause(ctx) == nil {
 		notifySystemd(systemd.SdNotifyStopping)

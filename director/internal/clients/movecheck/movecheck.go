@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -58,14 +59,16 @@ type Checker struct {
 	Ended    func(group string, r Result)
 	Arriving func(group string) bool // on this director, its hook still runs, or its checks have only now got their routes
 
-	watch  watch
-	starts chan *check
-	checks sync.Map // group -> the latest *check
+	watch   watch
+	starts  chan *check
+	checks  sync.Map    // group -> the latest *check
+	overdue atomic.Bool // a restart can wait no longer
 }
 
 type check struct {
 	Move
 	successor chan string   // gets one value; "": the group stayed, or left in another way
+	moved     atomic.Bool   // successor has got a name
 	done      chan struct{} // then the rest is set
 	result    Result
 	ended     time.Time
@@ -116,6 +119,7 @@ func (c *Checker) Moved(group, successor string) {
 	if k, ok := c.checks.Load(group); ok {
 		select {
 		case k.(*check).successor <- successor:
+			k.(*check).moved.CompareAndSwap(false, successor != "")
 		default:
 		}
 	}
@@ -154,9 +158,20 @@ func (c *Checker) lookAfter(ctx context.Context, successor string, e evidence, b
 	shortest := min(max(shortestAfter, 2*e.Patience), longestAfter)
 	moved := time.Now()
 	arrived, from := moved, moved // the end of the successor's hook; the start of this look
-	for ok := true; ok; ok = worker.Sleep(ctx, lookEvery) {
-		a, err := c.askForClients(ctx, successor, question{Within: time.Since(from), subject: e.subject, Group: e.move.group})
+	answered := moved
+	held, stop := c.whileHeld(ctx, e.move.group, successor)
+	defer stop(nil)
+	for ok := true; ok; ok = worker.Sleep(held, lookEvery) {
+		a, err := c.askForClients(held, successor, question{Within: time.Since(from), subject: e.subject, Group: e.move.group})
+		if err == nil {
+			answered = time.Now()
+		}
 		switch e.after = a.Clients; {
+		case c.overdue.Load():
+			return c.cancelMove(ctx, e.move.group, successor)
+		case err != nil && a.Error == "" && time.Since(answered) < holderWait: // it may be restarting
+			from = time.Now()
+			continue
 		case err != nil:
 			return unchecked(successor, err)
 		case a.Running && time.Since(moved) > longestHook:
@@ -184,7 +199,7 @@ func (c *Checker) lookAfter(ctx context.Context, successor string, e evidence, b
 			return c.takeBack(ctx, e.move, successor, f)
 		}
 	}
-	return unchecked(successor, ctx.Err())
+	return unchecked(successor, context.Cause(held))
 }
 
 func unchecked(successor string, err error) Result {

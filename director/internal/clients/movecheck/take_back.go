@@ -44,6 +44,9 @@ func (c *Checker) takeBack(ctx context.Context, m Move, successor string, f fail
 }
 
 func (c *Checker) undo(ctx context.Context, group, from, to string) error {
+	if c.Holder(ctx, group) != from {
+		return errMovedOn
+	}
 	answers, err := c.Cluster.Move(ctx, core.Failover{Group: group, From: from, To: to, Force: true, Undo: true})
 	switch {
 	case err != nil:
