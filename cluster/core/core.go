@@ -41,6 +41,7 @@ type Core struct {
 	connectionsSynced bool
 	missingSince      time.Duration
 	restarting        bool
+	stopRequested     bool
 	stopping          bool
 	leavesSent        int
 	leaveAt           time.Duration
@@ -101,6 +102,7 @@ func (c *Core) Step(now time.Duration, in Input) []Action {
 	}
 	in.apply(c) // runGroups then decides what to do
 	c.next = never
+	c.beginStop()
 	c.forgetRemoved()
 	c.updateSymptoms()
 	c.weighLosses()

@@ -33,7 +33,8 @@
 //   - better_director.go: moves to a director with higher priority (preempt) or fewer faults, and the wait before that
 //     (how much higher: config.go)
 //   - handover.go: the steps of a planned move, their time limits, and for how long both directors have the addresses
-//   - operator_failover.go: `ipvsd failover`, its time limit, why a director can't take over; the stop of one
+//   - operator_failover.go: `ipvsd failover`, its time limit, why a director can't take over
+//   - stop.go: when a stop begins, and how a director leaves
 //   - two_holders.go: which of two active directors keeps the addresses; find_holder.go: who is active
 //   - group_states.go: what ends the wait after a start; the faults that lower a priority or exclude a director
 //   - restart.go: what a process leaves to the next one, and for how long that one gives no vote

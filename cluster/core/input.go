@@ -131,7 +131,7 @@ func (ConnectionsSynced) apply(c *Core) { c.connectionsSynced = true }
 
 func (ConnectionsMissing) apply(c *Core) { c.connectionsSynced, c.missingSince = false, c.now }
 func (in Failover) apply(c *Core)        { c.failover(in) }
-func (Stop) apply(c *Core)               { c.stopping, c.advertNow = true, true }
+func (Stop) apply(c *Core)               { c.stopRequested = true }
 func (in Reload) apply(c *Core)          { c.reload(in.Config) }
 
 func (in Asked) apply(c *Core) {

@@ -238,29 +238,3 @@ func (g *group) endOperation(ok bool, r Reason) {
 	}
 	g.c.do(a)
 }
-
-const leaveRepeats = 3
-
-// stop sends KindLeave once this director holds no group, and then reports
-// Stopped.
-func (c *Core) stop() {
-	if !c.stopping || slices.ContainsFunc(c.groups, func(g *group) bool { return g.state.Holds() }) {
-		return
-	}
-	if c.leavesSent > leaveRepeats || !c.dueOrWake(c.leaveAt) {
-		return
-	}
-	if c.leavesSent == 0 {
-		c.sendState(KindAdvert, "")
-	}
-	if c.leavesSent++; c.leavesSent > leaveRepeats {
-		for _, g := range c.groups {
-			g.failOperation("stopping")
-		}
-		c.do(Stopped{})
-		return
-	}
-	c.do(Send{Message: c.message(KindLeave)})
-	c.leaveAt = c.now + repeatInterval
-	c.wakeAt(c.leaveAt)
-}

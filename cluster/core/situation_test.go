@@ -171,7 +171,7 @@ var ownPhrases = map[string]func(*situation){
 	"adopting":        func(s *situation) { s.adopt = true },
 	"forced":          func(s *situation) { s.force = true },
 	"pinned":          func(s *situation) { s.pin(true) },
-	"stopping":        func(s *situation) { Stop{}.apply(s.c) },
+	"stopping":        func(s *situation) { s.c.stopping = true },
 	"fault":           func(s *situation) { Health{"web", []Fault{{Weight: s.n}}}.apply(s.c) },
 	"sure fault":      func(s *situation) { Health{"", []Fault{{Weight: s.n, Sure: true}}}.apply(s.c) },
 	"damped":          func(s *situation) { s.flapDamping = damping{penalty: 3000, at: s.c.now} },

@@ -137,7 +137,6 @@ func TestWritersOnDirectors(t *testing.T) {
 	}
 	two.start(file(1))
 	awaitWriter(t, two, web1+":9")
-	c.oneHolder("web1") // until a director knows the holder, its stop removes nothing
 	two.stop()
 
 	t.Log("the server beside the stopped director becomes the writer")
