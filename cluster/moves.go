@@ -3,8 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // Move carries out a failover and returns one answer for each group, when all have moved or failed. It ignores f.ID.
@@ -41,6 +44,45 @@ func (n *Node) CancelMoves(ctx context.Context) {
 		l.flush()
 		l.publish(l.stepAt)
 	})
+}
+
+const (
+	unpinEvery = 100 * time.Millisecond
+	unpinLimit = 3 * time.Second
+)
+
+// Unpin ends the operator's choice of a holder for all groups, so that preemption applies again.
+func (n *Node) Unpin(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, unpinLimit)
+	defer cancel()
+	for {
+		var pending error
+		if err := n.do(context.WithoutCancel(ctx), func(l *loop) {
+			l.push(core.Unpin{})
+			l.flush()
+			pending = checkUnpinned(l.core.Status())
+		}); err != nil {
+			return err
+		}
+		if pending == nil || !worker.Sleep(ctx, unpinEvery) {
+			return pending
+		}
+	}
+}
+
+func checkUnpinned(s core.Status) error {
+	for _, g := range s.Groups {
+		if g.Holder == "" {
+			return fmt.Errorf("no director is known to hold group %s", g.Name)
+		}
+		pinned := func(o core.GroupState) bool { return o.ID == core.ID(g.Name) && o.Flags&core.Pinned != 0 }
+		for _, p := range s.Peers {
+			if p.Name == g.Holder && slices.ContainsFunc(p.Groups, pinned) {
+				return fmt.Errorf("group %s stays pinned to %s; a release before 0.7 keeps it until its restart", g.Name, p.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // SetAbilities passes on to the election what a director would serve.

@@ -230,7 +230,7 @@ func (l *loop) publish(now time.Duration) {
 
 // sameElection runs after each message, for which reflect.DeepEqual is too slow.
 func sameElection(a, b core.Status) bool {
-	sameMemory := a.Memory == b.Memory
+	sameMemory := a.Memory.Promise == b.Memory.Promise && maps.Equal(a.Memory.Choices, b.Memory.Choices)
 	return sameMemory && slices.Equal(a.Groups, b.Groups) && slices.EqualFunc(a.Peers, b.Peers, samePeer)
 }
 

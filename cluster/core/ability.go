@@ -44,6 +44,15 @@ type Ability struct {
 	Services []Service `json:"services"`           // sorted by Key
 	Failed   string    `json:"failed,omitempty"`   // how clients failed when the group last moved to this director
 	Degraded bool      `json:"degraded,omitempty"` // a failed track lowers its priority, so it may serve less than it seems
+	Penalty  int       `json:"penalty,omitempty"`  // the weight of these tracks; 0.6 and earlier releases send none
+}
+
+// moreDegraded reports whether failed tracks weigh more on this director than on the other. One that fails on both doesn't count.
+func (a Ability) moreDegraded(other Ability) bool {
+	if a.Penalty > 0 && other.Penalty > 0 {
+		return a.Penalty > other.Penalty
+	}
+	return a.Degraded && !other.Degraded
 }
 
 // servesAny reports whether the director may serve a client.
@@ -86,17 +95,19 @@ type Comparison struct {
 	Unsettled bool // the other director has served something for only a short time
 	Chosen    bool // the other director would use real servers that an operator has taken out here
 	Failed    bool // its clients failed after the last move
-	Degraded  bool // only it has a failed track
-	Impaired  bool // only the holder has one
+	Degraded  bool // its failed tracks weigh more
+	Impaired  bool // those of the holder do
 	Idle      bool // nothing is served now
 	Useless   bool // nothing would be served there
+
+	equallyDegraded bool // tracks of the same weight fail on both
 }
 
 // Compare is the one comparison of two directors. a is the ability of the holder.
 func (a Ability) Compare(other Ability) Comparison {
 	c := Comparison{
-		Failed: other.Failed != "", Degraded: other.Degraded && !a.Degraded, Impaired: a.Degraded && !other.Degraded,
-		Idle: !a.servesAny(), Useless: !other.servesAny(),
+		Failed: other.Failed != "", Degraded: other.moreDegraded(a), Impaired: a.moreDegraded(other),
+		Idle: !a.servesAny(), Useless: !other.servesAny(), equallyDegraded: a.Penalty > 0 && a.Penalty == other.Penalty,
 	}
 	for _, here := range a.Services {
 		there, found := other.find(here.Key)

@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"slices"
 	"time"
 )
 
@@ -18,9 +17,7 @@ func (g *group) serve() bool {
 	if r, bad := g.hardFault(); bad {
 		return g.handOver("", r, Faulty)
 	}
-	if g.pinned && g.isWithdrawn(g.from) {
-		g.pinned = false // the operator wanted the group away from there, and only for a time
-	}
+	g.reviewChoice()
 	g.giveWay()
 	g.reviewRequest()
 	waits := g.awaitsObservation() || g.awaitsPreparation()
@@ -94,17 +91,6 @@ func (g *group) loseTo(s State, r Reason, hold time.Duration) {
 	g.lastHolder = holder{}
 	g.to(s, r)
 	g.c.send("", KindYield, g, g.term)
-}
-
-// pin records whether an operator moved the group here, and the faults at that
-// time. Only new faults move the group away again.
-func (g *group) pin(operator bool) {
-	_, off, _ := g.effective()
-	g.pinned, g.pinnedOff, g.pinnedAt = operator, off, g.c.witnessReplies.best()
-	g.excused = nil
-	if operator {
-		g.excused = slices.Clone(g.compare(g.from, g.c.cfg.Name).Lost)
-	}
 }
 
 // renew extends the lifetime of the VIPs of all groups in one batch.

@@ -10,14 +10,12 @@ import (
 func (g *group) handOverToBetter() bool {
 	c := g.c
 	best := g.best(g.volunteer)
-	prio, off, worst := g.effective()
-	known, witnesses := 0, c.cfg.Witnesses
+	_, off, worst := g.effective()
+	witnesses := c.cfg.Witnesses
 	if g.pinned {
-		// The operator moved the group here in spite of these faults.
-		g.pinnedOff, g.pinnedAt = min(g.pinnedOff, off), max(g.pinnedAt, c.witnessReplies.best())
-		known, witnesses = g.pinnedOff, g.pinnedAt
+		witnesses = g.choice.Witnesses
 	}
-	degraded := best != nil && off > known && int(best.group(g.id).Priority) >= prio+hysteresis
+	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {
 		degraded = false // it asks for the group when it has the connections; an earlier release doesn't
 	}
@@ -39,6 +37,17 @@ func (g *group) handOverToBetter() bool {
 		return g.handOver(best.name, Reason{Code: FewerWitness, Node: best.name, N: c.witnessReplies.best(), Of: c.cfg.Witnesses}, Standby)
 	}
 	return false
+}
+
+// outrankedBy reports whether p is enough better than this holder, which has a fault, to get the group unasked.
+func (g *group) outrankedBy(p *peer) bool {
+	own, _, _ := g.effective()
+	other := int(p.group(g.id).Priority)
+	if theirs, _ := g.ability(p.name); own == 1 && other > 0 && theirs.Degraded {
+		// Tracks fail on both, and the priority can fall no further.
+		return other >= own+hysteresis || g.compare(g.c.cfg.Name, p.name).Impaired
+	}
+	return other >= own+hysteresis
 }
 
 func (c *Core) hasSureFault() bool {
@@ -73,8 +82,10 @@ func (g *group) preempt() bool {
 	s := p.holds(g.id)
 	own, other := g.standing(), p.standing(s)
 	_, off, _ := g.effective()
+	effect := g.compare(p.name, c.cfg.Name)
+	damped := own.damped && !effect.Impaired
 	margin := 1
-	if off > 0 {
+	if off > 0 && !effect.Impaired {
 		margin = hysteresis
 	}
 	delay := c.cfg.PreemptDelay
@@ -82,13 +93,12 @@ func (g *group) preempt() bool {
 		delay = 0
 	}
 	is := (c.cfg.Preempt || other.withdrawn) && s.State == Active && s.Flags&(Pinned|IsUp) == IsUp && own.priority >= other.priority+margin &&
-		!own.damped && !own.noReach && !c.reachesFewer(p) // otherwise p would get it back soon
+		!damped && !own.noReach && !c.reachesFewer(p) // otherwise p would get it back soon
 	if !is {
 		g.betterThanHolder.active = false
 		return false
 	}
 	synced := c.connectionsSynced || c.dueOrWake(max(c.startedAt, c.missingSince)+c.cfg.SyncTimeout)
-	effect := g.compare(p.name, c.cfg.Name)
 	serves := effect.harmless() && !effect.Failed && !(g.gaveWay && effect.Unsettled)
 	if effect.Impaired { // as in volunteer
 		serves = !effect.forbids(true)

@@ -75,7 +75,11 @@ func New(cfg Config) *Core {
 	c.updateLease()
 	c.rng = rand.New(rand.NewPCG(c.cfg.Seed, c.cfg.Boot))
 	for _, gc := range c.cfg.Groups {
-		c.groups = append(c.groups, newGroup(c, gc))
+		g := newGroup(c, gc)
+		if choice := cfg.Earlier.Choices[g.name]; choice != nil { // it lasts only if the VIPs are adopted
+			g.pinned, g.choice = true, choice
+		}
+		c.groups = append(c.groups, g)
 	}
 	return c
 }

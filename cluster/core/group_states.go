@@ -53,9 +53,7 @@ type group struct {
 	overlapped     bool          // neighbors may have taken the answer of another director, and must be told again
 	overlapEnd     time.Duration // when the VIPs of another director expire if it is not heard again; 0: none has them
 	pinned         bool          // an operator moved the group here
-	pinnedOff      int           // how much faults reduced the priority then
-	pinnedAt       int           // how many witnesses answered then
-	excused        []Service     // what this director was known not to serve then
+	choice         *Choice       // what the operator accepted then; never nil
 	giveWayAt      time.Duration
 	claimed        time.Duration
 	claimSeq       uint64
@@ -110,7 +108,7 @@ func (s *condition) lasted(c *Core, is bool, d time.Duration) bool {
 }
 
 func newGroup(c *Core, cfg Group) *group {
-	g := &group{c: c, id: ID(cfg.Name), name: cfg.Name, state: Init}
+	g := &group{c: c, id: ID(cfg.Name), name: cfg.Name, state: Init, choice: new(Choice)}
 	g.configure(cfg)
 	return g
 }
@@ -287,9 +285,12 @@ func (g *group) to(s State, r Reason) bool {
 			return ok && h.Group == g.name
 		})
 		c.do(Drop{g.name})
-		g.up, g.planned, g.pinned, g.rival, g.wanted = false, false, false, "", nil
+		g.up, g.planned, g.rival, g.wanted = false, false, "", nil
 		g.outranked, g.fewerWitnesses, g.isolation, g.lapsed = condition{}, condition{}, condition{}, 0
-		g.phases, g.excused = Phases{}, nil
+		g.phases = Phases{}
+	}
+	if s == Standby || s == Faulty {
+		g.pin(false)
 	}
 	if s != Releasing {
 		g.handover = nil
@@ -399,7 +400,7 @@ func (g *group) wireState() GroupState {
 	set(own.withdrawn, Withdrawn)
 	set(g.up, IsUp)
 	set(g.planned, Planned)
-	set(g.pinned, Pinned)
+	set(g.chosen(), Pinned)
 	set(g.adopt, Adopting)
 	if g.state.Holds() {
 		s.Term, s.Holder, s.HolderTerm = g.term, g.c.cfg.Name, g.term

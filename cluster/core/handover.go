@@ -337,9 +337,16 @@ func (g *group) requested(p *peer, m *Message) {
 		g.wanted = &handoverRequest{to: m.Node, why: Reason{Code: ByOperator}, force: m.Force}
 		return
 	}
+	if m.Node == "" {
+		g.pin(false)
+		return
+	}
 	s := p.group(g.id)
 	prio, _, _ := g.effective()
-	if s == nil || m.Node != p.name || g.pinned || int(s.Priority) <= prio || s.Flags&Damped != 0 || !g.volunteer(p) {
+	if s == nil || m.Node != p.name || g.chosen() || int(s.Priority) <= prio || !g.volunteer(p) {
+		return
+	}
+	if s.Flags&Damped != 0 && !g.compare(g.c.cfg.Name, p.name).Impaired {
 		return
 	}
 	if g.wanted != nil && g.wanted.why.Code == ByOperator {

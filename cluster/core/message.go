@@ -27,7 +27,7 @@ const (
 	KindVote                     // candidate to all: request for a vote for Term
 	KindGrant                    // voter to candidate: the vote; no other candidate gets it for some time
 	KindAbort                    // candidate to all: the vote for Term is canceled
-	KindRequest                  // to the holder: hand over to Node
+	KindRequest                  // to the holder: hand over to Node; without Node and Operator: see Unpin
 )
 
 func (k Kind) known() bool { return k >= KindAdvert && k <= KindRequest }
@@ -91,7 +91,7 @@ const (
 	Eligible                         // the director can serve the group
 	Damped                           // the director lost the group too often recently
 	Planned                          // the director received the group by a handover
-	Pinned                           // an operator moved the group to this director
+	Pinned                           // an operator moved the group to this director, which has no new fault
 	Adopting                         // an earlier process left the VIPs in the kernel
 	Lacking                          // the director would serve less than another standby
 	Withdrawn                        // see Withdrawal; for earlier releases, the director is also Damped and has priority 0

@@ -31,7 +31,7 @@ func (g *group) awaitsObservation() bool {
 	wanted := g.wanted != nil && !g.wanted.force && !c.stopping && c.cfg.ObserveTimeout > 0
 	if wanted && g.wanted.why.Code == Preempted && !g.withdrawn {
 		_, off, _ := g.effective()
-		wanted = off == 0 // otherwise a fault has caused it
+		wanted = off == 0 || g.compare(c.cfg.Name, g.wanted.to).equallyDegraded // otherwise a fault has caused it
 	}
 	if wanted && !g.observing.active {
 		g.observed = false

@@ -16,10 +16,22 @@ func (Restart) apply(c *Core) { c.restarting = true }
 type Memory struct {
 	// Promise is the longest time for which another director may rely on a vote or a confirmation of the process.
 	Promise time.Duration `json:"promise,omitempty"`
+	// Choices has the pinned groups, by name.
+	Choices map[string]*Choice `json:"choices,omitempty"`
 }
 
 func (c *Core) memory() Memory {
-	return Memory{Promise: c.promise()}
+	m := Memory{Promise: c.promise()}
+	for _, g := range c.groups {
+		if !g.pinned {
+			continue
+		}
+		if m.Choices == nil {
+			m.Choices = map[string]*Choice{}
+		}
+		m.Choices[g.name] = g.choice
+	}
+	return m
 }
 
 // promise returns Memory.Promise. It includes the promises of the earlier process while they last.

@@ -296,6 +296,7 @@ func (g *group) claim(term uint32, why Reason) {
 	c := g.c
 	if !g.planned && !g.adopt {
 		g.claimBackoff.claim(c, g)
+		g.pin(false)
 	}
 	g.phases.LastHeard, g.phases.Permitted, g.phases.Decided = g.lastHolder.heard, g.permitAt, c.now
 	if g.lastHolder.gone != "" || g.planned {

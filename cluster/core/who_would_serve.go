@@ -28,10 +28,7 @@ func (in Abilities) apply(c *Core) {
 	}
 	c.advertNow = true
 	for _, g := range c.groups {
-		g.excused = slices.DeleteFunc(g.excused, func(excused Service) bool {
-			s, _ := in.Groups[g.name].find(excused.Key)
-			return s.Level >= ServesNeighbors && s.Settled
-		})
+		g.reviewUnserved(in.Groups[g.name])
 	}
 }
 
@@ -102,8 +99,10 @@ func Names(services []Service) string {
 // volunteer reports whether p may take the group from this director unasked.
 func (g *group) volunteer(p *peer) bool {
 	c := g.c
-	seenFault := c.reachesFewer(p) || slices.ContainsFunc(g.allFaults(), func(f Fault) bool { return !f.Relative })
-	return g.canTake(p) && !g.isWithdrawn(p.name) && !g.compare(c.cfg.Name, p.name).forbids(seenFault)
+	effect := g.compare(c.cfg.Name, p.name)
+	onlyHere := func(f Fault) bool { return !f.Relative && (!effect.equallyDegraded || f.Weight == LastResort) }
+	seenFault := c.reachesFewer(p) || slices.ContainsFunc(g.allFaults(), onlyHere)
+	return g.canTake(p) && !g.isWithdrawn(p.name) && !effect.forbids(seenFault)
 }
 
 // gains returns the services for whose sake the group moves to p unasked.
@@ -114,13 +113,13 @@ func (g *group) gains(p *peer) []Service {
 	}
 	other := p.standing(p.group(g.id))
 	theirs, _ := g.ability(p.name)
-	handsBack := theirs.Degraded && other.priority < g.standing().priority
+	handsBack := theirs.Degraded && !c.equallyDegraded && other.priority < g.standing().priority
 	doubtful := c.Failed || c.Degraded || handsBack || int(p.adv.Reach) < g.c.witnessReplies.best()
 	if other.damped || other.priority == 0 || other.noReach && !g.c.noWitness() || doubtful && !c.Idle {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(c.Gained), func(s Service) bool {
-		return !s.Settled || slices.ContainsFunc(g.excused, func(excused Service) bool { return excused.Key == s.Key })
+		return !s.Settled || slices.Contains(g.choice.Unserved, s.Key)
 	})
 }
 

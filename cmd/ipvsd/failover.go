@@ -18,6 +18,7 @@ import (
 
 func newFailoverCommand(e *env) *cobra.Command {
 	var socket string
+	var unpin bool
 	var request api.FailoverRequest
 	c := &cobra.Command{
 		Use:   "failover",
@@ -36,9 +37,14 @@ It refuses a director that is known not to serve a virtual service that is serve
 now. After the move it watches new clients for a few seconds, and prints what it
 saw. If they were served before and fail now, the addresses go back. --force
 does neither, and doesn't wait for clients.
+
+The addresses then stay there in spite of preempt, until a new fault or --unpin.
 Exit status: 0 moved, 1 not moved or moved back, with the reason.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if unpin {
+				return unpinAddresses(cmd.Context(), e, api.NewClient(socket))
+			}
 			return failover(cmd.Context(), e, api.NewClient(socket), request)
 		},
 	}
@@ -46,8 +52,20 @@ Exit status: 0 moved, 1 not moved or moved back, with the reason.`,
 	c.Flags().StringVar(&request.Group, "group", "", "move only this group of addresses")
 	c.Flags().BoolVar(&request.Force, "force", false, "move them although the other director would serve less")
 	c.Flags().BoolVar(&request.Lossless, "lossless", false, "move nothing if connections could break")
+	c.Flags().BoolVar(&unpin, "unpin", false, "move nothing, but let preempt apply again after a failover")
+	for _, other := range []string{"to", "group", "force", "lossless"} {
+		c.MarkFlagsMutuallyExclusive("unpin", other)
+	}
 	socketFlag(c, &socket)
 	return c
+}
+
+func unpinAddresses(ctx context.Context, e *env, client *api.Client) error {
+	if err := client.Post(ctx, "/v1/failover/unpin", struct{}{}, new(struct{})); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(e.stdout, "no address is pinned to its director; preempt applies if it is set")
+	return err
 }
 
 const (

@@ -46,6 +46,7 @@ type Commands struct {
 	ApplyAll func(context.Context, rollout.Request) (reload.Result, error)
 	Failover func(ctx context.Context, group, to string) (status.FailoverResult, error)
 	Move     func(context.Context, FailoverRequest) (status.FailoverResult, error) // if it is set, it replaces Failover
+	Unpin    func(context.Context) error
 	Rotate   func(ctx context.Context, anew bool) (gossip.Rotation, error)
 	Withdraw func(context.Context, override.DirectorRequest) override.DirectorResponse
 }
@@ -130,7 +131,7 @@ func (c Commands) Register(mux *http.ServeMux) {
 		alone := handleLarge(maxFile, func(context.Context, json.RawMessage) (any, error) {
 			return nil, errors.New("this director is alone: the file has no [cluster]")
 		})
-		for _, path := range []string{"apply/all", "failover", "cluster/rotate", string(override.Withdraw), string(override.Announce)} {
+		for _, path := range []string{"apply/all", "failover", "failover/unpin", "cluster/rotate", string(override.Withdraw), string(override.Announce)} {
 			mux.Handle("POST /v1/"+path, alone)
 		}
 		mux.Handle("POST "+losslessPath, alone)
@@ -142,6 +143,11 @@ func (c Commands) Register(mux *http.ServeMux) {
 		q.Lossless = true
 		return c.failover(ctx, q)
 	}))
+	if c.Unpin != nil {
+		mux.Handle("POST /v1/failover/unpin", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
+			return struct{}{}, c.Unpin(ctx)
+		}))
+	}
 	mux.Handle("POST /v1/cluster/rotate", handleJSON(func(ctx context.Context, q RotateRequest) (gossip.Rotation, error) {
 		return c.Rotate(ctx, q.Anew)
 	}))

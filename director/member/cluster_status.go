@@ -32,7 +32,7 @@ func (m *Member) Health(faults []core.Fault) {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	m.faults.tracked = faults
-	m.abilities.SetDegraded(slices.ContainsFunc(faults, func(f core.Fault) bool { return !f.Relative }))
+	m.abilities.SetFaults(faults)
 	m.Node.Health("", m.faults.all())
 }
 

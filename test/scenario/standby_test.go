@@ -314,10 +314,9 @@ func TestFailoverGoesBack(t *testing.T) {
 	undo()
 }
 
-// The package's script, with stand-ins for systemd and the account tools.
-func TestUpgradeLooksAtClients(t *testing.T) {
-	s := newSite(t, "dr")
-	s.pair("", "")
+// postinst runs the package's script on lb1, with stand-ins for systemd and the account tools.
+func (s *site) postinst() string {
+	t := s.t
 	script, err := os.ReadFile("../../deploy/postinst")
 	if err != nil {
 		t.Fatal(err)
@@ -326,10 +325,30 @@ func TestUpgradeLooksAtClients(t *testing.T) {
 		os.Getenv(binaryVar), s.one.socket())
 	standIns += strings.NewReplacer("/usr/lib/ipvsd/secure-directories", ":", "deb-systemd-helper", ":", "deb-systemd-invoke", "echo",
 		"/run/systemd/system", "/").Replace(string(script))
+	return s.one.host.Run("sh", "-c", "exec 2>&1\n"+standIns, "postinst", "configure", "0.5")
+}
+
+func TestChoiceButNoUpgradeStopsPreempt(t *testing.T) {
+	s := newSite(t, "dr")
+	s.pair("preempt = true\npreempt_delay = \"1s\"\npriority = 200", "")
+	if got, want := s.postinst(), "lb2 took over"; !strings.Contains(got, want) {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+	time.Sleep(15 * time.Second)
+	s.expectHolder("after an upgrade", s.one)
+	s.say(s.one, 0, "lb2 took over", "failover")
+	restartTogether(nil, s.two)
+	time.Sleep(20 * time.Second)
+	s.expectHolder("after a failover and a restart", s.two)
+}
+
+func TestUpgradeLooksAtClients(t *testing.T) {
+	s := newSite(t, "dr")
+	s.pair("", "")
 	filterInSwitch(s.two.host, siteVIP)
 	for _, want := range []string{"went back to lb1", "clients failed after the last failover"} {
 		load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
-		out := s.one.host.Run("sh", "-c", "exec 2>&1\n"+standIns, "postinst", "configure", "0.5")
+		out := s.postinst()
 		s.expectHolder(want, s.one)
 		if r := load.Stop(); !strings.Contains(out, want) || r.Outage.Duration() > 2*time.Second {
 			t.Errorf("want %q; %v\n%s", want, r, out)

@@ -62,7 +62,7 @@ type Keeper struct {
 	input          atomic.Pointer[Input]
 	machine, wire  atomic.Pointer[Obstacles]
 	own            atomic.Pointer[report]
-	degraded       atomic.Bool
+	faults         atomic.Value // []core.Fault
 	firewall       firewall.Cache
 	others         sync.Map // director -> core.Abilities
 	wake, fetch    worker.Signal
@@ -94,10 +94,21 @@ func (k *Keeper) Set(in Input) {
 	k.wake.Set()
 }
 
-// SetDegraded reports whether a failed track lowers this director's priority. It never blocks.
-func (k *Keeper) SetDegraded(degraded bool) {
-	k.degraded.Store(degraded)
+// SetFaults reports the failed tracks of this director. They must not be changed. It never blocks.
+func (k *Keeper) SetFaults(faults []core.Fault) {
+	k.faults.Store(faults)
 	k.wake.Set()
+}
+
+func (k *Keeper) failedTracks() (some bool, weight int) {
+	faults, _ := k.faults.Load().([]core.Fault)
+	for _, f := range faults {
+		if !f.Relative {
+			some = true
+			weight += f.Weight
+		}
+	}
+	return some, weight
 }
 
 // ElectionChanged must be called when the result of Cluster.Election may have changed. It never blocks.
@@ -154,7 +165,7 @@ func (k *Keeper) update() (next time.Duration) {
 		if at := a.Settle(before[name], time.Since(k.began)); at > 0 && (next == 0 || at < next) {
 			next = at
 		}
-		a.Degraded = k.degraded.Load()
+		a.Degraded, a.Penalty = k.failedTracks()
 		all := k.directors(name)
 		all[k.Name] = a
 		a.Failed = k.failed.review(name, all, k.Name)

@@ -1,0 +1,90 @@
+package core
+
+import (
+	"slices"
+	"time"
+)
+
+// Choice is what an operator accepted by moving a group to this director. The group is then pinned: only a new fault
+// moves it away. A Choice is replaced, never changed.
+type Choice struct {
+	From      string   `json:"from"`                // the former holder
+	Faults    []string `json:"faults,omitempty"`    // see softFaults
+	Witnesses int      `json:"witnesses,omitempty"` // how many answered
+	Unserved  []string `json:"unserved,omitempty"`  // the keys of the services that this director was known not to serve
+}
+
+// Unpin asks the holder of each group to forget that an operator chose it. The message may be lost, so repeat it until
+// Status shows the result.
+type Unpin struct{}
+
+// firstVerdicts is how long after a restart a track may take to fail again.
+const firstVerdicts = 30 * time.Second
+
+func (Unpin) apply(c *Core) {
+	for _, g := range c.groups {
+		g.pin(false)
+		if p := g.otherHolder; p != nil {
+			c.send(p.name, KindRequest, g, g.lastHolder.term)
+		}
+	}
+}
+
+// pin records whether an operator moved the group here.
+func (g *group) pin(operator bool) {
+	g.pinned, g.choice = operator, new(Choice)
+	if !operator {
+		return
+	}
+	g.choice = &Choice{From: g.from, Faults: g.softFaults(), Witnesses: g.c.witnessReplies.best()}
+	for _, s := range g.compare(g.from, g.c.cfg.Name).Lost {
+		g.choice.Unserved = append(g.choice.Unserved, s.Key)
+	}
+}
+
+// softFaults identifies the faults that reduce the priority.
+func (g *group) softFaults() (ids []string) {
+	for _, f := range g.allFaults() {
+		if f.Relative {
+			f.Text = "" // it has numbers that change
+		}
+		if f.Weight > 0 {
+			ids = append(ids, f.Name+": "+f.Text)
+		}
+	}
+	return ids
+}
+
+// chosen reports whether the operator's choice applies. During a new fault, the group moves as if there were none.
+func (g *group) chosen() bool {
+	isNew := func(id string) bool { return !slices.Contains(g.choice.Faults, id) }
+	return g.pinned && !slices.ContainsFunc(g.softFaults(), isNew)
+}
+
+// reviewChoice stops accepting the faults that have ended, so that they are new if they return.
+func (g *group) reviewChoice() {
+	if !g.pinned {
+		return
+	}
+	c, next := g.c, *g.choice
+	if g.isWithdrawn(next.From) {
+		g.pinned = false // the operator wanted the group away from there, and only for a time
+	}
+	next.Witnesses = max(next.Witnesses, c.witnessReplies.best())
+	if adopted := !g.planned; !adopted || c.now >= c.startedAt+firstVerdicts {
+		next.Faults = slices.DeleteFunc(g.softFaults(), func(id string) bool { return !slices.Contains(g.choice.Faults, id) })
+	}
+	if next.Witnesses != g.choice.Witnesses || !slices.Equal(next.Faults, g.choice.Faults) {
+		g.choice = new(next)
+	}
+}
+
+// reviewUnserved is like reviewChoice, for the services that this director has come to serve.
+func (g *group) reviewUnserved(own Ability) {
+	next := *g.choice
+	next.Unserved = slices.DeleteFunc(slices.Clone(next.Unserved), func(key string) bool {
+		s, _ := own.find(key)
+		return s.Level >= ServesNeighbors && s.Settled
+	})
+	g.choice = &next
+}
