@@ -77,7 +77,8 @@ type group struct {
 	vote             vote
 	grant            grant
 	petition         pendingVote
-	voted            uint32 // the highest term that we voted for
+	voted            uint32  // the highest term that we voted for
+	lastAbort        refusal // it may have overtaken its request for our vote
 	lastRefusal      refusal
 	handed           uint32        // the term of our last handover
 	failedVotes      int           // in a row

@@ -134,6 +134,9 @@ func (g *group) release() bool {
 	if g.dropIfUnsafe() {
 		return true
 	}
+	if _, bad := g.hardFault(); bad {
+		h.target = Faulty // also if the handover began for another reason
+	}
 	if h.shownAt > 0 {
 		if !c.dueOrWake(h.shownAt + c.overlap()) {
 			g.decide(Reason{Code: SuccessorHas, Node: h.to.name})
@@ -166,7 +169,7 @@ func (g *group) release() bool {
 		limit += c.voteLimit() // the successor needs votes first, and may refuse after that time
 	}
 	switch {
-	case h.taken:
+	case h.taken && (h.target != Faulty || c.alive(h.to)):
 		limit = h.at + announceTimeout + c.addressTime()
 	case h.target == Faulty:
 		limit = h.at + unhealthyTimeout

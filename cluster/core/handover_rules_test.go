@@ -57,9 +57,11 @@ func TestEndOfHandover(t *testing.T) {
 	expect(t, "no quorum, active", effects, []rule{
 		{"fault, turn, after 149, turn", "releasing, handover 6 lb2"},
 		{"fault, turn, after 150, turn", "fault, drop, yield 5"},
+		{"fault, turn, lb2 holds 6, lb2 not up, turn, then, after 180, lb2 silent 180, turn", "fault, drop, yield 5"},
 		{"fault, turn, lb2 refuses 6, turn", "releasing, handover 7 lb3"},
 		{"fault, turn, lb2 refuses 6, lb3 refuses 7", "fault, drop, yield 5"},
 		{"stopping, turn, lb3 fault, lb2 refuses 6", "standby, drop, yield 5"},
+		{"stopping, turn, fault, after 150, turn", "fault, drop, yield 5"},
 		{"stopping, turn, after 700, turn", "standby, drop, yield 5"},
 		{"failover, turn, lb2 refuses 6", "active, answer false"},
 	})

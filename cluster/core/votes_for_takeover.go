@@ -159,7 +159,8 @@ func (g *group) considerVote() {
 	if p == nil {
 		return
 	}
-	if c.now > g.petition.at+c.voteLimit() || m.Boot != p.boot {
+	aborted := g.lastAbort == refusal{p.name, m.Boot, m.Term}
+	if aborted || c.now > g.petition.at+c.voteLimit() || m.Boot != p.boot {
 		g.petition = pendingVote{}
 		return
 	}
@@ -209,6 +210,7 @@ func (g *group) stillServed(candidate string) bool {
 }
 
 func (g *group) aborted(p *peer, m *Message) {
+	g.lastAbort = refusal{p.name, m.Boot, m.Term}
 	if g.petition.from == p && g.petition.vote.Term == m.Term {
 		g.petition = pendingVote{}
 	}

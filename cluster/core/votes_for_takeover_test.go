@@ -23,6 +23,7 @@ func TestWhoGetsOurVote(t *testing.T) {
 	expect(t, "", effects, []rule{
 		{"lb3 asks 6", "standby, grant 6 lb3"},
 		{"lb3 asks 5", "standby"},
+		{"lb3 aborts 6, lb3 asks 6", "standby"},
 		{"lb2 sees lb9 6, lb3 asks 6", "standby"},
 		{"lb2 holds 6, lb2 left, lb3 asks 6", "standby"},
 		{"lb2 holds 4, lb2 left, lb3 asks 5", "standby"},
