@@ -61,6 +61,7 @@ lint: deps-lint
 # Writes what of the pages in docs comes from the code.
 docs: need-go
 	$(GO) test -count=1 -run '^TestPages$$' ./cmd/ipvsd -update
+	$(GO) test -count=1 -run '^TestManualShowsWaits$$' ./cluster/core -update
 	$(GO) test -count=1 -run '^TestMigrationGuide$$' ./director/config/convert/keepalived ./director/config/convert/heartbeat -update
 
 test-all:
@@ -170,7 +171,12 @@ soak-loss: deps-programs
 # test-election` has, with seeds that nobody saw before; a failure prints its seed.
 ELECTIONS ?= 1000000
 soak-election: need-go
-	$(GO) test -count=1 -timeout 0 -v -run '^TestSchedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
+	$(GO) test -count=1 -timeout 0 -v -run '^Test(Join|Ability)?Schedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
+
+# Plants faults in a copy of the election, and shows that its simulator catches each.
+.PHONY: test-planted-faults
+test-planted-faults: need-go
+	$(GO) test -count=1 -v -run '^TestPlantedFaults$$' ./cluster/core -plant
 
 # How often addresses move without a fault, by the time after which a silent director
 # counts as dead (docs/inside/election.md). SAMPLES: simulated hours for each row.

@@ -43,7 +43,7 @@ test-units: deps-programs
 	$(TOOK)
 
 test-election: need-go
-	$(GOTEST) ./cluster/core
+	$(GOTEST) ./cluster/core -plant
 	$(TOOK)
 
 # The scenarios that make test leaves out, dealt out to the parts in turn.

@@ -74,3 +74,23 @@ func TestRestartsDoNotSlowDownTakeover(t *testing.T) {
 		t.Errorf("no holder for %v, want at most %v", got, want)
 	}
 }
+
+// The lease of lb1 relies on lb2 alone when lb2 loses lb1, too. This is why a vote can't come sooner, even after a restart.
+func TestVoterChangesSides(t *testing.T) {
+	for _, holder := range []Timers{Standard, Relaxed} {
+		for _, restarts := range []bool{false, true} {
+			w := idle(1, plan{n: 3, quorum: Majority, profiles: []Timers{holder, Standard, Standard}})
+			w.nodes[0].step(Failover{To: "lb1"})
+			w.run(w.now + time.Second)
+			w.link(0, 2, true)
+			w.run(w.now + 5*time.Second)
+			w.link(0, 1, true)
+			if restarts {
+				w.nodes[1].restart()
+			}
+			if w.run(w.now + 5*time.Second); w.check.failed != "" {
+				t.Errorf("holder with %s, restart %v: %s", profileName(holder), restarts, w.check.failed)
+			}
+		}
+	}
+}

@@ -11,25 +11,28 @@ import (
 // It has its own event heap and its own seeded chance; the same seed gives the
 // same run.
 type world struct {
-	seed   uint64
-	rng    *rand.Rand
-	frames *rand.Rand // decides which holder queries are lost
-	now    time.Duration
-	heap   []event
-	order  uint64
-	nodes  []*node
-	groups []string
-	plan   plan
-	cut    [][]bool // messages from i to j are lost
-	cutARP [][]bool // i and j can't resolve each other
-	gwDown []bool   // node i can't reach the gateway
-	proxy  proxy
-	log    *strings.Builder
-	check  check
-	steps  int
-	busy   int           // events of late
-	busyAt time.Duration // of the first of them
-	thaw   func()
+	seed    uint64
+	rng     *rand.Rand
+	frames  *rand.Rand // decides which holder queries are lost
+	now     time.Duration
+	heap    []event
+	order   uint64
+	nodes   []*node
+	groups  []string
+	plan    plan
+	cut     [][]bool // messages from i to j are lost
+	cutARP  [][]bool // i and j can't resolve each other
+	gwDown  []bool   // node i can't reach the gateway
+	proxy   proxy
+	log     *strings.Builder
+	check   check
+	clients []client // by group
+	acted   int      // how often a director has done something other than routine
+	returns bool     // some checked moves are taken back
+	steps   int
+	busy    int           // events of late
+	busyAt  time.Duration // of the first of them
+	thaw    func()
 }
 
 // plan is what a schedule is about.
@@ -37,18 +40,19 @@ type plan struct {
 	n         int
 	quorum    Policy
 	witnesses int
-	timers    Timers
+	timers    Timers   // the slowest profile
+	profiles  []Timers // by node; nil: all have timers
 	preempt   bool
 	loss      float64
 	delay     time.Duration // at most, one way
 	codec     bool
 	replay    bool
-	startHold time.Duration
+	startHold time.Duration // 0: as shipped
 	prio      [][]int       // by group and node
 	tickFirst bool          // after a freeze the timer comes before the messages
 	isolated  bool          // DropIsolated
 	old       []bool        // by node: it runs a release without holder queries
-	prepares  uint64        // a bit for each node: it waits before a planned handover, which older releases don't
+	prepares  uint64        // a bit for each node: it observes and prepares a planned handover, which older releases don't
 	slow      time.Duration // a step may wait that long for a CPU
 }
 
@@ -100,8 +104,14 @@ func (w *world) pop() event {
 }
 
 // run runs until a time; it stops at the first violation.
-func (w *world) run(until time.Duration) {
+func (w *world) run(until time.Duration) { w.runUntil(until, func() bool { return false }) }
+
+// runUntil is like run, but also ends as soon as done returns true. It reports whether it did.
+func (w *world) runUntil(until time.Duration, done func() bool) bool {
 	for len(w.heap) > 0 && w.heap[0].at <= until && w.check.failed == "" {
+		if done() {
+			return true
+		}
 		e := w.pop()
 		if e.at/ms(100) != w.busyAt/ms(100) {
 			w.busy, w.busyAt = 0, e.at
@@ -115,6 +125,7 @@ func (w *world) run(until time.Duration) {
 	if w.check.failed == "" {
 		w.now = until
 	}
+	return done()
 }
 
 func (w *world) logf(format string, args ...any) {
@@ -143,12 +154,16 @@ func newWorld(seed uint64, p plan) *world {
 		w.nodes = append(w.nodes, &node{
 			w: w, i: i, name: fmt.Sprintf("lb%d", i+1), mac: MAC{2, 0, 0, 0, 0, byte(i + 1)}, powered: true,
 			addrs: make([]addr, len(p.prio)), probing: make([]time.Duration, len(p.prio)), turn: make([]int, len(p.prio)), hard: -1,
-			terms: make([]uint32, len(p.prio)),
+			terms: make([]uint32, len(p.prio)), timers: p.timers,
 		})
+		if p.profiles != nil {
+			w.nodes[i].setProfile(p.profiles[i])
+		}
 		w.cut = append(w.cut, make([]bool, p.n))
 		w.cutARP = append(w.cutARP, make([]bool, p.n))
 	}
 	w.gwDown = make([]bool, p.n)
+	w.clients = make([]client, len(p.prio))
 	w.check.init(w)
 	return w
 }

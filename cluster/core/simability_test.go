@@ -158,6 +158,7 @@ func TestAbilitySchedules(t *testing.T) {
 	for seed := *simFirst; seed < *simFirst+runs; seed++ {
 		p := planOf(seed)
 		p.timers, p.loss = Standard, min(p.loss, 0.05)
+		p.profiles = nil
 		w := newWorld(seed, p)
 		if *simSeed == seed {
 			w.log = &strings.Builder{}

@@ -7,20 +7,25 @@ import (
 
 // check holds the invariants of the cluster against what happens.
 type check struct {
-	off      bool // only counts claims
-	onlyDual bool // only looks for two holders
-	failed   string
-	calm     bool          // no fault for long: nobody may change
-	touched  time.Duration // the last fault or its end
-	dual     []span        // by group: two live holders that hear each other
-	free     []span        // no director holds it though somebody could
-	claims   []int
-	worst    worst
-	comp     []int
-	cutAt    [][]time.Duration // i and j last didn't hear each other
-	arpAt    [][]time.Duration // i last couldn't resolve j
-	idleAt   [][]time.Duration // by group and node: it last didn't hold it knowingly
-	goneAt   [][]time.Duration // by group and node: its kernel last didn't answer for it
+	off       bool // only counts claims
+	onlyDual  bool // only looks for two holders
+	failed    string
+	calm      bool          // no fault for long: nobody may change
+	touched   time.Duration // the last fault or its end
+	dual      []span        // by group: two live holders that hear each other
+	free      []span        // no director holds it though somebody could
+	claims    []int
+	gentle    bool              // only chores were done, so no client may fail
+	divided   bool              // a link is cut, or a machine is frozen
+	asksOften bool              // the client asks whenever that can give it a wrong answer
+	movedAt   time.Duration     // a director last became active, or ceased to be
+	heldAt    [][]time.Duration // by group and node: its process last held it
+	worst     worst
+	comp      []int
+	cutAt     [][]time.Duration // i and j last didn't hear each other
+	arpAt     [][]time.Duration // i last couldn't resolve j
+	idleAt    [][]time.Duration // by group and node: it last didn't hold it knowingly
+	goneAt    [][]time.Duration // by group and node: its kernel last didn't answer for it
 }
 
 // span is how long something has been so.
@@ -55,6 +60,7 @@ func (k *check) init(w *world) {
 		k.cutAt, k.arpAt = append(k.cutAt, make([]time.Duration, w.plan.n)), append(k.arpAt, make([]time.Duration, w.plan.n))
 	}
 	for range w.plan.prio {
+		k.heldAt = append(k.heldAt, make([]time.Duration, w.plan.n))
 		k.idleAt, k.goneAt = append(k.idleAt, make([]time.Duration, w.plan.n)), append(k.goneAt, make([]time.Duration, w.plan.n))
 	}
 }
@@ -106,10 +112,12 @@ func (k *check) see(w *world) {
 		return
 	}
 	k.components(w)
-	for i := range w.nodes {
+	k.divided = false
+	for i, n := range w.nodes {
+		k.divided = k.divided || n.vm
 		for j := range w.nodes {
 			if !w.hear(i, j) {
-				k.cutAt[i][j] = w.now
+				k.cutAt[i][j], k.divided = w.now, true
 			}
 			if w.cutARP[i][j] {
 				k.arpAt[i][j] = w.now
@@ -119,6 +127,9 @@ func (k *check) see(w *world) {
 	for g := range w.groups {
 		for _, n := range w.nodes {
 			n.expire(g)
+			if n.core != nil && n.core.groups[g].state.Holds() {
+				k.heldAt[g][n.i] = w.now
+			}
 			if !n.live(g) {
 				k.idleAt[g][n.i] = w.now
 			}
@@ -130,6 +141,7 @@ func (k *check) see(w *world) {
 		if k.onlyDual {
 			continue
 		}
+		k.seeClient(w, g)
 		k.seeFree(w, g)
 		for _, n := range w.nodes {
 			k.seeNode(w, n, g)
@@ -157,13 +169,14 @@ func (k *check) seeDual(w *world, g int) {
 			continue
 		}
 		for _, b := range w.nodes[i+1:] {
-			if !b.live(g) || a.core.groups[g].state == Releasing || b.core.groups[g].state == Releasing {
+			if !b.live(g) {
 				continue
 			}
 			if w.plan.quorum == Majority && w.now > max(a.woke, b.woke)+w.plan.timers.Dead && !k.handing(a, b, g) {
 				k.fail(w, "%s and %s both hold %s", a.name, b.name, w.groups[g])
 			}
-			is = is || k.comp[a.i] == k.comp[b.i]
+			bothActive := a.core.groups[g].state == Active && b.core.groups[g].state == Active
+			is = is || bothActive && k.comp[a.i] == k.comp[b.i]
 		}
 	}
 	s := &k.dual[g]
@@ -182,7 +195,10 @@ func (k *check) seeDual(w *world, g int) {
 // handing is whether one of them has just got the group from the other.
 func (k *check) handing(a, b *node, g int) bool {
 	ga, gb := a.core.groups[g], b.core.groups[g]
-	return ga.planned && ga.from == b.name || gb.planned && gb.from == a.name
+	got := func(heir, old *group) bool {
+		return heir.planned && (heir.from == old.c.cfg.Name || old.state == Releasing)
+	}
+	return got(ga, gb) || got(gb, ga)
 }
 
 // ready is whether n could hold the group.
@@ -191,7 +207,7 @@ func (k *check) ready(w *world, n *node, g int) bool {
 		return false
 	}
 	c := n.core.groups[g]
-	if c.state == Init || c.state == Faulty || c.brokenTo > 0 {
+	if c.state == Faulty && (c.reason.Code == AddressFailed || n.loss != "") {
 		return false
 	}
 	size := 0
@@ -202,7 +218,7 @@ func (k *check) ready(w *world, n *node, g int) bool {
 	}
 	switch w.plan.quorum {
 	case Majority:
-		return size > w.plan.n/2
+		return size > n.core.cfg.Directors/2
 	case Witness:
 		return w.plan.witnesses == 0 || !w.gwDown[n.i]
 	}
@@ -237,7 +253,7 @@ func (k *check) held(w *world, n *node, g int) bool {
 func (k *check) seeFree(w *world, g int) {
 	is, factor := false, time.Duration(1)
 	for _, n := range w.nodes {
-		if k.ready(w, n, g) && !k.held(w, n, g) {
+		if !k.held(w, n, g) && k.ready(w, n, g) {
 			is = true
 			factor = max(factor, n.core.groups[g].claimBackoff.factor(n.kernelNow()-n.base))
 		}
@@ -247,14 +263,14 @@ func (k *check) seeFree(w *world, g int) {
 		s.at = w.now
 	}
 	if is {
-		limit := 2*time.Second + (factor-1)*w.plan.timers.Dead + 5*w.plan.slow
+		limit := sum(w.plan.timers, waitSwitch, waitProbes, waitRetry, waitQuiet) + (factor-1)*w.plan.timers.Dead + 5*w.plan.slow
 		if w.plan.loss > 0 {
-			limit += 4 * time.Second
+			limit *= 3
 		}
 		if w.proxy.on {
-			limit += confirmTimeout
+			limit += sum(w.plan.timers, waitSwitch)
 		}
-		if since := max(s.at, k.touched); w.now-since > limit {
+		if since := max(s.at, k.touched, w.listeningEnds()); w.now-since > limit {
 			k.fail(w, "nobody holds %s for %s", w.groups[g], w.now-since)
 		}
 	} else if s.is {
@@ -262,6 +278,18 @@ func (k *check) seeFree(w *world, g int) {
 		k.worst.unheldTotal += w.now - s.at
 	}
 	s.is = is
+}
+
+// listeningEnds returns until when a new process may listen, and keep its vote.
+func (w *world) listeningEnds() (end time.Duration) {
+	for _, n := range w.nodes {
+		listen := waitRestart
+		if n.memory.Promise == 0 {
+			listen = waitBoot
+		}
+		end = max(end, n.base+n.vmLost+sum(w.plan.timers, listen))
+	}
+	return end
 }
 
 func (k *check) seeNode(w *world, n *node, g int) {
@@ -272,7 +300,11 @@ func (k *check) seeNode(w *world, n *node, g int) {
 	if n.addrs[g].present && !c.state.Holds() && c.state != 0 && (!c.adopt || c.state == Standby || c.state == Faulty) {
 		k.fail(w, "%s has %s on the wire in state %s", n.name, w.groups[g], c.state)
 	}
-	if n.hard >= 0 && w.now-max(n.hard, k.touched) > ms(400)+2*w.plan.slow && c.state.Holds() {
+	limit := ms(400) + 2*w.plan.slow
+	if c.handover != nil && c.handover.taken {
+		limit += w.plan.timers.Suspect // until the successor is missed
+	}
+	if n.hard >= 0 && w.now-max(n.hard, k.touched) > limit && c.state.Holds() {
 		k.fail(w, "%s holds %s though it can't serve", n.name, w.groups[g])
 	}
 }
@@ -311,6 +343,9 @@ func (k *check) transition(n *node, t Transition) {
 	w := n.w
 	if k.onlyDual {
 		return
+	}
+	if t.To.Holds() || t.From.Holds() {
+		k.movedAt = w.now
 	}
 	if t.To == Active && t.From != Active && t.From != Releasing {
 		k.worst.claims++

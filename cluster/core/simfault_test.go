@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -34,6 +35,42 @@ func (n *node) kill() {
 	n.epoch++
 }
 
+// restartTime is how long a director has no process during a restart.
+const restartTime = 150 * time.Millisecond
+
+// restart ends the process when its handovers have, and starts the next one.
+func (n *node) restart() {
+	if !n.runs() || n.core.stopRequested {
+		return
+	}
+	n.step(Restart{})
+	if slices.ContainsFunc(n.core.groups, func(g *group) bool { return g.state == Releasing }) {
+		n.later(ms(10), n.restart)
+		return
+	}
+	n.w.check.touch(n.w)
+	n.kill()
+	n.w.after(restartTime, n.start)
+}
+
+func (n *node) reload() { n.later(0, func() { n.step(Reload{n.config()}) }) }
+
+// unplug takes the carrier from some machines, and with it all packets.
+func (w *world) unplug(nodes ...*node) (end func()) {
+	ends := []func(){w.heal}
+	for _, n := range nodes {
+		w.split(func(i int) bool { return i == n.i }, false)
+	}
+	for _, n := range nodes {
+		ends = append(ends, n.trouble(func(on bool) { n.fault = on }))
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+}
+
 // off is the loss of power.
 func (n *node) off() {
 	n.kill()
@@ -46,6 +83,7 @@ func (n *node) off() {
 
 // wake lets a frozen process or machine go on.
 func (n *node) wake() {
+	n.w.check.touch(n.w)
 	inbox := n.inbox
 	n.inbox, n.unread = nil, nil
 	if !n.w.plan.tickFirst {
@@ -64,7 +102,7 @@ func (n *node) freeze() func() {
 		return func() {}
 	}
 	epoch := n.epoch
-	n.frozen = true
+	n.frozen, n.paused = true, true
 	return func() {
 		if n.epoch == epoch && n.frozen {
 			n.frozen = false
@@ -79,6 +117,7 @@ func (n *node) freezeVM() func() {
 		return func() {}
 	}
 	n.froze, n.vm = n.w.now, true
+	n.paused = true
 	return func() {
 		if n.vm {
 			n.vm = false
@@ -191,18 +230,47 @@ var faults = []fault{
 		}
 		return n.start, n.name
 	}},
-	{"failover", 3, func(w *world) (func(), string) {
+	{"failover", 7, func(w *world) (func(), string) {
 		n, to := w.any(), w.any()
 		if n.core == nil || n.frozen || n.vm {
 			return func() {}, ""
 		}
-		f := Failover{ID: 1}
+		f := Failover{Force: w.rng.IntN(4) == 0}
 		if w.rng.IntN(2) == 0 {
 			f.To = to.name
 		}
-		n.step(f)
+		n.command(f)
 		return func() {}, n.name + " to " + f.To
 	}},
+	{"restart", 4, func(w *world) (func(), string) {
+		n := w.any()
+		n.restart()
+		return func() {}, n.name
+	}},
+	{"restart of all", 2, func(w *world) (func(), string) {
+		for _, n := range w.nodes {
+			w.after(w.between(0, ms(50)), n.restart)
+		}
+		return func() {}, ""
+	}},
+	{"reload", 3, func(w *world) (func(), string) {
+		n, profile := w.holder(), []string{"standard", "fast", "relaxed"}[w.rng.IntN(3)]
+		timers, _ := Profile(profile)
+		n.setProfile(timers)
+		n.reload()
+		return func() {}, n.name + " with " + profile
+	}},
+	{"absent director in join", 1, func(w *world) (func(), string) {
+		list := func(directors int) {
+			for _, n := range w.nodes {
+				n.listed = directors
+				n.reload()
+			}
+		}
+		list(w.plan.n + 1)
+		return func() { list(w.plan.n) }, ""
+	}},
+	{"all links down", 1, func(w *world) (func(), string) { return w.unplug(w.nodes...), "" }},
 	{"no carrier", 2, func(w *world) (func(), string) {
 		n := w.holder()
 		return n.trouble(func(on bool) { n.fault = on }), n.name
@@ -217,6 +285,7 @@ var faults = []fault{
 	}},
 	{"degraded", 2, func(w *world) (func(), string) {
 		n := w.holder()
+		n.sure = w.rng.IntN(2) == 0
 		return n.trouble(func(on bool) { n.weight = map[bool]int{true: 5 + 10*w.rng.IntN(5)}[on] }), n.name
 	}},
 	{"kernel refuses", 1, func(w *world) (func(), string) {
@@ -271,58 +340,4 @@ func (w *world) strike() fault {
 		}
 	}
 	panic("no fault")
-}
-
-// The times of a schedule.
-const (
-	warmup = 5 * time.Second
-	settle = 9 * time.Second
-	quiet  = 3 * time.Second // before the end: nobody may change any more
-)
-
-// schedule runs one random history and returns what was violated.
-func (w *world) schedule() string {
-	for _, n := range w.nodes {
-		w.at(w.between(0, ms(800)), n.start)
-	}
-	w.check.touch(w)
-	w.at(w.plan.startHold+ms(2500), func() { w.check.calm = true })
-	t := max(warmup, w.plan.startHold+ms(3000))
-	last := t
-	for range 1 + w.rng.IntN(3) {
-		d := w.between(ms(20), 5*time.Second)
-		if w.rng.IntN(4) == 0 {
-			d = w.between(ms(20), ms(900))
-		}
-		w.at(t, func() {
-			w.check.calm = false
-			w.check.touch(w)
-			f := w.strike()
-			end, what := f.begin(w)
-			w.logf("-- %s %s, for %s", f.name, what, d.Round(ms(1)))
-			w.check.touch(w)
-			w.after(d, func() {
-				w.logf("-- %s %s ends", f.name, what)
-				w.check.touch(w)
-				end()
-				w.check.touch(w)
-			})
-		})
-		last = max(last, t+d)
-		t += w.between(ms(50), ms(2500))
-	}
-	w.at(last+ms(1), func() {
-		w.logf("-- all is well again")
-		w.heal()
-		for _, n := range w.nodes {
-			n.powered = true
-			n.start()
-		}
-		w.check.touch(w)
-	})
-	end := last + settle + w.plan.startHold
-	w.at(end-quiet, func() { w.check.calm = true })
-	w.run(end)
-	w.check.end(w)
-	return w.check.failed
 }

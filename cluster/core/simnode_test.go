@@ -10,6 +10,7 @@ type addr struct {
 	present bool
 	until   time.Duration // in the kernel's time
 	version int           // of the orders about it
+	burst   int           // of the announcements
 }
 
 // node is a machine: a kernel, and perhaps a process.
@@ -45,6 +46,9 @@ type node struct {
 	late        time.Duration // its messages arrive that much later
 	stopped     bool
 	terms       []uint32
+	timers      Timers
+	sure        bool   // the soft fault needs no wait
+	paused      bool   // the process or its machine has been frozen
 	memory      Memory // of its last process
 	listed      int    // the number of directors in its file; 0: all machines
 }
@@ -52,17 +56,24 @@ type node struct {
 func (n *node) config() Config {
 	p := n.w.plan
 	c := Config{
-		Name: n.name, Boot: n.boot, Seed: n.w.seed, Directors: cmp.Or(n.listed, p.n), Timers: p.timers, Quorum: p.quorum,
-		Witnesses: p.witnesses, Preempt: p.preempt, PreemptDelay: time.Second, RecoverDelay: time.Second, SyncTimeout: time.Second,
+		Name: n.name, Boot: n.boot, Seed: n.w.seed, Directors: cmp.Or(n.listed, p.n), Timers: n.timers, Quorum: p.quorum,
+		Witnesses: p.witnesses, Preempt: p.preempt, PreemptDelay: time.Second,
 		StartHold: p.startHold, DropIsolated: p.isolated, MACs: []MAC{n.mac}, Earlier: n.memory,
 	}
 	if p.prepares>>n.i&1 == 1 {
-		c.PrepareTimeout = ms(500)
+		c.PrepareTimeout, c.ObserveTimeout = ms(3500), ms(2500) // as in package member
 	}
 	for g, name := range n.w.groups {
 		c.Groups = append(c.Groups, Group{Name: name, Priority: p.prio[g][n.i], Interfaces: []string{"eth0"}})
 	}
 	return c
+}
+
+func (n *node) setProfile(t Timers) {
+	n.timers = t
+	if p := &n.w.plan; t.Interval > p.timers.Interval {
+		p.timers = Config{Directors: p.n, Quorum: p.quorum, Timers: t}.withDefaults().Timers
+	}
 }
 
 // start starts the process.
@@ -86,7 +97,7 @@ func (n *node) start() {
 	} else {
 		n.core.cfg.MACs = nil
 	}
-	n.table = false
+	n.table, n.paused = false, n.vm
 	n.stopped, n.frozen, n.tickAt, n.asking = false, false, 0, 0
 	n.inbox, n.unread = nil, nil
 	clear(n.probing)
@@ -105,6 +116,7 @@ func (n *node) start() {
 		n.table = true
 		n.health()
 	})
+	n.later(time.Second, func() { n.step(ConnectionsSynced{}) })
 	n.witnessTurn++
 	turn := n.witnessTurn
 	n.later(ms(50), func() { n.witness(turn) })
@@ -120,7 +132,7 @@ func (n *node) health() {
 		f = append(f, Fault{Name: "interface", Text: "eth0 has no carrier"})
 	}
 	if n.weight > 0 {
-		f = append(f, Fault{Name: "command", Text: "the command fails", Weight: n.weight})
+		f = append(f, Fault{Name: "command", Text: "the command fails", Weight: n.weight, Sure: n.sure})
 	}
 	n.hard = -1
 	if n.fault {
@@ -246,7 +258,21 @@ func (n *node) do(a Action) {
 			turn := n.turn[g]
 			n.later(ms(1)/5, func() { n.probe(g, turn) })
 		}
+	case Announce:
+		n.announce(n.group(a.Group))
+	case Observe:
+		w.acted++
+		n.later(w.between(ms(500), ms(2000)), func() { n.step(Observed(a)) })
+	case Moved:
+		n.later(w.between(ms(1200), ms(3500)), func() {
+			if w.returns && w.rng.IntN(2) == 0 {
+				w.logf("-- %s takes %s back", n.name, a.Group)
+				w.check.touch(w)
+				n.command(Failover{Group: a.Group, From: a.To, To: n.name, Force: true, Undo: true})
+			}
+		})
 	case Prepare:
+		w.acted++
 		n.later(w.between(0, ms(700)), func() { n.step(Prepared(a)) })
 	case AskHolder:
 		n.askHolder(a)
@@ -261,6 +287,7 @@ func (n *node) do(a Action) {
 		n.later(ms(1)/5, func() { n.witness(turn) })
 	case Transition:
 		w.logf("%s %s: %s -> %s (term %d): %s", n.name, a.Group, a.From, a.To, a.Term, a.Reason)
+		w.acted++
 		w.check.transition(n, a)
 	case Decision:
 		w.logf("%s %s: stays %s: %s", n.name, a.Group, a.State, a.Reason)
@@ -268,11 +295,15 @@ func (n *node) do(a Action) {
 		w.logf("%s %s: note: %s%s", n.name, a.Group, a.Reason, map[bool]string{true: " (over)"}[a.Over])
 	case Answer:
 		w.logf("%s %s: answer %v: %s, no holder for %s", n.name, a.Group, a.OK, a.Reason, a.Downtime)
+		w.check.answer(n, a)
 	case Stopped:
 		w.logf("%s stopped", n.name)
 		n.memory = n.core.memory()
 		n.core = nil
 		n.stopped = true
+		for g := range n.addrs { // also those that were not adopted
+			n.addrs[g].present = false
+		}
 	}
 }
 
@@ -314,6 +345,7 @@ func (n *node) hold(g int, h Hold) {
 		}
 		a.present = true
 		n.w.proxy.learn(n, g)
+		n.announce(g)
 		lease()
 		n.w.logf("%s holds %s", n.name, h.Group)
 		n.step(AddressResult{Group: h.Group, Result: Up})
@@ -324,6 +356,9 @@ func (n *node) send(s Send) {
 	w := n.w
 	w.check.sent(n, s.Message)
 	m := s.Message
+	if !m.Kind.state() {
+		w.acted++
+	}
 	if n.old() && m.Advert != nil {
 		m.Advert.Flags &^= AnswersQueries | SignsAnswers
 	}

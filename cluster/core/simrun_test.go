@@ -14,18 +14,19 @@ import (
 )
 
 var (
-	simSeed  = flag.Uint64("sim.seed", 0, "replay the schedule of this seed and print what happens")
-	simRuns  = flag.Int("sim.runs", 0, "how many random schedules; 0: 4,000, fewer with -short or the race detector")
-	simFirst = flag.Uint64("sim.first", 1, "the first seed")
-	simSlow  = flag.Duration("sim.slow", time.Hour, "print the schedules in which nobody held a group for longer")
-	simTable = flag.Bool("sim.table", false, "print what the schedules came to by mode")
+	simSeed     = flag.Uint64("sim.seed", 0, "replay the schedule of this seed and print what happens")
+	simRuns     = flag.Int("sim.runs", 0, "how many random schedules; 0: 4,000, fewer with -short or the race detector")
+	simFirst    = flag.Uint64("sim.first", 1, "the first seed")
+	simSlow     = flag.Duration("sim.slow", time.Hour, "print the schedules in which nobody held a group for longer")
+	simFailures = flag.Int("sim.failures", 10, "stop after so many failed schedules")
+	simTable    = flag.Bool("sim.table", false, "print what the schedules came to by mode")
 )
 
 // planOf is the plan of a seed.
 func planOf(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 1))
 	pick := func(of ...float64) float64 { return of[r.IntN(len(of))] }
-	p := plan{n: int(pick(2, 2, 2, 3, 3, 4, 5)), timers: Standard, delay: ms(2), startHold: ms(1200)}
+	p := plan{n: int(pick(2, 2, 2, 3, 3, 4, 5)), timers: Standard, delay: ms(2)}
 	switch {
 	case p.n == 2:
 		p.quorum = []Policy{Witness, Witness, None}[r.IntN(3)]
@@ -35,8 +36,13 @@ func planOf(seed uint64) plan {
 	default:
 		p.quorum = []Policy{Majority, Majority, None}[r.IntN(3)]
 	}
-	if r.IntN(3) == 0 {
-		p.timers = Fast
+	profiles := []Timers{Standard, Standard, Standard, Standard, Fast, Relaxed}
+	p.timers = profiles[r.IntN(len(profiles))]
+	if r.IntN(6) == 0 {
+		p.timers = Fast // newWorld finds the slowest
+		for range p.n {
+			p.profiles = append(p.profiles, profiles[r.IntN(len(profiles))])
+		}
 	}
 	p.preempt = r.IntN(3) == 0
 	p.loss = pick(0, 0, 0, 0, 0, 0.02, 0.05, 0.1, 0.2, 0.3)
@@ -66,19 +72,21 @@ func (p plan) String() string {
 	if p.quorum == Witness {
 		s += fmt.Sprintf(" (%d)", p.witnesses)
 	}
-	if p.timers == Fast {
-		s += ", fast"
+	s += ", " + profileName(p.timers)
+	for i, t := range p.profiles {
+		s += fmt.Sprintf(", lb%d %s", i+1, profileName(t))
 	}
 	s += fmt.Sprintf(", loss %.0f %%, delay %s, slow %s, preempt %v, priorities %v", p.loss*100, p.delay, p.slow, p.preempt, p.prio)
 	return s
 }
 
+func profileName(t Timers) string {
+	return map[time.Duration]string{Standard.Interval: "standard", Fast.Interval: "fast", Relaxed.Interval: "relaxed"}[t.Interval]
+}
+
 // mode is what the figures are gathered by.
 func (p plan) mode() string {
-	profile, loss := "standard", "no loss"
-	if p.timers == Fast {
-		profile = "fast"
-	}
+	profile, loss := profileName(p.timers), "no loss"
 	if p.loss > 0 {
 		loss = "2-30 % loss"
 	}
@@ -137,6 +145,9 @@ func TestSchedules(t *testing.T) {
 				if msg != "" {
 					failed, why[seed] = append(failed, seed), msg
 				}
+				if len(failed) == *simFailures {
+					next.Store(uint64(runs))
+				}
 				if w.check.worst.unheld > *simSlow {
 					t.Logf("seed %d (%s): unheld for %s", seed, w.plan, w.check.worst.unheld)
 				}
@@ -150,11 +161,7 @@ func TestSchedules(t *testing.T) {
 	}
 	wg.Wait()
 	sort.Slice(failed, func(i, j int) bool { return failed[i] < failed[j] })
-	for i, seed := range failed {
-		if i == 10 {
-			t.Errorf("and %d more", len(failed)-i)
-			break
-		}
+	for _, seed := range failed {
 		t.Errorf("seed %d (%s): %s\n\tgo test ./cluster/core -run TestSchedules -v -sim.seed=%d", seed, planOf(seed), why[seed], seed)
 	}
 	t.Logf("%d schedules, %.1f virtual hours, %d steps, %s; worst dual %s, worst unheld %s", total.runs, total.virtual.Hours(),

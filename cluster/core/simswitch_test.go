@@ -67,7 +67,7 @@ func (n *node) askHolder(a AskHolder) {
 		if c := to.core.groups[g]; c.state.Holds() {
 			in.Lifetime = c.lifetime
 		} else if c.adopt {
-			in.Lifetime = w.plan.timers.Lifetime
+			in.Lifetime = to.timers.Lifetime
 		}
 		n.later(ms(3)/2, func() { n.step(in) }) // a process answers later than a kernel
 	}
