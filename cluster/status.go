@@ -230,7 +230,8 @@ func (l *loop) publish(now time.Duration) {
 
 // sameElection runs after each message, for which reflect.DeepEqual is too slow.
 func sameElection(a, b core.Status) bool {
-	return slices.Equal(a.Groups, b.Groups) && slices.EqualFunc(a.Peers, b.Peers, samePeer)
+	sameMemory := a.Memory.Promise == b.Memory.Promise && maps.Equal(a.Memory.Choices, b.Memory.Choices)
+	return sameMemory && slices.Equal(a.Groups, b.Groups) && slices.EqualFunc(a.Peers, b.Peers, samePeer)
 }
 
 func samePeer(a, b core.PeerStatus) bool {

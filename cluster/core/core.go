@@ -40,13 +40,15 @@ type Core struct {
 	reachTurn         int           // selects its group
 	connectionsSynced bool
 	missingSince      time.Duration
+	restarting        bool
+	stopRequested     bool
 	stopping          bool
 	leavesSent        int
 	leaveAt           time.Duration
 
 	loss, delays     symptom // lost messages; late confirmations of our leases
 	confirmationLate bool
-	lastShortDead    uint64 // sequence number of our last message before ownDead became longer
+	lease            time.Duration // for how long the confirmation of a new message counts
 
 	actions         []Action
 	witnessInterval time.Duration // Every of the last AskWitnesses
@@ -62,16 +64,22 @@ const (
 )
 
 type sentAt struct {
-	seq uint64
-	at  time.Duration
+	seq    uint64
+	at     time.Duration
+	leased time.Duration // until when its confirmation counts
 }
 
 // New returns a Core. The first Step starts it.
 func New(cfg Config) *Core {
 	c := &Core{cfg: cfg.withDefaults(), abilities: map[string]Abilities{}, comparisons: map[move]Comparison{}}
+	c.updateLease()
 	c.rng = rand.New(rand.NewPCG(c.cfg.Seed, c.cfg.Boot))
 	for _, gc := range c.cfg.Groups {
-		c.groups = append(c.groups, newGroup(c, gc))
+		g := newGroup(c, gc)
+		if choice := cfg.Earlier.Choices[g.name]; choice != nil { // it lasts only if the VIPs are adopted
+			g.pinned, g.choice = true, choice
+		}
+		c.groups = append(c.groups, g)
 	}
 	return c
 }
@@ -98,6 +106,7 @@ func (c *Core) Step(now time.Duration, in Input) []Action {
 	}
 	in.apply(c) // runGroups then decides what to do
 	c.next = never
+	c.beginStop()
 	c.forgetRemoved()
 	c.updateSymptoms()
 	c.weighLosses()
@@ -241,7 +250,7 @@ func (c *Core) ping() {
 func (c *Core) sendState(kind Kind, to string) {
 	m := c.message(kind)
 	m.Advert = c.state()
-	c.sent[m.Seq%sentRing] = sentAt{m.Seq, c.now}
+	c.sent[m.Seq%sentRing] = sentAt{m.Seq, c.now, c.now + c.lease}
 	c.do(Send{To: to, Message: m})
 }
 
@@ -262,6 +271,7 @@ func (c *Core) send(to string, kind Kind, g *group, term uint32) *Message {
 // reload applies another configuration. Groups that remain keep their state.
 func (c *Core) reload(cfg Config) {
 	cfg.Name, cfg.Boot = c.cfg.Name, c.cfg.Boot
+	cfg.Earlier = c.cfg.Earlier
 	old := c.groups
 	c.cfg, c.groups = cfg.withDefaults(), nil
 	for _, gc := range c.cfg.Groups {
@@ -280,6 +290,7 @@ func (c *Core) reload(cfg Config) {
 		if g.state.Holds() {
 			c.send("", KindYield, g, g.term)
 		}
+		g.endOperation(false, Reason{Code: GroupRemoved})
 		g.to(Standby, Reason{Code: GroupRemoved})
 		c.do(Probe{Group: g.name})
 	}

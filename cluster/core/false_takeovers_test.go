@@ -104,7 +104,7 @@ func (w *world) margin(holder *node) time.Duration {
 			return moved
 		case n == holder && w.plan.quorum == Majority:
 			until, _ := g.leasedUntil()
-			confirmed, _ := g.confirmedUntil(0, 0)
+			confirmed, _ := g.confirmedUntil(func(s sentAt) time.Duration { return s.at })
 			left = min(left, until-now+max(w.aboutToBeConfirmed(holder)-confirmed, 0))
 		case n != holder && w.plan.quorum != Majority && !n.frozen:
 			unanswered := 0
@@ -163,6 +163,7 @@ func (r run) extend(p plan, s strain, limit time.Duration, seed uint64) (_ run, 
 	w := strained(r.seed, p, s)
 	holder, end := w.active(), w.now+time.Second
 	continueWhile := func(seed uint64, more func() bool) {
+		w.frames = rand.New(rand.NewPCG(seed, 80))
 		for w.rng = rand.New(rand.NewPCG(seed, 78)); more(); w.run(w.now + ms(1)) {
 			w.pinSymptoms(s.times)
 		}

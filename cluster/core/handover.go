@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -46,6 +47,25 @@ type handoverState struct {
 	refused  []string
 }
 
+// reviewRequest cancels a requested handover that has not begun, if it can no longer succeed.
+func (g *group) reviewRequest() {
+	w, why := g.wanted, ""
+	switch {
+	case w == nil:
+	case g.c.restarting && !w.force:
+		why = g.c.cfg.Name + " is restarting, so nothing moved"
+	case !g.c.inDoubt():
+		why = g.whyNoSuccessor(w.to)
+	}
+	if why == "" {
+		return
+	}
+	g.wanted = nil
+	if o := g.operation; o != nil && o.begun {
+		g.failOperation(why)
+	}
+}
+
 // fulfill starts a requested handover. The abilities may have changed since the request.
 func (g *group) fulfill(w *handoverRequest) bool {
 	c, observed := g.c, g.observing.active
@@ -61,9 +81,7 @@ func (g *group) fulfill(w *handoverRequest) bool {
 	})
 	if p == nil {
 		c.note(g.name, Reason{Code: FailoverFailed, Text: "no director can take over: " + w.why.String()})
-		if text := g.objections(w.to, w.force); text != "" {
-			g.endOperation(false, Reason{Code: FailoverFailed, Text: text})
-		}
+		g.failOperation(cmp.Or(g.objections(w.to, w.force), g.whyNoSuccessor(w.to), "another failover was requested meanwhile"))
 		return false
 	}
 	g.lastMove = w.why
@@ -116,6 +134,9 @@ func (g *group) release() bool {
 	if g.dropIfUnsafe() {
 		return true
 	}
+	if _, bad := g.hardFault(); bad {
+		h.target = Faulty // also if the handover began for another reason
+	}
 	if h.shownAt > 0 {
 		if !c.dueOrWake(h.shownAt + c.overlap()) {
 			g.decide(Reason{Code: SuccessorHas, Node: h.to.name})
@@ -126,7 +147,7 @@ func (g *group) release() bool {
 	if p := g.otherHolder; p != nil {
 		s := p.holds(g.id)
 		switch {
-		case s.Term <= g.term && p != h.to:
+		case s.Term < g.term, s.Term == g.term && p != h.to: // an older claim, such as that of our predecessor, accepts nothing
 		case p != h.to:
 			return g.to(h.target, Reason{Code: SuccessorHas, Node: p.name})
 		case s.Flags&IsUp != 0:
@@ -137,7 +158,7 @@ func (g *group) release() bool {
 			g.rival, g.rivalAt = p.name, c.now // if it fails now, it may have announced some of the VIPs
 		}
 	}
-	if h.taken && h.to.holds(g.id) == nil {
+	if h.to.left || h.taken && h.to.holds(g.id) == nil {
 		return g.refused(h.to)
 	}
 	if _, holder := g.seenByOthers(); holder != h.to.name && g.yieldToUnseen() {
@@ -148,7 +169,7 @@ func (g *group) release() bool {
 		limit += c.voteLimit() // the successor needs votes first, and may refuse after that time
 	}
 	switch {
-	case h.taken:
+	case h.taken && (h.target != Faulty || c.alive(h.to)):
 		limit = h.at + announceTimeout + c.addressTime()
 	case h.target == Faulty:
 		limit = h.at + unhealthyTimeout
@@ -184,12 +205,16 @@ func (g *group) successorIsUp() {
 // other directors may have voted for the successor already.
 func (g *group) giveUp() bool {
 	c, h := g.c, g.handover
-	if h.to.maxSeq == h.seq && h.target != Faulty && h.why.Code != Stopping && c.cfg.Quorum != Majority {
-		r := Reason{Code: SuccessorSilent, Node: h.to.name}
+	r := Reason{Code: SuccessorSilent, Node: h.to.name}
+	if !h.taken { // otherwise its VIPs may still come up
 		g.endOperation(false, r)
+	}
+	if h.to.maxSeq == h.seq && h.target != Faulty && h.why.Code != Stopping && c.cfg.Quorum != Majority {
+		g.overlapped = true // it may have announced the VIPs, and its kernel may still have them
+		g.expectExpiry(h.to)
 		return g.to(Active, r)
 	}
-	g.dropFor(h.target, Reason{Code: SuccessorSilent, Node: h.to.name})
+	g.dropFor(h.target, r)
 	return true
 }
 
@@ -223,7 +248,7 @@ func (g *group) message(p *peer, m *Message) {
 	case KindTook:
 		if g.state == Releasing && m.Term > g.term && g.handover.to == p {
 			g.handover.taken = true
-			if o := g.operation; o != nil && o.begun { // otherwise it asks for the next move
+			if o := g.operation; o != nil && o.begun && o.accepts(p.name) { // otherwise it asks for the next move
 				g.endOperation(true, Reason{Code: SuccessorHas, Node: p.name})
 			}
 			g.highestTerm, g.holderTerm = max(g.highestTerm, m.Term), max(g.holderTerm, m.Term)
@@ -240,6 +265,7 @@ func (g *group) message(p *peer, m *Message) {
 		if s := p.group(g.id); s == nil || s.Term <= m.Term {
 			p.released[g.id] = m.Seq
 		}
+		g.otherDropped()
 	case KindRequest:
 		g.requested(p, m)
 	case KindVote: // the request may arrive just before our vote for the last holder expires
@@ -287,6 +313,7 @@ func (g *group) take(p *peer, m *Message) {
 	g.from = p.name
 	g.pin(m.Operator)
 	if c.cfg.Quorum == Majority && c.directors() > 1 {
+		g.freeVote(p, g.lastHolder.term) // the offer may have overtaken the advert
 		g.beginVote(term, true, r)
 		return
 	}
@@ -313,9 +340,16 @@ func (g *group) requested(p *peer, m *Message) {
 		g.wanted = &handoverRequest{to: m.Node, why: Reason{Code: ByOperator}, force: m.Force}
 		return
 	}
+	if m.Node == "" {
+		g.pin(false)
+		return
+	}
 	s := p.group(g.id)
 	prio, _, _ := g.effective()
-	if s == nil || m.Node != p.name || g.pinned || int(s.Priority) <= prio || s.Flags&Damped != 0 || !g.volunteer(p) {
+	if s == nil || m.Node != p.name || g.chosen() || int(s.Priority) <= prio || !g.volunteer(p) {
+		return
+	}
+	if s.Flags&Damped != 0 && !g.compare(g.c.cfg.Name, p.name).Impaired {
 		return
 	}
 	if g.wanted != nil && g.wanted.why.Code == ByOperator {

@@ -67,6 +67,8 @@ type Fault struct {
 	Relative bool // it only says that another director does better, so this one serves what it seems to
 }
 
+func (f Fault) lasting() bool { return f.Weight == 0 && !f.Brief }
+
 // LastResort is the weight of a fault that reduces the priority to 0. No other weight takes it below 1.
 const LastResort = 1 << 16
 
@@ -129,7 +131,7 @@ func (ConnectionsSynced) apply(c *Core) { c.connectionsSynced = true }
 
 func (ConnectionsMissing) apply(c *Core) { c.connectionsSynced, c.missingSince = false, c.now }
 func (in Failover) apply(c *Core)        { c.failover(in) }
-func (Stop) apply(c *Core)               { c.stopping, c.advertNow = true, true }
+func (Stop) apply(c *Core)               { c.stopRequested = true }
 func (in Reload) apply(c *Core)          { c.reload(in.Config) }
 
 func (in Asked) apply(c *Core) {

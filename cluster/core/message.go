@@ -1,5 +1,7 @@
 package core
 
+import "slices"
+
 // Version is the version of the message format that Encode writes, and MinVersion the
 // oldest one that Decode accepts.
 const (
@@ -25,7 +27,7 @@ const (
 	KindVote                     // candidate to all: request for a vote for Term
 	KindGrant                    // voter to candidate: the vote; no other candidate gets it for some time
 	KindAbort                    // candidate to all: the vote for Term is canceled
-	KindRequest                  // to the holder: hand over to Node
+	KindRequest                  // to the holder: hand over to Node; without Node and Operator: see Unpin
 )
 
 func (k Kind) known() bool { return k >= KindAdvert && k <= KindRequest }
@@ -54,9 +56,10 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. The first versions also sent 2 and 8, which nobody reads.
+// The flags of an advert. The first versions also sent 2 and 8 with other meanings, but never SignsAnswers.
 const (
 	Leaving         Flags = 1  // the process is about to end
+	freesVotes      Flags = 2  // with SignsAnswers: see freeVote
 	WitnessesSilent Flags = 4  // no witness answers
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
 	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder
@@ -88,7 +91,7 @@ const (
 	Eligible                         // the director can serve the group
 	Damped                           // the director lost the group too often recently
 	Planned                          // the director received the group by a handover
-	Pinned                           // an operator moved the group to this director
+	Pinned                           // an operator moved the group to this director, which has no new fault
 	Adopting                         // an earlier process left the VIPs in the kernel
 	Lacking                          // the director would serve less than another standby
 	Withdrawn                        // see Withdrawal; for earlier releases, the director is also Damped and has priority 0
@@ -105,6 +108,12 @@ type GroupState struct {
 	// gets none of them learns from this field that there is a holder.
 	Holder     string
 	HolderTerm uint32
+}
+
+func (s GroupState) hasVIPs() bool { return s.State.Holds() || s.Flags&Adopting != 0 }
+
+func (a *Advert) hasVIPs(id GroupID) bool {
+	return slices.ContainsFunc(a.Groups, func(s GroupState) bool { return s.ID == id && s.hasVIPs() })
 }
 
 // Heard reports when a director last heard another one.

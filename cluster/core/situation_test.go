@@ -55,7 +55,7 @@ func (s *situation) director(name string) *peer {
 	if p.boot == 0 {
 		p.boot, p.advSeq, p.maxSeq, p.verified = 1, 100, 100, map[GroupID]verification{}
 		p.adv = &Advert{
-			Fence: 4000, Flags: AnswersQueries | SignsAnswers, Directors: 3, MACs: []MAC{{2, name[2] - '0'}},
+			Fence: 4000, Flags: AnswersQueries | SignsAnswers | freesVotes, Directors: 3, MACs: []MAC{{2, name[2] - '0'}},
 			Groups: []GroupState{{ID: s.id, State: Standby, Flags: Eligible, Priority: 100}},
 		}
 		s.hear(p, s.c.now)
@@ -66,7 +66,7 @@ func (s *situation) director(name string) *peer {
 // hear records an advert of p, which confirms one of ours from the same time.
 func (s *situation) hear(p *peer, at time.Duration) {
 	s.c.seq++
-	s.c.sent[s.c.seq] = sentAt{s.c.seq, at}
+	s.c.sent[s.c.seq] = sentAt{s.c.seq, at, at + s.c.lease}
 	p.heard, p.advAt, p.confirm = at, at, s.c.seq
 }
 
@@ -143,7 +143,8 @@ func number[A Action](s *situation) any {
 var ownPhrases = map[string]func(*situation){
 	// The configuration.
 	"directors":     func(s *situation) { s.c.cfg.Directors = s.n },
-	"interval":      func(s *situation) { s.c.cfg.Timers.Interval = ms(s.n) },
+	"interval":      func(s *situation) { s.c.cfg.Timers.Interval = ms(s.n); s.c.updateLease() },
+	"dead after":    func(s *situation) { s.c.cfg.Timers.Dead = ms(s.n); s.c.updateLease() },
 	"no quorum":     func(s *situation) { s.c.cfg.Quorum = None },
 	"witnesses":     func(s *situation) { s.c.cfg.Quorum, s.c.cfg.Witnesses = Witness, s.n },
 	"drop isolated": func(s *situation) { s.c.cfg.DropIsolated = true },
@@ -155,6 +156,10 @@ var ownPhrases = map[string]func(*situation){
 	// This director.
 	"alone":           func(s *situation) { s.c.peers = nil },
 	"started":         func(s *situation) { s.c.startedAt = s.ago() },
+	"restarting":      func(s *situation) { Restart{}.apply(s.c) },
+	"promised":        func(s *situation) { s.c.cfg.Earlier.Promise = ms(s.n) },
+	"no table":        func(s *situation) { s.c.faults = []Fault{{Brief: true}} },
+	"repaired":        func(s *situation) { s.state, s.healthy, s.faultAt = Faulty, true, s.ago() },
 	"init":            func(s *situation) { s.state = Init },
 	"recovering":      func(s *situation) { s.state = Faulty },
 	"suspect":         func(s *situation) { s.to(Suspect, Reason{}); s.suspectAt = s.ago() },
@@ -166,7 +171,7 @@ var ownPhrases = map[string]func(*situation){
 	"adopting":        func(s *situation) { s.adopt = true },
 	"forced":          func(s *situation) { s.force = true },
 	"pinned":          func(s *situation) { s.pin(true) },
-	"stopping":        func(s *situation) { Stop{}.apply(s.c) },
+	"stopping":        func(s *situation) { s.c.stopping = true },
 	"fault":           func(s *situation) { Health{"web", []Fault{{Weight: s.n}}}.apply(s.c) },
 	"sure fault":      func(s *situation) { Health{"", []Fault{{Weight: s.n, Sure: true}}}.apply(s.c) },
 	"damped":          func(s *situation) { s.flapDamping = damping{penalty: 3000, at: s.c.now} },

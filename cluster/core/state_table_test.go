@@ -40,6 +40,9 @@ func active(t *testing.T, edit func(*Config)) (*rig, *actor) {
 		r.peer("lb3").state.Priority = 50
 	}
 	r.run(3100 * time.Millisecond)
+	for r.state() == Candidate { // between two votes
+		r.run(ms(100))
+	}
 	if r.state() == Voting {
 		lb2.send(&Message{Kind: KindGrant, Term: r.c.groups[0].vote.term})
 	}
@@ -249,7 +252,7 @@ func TestRows(t *testing.T) {
 			r, lb2 := active(t, nil)
 			lb2.holds(9).says()
 			return r
-		}, "drop active>standby(higher-term)", Standby},
+		}, "drop yield active>standby(higher-term)", Standby},
 		{"active: another one with a lower term", func(t *testing.T) *rig {
 			r, lb2 := active(t, nil)
 			lb2.holds(0).says()

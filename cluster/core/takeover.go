@@ -233,9 +233,14 @@ func (g *group) waitRank(why Reason) bool {
 // rank returns how many live directors precede this one.
 func (g *group) rank() int {
 	n, own := 0, g.standing()
+	// After a fault of all directors, the others may be about to recover, too. Without votes, only the rank keeps them apart.
+	justRepaired := g.faultAt > 0 && g.c.now < g.faultAt+g.c.cfg.RecoverDelay && g.c.cfg.Quorum != Majority
 	for _, p := range g.c.peers {
 		s := p.group(g.id)
-		if s == nil || s.Flags&Eligible == 0 || p.adv.Flags&Leaving != 0 || s.State == Faulty || !g.c.alive(p) {
+		if s == nil || s.Flags&Eligible == 0 || p.adv.Flags&Leaving != 0 {
+			continue
+		}
+		if (s.State == Faulty || !g.c.alive(p)) && !justRepaired {
 			continue
 		}
 		if s.State == Init && g.lastHolder.name != "" {
@@ -289,15 +294,17 @@ func (a rankKey) before(b rankKey) bool {
 
 func (g *group) claim(term uint32, why Reason) {
 	c := g.c
-	if !g.planned {
+	if !g.planned && !g.adopt {
 		g.claimBackoff.claim(c, g)
+		g.pin(false)
 	}
 	g.phases.LastHeard, g.phases.Permitted, g.phases.Decided = g.lastHolder.heard, g.permitAt, c.now
 	if g.lastHolder.gone != "" || g.planned {
 		g.phases.Suspected = 0
 	}
 	g.highestTerm, g.holderTerm, g.term = max(g.highestTerm, term), max(g.holderTerm, term), term
-	g.up, g.rival, g.force, g.adopt, g.longOverlap = false, "", false, false, false
+	g.up, g.rival, g.force, g.adopt = false, "", false, false
+	g.overlapped, g.overlapEnd = false, 0
 	g.gaveWay = false
 	g.claimed, g.claimSeq = c.now, c.seq+1
 	g.renewed, g.lifetime = c.now, c.lifetime()

@@ -13,7 +13,7 @@ type vote struct {
 	planned bool // the claim is part of a handover
 	why     Reason
 	granted []string
-	since   time.Duration // the lease counts the votes from this time
+	leased  time.Duration // until when the votes count as a lease
 }
 
 // grant is the vote that this director gave, to itself or to another one.
@@ -30,16 +30,28 @@ func (g *group) bound(node string) bool {
 	return g.grant.node != "" && g.grant.node != node && !g.c.dueOrWake(g.grant.at+g.grant.dead)
 }
 
-// votersBound reports whether the directors that elected this holder can't yet vote for a successor.
+// freeVote ends our vote for a director that has won it and now hands the group over, so that its successor can get it.
+// boundToHolder still keeps it from other candidates.
+func (g *group) freeVote(p *peer, term uint32) {
+	if g.grant.node == p.name && g.grant.boot == p.boot && g.grant.term <= term {
+		g.grant = grant{}
+	}
+}
+
+// votersBound reports whether a director that may have elected this holder can't yet vote for a successor, because it
+// runs 0.6 or an earlier release.
 func (g *group) votersBound() bool {
+	const current = SignsAnswers | freesVotes
+	earlier := func(p *peer) bool { return p.adv.Flags&current != current }
 	lastVote := g.claimed + repeatInterval // the claim didn't wait for more than a majority
-	return len(g.vote.granted) > 0 && !g.c.dueOrWake(lastVote+g.c.ownDead())
+	return len(g.vote.granted) > 0 && slices.ContainsFunc(g.c.peers, earlier) && !g.c.dueOrWake(lastVote+g.c.ownDead())
 }
 
 // askVotes starts a vote unless our own vote is given to another director.
 func (g *group) askVotes(why Reason) bool {
 	c := g.c
-	if !c.dueOrWake(c.startedAt+c.cfg.StartHold) && !g.adopt {
+	exempt := g.adopt && c.cfg.Earlier.Promise == 0 // the earlier process was the holder, and its VIPs would not last for StartHold
+	if !exempt && g.boundByEarlierProcess(c.cfg.Name) {
 		g.decide(Reason{Code: Listening})
 		return false
 	}
@@ -65,7 +77,7 @@ func (g *group) beginVote(term uint32, planned bool, why Reason) {
 		g.refuse()
 		return
 	}
-	v := vote{term: term, at: c.now, since: c.now, planned: planned, why: why, retry: c.now}
+	v := vote{term: term, at: c.now, leased: c.now + c.leaseTime(), planned: planned, why: why, retry: c.now}
 	g.grant = grant{c.cfg.Name, c.cfg.Boot, term, c.now, c.cfg.Timers.Dead}
 	g.highestTerm, g.voted = max(g.highestTerm, term), term
 	g.to(Voting, why)
@@ -94,7 +106,8 @@ func (g *group) collectVotes() bool {
 		g.planned = v.planned
 		voted := *v
 		g.claim(v.term, v.why)
-		g.vote = voted // the votes are the first lease
+		g.vote = voted    // the votes are the first lease
+		g.grant = grant{} // a holder votes only for its successor
 		return true
 	}
 	if c.dueOrWake(v.at + g.voteLimit()) {
@@ -105,7 +118,7 @@ func (g *group) collectVotes() bool {
 			return g.to(Standby, r)
 		}
 		g.failedVotes++
-		g.voteBackoffUntil = c.now + time.Duration(c.rng.Int64N(int64(4*g.voteLimit())))
+		g.voteBackoffUntil = c.now + g.voteBackoff()
 		return g.to(Candidate, r)
 	}
 	if c.dueOrWake(v.retry) {
@@ -115,6 +128,15 @@ func (g *group) collectVotes() bool {
 	c.wakeAt(v.retry)
 	g.decide(g.reason)
 	return false
+}
+
+// voteBackoff returns a random pause after a failed vote. It is longer if another candidate may have split the votes.
+func (g *group) voteBackoff() time.Duration {
+	longest := g.voteLimit()
+	if g.voteWanted() {
+		longest *= 4
+	}
+	return time.Duration(g.c.rng.Int64N(int64(longest)))
 }
 
 // abort cancels the vote and releases all votes given, including our own.
@@ -137,14 +159,15 @@ func (g *group) considerVote() {
 	if p == nil {
 		return
 	}
-	if c.now > g.petition.at+c.voteLimit() || m.Boot != p.boot {
+	aborted := g.lastAbort == refusal{p.name, m.Boot, m.Term}
+	if aborted || c.now > g.petition.at+c.voteLimit() || m.Boot != p.boot {
 		g.petition = pendingVote{}
 		return
 	}
 	again := g.grant == grant{m.From, m.Boot, m.Term, g.grant.at, g.grant.dead}
 	switch {
-	case !c.dueOrWake(c.startedAt + c.cfg.StartHold), p.advSeq == 0:
-		return // an earlier process of this director may have given its vote
+	case g.boundByEarlierProcess(m.From), p.advSeq == 0:
+		return
 	case m.Term <= max(g.voted, g.holderTerm) && !again:
 		return
 	case g.state == Active, g.state == Releasing && (g.handover.to != p || !m.Planned):
@@ -187,6 +210,7 @@ func (g *group) stillServed(candidate string) bool {
 }
 
 func (g *group) aborted(p *peer, m *Message) {
+	g.lastAbort = refusal{p.name, m.Boot, m.Term}
 	if g.petition.from == p && g.petition.vote.Term == m.Term {
 		g.petition = pendingVote{}
 	}
@@ -210,31 +234,44 @@ func (c *Core) leaseTime() time.Duration {
 	return c.cfg.Timers.Dead - max(c.cfg.Timers.Interval/4, ms(20))
 }
 
+// updateLease follows a change of ownDead. The others keep to the last Dead that they have received. So a longer lease
+// applies only to new messages, and a shorter one also limits the earlier ones.
+func (c *Core) updateLease() {
+	before := c.lease
+	c.lease = c.leaseTime() + c.ownDead() - c.cfg.Timers.Dead
+	if c.lease >= before {
+		return
+	}
+	for i := range c.sent {
+		c.sent[i].leased = min(c.sent[i].leased, c.now+c.lease)
+	}
+	for _, g := range c.groups {
+		g.vote.leased = min(g.vote.leased, c.now+c.lease)
+	}
+}
+
 // leasedUntil returns the time until which no majority can have voted for
 // another director. The confirmation of each director counts from when the
 // confirmed message was sent.
 func (g *group) leasedUntil() (until time.Duration, confirmed int) {
-	return g.confirmedUntil(g.c.leaseTime(), g.c.ownDead()-g.c.cfg.Timers.Dead)
+	return g.confirmedUntil(func(s sentAt) time.Duration { return s.leased })
 }
 
-// confirmedUntil returns until when a majority confirms the holder, if each confirmation
-// counts for span. It counts for extra more if the message had the longer ownDead.
-func (g *group) confirmedUntil(span, extra time.Duration) (until time.Duration, confirmed int) {
+// confirmedUntil returns until when a majority confirms the holder. end says until when the confirmation of a message counts.
+func (g *group) confirmedUntil(end func(sentAt) time.Duration) (until time.Duration, confirmed int) {
 	c := g.c
 	times := make([]time.Duration, 0, MaxPeers)
 	confirmed = 1
 	for _, p := range c.peers {
-		at, ok := c.confirmedAt(p, g.claimSeq)
-		if p.confirm > c.lastShortDead {
-			at += extra
-		}
+		_, ok := c.confirmedAt(p, g.claimSeq)
+		sent := c.sent[p.confirm%sentRing]
 		voted := slices.Contains(g.vote.granted, p.name)
-		if voted && (!ok || at < g.vote.since) {
-			at, ok = g.vote.since, true
+		if voted && (!ok || sent.at < g.vote.at) {
+			sent, ok = sentAt{at: g.vote.at, leased: g.vote.leased}, true
 		}
 		if ok && (!p.left || voted) {
-			times = append(times, at)
-			if c.now < at+span {
+			times = append(times, end(sent))
+			if c.now < end(sent) {
 				confirmed++
 			}
 		}
@@ -247,16 +284,16 @@ func (g *group) confirmedUntil(span, extra time.Duration) (until time.Duration, 
 		return 0, confirmed
 	}
 	slices.Sort(times)
-	return times[len(times)-need] + span, confirmed
+	return times[len(times)-need], confirmed
 }
 
 // unconfirmedFor reports whether this director holds the group by a lease, and the
-// last message that a majority has confirmed is older than d.
+// last message that a majority has confirmed is older than d, or than half of its lease.
 func (g *group) unconfirmedFor(d time.Duration) bool {
 	if g.c.cfg.Quorum != Majority || !g.state.Holds() {
 		return false
 	}
-	until, _ := g.confirmedUntil(d, 0)
+	until, _ := g.confirmedUntil(func(s sentAt) time.Duration { return s.at + min(d, (s.leased-s.at)/2) })
 	return g.c.dueOrWake(until)
 }
 

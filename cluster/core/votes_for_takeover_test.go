@@ -23,12 +23,13 @@ func TestWhoGetsOurVote(t *testing.T) {
 	expect(t, "", effects, []rule{
 		{"lb3 asks 6", "standby, grant 6 lb3"},
 		{"lb3 asks 5", "standby"},
+		{"lb3 aborts 6, lb3 asks 6", "standby"},
 		{"lb2 sees lb9 6, lb3 asks 6", "standby"},
 		{"lb2 holds 6, lb2 left, lb3 asks 6", "standby"},
 		{"lb2 holds 4, lb2 left, lb3 asks 5", "standby"},
 		{"no quorum, lb2 holds 5, lb2 offers 6, lb2 left, VIPs lost, then, lb3 asks 6", "standby"},
 		{"active, lb2 is heir, lb2 took 6, after 340, turn, then, lb3 asks 6", "standby"},
-		{"started 2999, lb3 asks 6", "standby"},
+		{"started 2999, lb2 silent 400, lb3 asks 6", "standby"},
 		{"lb3 no advert, lb3 asks 6", "standby"},
 		{"voting, lb3 asks 7", "voting"},
 		{"active, lb3 asks 6", "active"},
@@ -85,8 +86,9 @@ func TestOneVoteAtATime(t *testing.T) {
 func TestAskingForVotes(t *testing.T) {
 	expect(t, "forced, candidate", afterTurn, []rule{
 		{"", "voting"},
-		{"started 2999", "candidate"},
-		{"started 2999, adopting", "voting"},
+		{"started 2999, lb2 silent 400", "candidate"},
+		{"started 2999, lb2 silent 400, adopting", "voting"},
+		{"started 2999, lb2 silent 400, adopting, promised 3000", "candidate"},
 		{"lb2 asks 6, then", "candidate"},
 		{"lb2 asks 6, then, after 340, turn", "voting, vote 7"},
 		{"lb2 holds 5, lb2 silent 339", "candidate"},
@@ -128,7 +130,10 @@ func TestLease(t *testing.T) {
 		{"lb2 silent 100, lb3 silent 400", "215ms by 2"},
 		{"lb2 silent 100, lb3 silent 200, lb4 standby", "215ms by 4"},
 		{"lb2 silent 100, lb3 left", "215ms by 2"},
-		{"interval 25", "320ms by 3"},
+		{"interval 25, after 1", "320ms by 3"},
+		{"dead after 3000", "315ms by 3"}, // the others don't know the new profile yet
+		{"dead after 3000, after 1", "2.975s by 3"},
+		{"dead after 3000, lb2 silent 400, lb3 silent 400, dead after 340", "315ms by 3"},
 		{"unconfirmed", "0s by 1"},
 		{"delays", "315ms by 3"}, // the others don't know the longer time yet
 		{"delays, after 1", "675ms by 3"},
@@ -142,6 +147,13 @@ func TestLease(t *testing.T) {
 		{"lb2 left", "315ms"},
 		{"lb2 silent 1, after 100, lb3 left", "215ms"},
 	})
+}
+
+func TestShortLeaseIsRenewedAfterReloadToSlowerProfile(t *testing.T) {
+	expect(t, "active, lb2 silent 158, lb3 silent 158", func(s *situation) any {
+		s.c.ping()
+		return number[Send](s)
+	}, []rule{{"interval 500, dead after 3000", 1}})
 }
 
 func TestLeaseNeedsVoteOrConfirmation(t *testing.T) {

@@ -160,6 +160,7 @@ func (p *Process) listen() (err error) {
 	}
 	if m != nil {
 		commands.Failover, commands.Rotate, commands.Withdraw = m.Failover, m.Rotate, d.Withdraw
+		commands.Unpin = m.Unpin
 		commands.Move = func(ctx context.Context, q api.FailoverRequest) (status.FailoverResult, error) {
 			return m.Move(ctx, member.Move{Group: q.Group, To: q.To, Force: q.Force, Lossless: q.Lossless})
 		}
@@ -231,6 +232,9 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 
 	if p.reloader.Run(ctx, stop) {
 		log.Info("stopping for a restart, addresses and table stay")
+		if m != nil {
+			m.FinishMoves(ctx)
+		}
 		cancel(fmt.Errorf("restart: %w", context.Canceled)) // with a cause, clean_stop has no effect
 	} else if context.Cause(ctx) == nil {
 		notifySystemd(systemd.SdNotifyStopping)

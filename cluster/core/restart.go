@@ -1,0 +1,77 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Restart says that the process is about to end, and to leave its VIPs to the next one. It then begins no move whose
+// clients it would have to watch.
+type Restart struct{}
+
+func (Restart) apply(c *Core) { c.restarting = true }
+
+// Memory is what a process leaves to the next one, until the machine reboots. The zero value means that nothing is known.
+type Memory struct {
+	// Promise is the longest time for which another director may rely on a vote or a confirmation of the process.
+	Promise time.Duration `json:"promise,omitempty"`
+	// Choices has the pinned groups, by name.
+	Choices map[string]*Choice `json:"choices,omitempty"`
+}
+
+func (c *Core) memory() Memory {
+	m := Memory{Promise: c.promise()}
+	for _, g := range c.groups {
+		if !g.pinned {
+			continue
+		}
+		if m.Choices == nil {
+			m.Choices = map[string]*Choice{}
+		}
+		m.Choices[g.name] = g.choice
+	}
+	return m
+}
+
+// promise returns Memory.Promise. It includes the promises of the earlier process while they last.
+func (c *Core) promise() time.Duration {
+	longest := c.cfg.Timers.Dead
+	for _, p := range c.peers {
+		longest = max(longest, c.dead(p))
+	}
+	switch {
+	case c.now >= c.earlierPromisesEnd():
+		return longest
+	case c.cfg.Earlier.Promise == 0:
+		return 0
+	}
+	return max(longest, c.cfg.Earlier.Promise)
+}
+
+func (c *Core) earlierPromisesEnd() time.Duration {
+	return c.startedAt + cmp.Or(c.cfg.Earlier.Promise, c.cfg.StartHold)
+}
+
+// boundByEarlierProcess reports whether a director other than the candidate may still rely on an earlier process of this
+// one. If the adverts of all directors are current, they show who does: a holder, see boundToHolder, or one that collects votes.
+func (g *group) boundByEarlierProcess(candidate string) bool {
+	c := g.c
+	if c.dueOrWake(c.earlierPromisesEnd()) {
+		return false
+	}
+	return !c.complete() || slices.ContainsFunc(c.peers, func(p *peer) bool {
+		s := p.group(g.id)
+		return s != nil && s.State == Voting && p.name != candidate
+	})
+}
+
+// startMargin is how long a new process may take until it receives messages.
+const startMargin = 500 * time.Millisecond
+
+// listenedAfterRestart reports whether a holder would have been heard by now. After a boot that takes StartHold, because
+// the network and the other directors may be starting, too.
+func (c *Core) listenedAfterRestart() bool {
+	promise := c.cfg.Earlier.Promise
+	return promise > 0 && c.dueOrWake(c.startedAt+promise+startMargin)
+}
