@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/gossip"
 )
 
 // list reloads a director with these others in its join list.
@@ -80,4 +82,19 @@ func TestDirectorThatWasNeverListedKeepsCounting(t *testing.T) {
 		r.nodes[0].list(1)
 		r.nodes[0].expectMembers(20*time.Second, "lb1 lb2 lb3")
 	})
+}
+
+func TestReplacementIgnoresItsPredecessor(t *testing.T) {
+	known := []gossip.Member{
+		{Name: "lb1", State: gossip.Dead, Configured: true},
+		{Name: "lb2", State: gossip.Dead}, // the others had not yet noticed its death when lb3 joined
+		{Name: "lb3", State: gossip.Alive, Configured: true},
+	}
+	var names []string
+	for _, m := range new(view).members(known, "lb3") {
+		names = append(names, m.Name)
+	}
+	if got, want := strings.Join(names, " "), "lb1 lb3"; got != want {
+		t.Errorf("members: got %q, want %q", got, want)
+	}
 }

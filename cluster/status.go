@@ -317,6 +317,9 @@ func (v *view) members(known []gossip.Member, self string) []Member {
 		return &out[i]
 	}
 	for _, k := range known {
+		if _, heard := v.peers[k.Name]; !heard && !k.Configured && k.State != gossip.Alive {
+			continue // gossip has passed on a director that was removed before this one started
+		}
 		out = append(out, Member{
 			Name: k.Name, Address: k.Addr.String(), Self: k.Name == self, State: k.State.String(), Since: k.Since,
 			Streams: k.Streams, Published: k.Meta, Error: k.Err,
