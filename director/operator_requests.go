@@ -163,7 +163,7 @@ func (l *loop) warnAboutDrains(a *override.Response, keys []table.ServiceKey) {
 		}
 		if servesFTP(v) {
 			a.Notes = append(a.Notes, v.Name+" serves FTP: users who are logged in to this real server "+
-				"may have to log in again for their next transfer; see ftp.md")
+				"may have to log in again for their next transfer; see forwarding.md#ftp")
 		}
 		if v.Service.RefusesClients() {
 			a.Warnings = append(a.Warnings, fmt.Sprintf("%s has the scheduler %s, which refuses the clients of a real server at weight 0 until it is out", v.Name, v.Service.Scheduler))

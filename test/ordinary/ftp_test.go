@@ -14,7 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// serveFTP is the farm of docs/ftp.md for direct routing. Each server has its name in the file "name".
+// serveFTP is the farm of docs/forwarding.md#ftp for direct routing. Each server has its name in the file "name".
 func serveFTP(f *farm) {
 	persist(f)
 	for _, s := range f.servers {

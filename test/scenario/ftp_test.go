@@ -198,6 +198,6 @@ func TestFTPDrain(t *testing.T) {
 		t.Errorf("drain prints %q, want %q in it", got, note)
 	}
 	if openData() == nil {
-		t.Error("after the drain: got a data connection, want none, as docs/ftp.md says")
+		t.Error("after the drain: got a data connection, want none, as docs/forwarding.md#ftp says")
 	}
 }

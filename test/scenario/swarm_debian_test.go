@@ -16,7 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestSwarm follows docs/docker-swarm.md with Debian's Docker. `make test-swarm` runs it.
+// TestSwarm follows "Balance a Docker Swarm" in docs/discovery.md with Debian's Docker. `make test-swarm` runs it.
 //
 // The service "web" is the page's, in the routing mesh, and "direct" is the same with mode=host. One director is on a machine of
 // its own and one on the manager m2. The steps are one test, because starting a Swarm costs minutes.
@@ -116,19 +116,21 @@ func newSwarm(t *testing.T) *swarm {
 	return s
 }
 
-// block returns the block of the page that begins with a text.
+// block returns the block of the page's section on Swarm that begins with a text.
 func (s *swarm) block(begin string) string {
 	s.t.Helper()
-	page, err := os.ReadFile("../../docs/docker-swarm.md")
+	page, err := os.ReadFile("../../docs/discovery.md")
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	for part := range strings.SplitSeq(string(page), "```") {
+	_, section, _ := strings.Cut(string(page), "\n## Balance a Docker Swarm\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for part := range strings.SplitSeq(section, "```") {
 		if _, text, _ := strings.Cut(part, "\n"); strings.HasPrefix(text, begin) {
 			return text
 		}
 	}
-	s.t.Fatalf("docs/docker-swarm.md has no block that begins with %q", begin)
+	s.t.Fatalf("the section on Swarm in docs/discovery.md has no block that begins with %q", begin)
 	return ""
 }
 
