@@ -178,6 +178,9 @@ func (d *director) expectNoExcuse() {
 func (f *farm) expectCleanStatus() {
 	f.t.Helper()
 	allowed := func(p status.Problem) bool {
+		if f.manyStarts && strings.Contains(p.Text, "times within a minute") {
+			return true
+		}
 		return p.Director != f.active[0].Name && slices.Contains(f.standbyWarns, p.Code)
 	}
 	for began := time.Now(); ; time.Sleep(3 * time.Second) {

@@ -64,6 +64,8 @@ type farm struct {
 	active  []*director
 	outage  time.Duration
 	resting *lab.Resting
+
+	manyStarts bool // a history has the chores of years within minutes, so the warning of a crash loop is true
 }
 
 type checkKeys struct {

@@ -116,6 +116,7 @@ func (h history) run(t *testing.T, s setup) {
 
 func prepareHistory(f *farm) {
 	trackUplink(f)
+	f.manyStarts = true
 	if f.preempts {
 		f.clusterKeys += "preempt_delay = \"1s\"\n"
 	}
