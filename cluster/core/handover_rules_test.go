@@ -100,6 +100,7 @@ func TestFailoverEndsAtOnce(t *testing.T) {
 		{"fault, turn, lb2 took 6, lb2 holds 6, after 30, turn", "lb2 took over instead of lb3"},
 	})
 	expect(t, "lb2 holds 5", answerText, []rule{
+		{"lb3 is wanted, turn, lb3 holds 6, lb3 advert age 181", ""},
 		{"lb3 is wanted, turn, lb3 left", "no adverts received from lb3"},
 		{"lb3 is wanted, turn, lb3 stopping, lb2 releasing", ""},
 	})

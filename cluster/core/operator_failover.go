@@ -183,8 +183,9 @@ func (g *group) operate() {
 		return
 	}
 	holder, up := g.holder(), g.up
-	if g.otherHolder != nil && !g.state.Holds() {
-		up = g.otherHolder.holds(g.id).Flags&IsUp != 0
+	if p := g.otherHolder; p != nil && !g.state.Holds() {
+		recent := c.now-p.advAt <= c.suspect(p) // after a partition, another message may arrive before a new advert
+		up = recent && p.holds(g.id).Flags&IsUp != 0
 	}
 	if o.dropped == 0 && o.from != "" && !g.served() {
 		o.dropped = c.now
