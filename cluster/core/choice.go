@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -8,10 +9,10 @@ import (
 // Choice is what an operator accepted by moving a group to this director. The group is then pinned: only a new fault
 // moves it away. A Choice is replaced, never changed.
 type Choice struct {
-	From      string   `json:"from"`                // the former holder
-	Faults    []string `json:"faults,omitempty"`    // see softFaults
-	Witnesses int      `json:"witnesses,omitempty"` // how many answered
-	Unserved  []string `json:"unserved,omitempty"`  // the keys of the services that this director was known not to serve
+	From      string         `json:"from"`                // the former holder
+	Faults    map[string]int `json:"faults,omitempty"`    // see softFaults
+	Witnesses int            `json:"witnesses,omitempty"` // how many answered
+	Unserved  []string       `json:"unserved,omitempty"`  // the keys of the services that this director was known not to serve
 }
 
 // Unpin asks the holder of each group to forget that an operator chose it. The message may be lost, so repeat it until
@@ -42,24 +43,28 @@ func (g *group) pin(operator bool) {
 	}
 }
 
-// softFaults identifies the faults that reduce the priority.
-func (g *group) softFaults() (ids []string) {
+// softFaults returns how much the faults of each name reduce the priority. Their texts have numbers that change.
+func (g *group) softFaults() map[string]int {
+	weights := map[string]int{}
 	for _, f := range g.allFaults() {
-		if f.Relative {
-			f.Text = "" // it has numbers that change
-		}
 		if f.Weight > 0 {
-			ids = append(ids, f.Name+": "+f.Text)
+			weights[f.Name] += f.Weight
 		}
 	}
-	return ids
+	return weights
+}
+
+// acceptedFaults returns the part of softFaults that the operator has accepted.
+func (g *group) acceptedFaults() map[string]int {
+	weights := g.softFaults()
+	for name, weight := range weights {
+		weights[name] = min(weight, g.choice.Faults[name])
+	}
+	return weights
 }
 
 // chosen reports whether the operator's choice applies. During a new fault, the group moves as if there were none.
-func (g *group) chosen() bool {
-	isNew := func(id string) bool { return !slices.Contains(g.choice.Faults, id) }
-	return g.pinned && !slices.ContainsFunc(g.softFaults(), isNew)
-}
+func (g *group) chosen() bool { return g.pinned && maps.Equal(g.softFaults(), g.acceptedFaults()) }
 
 // reviewChoice stops accepting the faults that have ended, so that they are new if they return.
 func (g *group) reviewChoice() {
@@ -72,9 +77,9 @@ func (g *group) reviewChoice() {
 	}
 	next.Witnesses = max(next.Witnesses, c.witnessReplies.best())
 	if adopted := !g.planned; !adopted || c.now >= c.startedAt+firstVerdicts {
-		next.Faults = slices.DeleteFunc(g.softFaults(), func(id string) bool { return !slices.Contains(g.choice.Faults, id) })
+		next.Faults = g.acceptedFaults()
 	}
-	if next.Witnesses != g.choice.Witnesses || !slices.Equal(next.Faults, g.choice.Faults) {
+	if next.Witnesses != g.choice.Witnesses || !maps.Equal(next.Faults, g.choice.Faults) {
 		g.choice = new(next)
 	}
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"strconv"
 	"testing"
 	"time"
 )
@@ -13,7 +14,7 @@ func init() {
 		Abilities{Director: director, Digest: uint64(s.n), Groups: map[string]Ability{"web": a}}.apply(s.c)
 	}
 	ownPhrases["tracks"] = func(s *situation) {
-		s.c.faults = []Fault{{Name: "process", Weight: s.n, Sure: true}}
+		s.c.faults = []Fault{{Name: "process", Text: strconv.Itoa(s.n), Weight: s.n, Sure: true}}
 		report(s, "lb1")
 	}
 	peerPhrases["tracks"] = func(s *situation) {
@@ -35,6 +36,8 @@ func TestChoiceYieldsToNewFault(t *testing.T) {
 		{"pinned, tracks 2, lb2 damped", "releasing"},
 		{"pinned, tracks 2, turn, well", "active"},
 		{"tracks 20, pinned", "active"},
+		{"tracks 30, pinned, tracks 20", "active"},
+		{"tracks 20, pinned, tracks 30", "releasing"},
 		{"tracks 20, pinned, fault 2", "releasing"},
 		{"tracks 20, pinned, well, fault 2", "releasing"},
 		{"tracks 20, pinned, well, turn, tracks 20", "releasing"},

@@ -38,6 +38,7 @@
 //   - stop.go: when a stop begins, and how a director leaves
 //   - two_holders.go: which of two active directors keeps the addresses; find_holder.go: who is active
 //   - group_states.go: what ends the wait after a start; the faults that lower a priority or exclude a director
+//   - repair.go: when the wait after a fault ends early
 //   - restart.go: what a process leaves to the next one, and for how long that one gives no vote
 //   - core.go: Step, when adverts and pings are sent, and what follows if this process stood still
 //   - receive_message.go: ignores old and repeated messages; notes that a director has another configuration, has the

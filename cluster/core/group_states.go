@@ -211,26 +211,6 @@ func (g *group) recover() bool {
 	return g.to(Standby, Reason{Code: Recovered, Age: g.c.now - g.faultAt})
 }
 
-// needed reports whether no other director serves the group, or is about to.
-func (g *group) needed() bool {
-	c, t := g.c, g.c.cfg.Timers
-	if g.reason.Code == AddressFailed {
-		return false // nothing shows a repair, and each try runs the hooks
-	}
-	reporter, _ := g.seenByOthers()
-	unserved := reporter == nil
-	if p := g.otherHolder; p != nil {
-		effect := g.compare(p.name, c.cfg.Name)
-		unserved = !effect.Useless && (effect.Impaired || effect.Idle)
-	}
-	headStart := time.Duration(0) // of a director that had no fault
-	if g.standbyCanTake() {
-		headStart = t.Dead
-	}
-	listened := c.dueOrWake(g.faultAt + t.quiet()) // the fault may have kept the holder's adverts away
-	return g.unserved.lasted(c, unserved, headStart) && listened
-}
-
 // hardFault reports whether a hard fault excludes this director from serving the
 // group, and returns the fault.
 func (g *group) hardFault() (Reason, bool) {

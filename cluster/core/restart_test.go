@@ -52,6 +52,25 @@ func TestWaitAfterRepair(t *testing.T) {
 	})
 }
 
+func TestRepairedPortMayNotForwardYet(t *testing.T) {
+	expect(t, pair+"repaired 200", stateAfterTurn, []rule{
+		{"lb2 silent 1000", "fault"},
+		{"lb2 silent 6000", "standby"},
+		{"lb2 recovering", "standby"},
+	})
+	expect(t, pair+"witnesses 1, repaired 200, lb2 silent 1000", func(s *situation) any {
+		s.lastHolder = holder{name: "lb1", gone: SuccessorSilent, heard: s.c.now} // so a claim would ask no witness
+		return s.needed()
+	}, []rule{{"", "false"}})
+}
+
+func TestFlappingDirectorWaitsBesideFailedTrack(t *testing.T) {
+	expect(t, pair+"repaired 200, serves:AA, lb2 holds 5, lb2 serves:AA, lb2 tracks 2", stateAfterTurn, []rule{
+		{"", "standby"},
+		{"damped", "fault"},
+	})
+}
+
 func TestRankAfterRepair(t *testing.T) {
 	expect(t, "no quorum, lb2 priority 101", func(s *situation) any { return s.rank() }, []rule{
 		{"repaired 200, lb2 recovering", 1},

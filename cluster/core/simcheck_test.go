@@ -220,9 +220,14 @@ func (k *check) ready(w *world, n *node, g int) bool {
 	case Majority:
 		return size > n.core.cfg.Directors/2
 	case Witness:
-		return w.plan.witnesses == 0 || !w.gwDown[n.i]
+		if w.plan.witnesses > 0 {
+			return !w.gwDown[n.i]
+		}
 	}
-	return true
+	// Nothing shows a lone director that its repaired port forwards packets.
+	own := n.core.groups[g]
+	justRepaired := own.state == Faulty && n.core.now < own.faultAt+sum(w.plan.timers, waitRecover)
+	return size > 1 || !justRepaired
 }
 
 // held is whether a machine that n's neighbours reach answers for the group.

@@ -159,7 +159,7 @@ var ownPhrases = map[string]func(*situation){
 	"restarting":      func(s *situation) { Restart{}.apply(s.c) },
 	"promised":        func(s *situation) { s.c.cfg.Earlier.Promise = ms(s.n) },
 	"no table":        func(s *situation) { s.c.faults = []Fault{{Brief: true}} },
-	"repaired":        func(s *situation) { s.state, s.healthy, s.faultAt = Faulty, true, s.ago() },
+	"repaired":        func(s *situation) { s.state, s.healthy, s.since, s.faultAt = Faulty, true, s.ago(), s.ago() },
 	"init":            func(s *situation) { s.state = Init },
 	"recovering":      func(s *situation) { s.state = Faulty },
 	"suspect":         func(s *situation) { s.to(Suspect, Reason{}); s.suspectAt = s.ago() },

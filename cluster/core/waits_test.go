@@ -24,7 +24,7 @@ var (
 	waitSuccessor = wait{"for a successor to accept, while the holder still serves", 700, 550, 1500}
 	waitUnhealthy = wait{"the same if the holder has a hard fault", 150, 150, 150}
 	waitQuiet     = wait{"after a stall, after dropping the VIPs, and after a repair if no other director can serve", 200, 50, 1000}
-	waitRecover   = wait{"after a repair while another director serves, and after the kernel has refused a VIP", 5000, 5000, 5000}
+	waitRecover   = wait{"after a repair if another director [may serve](inside/election.md#after-a-repair), and after a refused VIP", 5000, 5000, 5000}
 	waitTrack     = wait{"until a failed track moves the VIPs, unless it is a `process` or `preempt` acts first", 5000, 5000, 5000}
 	waitRestart   = wait{"after a restart, to listen for a holder if a director is missing, at most", 840, 760, 3500}
 	waitBoot      = wait{"the same after a boot", 3000, 3000, 5500}
