@@ -54,7 +54,7 @@ func (g *group) reviewRequest() {
 	case w == nil:
 	case g.c.restarting && !w.force:
 		why = g.c.cfg.Name + " is restarting, so nothing moved"
-	case !g.c.inDoubt():
+	case !g.c.mayBeStalled():
 		why = g.whyNoSuccessor(w.to)
 	}
 	if why == "" {

@@ -91,7 +91,8 @@ func TestFailoverEndsAtOnce(t *testing.T) {
 	expect(t, "observes 2500, active, lb3 is wanted, turn", answerText, []rule{
 		{"", ""},
 		{"lb3 silent 200", ""},
-		{"lb3 silent 340", "no adverts received from lb3"},
+		{"lb3 silent 499", ""},
+		{"lb3 silent 500", "no adverts received from lb3"},
 		{"lb3 stopping", "lb3 is stopping"},
 		{"restarting", "lb1 is restarting, so nothing moved"},
 		{"observed, turn, restarting, lb3 took 6", "lb3 took over"},
@@ -101,6 +102,8 @@ func TestFailoverEndsAtOnce(t *testing.T) {
 	})
 	expect(t, "lb2 holds 5", answerText, []rule{
 		{"lb3 is wanted, turn, lb3 holds 6, lb3 advert age 181", ""},
+		{"lb3 is wanted, turn, lb3 silent 499", ""},
+		{"lb3 is wanted, turn, lb3 silent 500", "no adverts received from lb3"},
 		{"lb3 is wanted, turn, lb3 left", "no adverts received from lb3"},
 		{"lb3 is wanted, turn, lb3 stopping, lb2 releasing", ""},
 	})

@@ -198,7 +198,7 @@ func (g *group) operate() {
 		g.endOperation(true, Reason{Code: HolderKnown, Node: holder})
 	case moved:
 		g.failOperation(holder + " took over instead of " + o.to)
-	case unable != "" && asks && g.otherHolder.holds(g.id).State == Active && !c.inDoubt():
+	case unable != "" && asks && g.otherHolder.holds(g.id).State == Active && !c.mayBeStalled():
 		g.failOperation(unable)
 	case c.dueOrWake(o.until):
 		g.failOperation(cmp.Or(unable, "timed out"))

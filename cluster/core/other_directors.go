@@ -111,6 +111,14 @@ func (c *Core) inDoubt() bool {
 	return slices.ContainsFunc(c.peers, func(p *peer) bool { return !c.alive(p) && c.late(p) })
 }
 
+// mayBeStalled is like inDoubt, for a move that was already accepted. With the profile fast, a busy director can count as
+// dead for a moment.
+func (c *Core) mayBeStalled() bool {
+	return c.inDoubt() || slices.ContainsFunc(c.peers, func(p *peer) bool {
+		return !p.left && !c.alive(p) && !c.dueOrWake(p.heard+takeTimeout)
+	})
+}
+
 // count returns the number of directors for which is returns true. This one counts
 // always.
 func (c *Core) count(is func(*peer) bool) int {
