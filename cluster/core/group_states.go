@@ -166,7 +166,7 @@ func (g *group) listen() bool {
 			return g.to(Candidate, Reason{Code: OnlyDirector})
 		case g.adopt && c.dueOrWake(c.startedAt+adoptAfter):
 			return g.to(Candidate, Reason{Code: Adopted})
-		case !g.adopt && g.everyoneListened() && (!quorum || c.complete()):
+		case !g.adopt && g.everyoneListened() && (!quorum || c.mayElectEarly()):
 			return g.to(Candidate, Reason{Code: AllHeard})
 		case !g.adopt && c.listenedAfterRestart():
 			return g.to(Standby, Reason{Code: StartHeld})

@@ -75,3 +75,6 @@ func (c *Core) listenedAfterRestart() bool {
 	promise := c.cfg.Earlier.Promise
 	return promise > 0 && c.dueOrWake(c.startedAt+promise+startMargin)
 }
+
+// mayElectEarly is false after a boot: if the holder died within StartHold, this director could not vote for a successor.
+func (c *Core) mayElectEarly() bool { return c.cfg.Earlier.Promise > 0 && c.complete() }

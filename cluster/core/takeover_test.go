@@ -161,7 +161,8 @@ func TestWhenToExamine(t *testing.T) {
 
 func TestEndOfListening(t *testing.T) {
 	expect(t, "init, started 300", afterTurn, []rule{
-		{"", "candidate"},
+		{"", "init"},
+		{"promised 340", "candidate"},
 		{"lb2 silent 400", "init"},
 		{"lb2 sees lb9 5", "standby"},
 		{"alone, directors 1", "candidate"},
