@@ -36,8 +36,8 @@ func (c *Checker) SendSYN(ctx context.Context, from netip.Addr, to netip.AddrPor
 	return c.RepeatSYN(ctx, from, to, waits, nil)
 }
 
-// RepeatSYN is like SendSYN. If no answer comes, it passes that result to more, and goes on with the same SYN for the
-// waits that more returns. more may be nil.
+// RepeatSYN is like SendSYN. If no answer comes, it calls the function more with that result, and sends the same SYN
+// once for each wait that the function returns. The function may be nil.
 func (c *Checker) RepeatSYN(ctx context.Context, from netip.Addr, to netip.AddrPort, waits []time.Duration,
 	more func(Result) []time.Duration,
 ) Result {

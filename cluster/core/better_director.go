@@ -43,11 +43,12 @@ func (g *group) handOverToBetter() bool {
 func (g *group) outrankedBy(p *peer) bool {
 	own, _, _ := g.effective()
 	other := int(p.group(g.id).Priority)
-	if theirs, _ := g.ability(p.name); own == 1 && other > 0 && theirs.Degraded {
-		// Tracks fail on both, and the priority can fall no further.
-		return other >= own+hysteresis || g.compare(g.c.cfg.Name, p.name).Impaired
+	if other >= own+hysteresis {
+		return true
 	}
-	return other >= own+hysteresis
+	theirs, _ := g.ability(p.name)
+	atLowest := own == 1 && other > 0 && theirs.Degraded // tracks fail on both, and the priority can fall no further
+	return atLowest && g.compare(g.c.cfg.Name, p.name).Impaired
 }
 
 func (c *Core) hasSureFault() bool {

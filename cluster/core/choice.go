@@ -64,7 +64,17 @@ func (g *group) acceptedFaults() map[string]int {
 }
 
 // chosen reports whether the operator's choice applies. During a new fault, the group moves as if there were none.
-func (g *group) chosen() bool { return g.pinned && maps.Equal(g.softFaults(), g.acceptedFaults()) }
+func (g *group) chosen() bool {
+	if !g.pinned {
+		return false
+	}
+	for name, weight := range g.softFaults() {
+		if weight > g.choice.Faults[name] {
+			return false
+		}
+	}
+	return true
+}
 
 // reviewChoice stops accepting the faults that have ended, so that they are new if they return.
 func (g *group) reviewChoice() {

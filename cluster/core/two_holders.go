@@ -57,13 +57,13 @@ func (g *group) yieldToRival() bool {
 // expectExpiry records that p has the VIPs, too. If its process ends, its kernel answers for the rest of their lifetime.
 func (g *group) expectExpiry(p *peer) { g.overlapEnd = p.heard + ms(int(p.adv.Fence)) - fenceMargin }
 
-// otherDropped handles the news that another director no longer has the VIPs.
+// otherDropped records that another director no longer has the VIPs.
 func (g *group) otherDropped() {
 	g.overlapEnd = 0
 	g.overlapped = g.overlapped || g.c.now > g.claimed+earlyRepeats
 }
 
-// announceAfterOverlap tells the neighbors again when another director has dropped the VIPs, or they expire there.
+// announceAfterOverlap announces the VIPs again when another director has dropped them, or they expire there.
 // The repetitions last for longer than fenceMargin.
 func (g *group) announceAfterOverlap() {
 	c := g.c

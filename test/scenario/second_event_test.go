@@ -26,7 +26,7 @@ func restartTogether(between func(), lbs ...*lb) {
 	}
 }
 
-// The new process of the standby never hears the holder, so only its state file tells it how long to wait.
+// The new process of the standby receives no advert from the holder, so it reads the length of its wait from the state file.
 func TestDeathWhileStandbyRestarts(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll("")

@@ -53,7 +53,8 @@ func (p probes) single(ctx context.Context) answer {
 	return answer{Result: p.RepeatSYN(ctx, p.from, p.to, []time.Duration{singleTimeout}, nil)}
 }
 
-// confirm repeats a SYN until the server answers. It reports when the server counts as silent, and then goes on slowly.
+// confirm repeats a SYN until the server answers. When the server counts as silent, it reports that and sends
+// further copies at a lower rate.
 func (p probes) confirm(ctx context.Context) answer {
 	waits := slices.Repeat([]time.Duration{synGap}, synCopies)
 	waits[0] = firstGap + p.roundTrip
