@@ -8,13 +8,13 @@ VERSION ?= $(RELEASE)+git.$(shell TZ=UTC git show -s --date=format-local:%Y%m%d%
 LDFLAGS := -s -w -X main.version=$(VERSION)
 TOOL := $(GO) tool -modfile=test/tools/go.mod
 # On a processor with AMX, the demo's kernel needs a C compiler: see test/lab/amx.
-DEPS_RUN := user-mode-linux iproute2 nginx-light bird2 $(shell grep -sqw amx_tile /proc/cpuinfo && echo gcc libc6-dev)
+DEPS_RUN := iproute2 kmod nginx-light bird2 $(shell grep -sqw amx_tile /proc/cpuinfo && echo gcc libc6-dev)
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
 # The lab's clock and the race detector need a C compiler.
-DEPS_TEST := user-mode-linux iproute2 kmod procps iptables ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl
+DEPS_TEST := iproute2 kmod procps iptables ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl curl jq shellcheck
 # prometheus has promtool.
-DEPS_PROGRAMS := $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs lintian systemd dbus polkitd needrestart lksctp-tools \
-	curl jq ldirectord keepalived haproxy psmisc prometheus shellcheck frr isc-dhcp-client dnsmasq-base vsftpd logrotate \
+DEPS_PROGRAMS := user-mode-linux $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs lintian systemd dbus polkitd needrestart lksctp-tools \
+	ldirectord keepalived haproxy psmisc prometheus frr isc-dhcp-client dnsmasq-base vsftpd logrotate \
 	pacemaker pacemaker-cli-utils corosync resource-agents heartbeat ifupdown netplan.io udev ethtool
 DEPS_LONG := $(DEPS_PROGRAMS) icinga2-bin ca-certificates openssl ansible-core openssh-client openssh-server sudo
 
@@ -30,7 +30,7 @@ export CGO_ENABLED ?= 0
 # With the same flags everywhere, Go compiles a package once for all binaries, tests and releases.
 export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
-.PHONY: all build lint docs test-long test-packages test-all test-stress test-kernels test-million test-ordinary test-debian13 test-swarm test-hashicorp test-recipes test-kubernetes pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser
+.PHONY: all build lint docs test-long test-packages test-all test-stress test-kernels test-million test-ordinary test-debian13 test-swarm test-hashicorp test-recipes test-kubernetes pictures soak soak-loss soak-election soak-detection demo bench package repository release clean need-go deps-kernel deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser
 
 all: build
 
@@ -71,7 +71,7 @@ test-long:
 	.ci/run test test-units test-election $(SCENARIO_PARTS) test-ordinary-sample test-releases test-install test-ansible test-lintian
 
 test-packages: deps-programs
-	$(GOTEST) ./test/packages/...
+	$(GOTEST) -run . ./test/packages/...
 
 # Proves that tests don't depend on how busy the machine is: make test RUNS times while
 # another process keeps one processor busy, and RUNS times without it.
@@ -214,7 +214,7 @@ image: need-go
 test-image: deps-test
 	@deploy/deps runc skopeo umoci jq docker.io docker-compose
 	@[ -x /usr/bin/docker ] || deploy/deps docker-cli
-	$(GOTEST) -tags image ./test/image
+	$(GOTEST) -tags image -run . ./test/image
 	$(TOOK)
 
 # The packages and checksums of a release, from a commit with a tag such as v0.1.0.
@@ -239,8 +239,10 @@ need-go:
 # Nothing is installed on a machine that can't build ipvsd.
 deps-lint deps-run deps-test deps-programs deps-long deps-servers deps-nftables deps-browser: need-go
 deps-lint: ; @deploy/deps shellcheck flake8 mypy ansible-lint
-deps-run: ; @deploy/deps $(DEPS_RUN)
-deps-test: ; @deploy/deps $(DEPS_TEST)
+# Without user-mode-linux, the lab uses this machine's kernel.
+deps-kernel: need-go ; @deploy/deps --optional user-mode-linux
+deps-run: deps-kernel ; @deploy/deps $(DEPS_RUN)
+deps-test: deps-kernel ; @deploy/deps $(DEPS_TEST)
 deps-programs: ; @deploy/deps $(DEPS_PROGRAMS)
 deps-long: ; @deploy/deps $(DEPS_LONG)
 deps-servers: ; @deploy/deps $(DEPS_SERVERS)

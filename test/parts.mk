@@ -14,22 +14,23 @@ GOTEST := $(GO) test -vet=off -count=1 -timeout 30m
 except = $$($(GO) list $(1) | grep -vxF "$$($(GO) list $(2))")
 
 PROGRAM := ./checker/... ./cluster/... ./cmd/... ./director/... ./docs/... ./realserver/...
-QUICK_SCENARIOS := TestReload|TestKill|TestDeathBetweenChecks|TestRealserverARP|TestClusterThree|TestClusterPartition
+# Their unit tests need the lab, so -short leaves them out.
+IN_THE_LAB := ./director/ipvs ./director/internal/connsync/udpsockets
 
 # The unit tests of the program, and in the lab some scenarios of the main job and the cluster.
 test: deps-test
 	$(GO) test -vet=off -short -p 4 $(PROGRAM)
-	$(GOTEST) -run '^($(QUICK_SCENARIOS))$$' ./test/scenario
+	cd test/scenario && $(GOTEST)
+	$(GOTEST) $(IN_THE_LAB)
 	$(TOOK)
 
 # lint, and the exported Go names beside those of the releases.
 check: lint
-	test/releases/exported-names 261810f 146d8e9 d537bcdb 4a71842d bc94802f
+	test/releases/exported-names
 	$(TOOK)
 
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
-NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/internal/round/decide ./director/pool ./docs) ./director/ipvs \
-	./director/internal/connsync/udpsockets
+NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/internal/round/decide ./director/pool ./docs) $(IN_THE_LAB)
 test-race: deps-programs
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -p 3 $(call except,$(PROGRAM) ./test/demo,$(NO_RACE))
 	$(TOOK)
@@ -46,32 +47,32 @@ test-election: need-go
 	$(GOTEST) ./cluster/core -plant
 	$(TOOK)
 
-# The scenarios that make test leaves out, dealt out to the parts in turn.
+# All scenarios, dealt out to the parts in turn.
 $(SCENARIO_PARTS): test-scenarios-%: deps-long
 	$(GO) test -vet=off -c -o bin/test/scenario.test ./test/scenario
-	@names="$$(bin/test/scenario.test -test.list . | grep -vxE '$(QUICK_SCENARIOS)' | sed -n '$*~$(words $(SCENARIO_PARTS))p' | paste -sd '|')"; \
+	@names="$$(bin/test/scenario.test -test.list . | sed -n '$*~$(words $(SCENARIO_PARTS))p' | paste -sd '|')"; \
 	cd test/scenario && ../../bin/test/scenario.test -test.timeout 30m -test.run "^($$names)\$$"
 	$(TOOK)
 
 # One chore for each set-up of make test-ordinary.
 test-ordinary-sample: deps-programs
-	cd test/ordinary && $(GOTEST)
+	cd test/ordinary && $(GOTEST) -cells sample
 	$(TOOK)
 
 test-releases: deps-programs
-	cd test/releases && $(GOTEST)
+	cd test/releases && $(GOTEST) -run .
 	$(TOOK)
 
 test-install: deps-programs
-	cd test/packages/install && $(GOTEST)
+	cd test/packages/install && $(GOTEST) -run .
 	$(TOOK)
 
 test-ansible: deps-long
-	cd test/ansible && $(GOTEST)
+	cd test/ansible && $(GOTEST) -run .
 	$(TOOK)
 
 test-lintian: deps-programs
-	$(GOTEST) ./test/packages
+	$(GOTEST) -run . ./test/packages
 	$(TOOK)
 
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.

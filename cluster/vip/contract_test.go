@@ -47,6 +47,9 @@ func TestContract(t *testing.T) {
 		cmd.Env = append(os.Environ(), "VIP_TEST_NETNS=1")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 		if os.Getuid() != 0 {
+			if on, _ := os.ReadFile("/proc/sys/kernel/apparmor_restrict_unprivileged_userns"); string(on) == "1\n" {
+				t.Skip("Ubuntu's AppArmor gives this user no rights in a namespace; run this test as root")
+			}
 			cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
 			cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
 			cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}

@@ -34,7 +34,7 @@ func mustRead(t *testing.T, file string) string {
 // promtool is Debian's, of the package prometheus, which DEPS_PROGRAMS has.
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
-	if testing.Short() {
+	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
 		t.Skip("make test-race installs promtool")
 	}
 	cmd := exec.CommandContext(t.Context(), "promtool", args...)

@@ -21,8 +21,9 @@ func newDemoCommand(e *env) *cobra.Command {
 		Short: "Show on this machine how a cluster handles failures",
 		Long: `Builds a whole cluster: a client, two directors and three web servers (nginx), each
 as a separate host. If this kernel has no IPVS, or you are not root, the cluster
-runs in a kernel that is an ordinary process (Debian's user-mode-linux). The demo
-changes nothing on this machine and leaves nothing behind.
+runs in a kernel that is an ordinary process (Debian's user-mode-linux). Without
+that package, the demo uses this kernel through sudo. It changes neither the files
+nor the network of this machine. Kernel modules that it loads stay loaded.
 
 The client opens a connection every 20 ms and keeps another one open all the time.
 Meanwhile one web server is killed and the test page of another is broken, and both

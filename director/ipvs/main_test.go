@@ -7,4 +7,4 @@ import (
 )
 
 // All tests of this package run in the lab's kernel: see package lab.
-func TestMain(m *testing.M) { lab.Main(m) }
+func TestMain(m *testing.M) { lab.Suite{Contained: true}.Main(m) }

@@ -25,10 +25,6 @@ func outside(ctx context.Context, dir string, m measurement) error {
 		Argv: slices.Concat([]string{exe}, flags, []string{m.name}), Env: os.Environ(), Writable: []string{dir},
 		Stdout: os.Stdout, Stderr: os.Stderr, Limit: math.MaxInt64, // ctx has the deadline
 	}
-	if m.name == "forwarding" { // it unloads ip_vs, so it must not run on this machine's kernel
-		_ = os.Setenv("IPVSD_LAB_WAY", "uml")
-		defer os.Unsetenv("IPVSD_LAB_WAY")
-	}
 	if m.clocked {
 		if job.Clock, err = lab.BuildClock(dir); err != nil {
 			return err

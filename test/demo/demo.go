@@ -54,9 +54,9 @@ func Run(ctx context.Context, o Options) (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	fmt.Fprintln(o.Stdout, "Starting the lab: a kernel with IPVS and a network of its own. Nothing on this")
-	fmt.Fprintln(o.Stdout, "machine is changed, and nothing is left behind. Ctrl-C ends it.")
-	status, err = lab.Exec(ctx, lab.Job{
+	fmt.Fprintln(o.Stdout, "Starting the lab: a kernel with IPVS and a network of its own. The files and")
+	fmt.Fprintln(o.Stdout, "the network of this machine stay as they are. Ctrl-C ends it.")
+	job := lab.Job{
 		Argv: []string{
 			exe, "demo", fmt.Sprintf("--scale=%t", o.Scale), fmt.Sprintf("--live=%t", o.Live), fmt.Sprintf("--color=%t", o.Color),
 			fmt.Sprintf("--width=%d", max(minWidth, min(o.Width, maxWidth))),
@@ -66,10 +66,16 @@ func Run(ctx context.Context, o Options) (status int, err error) {
 		Limit:  timeLimit,
 		Stdout: o.Stdout,
 		Stderr: o.Stderr,
-	})
+
+		Contained: true,
+	}
+	lab.PreferThisKernel(ctx)
+	if err = lab.CheckKernel(ctx, o.Stdout); err == nil {
+		status, err = lab.Exec(ctx, job)
+	}
 	switch {
 	case ctx.Err() != nil:
-		fmt.Fprintln(o.Stdout, "\nStopped. Nothing is left behind.")
+		fmt.Fprintln(o.Stdout, "\nStopped. No process or file is left behind.")
 		return interrupted, nil
 	case err != nil:
 		return 1, fmt.Errorf("demo: lab: %v", err)

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // programPath finds a program, also in directories that are not in the PATH of an ordinary user.
@@ -25,16 +23,13 @@ func programPath(name string) (string, error) {
 var daemons = map[string]string{"nginx-light": "nginx", "bird2": "bird"}
 
 func isInstalled(debianPackage string) bool {
-	if daemon, ok := daemons[debianPackage]; ok {
-		_, err := programPath(daemon)
-		return err == nil
-	}
-	return lab.HasKernel()
+	_, err := programPath(daemons[debianPackage])
+	return err == nil
 }
 
 // checkPackages returns an error with all packages that are missing, so that one installation is enough for both demos.
 func checkPackages(scale bool, installed func(debianPackage string) bool) error {
-	missing := slices.DeleteFunc([]string{"user-mode-linux", "nginx-light", "bird2"}, installed)
+	missing := slices.DeleteFunc([]string{"nginx-light", "bird2"}, installed)
 	if len(missing) == 0 || missing[0] == "bird2" && !scale {
 		return nil
 	}
@@ -45,12 +40,8 @@ func checkPackages(scale bool, installed func(debianPackage string) bool) error 
 	}
 	var services []string
 	for _, p := range missing {
-		if daemon, ok := daemons[p]; ok {
-			services = append(services, daemon)
-		}
+		services = append(services, daemons[p])
 	}
-	if len(services) > 0 {
-		text += "\n  sudo systemctl disable --now " + strings.Join(services, " ") + "   # the demo starts its own"
-	}
+	text += "\n  sudo systemctl disable --now " + strings.Join(services, " ") + "   # the demo starts its own"
 	return errors.New(text)
 }

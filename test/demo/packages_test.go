@@ -13,11 +13,10 @@ func TestCheckPackages(t *testing.T) {
 		scale     bool
 		want      string
 	}{
-		{"", false, install + "user-mode-linux nginx-light bird2   # bird2 only for --scale" + disable + "nginx bird" + why},
-		{"nginx-light bird2", false, install + "user-mode-linux"},
-		{"user-mode-linux nginx-light", false, ""},
-		{"user-mode-linux nginx-light", true, install + "bird2" + disable + "bird" + why},
-		{"user-mode-linux nginx-light bird2", true, ""},
+		{"", false, install + "nginx-light bird2   # bird2 only for --scale" + disable + "nginx bird" + why},
+		{"nginx-light", false, ""},
+		{"nginx-light", true, install + "bird2" + disable + "bird" + why},
+		{"nginx-light bird2", true, ""},
 	} {
 		got := ""
 		if err := checkPackages(c.scale, func(p string) bool { return strings.Contains(c.installed, p) }); err != nil {

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,8 +21,8 @@ import (
 )
 
 const (
-	envInside = "IPVSD_LAB_INSIDE" // set for the job: "uml" or "direct"
-	envWay    = "IPVSD_LAB_WAY"    // set by the user: forces "uml" or "direct"
+	envInside = "IPVSD_LAB_INSIDE" // set for the job: its way
+	envWay    = "IPVSD_LAB_WAY"    // set by the user: forces a way
 )
 
 const (
@@ -39,8 +40,12 @@ type Job struct {
 	Limit    time.Duration // the lab is killed after this time; 10 minutes if zero
 	Writable []string      // host folders whose changes shall outlive the lab
 	Clock    string        // library with a virtual clock for the lab kernel; empty means real time
-	Stdout   io.Writer     // nil discards
-	Stderr   io.Writer     // nil discards
+	Stdout   io.Writer     `json:"-"` // nil discards
+	Stderr   io.Writer     `json:"-"` // nil discards
+
+	// Contained says that the job stays within its namespaces and temporary folders. It unloads no module, and changes
+	// no setting of the whole kernel. Only such a job may use this machine's kernel.
+	Contained bool
 }
 
 // result is what PID 1 of the lab leaves in the folder before it ends.
@@ -64,6 +69,8 @@ func RunProcess(args []string) {
 		supervisorMain(args[1])
 	case len(args) == 2 && args[0] == "init" && os.Getpid() == 1:
 		initMain(args[1])
+	case len(args) == 1 && args[0] == "root":
+		os.Exit(rootMain())
 	case len(args) > 0 && filepath.Base(args[0]) == "modprobe":
 		os.Exit(modprobeMain(args[1:]))
 	}
@@ -84,12 +91,16 @@ func isLabProcess() bool { return len(os.Args) > 1 && os.Args[1] == Command }
 // Run is [Exec] for a whole program: it runs argv in the lab on this process's stdout and stderr, ends it on SIGINT and
 // SIGTERM, writes to stderr what went wrong and returns the status to exit with.
 func Run(argv []string) int {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	return runInForeground(context.Background(), Job{Argv: argv, Limit: time.Hour})
+}
+
+func runInForeground(ctx context.Context, job Job) int {
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	status, err := Exec(ctx, Job{Argv: argv, Limit: time.Hour, Stdout: os.Stdout, Stderr: os.Stderr})
-	if err != nil {
+	job.Stdout, job.Stderr = os.Stdout, os.Stderr
+	status, err := Exec(ctx, job)
+	if err != nil && ctx.Err() == nil {
 		fmt.Fprintf(os.Stderr, "lab: %v\n", err)
-		return max(status, 2)
 	}
 	return status
 }
@@ -97,8 +108,8 @@ func Run(argv []string) int {
 // Exec runs a job in the lab and returns its exit status (128+n if signal n killed it). An error means that the lab did
 // not boot, or did not live until the job's end: ctx ended, the limit was reached, the kernel died.
 // Inside a lab it runs the job right there.
-func Exec(ctx context.Context, job Job) (exitStatus int, err error) {
-	if isLabProcess() { // going on would start supervisors without end
+func Exec(ctx context.Context, job Job) (status int, err error) {
+	if isLabProcess() && !slices.Equal(os.Args[2:], []string{"root"}) { // going on would start supervisors without end
 		panic("lab: this program neither calls lab.MaybeInit first nor has the command " + Command)
 	}
 	if err := job.complete(); err != nil {
@@ -107,9 +118,18 @@ func Exec(ctx context.Context, job Job) (exitStatus int, err error) {
 	if Inside() {
 		return job.runHere(ctx)
 	}
-	way, err := chooseWay(job)
-	if err != nil {
+	way, err := chooseWay()
+	switch {
+	case err != nil:
 		return 2, err
+	case way == direct && !job.Contained:
+		return 2, errNotContained
+	case way == direct && os.Geteuid() != 0:
+		return execWithSudo(ctx, job)
+	case way != uml:
+		if err := loadIPVS(ctx); err != nil {
+			return 2, err
+		}
 	}
 	dir, err := os.MkdirTemp("", "ipvsd-lab-")
 	if err != nil {
@@ -167,7 +187,11 @@ func (job *Job) complete() error {
 func (job Job) runHere(ctx context.Context) (int, error) {
 	cmd := exec.CommandContext(ctx, job.Argv[0], job.Argv[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = job.Dir, job.Env, job.Stdout, job.Stderr
-	err := cmd.Run()
+	return exitStatus(cmd.Run())
+}
+
+// exitStatus converts the error of a command that has ended.
+func exitStatus(err error) (int, error) {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		return waitStatus(exit.Sys().(syscall.WaitStatus)), nil

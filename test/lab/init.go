@@ -14,6 +14,9 @@ import (
 // labRun marks the inside of a lab and holds what its kernel calls.
 const labRun = "/run/ipvsd-lab"
 
+// directTemp is TMPDIR on this machine's kernel. It ends with the lab, also if a test can't clean up.
+const directTemp = "/run/tmp"
+
 // initMain is PID 1 of the lab: it lays out the file tree, runs the one job, writes its result and ends the kernel.
 func initMain(dir string) {
 	res := result{Exit: 2}
@@ -31,7 +34,7 @@ func initMain(dir string) {
 	if err := writeResult(dir, res); err != nil {
 		fmt.Fprintf(os.Stderr, "lab: %v\n", err)
 	}
-	if o.Way == direct {
+	if o.Way != uml {
 		os.Exit(0) // the PID namespace takes the rest along
 	}
 	unix.Sync()
@@ -64,22 +67,48 @@ func writeResult(dir string, res result) error {
 }
 
 func layOut(dir string, o order) error {
-	if o.Way == direct {
-		return layOutDirect()
+	if o.Way != uml {
+		return layOutDirect(dir, o)
 	}
 	return layOutUML(dir, o)
 }
 
 // layOutDirect makes /proc, /sys and /run those of the new namespaces; the rest of the file tree is the host's own.
-func layOutDirect() error {
+func layOutDirect(dir string, o order) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %v", err)
+	}
+	if o.Way == direct {
+		if err := protectFiles(append(o.Writable, dir)); err != nil {
+			return fmt.Errorf("make this machine's files read-only: %v", err)
+		}
 	}
 	return mountAll("/", []mount{
 		{"proc", "/proc", "proc", 0, ""},
 		{"sysfs", "/sys", "sysfs", 0, ""},
 		{"tmpfs", "/run", "tmpfs", 0, "mode=755"},
+		{"tmpfs", directTemp, "tmpfs", 0, "mode=1777"},
 	})
+}
+
+// protectFiles makes all but some folders read-only for the lab.
+func protectFiles(writable []string) error {
+	err := unix.MountSetattr(unix.AT_FDCWD, "/", unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
+	if err == unix.ENOSYS { // before Linux 5.12; a contained job doesn't depend on this guard
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, dir := range writable {
+		if err := unix.Mount(dir, dir, "", unix.MS_BIND, ""); err != nil {
+			return err
+		}
+		if err := unix.MountSetattr(unix.AT_FDCWD, dir, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type mount struct {

@@ -22,10 +22,17 @@ var (
 	amxSource string
 )
 
+// envNoFaults turns faults.c off, which makes the resident size of programs larger.
+const envNoFaults = "IPVSD_LAB_NO_FAULT_PATCH"
+
 // BuildClock compiles the virtual clock into dir and returns the path of the library, for [Job].Clock.
 func BuildClock(dir string) (string, error) {
 	library := filepath.Join(dir, "clock.so")
-	return library, compile("the lab's virtual clock", library, map[string]string{"clock.c": clockSource, "faults.c": faultsSource})
+	sources := map[string]string{"clock.c": clockSource}
+	if os.Getenv(envNoFaults) == "" {
+		sources["faults.c"] = faultsSource
+	}
+	return library, compile("the lab's virtual clock", library, sources)
 }
 
 // kernelLibraries returns LD_PRELOAD for the lab kernel: the clock, if there is one, and what this processor needs.

@@ -121,6 +121,10 @@ func settleHost(name string) error {
 	for _, k := range []string{"all", "default"} {
 		_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+k+"/accept_dad", []byte("0"), 0)
 		_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+k+"/dad_transmits", []byte("0"), 0)
+		// A new namespace inherits these from this machine.
+		for _, setting := range []string{"forwarding", "rp_filter", "arp_ignore", "arp_announce"} {
+			_ = os.WriteFile("/proc/sys/net/ipv4/conf/"+k+"/"+setting, []byte("0"), 0)
+		}
 	}
 	if err := unix.Mount("sysfs", "/sys", "sysfs", 0, ""); err != nil {
 		return fmt.Errorf("mount sysfs: %v", err)

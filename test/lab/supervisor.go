@@ -20,20 +20,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// way is how the lab is made.
-type way string
-
-const (
-	direct way = "direct" // fresh namespaces on this kernel
-	uml    way = "uml"    // user-mode-linux
-)
-
-const umlPackage = "user-mode-linux"
-
-var umlBinaries = []string{"/usr/bin/linux.uml", "/usr/bin/linux"}
-
-const umlModules = "/usr/lib/uml/modules"
-
 // order is the file job.json: what supervisor and PID 1 need to know.
 type order struct {
 	Way      way
@@ -44,36 +30,6 @@ type order struct {
 	Mem      string
 	Writable []string
 	Preload  string // libraries for the lab kernel
-}
-
-func chooseWay(job Job) (way, error) {
-	switch w := os.Getenv(envWay); w {
-	case "":
-	case string(direct), string(uml):
-		return way(w), nil
-	default:
-		return "", fmt.Errorf("%s=%s: want uml or direct", envWay, w)
-	}
-	if job.Clock == "" && os.Geteuid() == 0 && kernelHasIPVS() {
-		return direct, nil
-	}
-	return uml, nil
-}
-
-// umlBinary returns the path of the lab kernel, or "" if it is not installed.
-func umlBinary() string {
-	for _, b := range umlBinaries {
-		if fileExists(b) && fileExists(umlModules) {
-			return b
-		}
-	}
-	return ""
-}
-
-// HasKernel reports whether a job in real time finds a kernel: this machine's, or that of the package user-mode-linux.
-func HasKernel() bool {
-	way, _ := chooseWay(Job{}) // Exec reports the error
-	return way != uml || umlBinary() != ""
 }
 
 // prepare fills the folder of the lab.
@@ -93,8 +49,7 @@ func prepare(dir string, way way, job *Job) error {
 	}
 	if way == uml {
 		if o.UML = umlBinary(); o.UML == "" {
-			return fmt.Errorf("this kernel has no usable ip_vs and the lab kernel is not installed (no %s): "+
-				"apt-get install %s", umlBinaries[0], umlPackage)
+			return fmt.Errorf("%s=uml needs Debian's package %s", envWay, umlPackage)
 		}
 		if o.Preload, err = kernelLibraries(dir, job.Clock); err != nil {
 			return err
@@ -133,6 +88,8 @@ func jobEnv(env []string, way way) []string {
 			continue
 		case k == "GOGC": // make sets it for the compiler; programs in the lab run as they do for users
 			continue
+		case k == "TMPDIR" && way == direct:
+			continue
 		case k == envInside:
 			continue
 		}
@@ -145,6 +102,9 @@ func jobEnv(env []string, way way) []string {
 	}
 	if way == uml {
 		out = append(out, "GODEBUG=multipathtcp=0") // Go tries MPTCP, and the lab kernel would look for its module each time
+	}
+	if way == direct {
+		out = append(out, "TMPDIR="+directTemp)
 	}
 	return append(out, "PATH="+strings.TrimPrefix(path, ":"), envInside+"="+string(way))
 }
@@ -307,15 +267,4 @@ func memBytes(s string) uint64 {
 	}
 	n, _ := strconv.ParseUint(strings.TrimRight(strings.ToUpper(s), "KMGB"), 10, 64)
 	return n * unit
-}
-
-// kernelHasIPVS asks the running kernel for the IPVS generic netlink family, after a try to load it.
-func kernelHasIPVS() bool {
-	if fileExists("/proc/net/ip_vs") {
-		return true
-	}
-	if mp, err := exec.LookPath("/sbin/modprobe"); err == nil {
-		_ = exec.Command(mp, "-q", "ip_vs").Run()
-	}
-	return fileExists("/proc/net/ip_vs")
 }

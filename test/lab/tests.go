@@ -3,10 +3,10 @@ package lab
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"runtime"
 	"slices"
@@ -23,6 +23,14 @@ type Suite struct {
 	Mem      map[string]string      // with Separate: Job.Mem for single tests, by their names
 	Long     []string               // with Separate: these start first, so that no processor waits for one at the end
 	Subtests []string               // each runs in a lab of its own: with Separate in place of its parent, otherwise only these
+
+	// A long suite has Rest, the command that runs all of it. Without -run, it runs only the tests in Sample.
+	Rest   string
+	Sample []string
+
+	// Contained is [Job].Contained for all tests, or in a long suite for its sample. Without user-mode-linux, the others
+	// are named and left out.
+	Contained bool
 }
 
 // Main runs the tests of a package in one lab and exits with their status. Call it from TestMain; m is the *testing.M.
@@ -36,7 +44,10 @@ func (s Suite) Main(m interface{ Run() int }) {
 	if Inside() || testFlag("list") != "" {
 		os.Exit(m.Run())
 	}
-	status, err := s.run()
+	if testFlag("short") == "true" {
+		LeaveOut(m, "-short leaves out the tests that need a kernel")
+	}
+	status, err := s.selectAndRun(m)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "lab: %v\n", err)
 		status = max(status, 2)
@@ -46,9 +57,32 @@ func (s Suite) Main(m interface{ Run() int }) {
 
 func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
 
-func (s Suite) run() (int, error) {
+func (s Suite) selectAndRun(m interface{ Run() int }) (int, error) {
+	way, err := chooseWay()
+	if err != nil {
+		return 2, err
+	}
+	tests, err := s.selectTests(way)
+	switch {
+	case err != nil:
+		return 2, err
+	case tests.note == "":
+	case len(tests.run) > 0:
+		fmt.Println("lab:", tests.note)
+	case Requested():
+		return 2, errors.New(tests.note)
+	default:
+		LeaveOut(m, tests.note)
+	}
+	return s.run(way, tests)
+}
+
+func (s Suite) run(way way, tests selection) (int, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
+	if err := CheckKernel(ctx, os.Stdout); err != nil {
+		return 2, err
+	}
 	dir, err := os.MkdirTemp("", "ipvsd-tests-")
 	if err != nil {
 		return 2, err
@@ -60,7 +94,8 @@ func (s Suite) run() (int, error) {
 		}
 	}
 	job := Job{Limit: time.Hour, Stdout: os.Stdout, Stderr: os.Stderr}
-	if os.Getenv(envWay) != string(direct) {
+	job.Contained = true // on this machine's kernel, the other tests are skipped
+	if way == uml {
 		if job.Clock, err = BuildClock(dir); err != nil {
 			return 2, err
 		}
@@ -69,7 +104,8 @@ func (s Suite) run() (int, error) {
 	if err != nil {
 		return 2, err
 	}
-	args := append([]string{exe}, os.Args[1:]...)
+	args := slices.Concat([]string{exe}, os.Args[1:], []string{tests.skipFlag()})
+	args = append(args, "-test.testlogfile=") // the lab can't write it, and go test caches no result without it
 	if d, err := time.ParseDuration(testFlag("timeout")); err == nil && d > 0 {
 		job.Limit = d
 		// The lab's clock is faster than the real one while the lab waits.
@@ -77,10 +113,7 @@ func (s Suite) run() (int, error) {
 	}
 	names := s.Subtests
 	if s.Separate {
-		if names, err = separateTests(exe); err != nil {
-			return 2, err
-		}
-		names = s.withSubtests(names)
+		names = s.withSubtests(separateTests(tests.run))
 	}
 	if len(names) == 1 {
 		job.Mem = s.Mem[names[0]]
@@ -107,21 +140,11 @@ func (s Suite) withSubtests(tests []string) (names []string) {
 
 // separateTests lists the tests that can run in a lab each: none where they write a profile together, or where only
 // subtests are asked for.
-func separateTests(exe string) ([]string, error) {
-	pattern := testFlag("run")
-	if len(outputFolders()) > 0 || strings.Contains(pattern, "/") || testFlag("bench") != "" {
-		return nil, nil
+func separateTests(names []string) []string {
+	if len(outputFolders()) > 0 || strings.Contains(testFlag("run"), "/") || testFlag("bench") != "" {
+		return nil
 	}
-	if pattern == "" {
-		pattern = "."
-	}
-	out, err := exec.Command(exe, "-test.list="+pattern, "-test.skip="+testFlag("skip")).Output()
-	if err != nil {
-		return nil, fmt.Errorf("list the tests: %v", err)
-	}
-	return slices.DeleteFunc(strings.Fields(string(out)), func(name string) bool {
-		return strings.HasPrefix(name, "Benchmark")
-	}), nil
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.HasPrefix(name, "Benchmark") })
 }
 
 // outputFolders are the folders that the tests write profiles to.

@@ -55,9 +55,6 @@ func run(t *testing.T, argv ...string) string {
 }
 
 func TestPackages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
 	machines := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
 	folder := build(t, "077", []string{"TZ=Asia/Kathmandu", "LC_ALL=C.UTF-8"}, "amd64", "arm64")
 	run(t, "lintian", "--fail-on", "error,warning", deb(folder, "amd64"), deb(folder, "arm64"), dropIn(folder))

@@ -37,9 +37,6 @@ func offered(t *testing.T, folder, arch string) string {
 
 // TestRepositoryKeys is about which key signs and what is refused. The package install has the real packages and a web server.
 func TestRepositoryKeys(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
 	data := t.TempDir()
 	t.Setenv("XDG_DATA_HOME", data)
 	t.Setenv("GNUPGHOME", t.TempDir())

@@ -72,9 +72,6 @@ func mustDo(t *testing.T, tbl *ipvs.Table, steps ...table.Step) {
 
 // TestModule is one story, because each part needs what the one before left.
 func TestModule(t *testing.T) {
-	if os.Getenv("IPVSD_LAB_INSIDE") == "direct" {
-		t.Skip("this would unload the host's own ip_vs; the lab kernel runs it")
-	}
 	ctx := context.Background()
 	unload(t)
 

@@ -161,9 +161,6 @@ func TestPermission(t *testing.T) {
 
 // TestZNoIPVS comes last: it unloads the module.
 func TestZNoIPVS(t *testing.T) {
-	if os.Getenv("IPVSD_LAB_INSIDE") == "direct" {
-		t.Skip("this would unload the host's own ip_vs; the lab kernel runs it")
-	}
 	helper := "/proc/sys/kernel/modprobe"
 	before, err := os.ReadFile(helper)
 	if err != nil {

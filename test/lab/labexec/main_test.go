@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -19,6 +20,10 @@ import (
 // These tests run outside of the lab and boot one each.
 func TestMain(m *testing.M) {
 	lab.MaybeInit()
+	flag.Parse()
+	if testing.Short() || !lab.HasOwnKernel() {
+		lab.LeaveOut(m, "these tests boot user-mode-linux")
+	}
 	os.Exit(m.Run())
 }
 
@@ -85,10 +90,8 @@ func TestExec(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(keep, "kept")); err != nil || string(b) != "kept\n" {
 		t.Errorf("kept: %q, %v", b, err)
 	}
-	if os.Getenv("IPVSD_LAB_WAY") != "direct" {
-		if _, err := os.Stat(filepath.Join(dir, "gone")); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("a file that was written inside is on the host: %v", err)
-		}
+	if _, err := os.Stat(filepath.Join(dir, "gone")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a file that was written inside is on the host: %v", err)
 	}
 }
 
@@ -198,5 +201,33 @@ func TestVirtualClock(t *testing.T) {
 	}
 	if d := time.Since(start); d > 10*time.Minute {
 		t.Errorf("1100 s of the lab took %v", d)
+	}
+}
+
+func TestWithoutFaultPatch(t *testing.T) {
+	for value, want := range map[string]bool{"": true, "1": false} {
+		t.Setenv("IPVSD_LAB_NO_FAULT_PATCH", value)
+		library, err := lab.BuildClock(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		code, err := os.ReadFile(library)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := bytes.Contains(code, []byte("handle_mm_fault")); got != want {
+			t.Errorf("with %q, the library has the patch: %t, want %t", value, got, want)
+		}
+		if status, _, _, err := sh(t, t.Context(), lab.Job{Clock: library}, "sleep 1000"); status != 0 {
+			t.Errorf("with %q: status %d, %v", value, status, err)
+		}
+	}
+}
+
+func TestOnlyContainedJobsUseThisKernel(t *testing.T) {
+	t.Setenv("IPVSD_LAB_WAY", "direct")
+	_, _, _, err := sh(t, t.Context(), lab.Job{}, "true")
+	if err == nil || !strings.Contains(err.Error(), "needs a kernel of its own") {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }

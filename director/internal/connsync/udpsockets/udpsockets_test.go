@@ -14,7 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func TestMain(m *testing.M) { lab.Main(m) }
+func TestMain(m *testing.M) { lab.Suite{Contained: true}.Main(m) }
 
 func FuzzParseList(f *testing.F) {
 	const list = ` sl local_address rem_address st tx_queue rx_queue tr tm->when retrnsmt uid timeout inode ref pointer drops
