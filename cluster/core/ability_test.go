@@ -187,6 +187,8 @@ func TestGivingWay(t *testing.T) {
 		{"serves:A0, lb2 serves:AA, lb2 gave it, pinned, serves:AA, serves:A0", toLb2},
 		{"serves:A0, lb2 serves:AA, lb2 gave it, pinned, serves:Aa, serves:A0", "active"},
 		{"serves:00, lb2 serves:AA, turn, lb2 refuses 6, after 4999", "active"},
+		{"observes 2000, serves:A0, lb2 serves:AA, turn, observed", toLb2},
+		{"observes 2000, serves:A0, lb2 serves:AA, turn, serves:Aa, observed", "active"},
 	})
 	expect(t, "no quorum, active, serves:00", afterTwoTurns, []rule{
 		{"lb2 serves:00, lb3 serves:AA", toLb3},

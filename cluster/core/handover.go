@@ -47,13 +47,15 @@ type handoverState struct {
 	refused  []string
 }
 
-// reviewRequest cancels a requested handover that has not begun, if it can no longer succeed.
+// reviewRequest cancels a requested handover that has not begun, if it can no longer succeed or is no longer needed.
 func (g *group) reviewRequest() {
 	w, why := g.wanted, ""
 	switch {
 	case w == nil:
 	case g.c.restarting && !w.force:
 		why = g.c.cfg.Name + " is restarting, so nothing moved"
+	case w.why.Code == ServesMore && len(g.compare(g.c.cfg.Name, w.to).Gained) == 0:
+		why = w.to + " would no longer serve more"
 	case !g.c.mayBeStalled():
 		why = g.whyNoSuccessor(w.to)
 	}

@@ -109,7 +109,11 @@ func abilitySchedule(w *world) string {
 	w.at(warmup, func() { w.check.calm = !w.plan.preempt })
 	t := warmup
 	for range 4 {
-		w.at(t, func() { s := w.rng.IntN(2); f.dead[s] = !f.dead[s] })
+		w.at(t, func() {
+			s := w.rng.IntN(2)
+			f.dead[s] = !f.dead[s]
+			w.logf("-- dead %v", f.dead)
+		})
 		t += w.between(ms(200), 2*simWait)
 	}
 	w.at(t, func() { clear(f.dead[:]) })
@@ -155,7 +159,11 @@ func TestAbilitySchedules(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		runs = 40
 	}
-	for seed := *simFirst; seed < *simFirst+runs; seed++ {
+	first := *simFirst
+	if *simSeed != 0 {
+		first, runs = *simSeed, 1
+	}
+	for seed := first; seed < first+runs; seed++ {
 		p := planOf(seed)
 		p.timers, p.loss = Standard, min(p.loss, 0.05)
 		p.profiles = nil
