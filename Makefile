@@ -48,7 +48,7 @@ lint: deps-lint
 	$(GO) vet -tags servers,debiankernel,hashicorp,oracle,image,recipes,arm64kernel ./...
 	$(TOOL) staticcheck -tags servers,debiankernel,image,recipes,arm64kernel ./...
 	cd deploy/container/oci && $(GO) vet . && $(GO) tool -modfile=../../../test/tools/go.mod staticcheck . && $(GO) mod tidy -diff
-	shellcheck deploy/container/build deploy/licenses test/arm64/run test/scenario/testdata/recipes/*
+	shellcheck deploy/container/build deploy/licenses test/arm64/run test/without-uml/* director/testdata/facts/store test/scenario/testdata/recipes/*
 	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/lab/fetch-kernel test/releases/exported-names
 	shellcheck deploy/install-pages deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
 	shellcheck --shell bash test/ansible/testdata/server.sh test/packages/install/testdata/go-install.sh
@@ -111,6 +111,13 @@ test-nodes: deps-programs
 test-arm64: need-go
 	@deploy/deps qemu-system-arm cpio kmod xz-utils debian-archive-keyring
 	GO='$(GO)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' test/arm64/run
+	$(TOOK)
+
+# make demo and make test on a new Debian without user-mode-linux, as a user with sudo, in qemu. It needs root.
+.PHONY: test-without-uml
+test-without-uml: need-go
+	@deploy/deps qemu-system-x86 kmod debootstrap debian-archive-keyring apt-utils e2fsprogs
+	PROGRAM='$(PROGRAM)' test/without-uml/run $(DEPS_RUN) $(DEPS_TEST)
 	$(TOOK)
 
 # The demo and the package tests in a Debian 13 root, or other TARGETS. It needs root. For any command: deploy/in-debian13.

@@ -27,6 +27,32 @@ jobs:
       # The folder belongs to the runner's user, and git refuses other users' repositories.
       - run: git config --global --add safe.directory "$PWD"
       - run: make ${{ matrix.target }}
+  ubuntu:
+    name: make ${{ matrix.target }} on ${{ matrix.system }}
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [ubuntu-24.04, ubuntu-24.04-arm]
+        target: [demo, test]
+    # No container: Ubuntu's own kernel and programs, as a user with sudo.
+    runs-on: ${{ matrix.system }}
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make ${{ matrix.target }}
+  ubuntu-package:
+    name: the package with traffic on Ubuntu
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make package PACKAGE_ARCHS=amd64
+      - run: deploy/deps curl nginx-light
+      - run: sudo test/without-uml/package --disposable-machine dist/ipvsd_*_amd64.deb
   vulnerabilities:
     runs-on: ubuntu-24.04
     steps:
@@ -37,7 +63,7 @@ jobs:
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/ipvsd
   packages:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [make, vulnerabilities]
+    needs: [make, ubuntu, ubuntu-package, vulnerabilities]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6

@@ -17,6 +17,7 @@ jobs:
         include:
           - command: make test-image
           - command: make test-arm64
+          - command: make test-without-uml
           - command: make test-nodes
           - command: make test-recipes
           - command: make test-kernels

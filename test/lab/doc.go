@@ -6,34 +6,7 @@
 //
 //	func TestMain(m *testing.M) { lab.Main(m) }
 //
-//	func TestFailover(t *testing.T) {
-//		n := lab.New(t)
-//		client := n.Host("client", "192.0.2.1/24", "2001:db8::1/64")
-//		director := n.Host("director", "192.0.2.10/24", "192.0.2.100/32") // the VIP, too
-//		var webs []*lab.Web
-//		for i, name := range []string{"web1", "web2"} {
-//			real := n.Host(name, fmt.Sprintf("192.0.2.%d/24", 11+i))
-//			real.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-//			real.SetSysctl("net.ipv4.conf.all.arp_announce", "2")
-//			real.AddAddr("lo", "192.0.2.100/32")
-//			webs = append(webs, real.Web(":80", name)) // answers with its name
-//		}
-//		ipvsd := director.Start(os.Getenv("IPVSD"), "run", "-c", conf) // killed at the test's end
-//		lab.Eventually(t, "both webs answer", func() bool {
-//			a, _ := client.Get("http://192.0.2.100/", time.Second)
-//			b, _ := client.Get("http://192.0.2.100/", time.Second)
-//			return a != "" && b != "" && a != b
-//		})
-//		load := client.Load("http://192.0.2.100/") // a new connection every 20 ms
-//		hold := client.Hold("tcp", "192.0.2.100:7") // one connection, if a lab.Echo listens there
-//		time.Sleep(time.Second)
-//		webs[0].Close() // or director.Cut(), ipvsd.Kill(), ipvsd.Signal(syscall.SIGSTOP), …
-//		ok := load.WaitFor(func(r lab.Report) bool { return r.Servers["web2"].Count > 100 }, 10*time.Second)
-//		r := load.Stop()
-//		if !ok || r.Outage.Duration() > 3*time.Second {
-//			t.Errorf("%v\n%v\nipvsd:\n%s", r, hold.Stop(), ipvsd.Output())
-//		}
-//	}
+// test/scenario/example_test.go is a whole test, and test/internal/farm builds its farm.
 //
 // # Time
 //
@@ -47,19 +20,19 @@
 //
 // # Running
 //
-// "go test ./test/scenario" just works; -run, -v, -count, -timeout, -coverprofile, -cpuprofile and GOCOVERDIR do, too.
+// "go test ./test/scenario" runs a sample; -run, -v, -count, -timeout, -coverprofile, -cpuprofile and GOCOVERDIR do, too.
 // Any command, in real time:
 //
 //	go run ./test/lab/labexec bash -c 'uname -r; ipvsadm -Ln'
 //
-// With IPVSD_LAB_WAY=direct the lab is made of fresh namespaces on this kernel, in real time; that needs root and ip_vs.
-// Programs use this by themselves where they can. They call [MaybeInit] first in main, or have the command [Command].
+// Without user-mode-linux, a contained [Job] runs in fresh namespaces of this kernel, in real time. That way is called
+// direct; see docs/inside/testing.md. Programs call [MaybeInit] first in main, or have the command [Command].
 //
 // # What is different inside
 //
 //   - In user-mode-linux one sees the host's files, as root, through an overlay: whatever is written is gone afterwards,
 //     but for [Job.Writable] and the folders of -test.coverprofile and its like. Golden files are not rewritten by
-//     -update inside. /run, /dev/shm are empty; /tmp shows the host's. With direct, writes are real, but for /run.
+//     -update inside. /run, /dev/shm are empty; /tmp shows the host's. With direct, one can write to /run and TMPDIR.
 //   - One processor, 100 Hz, system calls cost 20 microseconds: do not poll busily. GOMAXPROCS is taken out of the environment. CGO_ENABLED=0 is fine but not needed. Addresses have
 //     39 bits in user-mode-linux: binaries built with -race do not run, and the lab says so and fails.
 //   - Programs must be built outside: the Go tool works inside, but slowly. Build in a "go test -exec" wrapper, a Makefile,
@@ -82,6 +55,7 @@
 //
 //   - boot.go, supervisor.go, init.go: start the lab's kernel, from outside and from inside; libraries.go: the virtual
 //     clock, and what that kernel needs on a processor with AMX
+//   - way.go, sudo.go: which kernel is used, and with whose rights; selection.go: which tests run
 //   - tests.go: how the tests of a package run in labs; net.go, host.go, namespace.go, proc.go: hosts and their
 //     programs
 //   - netem.go: broken cables, loss and delay; routed.go: a router that spreads clients over directors
