@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -22,7 +23,7 @@ const (
 )
 
 // buildScript builds the image twice, and lets skopeo choose each architecture from the archive.
-// It also builds the image of release 0.5, in a copy of that source tree.
+// It also builds the image of release 0.5, whose commit is $2, in a copy of that source tree.
 const buildScript = `
 make image IMAGE_FILE="$1/first.tar"
 (umask 077; TZ=Asia/Tokyo make image IMAGE_FILE="$1/second.tar")
@@ -30,7 +31,7 @@ for arch in amd64 arm64; do
 	skopeo --insecure-policy --override-arch $arch copy "oci-archive:$1/first.tar" "oci:$1/layout:$arch"
 done
 mkdir "$1/0.5"
-git archive 4a71842d | tar -xC "$1/0.5"
+git archive "$2" | tar -xC "$1/0.5"
 make -C "$1/0.5" image VERSION=0.5.0 PACKAGE_ARCHS=amd64 IMAGE_FILE="$1/0.5.tar"
 `
 
@@ -49,7 +50,7 @@ func buildImages(dir string) error {
 	if err := os.Setenv("IPVSD_LAB_WAY", "uml"); err != nil || os.Getenv(folderVar) != "" {
 		return err
 	}
-	cmd := exec.Command("bash", "-euc", buildScript, "bash", dir)
+	cmd := exec.Command("bash", "-euc", buildScript, "bash", dir, builds.Commit("0.5"))
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the image: %v\n%s", err, out)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -42,7 +43,7 @@ func (d *director) waits() string {
 // accepts the confirmations of the active director while its messages are lost, and takes over when it dies.
 func TestHolderFramesWithRelease(t *testing.T) {
 	var pairs [][2]string
-	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d", "bc94802f"} {
+	for _, release := range builds.Since("0.3") {
 		pairs = append(pairs, [2]string{release, thisTree}, [2]string{thisTree, release})
 	}
 	for _, pair := range pairs {

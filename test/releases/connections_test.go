@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestRollingUpgradeKeepsConnections starts from the last release that has only multicast, and from those with the stream.
 func TestRollingUpgradeKeepsConnections(t *testing.T) {
-	for _, release := range []string{"146d8e9", "d537bcdb", "4a71842d", "bc94802f"} {
+	for _, release := range builds.Since("0.3") {
 		t.Run(release, func(t *testing.T) { rollingUpgrade(t, release) })
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -22,7 +23,7 @@ func TestMaintenanceBesideRelease(t *testing.T) {
 			"priority = %d\npreempt = true\n[[vip]]\naddress = \"192.0.2.10\"\n", i, key, 200-50*i))
 	}
 	current, _ := start(1, thisTree)
-	old, process := start(2, "d537bcdb")
+	old, process := start(2, builds.Commit("0.4"))
 	load := client.Load("http://192.0.2.10/", lab.Every(50*time.Millisecond))
 	run := func(d *director, ok bool, text string, holder *director, args ...string) {
 		t.Helper()

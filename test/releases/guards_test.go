@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -22,7 +23,7 @@ func stop(t *testing.T, p *lab.Proc) {
 
 // withGuards runs a test for each release that stores writers, failed moves and the accepted file.
 func withGuards(t *testing.T, test func(t *testing.T, release string)) {
-	for _, release := range []string{"4a71842d", "bc94802f"} {
+	for _, release := range builds.Since("0.5") {
 		t.Run(release, func(t *testing.T) { test(t, release) })
 	}
 }

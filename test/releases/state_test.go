@@ -18,12 +18,6 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// releases are their commits. lists says whether a release has discovery and real servers that are added at run time.
-var releases = []struct {
-	commit string
-	lists  bool
-}{{"c0e3c23", false}, {"261810f", true}, {"146d8e9", true}, {"d537bcdb", true}, {"4a71842d", true}, {"bc94802f", true}}
-
 // folderVar names the folder with a binary for each release, and with that of this tree.
 const (
 	folderVar = "IPVSD_RELEASES"
@@ -43,8 +37,8 @@ func TestMain(m *testing.M) {
 // build takes the binaries out of their packages.
 func build(dir string) error {
 	versions := map[string]string{thisTree: builds.Newer}
-	for _, r := range releases {
-		versions[r.commit] = builds.Released + r.commit
+	for _, commit := range builds.Since("0.1") {
+		versions[commit] = builds.Released + commit
 	}
 	for name, version := range versions {
 		if err := builds.Packages(dir, version); err != nil {
@@ -114,24 +108,26 @@ func service(name string, port int, more string) string {
 
 // TestStateOfEachRelease lets a release fill its state directory, and starts this tree's director with it.
 func TestStateOfEachRelease(t *testing.T) {
-	for _, release := range releases {
-		t.Run(release.commit, func(t *testing.T) {
+	for _, release := range builds.Since("0.1") {
+		// Discovery, and real servers that are added at run time, came with 0.2.
+		hasLists := release != builds.Commit("0.1")
+		t.Run(release, func(t *testing.T) {
 			d := &director{Host: lab.New(t).Host("director", "192.0.2.1/24"), t: t, dir: t.TempDir()}
 			file := service("web", 80, `real = [{ address = "192.0.2.11" }, { address = "192.0.2.12" }, { address = "192.0.2.13" }]`)
 			want := map[string]string{
 				"web 192.0.2.11:80": "weight 0, drain for new kernel", "web 192.0.2.12:80": "weight 0, disable for bad disk", "web 192.0.2.13:80": "weight 1",
 			}
-			if release.lists {
+			if hasLists {
 				d.write("list.json", `[{"targets": ["192.0.2.21:81"], "labels": {"weight": "3"}}]`)
 				file += service("listed", 81, `discover = { file = "DIR/list.json" }`)
 				want["listed 192.0.2.21:81"], want["web 192.0.2.14:80"] = "weight 3", "weight 2"
 			}
-			old := d.start(release.commit, file+service("gone", 82, `real = [{ address = "192.0.2.31" }]`))
+			old := d.start(release, file+service("gone", 82, `real = [{ address = "192.0.2.31" }]`))
 			d.Run(d.command("drain", "192.0.2.11", "--reason", "new kernel")...)
 			d.Run(d.command("disable", "192.0.2.12", "--reason", "bad disk")...)
 			d.Run(d.command("drain", "192.0.2.13", "--reason", "by mistake")...)
 			d.Run(d.command("enable", "192.0.2.13")...)
-			if release.lists {
+			if hasLists {
 				d.Run(d.command("real", "add", "web", "192.0.2.14", "--weight", "2")...)
 			}
 			stop(t, old)
