@@ -28,18 +28,6 @@ const (
 	rarely = "check = { type = \"connect\", interval = \"1000h\" }\n"
 )
 
-// pairFile is a virtual service with the first two web nodes.
-func pairFile(keys string, ipv6 bool) string {
-	address, reals := target(vip4, 80), `{ address = "192.168.0.101" }, { address = "192.168.0.102" }`
-	if ipv6 {
-		address, reals = target(vip6, 80), `{ address = "fd00::101" }, { address = "fd00::102" }`
-	}
-	if !strings.Contains(keys, "fwmark") {
-		keys += fmt.Sprintf("\naddress = %q", address)
-	}
-	return fmt.Sprintf("[[virtual]]\nname = \"web\"\n%s\nreal = [%s]\n", keys, reals)
-}
-
 // awaitServer waits until a server answers a request that begins from now on.
 func awaitServer(t *testing.T, load *lab.Load, server string, limit time.Duration) {
 	t.Helper()

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -160,15 +159,6 @@ func (tr *trial) strangers(three *lb) {
 	}
 	tr.arrange("failover to the third one", map[string]string{"default": "loadb3"})
 	tr.whole("failover to the third one", "loadb3", planned...)
-}
-
-// stop ends a director as an operator does.
-func (l *lb) stop() {
-	l.t.Helper()
-	l.proc.Signal(syscall.SIGTERM)
-	if err := l.proc.Wait(settleLimit); err != nil {
-		l.t.Fatalf("%s: stop: %v", l.name, err)
-	}
 }
 
 // told waits until a director's status tells of a problem.

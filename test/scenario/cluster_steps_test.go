@@ -2,14 +2,11 @@ package scenario
 
 import (
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	ipvsdcluster "github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -95,45 +92,6 @@ func (tr *trial) await(what string, ok func() bool) {
 // holds is whether the kernel of the director's host has an address.
 func (l *lb) holds(p place) bool {
 	return slices.ContainsFunc(l.host.Addrs(p.ifname), func(a netip.Prefix) bool { return a.Addr().String() == p.addr })
-}
-
-// runs is whether the director was started and has not ended.
-func (l *lb) runs() bool { return l.proc != nil && l.proc.Running() }
-
-// group is what a director says of a group; nothing while it doesn't run.
-func (l *lb) group(name string) ipvsdcluster.GroupStatus {
-	l.t.Helper()
-	if s := l.status(); s.Cluster != nil {
-		for _, g := range s.Cluster.Groups {
-			if g.Name == name {
-				return g
-			}
-		}
-	}
-	return ipvsdcluster.GroupStatus{}
-}
-
-// reload replaces the file and waits until the director has taken it.
-func (l *lb) reload(file string) {
-	l.t.Helper()
-	before := l.status().Config.Reloads["ok"]
-	l.hangUp(file)
-	lab.Eventually(l.t, l.name+" took the file", func() bool { return l.status().Config.Reloads["ok"] > before })
-}
-
-// hangUp replaces the file and doesn't wait.
-func (l *lb) hangUp(file string) {
-	l.t.Helper()
-	if err := os.WriteFile(l.config(), []byte(file), 0o644); err != nil {
-		l.t.Fatal(err)
-	}
-	l.proc.Signal(syscall.SIGHUP)
-}
-
-// die is a machine's death: silence, and nothing of the process goes on.
-func (l *lb) die() {
-	l.host.Cut()
-	l.proc.Kill()
 }
 
 // whole waits until all is well with exactly one holder, the same for all

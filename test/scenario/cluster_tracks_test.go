@@ -121,10 +121,3 @@ func (tr *trial) toldHooks(l *lb, begin string) {
 		return line.Match(b)
 	})
 }
-
-func mustWrite(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}

@@ -13,41 +13,6 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// withMulticast lets a test fill the tables of the directors by multicast.
-const withMulticast = "[cluster.sync]\nmulticast = true\n"
-
-// hasAll reports whether a director says that it has all connections.
-func (l *lb) hasAll() bool {
-	if c := l.status().Cluster; c != nil {
-		for _, m := range c.Members {
-			if m.Self && m.Sync != nil {
-				return m.Sync.State == "complete"
-			}
-		}
-	}
-	return false
-}
-
-// reboot stops a director, empties its kernel and starts it again.
-func (l *lb) reboot() {
-	l.t.Helper()
-	l.stop()
-	l.host.ForgetIPVS()
-	l.start(mustRead(l.t, l.config()))
-}
-
-// failoverWhenReady repeats the command until the director, which may have just started, can take over.
-func (c *cluster) failoverWhenReady(to *lb) {
-	c.t.Helper()
-	lab.Eventually(c.t, to.name+" takes over", func() bool {
-		out, code := tryOn(c.t, to.host, "failover", "--to", to.name, "--socket", to.socket())
-		if strings.Contains(out, "warning") {
-			c.t.Errorf("failover to %s: %s", to.name, out)
-		}
-		return code == 0
-	})
-}
-
 // dropStream drops the packets of the cluster's TCP port on a director, until the result is called.
 func (l *lb) dropStream() (undo func()) {
 	rules := func(op string) {
@@ -58,15 +23,6 @@ func (l *lb) dropStream() (undo func()) {
 	}
 	rules("-I")
 	return func() { rules("-D") }
-}
-
-func atMostBroken(t *testing.T, when string, r *lab.Resting, limit int) {
-	t.Helper()
-	broken, all := r.Broken()
-	t.Logf("%s: %d of %d connections broke", when, broken, all)
-	if broken > limit || all == 0 {
-		t.Errorf("%s: want at most %d", when, limit)
-	}
 }
 
 // TestEveryConnectionSurvives has three directors in a network without multicast, with dr and nat for IPv4 and IPv6.

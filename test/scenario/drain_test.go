@@ -22,25 +22,6 @@ type = "connect"
 [[virtual.real]]
 ` + rs1 + "\n[[virtual.real]]\n" + rs2 + "\n"
 
-// must runs an operator's command on the director.
-func (f *farm) must(args ...string) string {
-	f.t.Helper()
-	out, code := f.try(append(args, "--socket", f.socket())...)
-	if code != 0 {
-		f.t.Errorf("ipvsd %s: exit %d\n%s", strings.Join(args, " "), code, out)
-	}
-	return out
-}
-
-func says(t *testing.T, out string, want ...string) {
-	t.Helper()
-	for _, w := range want {
-		if !strings.Contains(out, w) {
-			t.Errorf("lacks %q:\n%s", w, out)
-		}
-	}
-}
-
 // TestDrain drains, disables and enables real servers under load: no request
 // fails, a held connection lives until it ends or the deadline comes, and a
 // killed daemon forgets nothing.

@@ -4,13 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -75,87 +70,6 @@ func (f *farm) setup(method string, vips ...string) {
 	}
 }
 
-func (f *farm) file() string   { return filepath.Join(f.dir, "ipvsd.toml") }
-func (f *farm) socket() string { return filepath.Join(f.dir, "ipvsd.sock") }
-
-// write writes the file, with the farm's own state directory.
-func (f *farm) write(body string) {
-	f.t.Helper()
-	head := fmt.Sprintf("[director]\nstate_dir = %q\n%s\n", filepath.Join(f.dir, "state"), f.directorKeys)
-	if err := os.WriteFile(f.file(), []byte(head+body), 0o644); err != nil {
-		f.t.Fatal(err)
-	}
-}
-
-// start writes the file, starts the director and waits until it is ready.
-func (f *farm) start(body string) *lab.Proc {
-	f.t.Helper()
-	f.write(body)
-	return f.restart()
-}
-
-// restart starts the director with the file as it is.
-func (f *farm) restart() *lab.Proc {
-	f.t.Helper()
-	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
-	f.t.Cleanup(func() {
-		if f.t.Failed() {
-			f.t.Logf("ipvsd director:\n%s", f.proc.Output())
-			f.t.Logf("table:\n%s", f.director.Run("ipvsadm", "-Ln"))
-		}
-	})
-	f.eventually("the director is ready and has added its addresses, or says why not", func(s status.Status) bool {
-		return s.Ready && !slices.ContainsFunc(s.Addresses, func(a status.Address) bool {
-			return a.State == status.AddressMissing && a.Error == ""
-		})
-	})
-	return f.proc
-}
-
-// reload replaces the file and waits until the director has taken it.
-func (f *farm) reload(body string) {
-	f.t.Helper()
-	before := f.status().Config.Reloads["ok"]
-	f.write(body)
-	f.proc.Signal(syscall.SIGHUP)
-	f.eventually("the reload is done", func(s status.Status) bool { return s.Config.Reloads["ok"] > before })
-}
-
-// try runs ipvsd on the director and returns its output and exit status.
-func (f *farm) try(args ...string) (string, int) {
-	f.t.Helper()
-	return tryOn(f.t, f.director, args...)
-}
-
-func tryOn(t *testing.T, h *lab.Host, args ...string) (string, int) {
-	t.Helper()
-	out, err := h.Try(append([]string{os.Getenv(binaryVar)}, args...)...)
-	return out, exitStatus(t, err)
-}
-
-func exitStatus(t *testing.T, err error) int {
-	t.Helper()
-	if err == nil {
-		return 0
-	}
-	exit, ok := err.(interface{ ExitCode() int })
-	if !ok {
-		t.Fatal(err)
-	}
-	return exit.ExitCode()
-}
-
-// status is the director's status; it is empty while no director runs.
-func (f *farm) status() status.Status {
-	f.t.Helper()
-	return statusOf(f.t, f.socket())
-}
-
-func (f *farm) eventually(what string, ok func(status.Status) bool) {
-	f.t.Helper()
-	lab.Eventually(f.t, what, func() bool { return ok(f.status()) })
-}
-
 // node is the address and port 80 of a web node.
 func (f *farm) node(i int, ipv6 bool) string {
 	if ipv6 {
@@ -180,51 +94,16 @@ func (f *farm) behind() {
 	}
 }
 
-// awaitState waits until a real server has a state.
-func (f *farm) awaitState(virtual, addr, state string) {
-	f.t.Helper()
-	f.eventually(addr+" is "+state, func(s status.Status) bool { return real(s, virtual, addr).State == state })
-}
-
-// real finds a real server in a status by virtual service and address.
-func real(s status.Status, virtual, addr string) status.Real {
-	for _, v := range s.Virtuals {
-		if v.Name != virtual {
-			continue
-		}
-		for _, r := range v.Reals {
-			if r.Address == addr {
-				return r
-			}
-		}
-	}
-	return status.Real{}
-}
-
-// table is the kernel's table as ipvsadm prints it.
-func (f *farm) table() string { f.t.Helper(); return printTable(f.director) }
-
-// awaitTable waits until the table has each of the lines; "!line" is one that
-// it must not have.
-func (f *farm) awaitTable(lines ...string) {
-	f.t.Helper()
-	lab.Eventually(f.t, "the table has "+strings.Join(lines, "; "), func() bool {
-		return hasLines(readTable(f.t, f.director), lines...)
-	})
-	if got := f.table(); !hasLines(got, lines...) {
-		f.t.Fatalf("ipvsadm does not print %s:\n%s", strings.Join(lines, "; "), got)
-	}
-}
-
 // target is host and port as in a URL and in ipvsadm's output.
 func target(addr string, port uint16) string {
 	return netip.AddrPortFrom(netip.MustParseAddr(addr), port).String()
 }
 
-// noneFailed fails the test where a client saw a failed request.
-func noneFailed(t *testing.T, r lab.Report) {
+// drFarm is a farm with the tutorial's web servers behind direct routing.
+func drFarm(t *testing.T, nodes int) (*farm, []*lab.Web) {
 	t.Helper()
-	if len(r.Failed) > 0 || r.OK == 0 {
-		t.Errorf("want no failed request: %v", r)
-	}
+	f := newFarm(t, nodes)
+	webs := f.webs()
+	f.setup("dr", vip4)
+	return f, webs
 }

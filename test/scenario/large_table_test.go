@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -41,24 +40,5 @@ func TestLargeTable(t *testing.T) {
 		if r.Broken != nil {
 			t.Error("a connection broke")
 		}
-	}
-}
-
-// checkedFailover moves the address as an operator does, and wants the clients to be judged.
-func (c *cluster) checkedFailover(to string) {
-	c.t.Helper()
-	out, code := tryOn(c.t, c.lbs[0].host, "failover", "--to", to, "--socket", c.lbs[0].socket())
-	if c.t.Log(out); code != 0 || !strings.Contains(out, "got an answer") {
-		c.t.Errorf("failover to %s: exit %d", to, code)
-	}
-}
-
-// failover moves the address at once.
-func (c *cluster) failover(to string) {
-	c.t.Helper()
-	start := time.Now()
-	out, code := tryOn(c.t, c.lbs[0].host, "failover", "--force", "--to", to, "--socket", c.lbs[0].socket())
-	if took := time.Since(start); code != 0 || took > time.Second {
-		c.t.Errorf("failover to %s: exit %d after %v: %s", to, code, took, out)
 	}
 }

@@ -17,16 +17,6 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// save writes a file into the farm's directory, and returns its path.
-func (f *farm) save(name, text string) string {
-	f.t.Helper()
-	path := filepath.Join(f.dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
-		f.t.Fatal(err)
-	}
-	return path
-}
-
 // awaitLines waits until a file of the farm has exactly these lines.
 func (f *farm) awaitLines(name string, lines ...string) {
 	f.t.Helper()

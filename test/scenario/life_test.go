@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"fmt"
 	"net/netip"
 	"os"
 	"slices"
@@ -13,43 +12,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
-
-// quick is the tutorial's file with a check twice a second. More keys of the
-// virtual service and its real servers come as text.
-func quick(virtual string, reals ...string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `
-[check]
-type = "http"
-request = "/ldirector.html"
-receive = "Test Page"
-interval = "500ms"
-timeout = "500ms"
-
-[[virtual]]
-name = "web"
-address = "192.168.0.105:80"
-%s
-`, virtual)
-	for _, r := range reals {
-		fmt.Fprintf(&b, "  [[virtual.real]]\n  %s\n", r)
-	}
-	return b.String()
-}
-
-const (
-	rs1 = `address = "192.168.0.101"`
-	rs2 = `address = "192.168.0.102"`
-)
-
-// drFarm is a farm with the tutorial's web servers behind direct routing.
-func drFarm(t *testing.T, nodes int) (*farm, []*lab.Web) {
-	t.Helper()
-	f := newFarm(t, nodes)
-	webs := f.webs()
-	f.setup("dr", vip4)
-	return f, webs
-}
 
 // TestReload changes everything that a file may change under load: no request
 // fails, a held connection lives, and no check history begins anew.

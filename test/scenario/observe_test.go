@@ -72,3 +72,18 @@ func printTable(h *lab.Host) string {
 	}
 	return strings.Join(lines, "\n")
 }
+
+// real finds a real server in a status by virtual service and address.
+func real(s status.Status, virtual, addr string) status.Real {
+	for _, v := range s.Virtuals {
+		if v.Name != virtual {
+			continue
+		}
+		for _, r := range v.Reals {
+			if r.Address == addr {
+				return r
+			}
+		}
+	}
+	return status.Real{}
+}

@@ -39,11 +39,6 @@ func (f *farm) end(sig syscall.Signal) {
 	lab.Eventually(f.t, "the director has ended", func() bool { return !f.proc.Running() })
 }
 
-func (f *farm) clean() {
-	f.t.Helper()
-	f.director.Run(os.Getenv(binaryVar), "clean", "--state-dir", filepath.Join(f.dir, "state"), "--socket", f.socket())
-}
-
 // TestAnotherProgramOwnsAddresses: with the key, the director serves wherever the VIP is put, and sends nothing about it.
 func TestAnotherProgramOwnsAddresses(t *testing.T) {
 	f, _ := drFarm(t, 2)

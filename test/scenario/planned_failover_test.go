@@ -12,69 +12,11 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// startServices starts the directors with these virtual services in place of the tutorial's.
-func (c *cluster) startServices(services string) {
-	c.t.Helper()
-	c.startWith(func(i int) string { return c.head(i) + services })
-}
-
-// head is the file of director i without virtual services.
-func (c *cluster) head(i int) string {
-	head, _, _ := strings.Cut(c.file(i, witnessed), "[check]")
-	return head
-}
-
-// onBothNodes is a virtual service with the first two web nodes, which count as up.
-func onBothNodes(name, keys string) string {
-	reals := `{ address = "192.168.0.101" }, { address = "192.168.0.102" }`
-	if strings.Contains(keys, vip6) || strings.Contains(keys, "ipv6") {
-		reals = `{ address = "fd00::101" }, { address = "fd00::102" }`
-	}
-	return fmt.Sprintf("[[virtual]]\nname = %q\n%s\ncheck = { type = \"on\" }\nreal = [%s]\n", name, keys, reals)
-}
-
-const (
-	echoService = `address = "192.168.0.105:7"`
-	listedVIP   = "[[vip]]\naddress = \"192.168.0.105/32\"\ninterface = \"eth0\"\n"
-)
-
 // mark lets the directors mark the packets to a TCP port.
 func (c *cluster) mark(iptables string, port, mark int) {
 	for _, l := range c.lbs {
 		l.host.Run(iptables, "-t", "mangle", "-A", "PREROUTING", "-p", "tcp", "--dport", fmt.Sprint(port),
 			"-j", "MARK", "--set-mark", fmt.Sprint(mark))
-	}
-}
-
-// counts returns a director's connections to both real servers of a virtual service.
-func (l *lb) counts(virtual string) (active, inactive uint32) {
-	for _, v := range l.status().Virtuals {
-		for _, r := range v.Reals {
-			if v.Name == virtual {
-				active, inactive = active+r.Active, inactive+r.Inactive
-			}
-		}
-	}
-	return active, inactive
-}
-
-func (c *cluster) holdMany(n int, addr string) (held []*lab.Hold) {
-	for range n {
-		held = append(held, c.client.Hold("tcp", addr, 300*time.Millisecond))
-	}
-	return held
-}
-
-func noneBroken(t *testing.T, when string, held []*lab.Hold) {
-	t.Helper()
-	broken := 0
-	for _, h := range held {
-		if r := h.Stop(); r.Broken != nil || r.Answered < r.Sent-1 {
-			broken++
-		}
-	}
-	if broken > 0 {
-		t.Errorf("%s: %d of %d connections broke or hang", when, broken, len(held))
 	}
 }
 
@@ -132,14 +74,6 @@ func TestFailoverKeepsPersistence(t *testing.T) {
 	}
 	if templates != 4 {
 		t.Errorf("%d templates, want 4", templates)
-	}
-}
-
-// failoverAndWait is failover for connections that arrive late: the command waits for them.
-func (c *cluster) failoverAndWait(to string) {
-	c.t.Helper()
-	if out, code := tryOn(c.t, c.lbs[0].host, "failover", "--to", to, "--socket", c.lbs[0].socket()); code != 0 {
-		c.t.Errorf("failover to %s: exit %d: %s", to, code, out)
 	}
 }
 

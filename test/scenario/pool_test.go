@@ -68,11 +68,6 @@ func at(addr string, weight int) string {
 	return fmt.Sprintf("-a -t 192.168.0.105:80 -r %s:80 -g -w %d", addr, weight)
 }
 
-const (
-	web1, web2, web3 = "192.168.0.101", "192.168.0.102", "192.168.0.104"
-	sorryLine        = "-a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1"
-)
-
 // share says how many of the answers since a moment came from a server.
 func share(l *lab.Load, since time.Time, server string) float64 {
 	r := l.Between(since, time.Now())

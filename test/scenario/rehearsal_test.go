@@ -20,15 +20,6 @@ func withTypo(file string) string {
 	return strings.Replace(file, "/ldirector.html", "/ldirectr.html", 1)
 }
 
-// says runs a command on the director's socket, and wants an exit status and some words.
-func (f *farm) says(command string, want int, words ...string) {
-	f.t.Helper()
-	out, code := f.try(append(strings.Fields(command), "--socket", f.socket())...)
-	if code != want || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out, w) }) {
-		f.t.Errorf("ipvsd %s: exit %d, want %d and %q:\n%s", command, code, want, words, out)
-	}
-}
-
 // TestCheckMutations changes the check at random, and loads it in each way. No request fails, and a file is refused only
 // if its check fails.
 func TestCheckMutations(t *testing.T) {

@@ -58,16 +58,6 @@ func (f *servedFarm) iptables(h *lab.Host, rule string) {
 	h.Run(append([]string{program}, strings.Fields(rule)...)...)
 }
 
-// poll reports whether ok returns true within a time. It asks only twice a second, because a status is expensive in the lab.
-func poll(limit time.Duration, ok func() bool) bool {
-	for end := time.Now().Add(limit); !ok(); time.Sleep(500 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
-
 // awaitClientFailure waits until the clients of the first virtual service fail on exactly these real servers.
 func (f *farm) awaitClientFailure(reason string, reals ...string) {
 	f.t.Helper()

@@ -73,16 +73,6 @@ func (c *cluster) routeEdge(l *lb) {
 	c.client.Route(edgeVIP+"/32", l.host.Addr("4").String())
 }
 
-// must runs an operator's command on a director.
-func (l *lb) must(args ...string) string {
-	l.t.Helper()
-	out, code := tryOn(l.t, l.host, append(args, "--socket", l.socket())...)
-	if code != 0 {
-		l.t.Errorf("%s: ipvsd %s: exit %d\n%s", l.name, strings.Join(args, " "), code, out)
-	}
-	return out
-}
-
 // TestSharedAddresses has three directors with the same address, as routers use
 // them. The client's route stands for the routers': it changes seconds after a
 // director has removed the address, and no request fails.

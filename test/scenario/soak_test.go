@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -194,8 +193,6 @@ var realFaults = []struct {
 	}},
 	{"cable cut", func(h *lab.Host, _ *lab.Web) func() { h.Cut(); return func() { h.Heal() } }},
 }
-
-func (l *lb) state() string { return filepath.Join(l.dir, "state") }
 
 // file is a director's file.
 func (s *soak) file(l *lb) string {

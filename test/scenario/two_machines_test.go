@@ -71,15 +71,6 @@ func (c *cluster) noneFails(when string, machines ...string) {
 	}
 }
 
-// moveTo moves the address to a machine with `ipvsd failover`.
-func (c *cluster) moveTo(name string) {
-	c.t.Helper()
-	if out, code := tryOn(c.t, c.lbs[0].host, "failover", "--to", name, "--socket", c.lbs[0].socket()); code != 0 {
-		c.t.Fatalf("failover: exit %d\n%s", code, out)
-	}
-	c.oneHolder(name)
-}
-
 // TestTwoMachines: no request fails in normal operation, after one machine was cut
 // off and after it came back, and a planned failover breaks no connection.
 func TestTwoMachines(t *testing.T) {

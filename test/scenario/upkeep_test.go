@@ -58,15 +58,6 @@ func TestClusterRotate(t *testing.T) {
 	}
 }
 
-func mustRead(t *testing.T, path string) string {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
-
 // TestClusterFewerReals cuts the active director from a web server that the
 // standby still reaches: the addresses go to the standby, and the status says
 // why; with preempt they come back once that is mended.
