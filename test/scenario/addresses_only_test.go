@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -18,11 +18,8 @@ import (
 // afterwards. The returned function loads the module again.
 func withoutIPVS(t *testing.T) (restore func()) {
 	t.Helper()
-	loaded, err := os.ReadFile("/proc/modules")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(loaded)) {
+	loaded := farm.ReadFile(t, "/proc/modules")
+	for line := range strings.Lines(loaded) {
 		name, _, _ := strings.Cut(line, " ")
 		if strings.HasPrefix(name, "ip_vs_") {
 			if err := unix.DeleteModule(name, 0); err != nil {
@@ -55,60 +52,53 @@ func withoutIPVS(t *testing.T) (restore func()) {
 
 // addressOnly is the file of director i for an address that its web server
 // serves.
-func (c *cluster) addressOnly(i int) string {
+func addressOnly(c *farm.Cluster, i int) string {
 	tracks := fmt.Sprintf(`
 [[cluster.track]]
 check = { type = "http", address = "127.0.0.1:80" }
 
 [[cluster.track]]
 file = %q
-`, c.lbs[i].watched())
-	head, _, _ := strings.Cut(c.file(i, witnessed+tracks), "[check]")
-	return head + fmt.Sprintf("\n[[vip]]\naddress = \"%s/24\"\ninterface = \"eth0\"\n", vip4)
+`, watchedFile(c.Directors[i]))
+	head := c.Head(i, farm.Witnessed+tracks)
+	return head + fmt.Sprintf("\n[[vip]]\naddress = \"%s/24\"\ninterface = \"eth0\"\n", farm.VIP4)
 }
 
 // TestAddressesOnly moves an address between two directors that run a web server
 // themselves, on a kernel without IPVS.
 func TestAddressesOnly(t *testing.T) {
 	restore := withoutIPVS(t)
-	c := newCluster(t, 2)
+	c := farm.NewCluster(t, 2)
 	var webs []*lab.Web
-	for _, l := range c.lbs {
-		webs = append(webs, l.host.Web(":80", l.name))
+	for _, l := range c.Directors {
+		webs = append(webs, l.Host.Web(":80", l.Name))
 	}
-	c.startWith(c.addressOnly)
-	one, two := c.lbs[0], c.lbs[1]
+	c.StartWith(func(i int) string { return addressOnly(c, i) })
+	one, two := c.Directors[0], c.Directors[1]
 
-	out, code := tryOn(t, one.host, "config", "check", "-c", one.config())
+	out, code := farm.TryOn(t, one.Host, "config", "check", "-c", one.Config())
 	if code != 0 || strings.Contains(out, "warning") {
 		t.Errorf("config check: exit %d\n%s", code, out)
 	}
-	out, code = tryOn(t, one.host, "status", "--socket", one.socket())
+	out, code = one.Try("status")
 	if code != 0 || strings.Contains(out, "Problems") {
 		t.Errorf("status: exit %d\n%s", code, out)
 	}
 	t.Logf("status:\n%s", out)
-	if out, code := tryOn(t, one.host, "plan", "-c", one.config(), "--socket", one.socket()); code != 0 {
-		t.Errorf("plan: exit %d\n%s", code, out)
-	}
-	if out, code := tryOn(t, one.host, "doctor", "-c", one.config(), "--socket", one.socket()); code != 0 {
-		t.Errorf("doctor: exit %d\n%s", code, out)
-	}
-	for _, l := range c.lbs {
-		if log := l.proc.Output(); strings.Contains(log, "level=WARN") || strings.Contains(log, "level=ERROR") {
-			t.Errorf("%s logs a problem:\n%s", l.name, log)
+	one.WantExit(0, "plan", "-c", one.Config())
+	one.WantExit(0, "doctor", "-c", one.Config())
+	for _, l := range c.Directors {
+		if log := l.Proc.Output(); strings.Contains(log, "level=WARN") || strings.Contains(log, "level=ERROR") {
+			t.Errorf("%s logs a problem:\n%s", l.Name, log)
 		}
 	}
 
-	load := c.client.Load("http://" + vip4 + "/")
+	load := c.Client.Load("http://" + farm.VIP4 + "/")
 	time.Sleep(500 * time.Millisecond)
-	if out, code := tryOn(t, one.host, "failover", "--socket", one.socket()); code != 0 {
-		t.Errorf("failover: exit %d\n%s", code, out)
-	}
-	c.oneHolder("loadb2")
-	two.host.Cut()
-	two.proc.Kill()
-	lab.Within(t, 3*time.Second, "loadb1 holds the address", one.hasVIP)
+	one.WantExit(0, "failover")
+	c.AwaitHolder("loadb2")
+	two.PowerOff()
+	lab.Within(t, 3*time.Second, "loadb1 holds the address", one.HoldsVIP)
 	time.Sleep(time.Second)
 	r := load.Stop()
 	t.Logf("%v", r)
@@ -116,26 +106,26 @@ func TestAddressesOnly(t *testing.T) {
 		t.Errorf("the address moved twice: %v", r)
 	}
 
-	two.host.Heal()
-	two.start(c.addressOnly(1))
-	lab.Eventually(t, "loadb2 is back", func() bool { return two.status().Ready && len(one.status().Cluster.Members) == 2 })
-	c.oneHolder("loadb1")
+	two.Host.Heal()
+	two.Start(addressOnly(c, 1))
+	lab.Eventually(t, "loadb2 is back", func() bool { return two.Status().Ready && len(one.Status().Cluster.Members) == 2 })
+	c.AwaitHolder("loadb1")
 	webs[0].Page("/", 500, "no")
-	c.oneHolder("loadb2")
+	c.AwaitHolder("loadb2")
 	webs[0].Page("/", 200, "loadb1")
-	mustWrite(t, two.watched(), "-50\n")
-	c.oneHolder("loadb1")
+	farm.WriteFile(t, watchedFile(two), "-50\n", 0o644)
+	c.AwaitHolder("loadb1")
 
 	// The first virtual service needs IPVS.
-	virtual := c.addressOnly(0) + "[[virtual]]\naddress = \"" + vip4 + ":81\"\n[[virtual.real]]\n" + rs1 + "\n"
-	one.hangUp(virtual)
+	virtual := addressOnly(c, 0) + "[[virtual]]\naddress = \"" + farm.VIP4 + ":81\"\n[[virtual.real]]\n" + farm.Real1 + "\n"
+	one.HangUp(virtual)
 	lab.Eventually(t, "the file is refused", func() bool {
-		return strings.Contains(one.status().Config.Error, "the kernel has no IPVS")
+		return strings.Contains(one.Status().Config.Error, "the kernel has no IPVS")
 	})
 	restore()
-	one.reload(virtual)
+	one.Reload(virtual)
 	lab.Eventually(t, "the virtual service is in the kernel", func() bool {
-		s := one.status()
+		s := one.Status()
 		return len(s.Virtuals) == 1 && len(s.Virtuals[0].Reals) == 1 && s.Virtuals[0].Reals[0].InKernel
 	})
 }

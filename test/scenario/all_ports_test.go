@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -12,15 +13,15 @@ import (
 // reaches the same real server on each port, and another one when that dies. A
 // virtual service with a port of the same address has its own real servers.
 func TestAllPorts(t *testing.T) {
-	f := newFarm(t, 2)
-	f.setup("dr", vip4)
+	f := farm.New(t, 2)
+	f.SetUpNodes("dr", farm.VIP4)
 	first := map[string]*lab.Echo{}
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		first[h.Name] = h.Echo("tcp", ":7", h.Name)
 		h.Echo("tcp", ":8", h.Name)
 	}
-	f.nodes[1].Echo("tcp", ":9", "own")
-	f.start(`
+	f.Nodes[1].Echo("tcp", ":9", "own")
+	f.StartReady(`
 [[virtual]]
 name = "all"
 address = "192.168.0.105:0"
@@ -33,13 +34,13 @@ port = 7
 name = "own"
 address = "192.168.0.105:9"
 [[virtual.real]]
-` + rs2 + "\n")
-	f.awaitTable("-A -t 192.168.0.105:0 -s rr -p 60", "-a -t 192.168.0.105:0 -r 192.168.0.101:0 -g -w 1", "-a -t 192.168.0.105:0 -r 192.168.0.102:0 -g -w 1")
-	f.awaitState("own", "192.168.0.102:9", status.StateUp)
+` + farm.Real2 + "\n")
+	f.AwaitTable("-A -t 192.168.0.105:0 -s rr -p 60", "-a -t 192.168.0.105:0 -r 192.168.0.101:0 -g -w 1", "-a -t 192.168.0.105:0 -r 192.168.0.102:0 -g -w 1")
+	f.AwaitState("own", "192.168.0.102:9", status.StateUp)
 
 	ask := func(port string) string {
 		t.Helper()
-		name, err := f.client.Get("tcp://192.168.0.105:"+port, time.Second)
+		name, err := f.Client.Get("tcp://192.168.0.105:"+port, time.Second)
 		if err != nil {
 			t.Errorf("port %s: %v", port, err)
 		}
@@ -57,7 +58,7 @@ address = "192.168.0.105:9"
 
 	first[server].Close()
 	lab.Eventually(t, "the client is served by the other real server", func() bool {
-		name, err := f.client.Get("tcp://192.168.0.105:8", time.Second)
+		name, err := f.Client.Get("tcp://192.168.0.105:8", time.Second)
 		return err == nil && name != server
 	})
 }

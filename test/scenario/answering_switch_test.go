@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,37 +14,38 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // rack is two directors that serve their VIPs themselves. The first one is behind a
 // switch, a Linux bridge.
 type rack struct {
-	*cluster
-	sw *lab.Host
+	*farm.Cluster
+	sw        *lab.Host
+	bystander *lab.Host // another machine on the segment
 }
 
 func newRack(t *testing.T) *rack {
 	t.Helper()
-	f := newFarm(t, 0)
-	r := &rack{cluster: &cluster{farm: f, key: filepath.Join(f.dir, "cluster.key")}}
-	f.director.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", r.key)
-	r.sw = f.net.Host("switch").Attach("rack", "eth1")
+	f := farm.New(t, 0)
+	r := &rack{Cluster: farm.ClusterOf(f, 0), bystander: f.Host}
+	r.sw = f.Net.Host("switch").Attach("rack", "eth1")
 	r.sw.Run("sh", "-ec", `ip link add br0 type bridge mcast_snooping 0; ip link set br0 up
 		ip link set eth0 master br0; ip link set eth1 master br0`)
 	for i, segment := range []string{"rack", "lan"} {
-		l := &lb{t: t, name: fmt.Sprintf("loadb%d", i+1), dir: t.TempDir()}
-		l.host = f.net.Bare(l.name).Attach(segment, "eth0", fmt.Sprintf("192.168.0.%d/24", 111+i), fmt.Sprintf("fd00::%d/64", 111+i))
-		l.host.Web(":80", l.name)
-		r.lbs = append(r.lbs, l)
+		h := f.Net.Bare(fmt.Sprint("loadb", i+1))
+		h.Attach(segment, "eth0", fmt.Sprintf("192.168.0.%d/24", 111+i), fmt.Sprintf("fd00::%d/64", 111+i))
+		h.Web(":80", h.Name)
+		r.Add(h)
 	}
 	return r
 }
 
 // withVIPs returns the file of director i with these VIPs and no virtual service.
-func (c *cluster) withVIPs(i int, more string, vips ...string) string {
+func withVIPs(c *farm.Cluster, i int, more string, vips ...string) string {
 	var b strings.Builder
-	head, _, _ := strings.Cut(c.file(i, witnessed+"\n"+more), "[check]")
+	head := c.Head(i, farm.Witnessed+"\n"+more)
 	b.WriteString(head)
 	for _, a := range vips {
 		fmt.Fprintf(&b, "\n[[vip]]\naddress = %q\ninterface = \"eth0\"\n", a)
@@ -56,21 +55,21 @@ func (c *cluster) withVIPs(i int, more string, vips ...string) string {
 
 // start starts both directors, and returns when the first one holds vip.
 func (r *rack) start(profile, vip string) {
-	r.t.Helper()
+	r.T.Helper()
 	at := place{addr: vip, ifname: "eth0"}
-	r.lbs[0].start(r.withVIPs(0, fmt.Sprintf("profile = %q", profile), vip))
-	lab.Eventually(r.t, "loadb1 holds the address", func() bool { return r.lbs[0].holds(at) })
-	r.lbs[1].start(r.withVIPs(1, fmt.Sprintf("profile = %q", profile), vip))
-	lab.Eventually(r.t, "loadb2 is a standby", func() bool { return r.lbs[1].group("default").Holder == "loadb1" })
+	r.Directors[0].Start(withVIPs(r.Cluster, 0, fmt.Sprintf("profile = %q", profile), vip))
+	lab.Eventually(r.T, "loadb1 holds the address", func() bool { return at.isOn(r.Directors[0]) })
+	r.Directors[1].Start(withVIPs(r.Cluster, 1, fmt.Sprintf("profile = %q", profile), vip))
+	lab.Eventually(r.T, "loadb2 is a standby", func() bool { return r.Directors[1].Group("default").Holder == "loadb1" })
 	time.Sleep(time.Second)
 }
 
 // answerFor makes the switch answer for vip with mac. The bridge itself does that for IPv4 and the
 // director's MAC address; that of the lab's kernel answers no probes for IPv6.
 func (r *rack) answerFor(vip string, mac net.HardwareAddr) {
-	r.t.Helper()
+	r.T.Helper()
 	addr := netip.MustParseAddr(vip)
-	if addr.Is4() && slices.Equal(mac, r.lbs[0].host.MAC()) {
+	if addr.Is4() && slices.Equal(mac, r.Directors[0].Host.MAC()) {
 		// The cable to the director is a bridge, too. An answer to the director's own probe would teach it a wrong port.
 		r.sw.Run("sh", "-ec", fmt.Sprintf(`ip link set dev eth1 type bridge_slave proxy_arp_wifi on
 			ip neigh replace %s lladdr %s dev br0 nud noarp
@@ -86,9 +85,9 @@ func (r *rack) answerFor(vip string, mac net.HardwareAddr) {
 		}
 		return err
 	}); err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
-	r.t.Cleanup(func() { unix.Close(fd) })
+	r.T.Cleanup(func() { unix.Close(fd) })
 	r.sw.Capture(func(frame []byte) bool {
 		if answer := answerToProbe(frame, addr, mac); answer != nil {
 			_ = unix.Sendto(fd, answer, 0, &unix.SockaddrLinklayer{Ifindex: link.Index})
@@ -114,19 +113,19 @@ func answerToProbe(f []byte, addr netip.Addr, mac net.HardwareAddr) []byte {
 
 // die ends the first director's machine. Its port on the switch stays up.
 func (r *rack) die() {
-	r.lbs[0].proc.Kill()
-	r.lbs[0].host.Cut()
+	r.Directors[0].Proc.Kill()
+	r.Directors[0].Host.Cut()
 }
 
 // awaitPause returns when the first director's last advert is at least 200 ms old. The 3 s of the profile relaxed
 // count from that advert, so without this the time from a death to the takeover would be 2.5 to 3 s by chance.
 func (r *rack) awaitPause() {
-	from := r.lbs[0].host.MAC()
-	datagrams := r.lbs[1].host.Capture(func(f []byte) bool {
+	from := r.Directors[0].Host.MAC()
+	datagrams := r.Directors[1].Host.Capture(func(f []byte) bool {
 		return len(f) > 23 && f[23] == unix.IPPROTO_UDP && slices.Equal(f[6:12], from)
 	})
 	defer datagrams.Stop()
-	lab.Eventually(r.t, "a pause between two adverts", func() bool {
+	lab.Eventually(r.T, "a pause between two adverts", func() bool {
 		frames := datagrams.Frames()
 		return len(frames) > 0 && time.Since(frames[len(frames)-1].Time) >= 200*time.Millisecond
 	})
@@ -135,9 +134,9 @@ func (r *rack) awaitPause() {
 // awaitSecondServes gives the second director a second to serve vip. It tries again, because a director has the address
 // just before it announces it.
 func (r *rack) awaitSecondServes(vip string) {
-	r.t.Helper()
-	lab.Within(r.t, time.Second, "loadb2 serves "+vip, func() bool {
-		got, _ := r.client.Get(urlOf(vip), 200*time.Millisecond)
+	r.T.Helper()
+	lab.Within(r.T, time.Second, "loadb2 serves "+vip, func() bool {
+		got, _ := r.Client.Get(urlOf(vip), 200*time.Millisecond)
 		return strings.Contains(got, "loadb2")
 	})
 }
@@ -149,31 +148,31 @@ func TestSwitchAnswersForDeadDirector(t *testing.T) {
 	for _, tt := range []struct {
 		profile, vip string
 		ownMAC       bool
-	}{{"relaxed", vip4, false}, {"standard", vip6, false}, {"fast", vip4, false}, {"standard", vip4, true}} {
+	}{{"relaxed", farm.VIP4, false}, {"standard", farm.VIP6, false}, {"fast", farm.VIP4, false}, {"standard", farm.VIP4, true}} {
 		t.Run(fmt.Sprint(tt), func(t *testing.T) {
 			r := newRack(t)
 			r.start(tt.profile, tt.vip)
-			mac, code := r.lbs[0].host.MAC(), core.HolderUnconfirmed
+			mac, code := r.Directors[0].Host.MAC(), core.HolderUnconfirmed
 			if tt.ownMAC {
 				mac, code = r.sw.MAC(), core.HolderDead
 			}
 			r.answerFor(tt.vip, mac)
-			load := r.client.Load(urlOf(tt.vip), lab.Every(50*time.Millisecond))
+			load := r.Client.Load(urlOf(tt.vip), lab.Every(50*time.Millisecond))
 			time.Sleep(300 * time.Millisecond)
-			two, at := r.lbs[1], place{addr: tt.vip, ifname: "eth0"}
+			two, at := r.Directors[1], place{addr: tt.vip, ifname: "eth0"}
 			if tt.profile == "relaxed" {
 				r.awaitPause()
 			}
 			r.die()
 			const limit = 3 * time.Second
-			lab.Within(t, limit, "loadb2 holds the address", func() bool { return two.holds(at) })
+			lab.Within(t, limit, "loadb2 holds the address", func() bool { return at.isOn(two) })
 			time.Sleep(4 * time.Second)
 			served := load.Stop()
 			t.Logf("%v", served)
 			if served.Outage.Open || served.Outage.Duration() > limit {
 				t.Errorf("want an outage of at most %v: %v", limit, served)
 			}
-			if g := two.group("default"); !two.holds(at) || g.Term != 2 || g.Code != string(code) {
+			if g := two.Group("default"); !at.isOn(two) || g.Term != 2 || g.Code != string(code) {
 				t.Errorf("loadb2: %+v\n%v", g, served)
 			}
 		})
@@ -186,29 +185,29 @@ func TestSwitchAnswersAtStart(t *testing.T) {
 	for _, tt := range []struct {
 		vip    string
 		single bool
-	}{{vip4, false}, {vip6, false}, {vip4, true}} {
+	}{{farm.VIP4, false}, {farm.VIP6, false}, {farm.VIP4, true}} {
 		t.Run(fmt.Sprint(tt), func(t *testing.T) {
 			vip := tt.vip
 			r := newRack(t)
-			one, two, at := r.lbs[0], r.lbs[1], place{addr: vip, ifname: "eth0"}
+			one, two, at := r.Directors[0], r.Directors[1], place{addr: vip, ifname: "eth0"}
 			addr := netip.MustParseAddr(vip)
-			one.host.AddAddr("eth0", netip.PrefixFrom(addr, addr.BitLen()).String())
-			one.host.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
-			one.host.SetSysctl("net.ipv6.icmp.echo_ignore_all", "1")
-			r.answerFor(vip, one.host.MAC())
-			file := r.withVIPs(1, "", vip)
+			one.Host.AddAddr("eth0", netip.PrefixFrom(addr, addr.BitLen()).String())
+			one.Host.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
+			one.Host.SetSysctl("net.ipv6.icmp.echo_ignore_all", "1")
+			r.answerFor(vip, one.Host.MAC())
+			file := withVIPs(r.Cluster, 1, "", vip)
 			if tt.single {
 				file = file[:strings.Index(file, "[cluster]")] + file[strings.Index(file, "[[vip]]"):]
 			}
-			two.start(file)
+			two.Start(file)
 			time.Sleep(12 * time.Second)
-			out, _ := tryOn(t, two.host, "status", "--socket", two.socket())
-			if two.holds(at) || !strings.Contains(out, one.host.MAC().String()) {
+			out, _ := two.Try("status")
+			if at.isOn(two) || !strings.Contains(out, one.Host.MAC().String()) {
 				t.Fatalf("loadb2 beside a machine that has the address:\n%s", out)
 			}
-			one.host.Cut()
-			lab.Within(t, 8*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
-			if got, err := r.client.Get(urlOf(vip), 2*time.Second); !strings.Contains(got, "loadb2") {
+			one.Host.Cut()
+			lab.Within(t, 8*time.Second, "loadb2 holds the address", func() bool { return at.isOn(two) })
+			if got, err := r.Client.Get(urlOf(vip), 2*time.Second); !strings.Contains(got, "loadb2") {
 				t.Errorf("got %q, %v", got, err)
 			}
 		})
@@ -218,38 +217,35 @@ func TestSwitchAnswersAtStart(t *testing.T) {
 // TestSwitchAnswersAndDirectorsAreCut drops all IP packets between the directors: nothing moves,
 // not even during a restart, until the active one dies.
 func TestSwitchAnswersAndDirectorsAreCut(t *testing.T) {
-	for _, vip := range []string{vip4, vip6} {
+	for _, vip := range []string{farm.VIP4, farm.VIP6} {
 		t.Run(vip, func(t *testing.T) {
 			r := newRack(t)
 			r.start("standard", vip)
-			one, two, at := r.lbs[0], r.lbs[1], place{addr: vip, ifname: "eth0"}
-			r.answerFor(vip, one.host.MAC())
-			load := r.client.Load(urlOf(vip), lab.Every(100*time.Millisecond))
+			one, two, at := r.Directors[0], r.Directors[1], place{addr: vip, ifname: "eth0"}
+			r.answerFor(vip, one.Host.MAC())
+			load := r.Client.Load(urlOf(vip), lab.Every(100*time.Millisecond))
 			stays := func(what string) {
 				t.Helper()
 				time.Sleep(6 * time.Second)
-				g := two.group("default")
-				if !one.holds(at) || g.Term != 1 || !strings.Contains(g.Waits, "it confirms") {
-					t.Fatalf("%s: loadb1 holds the address: %v; loadb2: %+v", what, one.holds(at), g)
+				g := two.Group("default")
+				if !at.isOn(one) || g.Term != 1 || !strings.Contains(g.Waits, "it confirms") {
+					t.Fatalf("%s: loadb1 holds the address: %v; loadb2: %+v", what, at.isOn(one), g)
 				}
 			}
-			one.host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP")
-			one.host.Run("ip6tables", "-I", "OUTPUT", "-d", "fd00::112", "-j", "DROP")
+			one.Host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP")
+			one.Host.Run("ip6tables", "-I", "OUTPUT", "-d", "fd00::112", "-j", "DROP")
 			stays("one direction")
-			one.host.Run("iptables", "-I", "INPUT", "-s", "192.168.0.112", "-j", "DROP")
-			two.host.LossIn(20)
+			one.Host.Run("iptables", "-I", "INPUT", "-s", "192.168.0.112", "-j", "DROP")
+			two.Host.LossIn(20)
 			stays("both directions, with packet loss")
-			two.host.LossIn(0)
-			one.proc.Signal(syscall.SIGUSR2)
-			if err := one.proc.Wait(10 * time.Second); err != nil {
-				t.Fatalf("restart: %v", err)
-			}
-			one.start(mustRead(t, one.config()))
+			two.Host.LossIn(0)
+			one.StopWith(syscall.SIGUSR2, 10*time.Second)
+			one.Launch()
 			stays("restart")
 			noneFailed(t, load.Stop())
 
 			r.die()
-			lab.Within(t, 3*time.Second, "loadb2 holds the address", func() bool { return two.holds(at) })
+			lab.Within(t, 3*time.Second, "loadb2 holds the address", func() bool { return at.isOn(two) })
 			r.awaitSecondServes(vip)
 		})
 	}

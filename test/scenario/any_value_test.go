@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -142,75 +142,73 @@ func mutate(r *rand.Rand, file string) (changed, key, what string) {
 // TestAnyValue mistypes one value of a working cluster's file after the other, and loads it in each way. The file is
 // refused, or a warning names what it removes, or no request fails.
 func TestAnyValue(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, h := range c.nodes {
+	c := farm.NewCluster(t, 2)
+	for _, h := range c.Nodes {
 		h.Web(":8080", h.Name)
 	}
 	const shared = "\nautoreload = false\nremoval_grace = \"60s\"\nwatch_between_checks = true\n[cluster]\n" +
 		"join = [\"192.168.0.111\", \"192.168.0.112\"]\ninterface = \"eth0\"\n"
 	good := shared + anyFile
-	own := func(l *lb, file string) string {
-		i := slices.Index(c.lbs, l)
-		keys := fmt.Sprintf("[cluster]\nname = %q\nlisten = \"192.168.0.%d\"\nkey_file = %q\npriority = %d\n", l.name, 111+i, c.key, 100-10*i)
-		return fmt.Sprintf("[director]\nstate_dir = %q", l.dir+"/state") + strings.Replace(file, "[cluster]\n", keys, 1)
+	own := func(l *farm.Director, file string) string {
+		i := slices.Index(c.Directors, l)
+		keys := farm.ClusterTable(l.Name, c.Key) + fmt.Sprintf("listen = \"192.168.0.%d\"\npriority = %d\n", 111+i, 100-10*i)
+		return fmt.Sprintf("[director]\nstate_dir = %q", l.StateDir()) + strings.Replace(file, "[cluster]\n", keys, 1)
 	}
-	write := func(l *lb, file string) {
-		if err := os.WriteFile(l.config(), []byte(own(l, file)), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	write := func(l *farm.Director, file string) {
+		l.Write(own(l, file))
 	}
-	apply := func(l *lb, flags ...string) {
-		tryOn(t, l.host, append([]string{"apply", "--socket", l.socket()}, flags...)...)
+	apply := func(l *farm.Director, flags ...string) {
+		l.Try(append([]string{"apply"}, flags...)...)
 	}
 	// each has the standby load the file and then the active director, unless the standby refuses it.
-	each := func(load func(l *lb)) func(string) {
+	each := func(load func(l *farm.Director)) func(string) {
 		return func(file string) {
-			order := slices.Clone(c.lbs)
-			if order[0].hasVIP() {
+			order := slices.Clone(c.Directors)
+			if order[0].HoldsVIP() {
 				slices.Reverse(order)
 			}
 			for _, l := range order {
-				before := l.status().Config.Reloads
+				before := l.Status().Config.Reloads
 				write(l, file)
 				load(l)
-				lab.Eventually(t, l.name+" has read its file", func() bool { return !maps.Equal(l.status().Config.Reloads, before) })
-				if l.status().Config.Error != "" {
+				lab.Eventually(t, l.Name+" has read its file", func() bool { return !maps.Equal(l.Status().Config.Reloads, before) })
+				if l.Status().Config.Error != "" {
 					return
 				}
 			}
 		}
 	}
 	all := func(flags ...string) func(string) {
-		return func(file string) { write(c.lbs[0], file); apply(c.lbs[0], append(flags, "--all")...) }
+		return func(file string) { write(c.Directors[0], file); apply(c.Directors[0], append(flags, "--all")...) }
 	}
 	ways := []struct {
 		name string
 		load func(file string)
 	}{
 		{"apply --all --confirm", all("--confirm", "1h")},
-		{"apply", each(func(l *lb) { apply(l) })},
-		{"SIGHUP", each(func(l *lb) { l.proc.Signal(syscall.SIGHUP) })},
+		{"apply", each(func(l *farm.Director) { apply(l) })},
+		{"SIGHUP", each(func(l *farm.Director) { l.Proc.Signal(syscall.SIGHUP) })},
 		{"apply --all", all()},
-		{"apply --confirm", each(func(l *lb) { apply(l, "--confirm", "1h") })},
-		{"autoreload", each(func(*lb) {})},
+		{"apply --confirm", each(func(l *farm.Director) { apply(l, "--confirm", "1h") })},
+		{"autoreload", each(func(*farm.Director) {})},
 	}
 	urls := []string{"http://192.168.0.105:80/", "http://192.168.0.105:8080/"}
 	reset := func(file string) {
-		for _, l := range c.lbs {
-			tryOn(t, l.host, "confirm", "--socket", l.socket())
+		for _, l := range c.Directors {
+			l.Try("confirm")
 			write(l, file)
 			apply(l, "--force")
 		}
 		lab.Eventually(t, "both directors would serve", func() bool {
-			return !slices.ContainsFunc(c.lbs, func(l *lb) bool {
-				s := l.status()
+			return !slices.ContainsFunc(c.Directors, func(l *farm.Director) bool {
+				s := l.Status()
 				return !s.Ready || !slices.Contains([]string{"active", "standby"}, s.Cluster.Groups[0].State) || s.Cluster.Groups[0].Holder == "" ||
-					real(s, "web", "192.168.0.101:80").Weight == 0 || real(s, "web", "192.168.0.102:80").Weight == 0
+					farm.FindReal(s, "web", "192.168.0.101:80").Weight == 0 || farm.FindReal(s, "web", "192.168.0.102:80").Weight == 0
 			})
 		})
-		c.client.Run("ip", "neigh", "flush", "all")
+		c.Client.Run("ip", "neigh", "flush", "all")
 	}
-	c.startWith(func(i int) string { return own(c.lbs[i], good) })
+	c.StartWith(func(i int) string { return own(c.Directors[i], good) })
 	r, results := rand.New(rand.NewPCG(*valueSeed, 49)), map[string]int{}
 	for round := range *valueRounds {
 		file, key, what := mutate(r, good)
@@ -224,25 +222,25 @@ func TestAnyValue(t *testing.T) {
 		}
 		reset(before)
 		// The kernel still has the half-open connections of a wrong forward, and would send the same ports that way.
-		c.client.SetSysctl("net.ipv4.ip_local_port_range", fmt.Sprintf("%d %d", 10000+round%100*500, 10499+round%100*500))
+		c.Client.SetSysctl("net.ipv4.ip_local_port_range", fmt.Sprintf("%d %d", 10000+round%100*500, 10499+round%100*500))
 		var loads []*lab.Load
 		for _, url := range urls {
-			loads = append(loads, c.client.Load(url, lab.Every(200*time.Millisecond)))
+			loads = append(loads, c.Client.Load(url, lab.Every(200*time.Millisecond)))
 		}
 		time.Sleep(time.Second)
-		logged := []int{len(c.lbs[0].proc.Output()), len(c.lbs[1].proc.Output())}
+		logged := []int{len(c.Directors[0].Proc.Output()), len(c.Directors[1].Proc.Output())}
 		said := func(words string) bool {
-			return strings.Contains(c.lbs[0].proc.Output()[logged[0]:]+c.lbs[1].proc.Output()[logged[1]:], words)
+			return strings.Contains(c.Directors[0].Proc.Output()[logged[0]:]+c.Directors[1].Proc.Output()[logged[1]:], words)
 		}
 		way.load(file)
 		result := "loaded"
-		if i := slices.IndexFunc(c.lbs, func(l *lb) bool { return l.status().Config.Error != "" }); i >= 0 {
+		if i := slices.IndexFunc(c.Directors, func(l *farm.Director) bool { return l.Status().Config.Error != "" }); i >= 0 {
 			result = "refused"
-			if l := c.lbs[i]; round%4 == 0 {
+			if l := c.Directors[i]; round%4 == 0 {
 				result = "refused, and restarted"
-				l.proc.Signal(syscall.SIGUSR2)
-				_ = l.proc.Wait(settleLimit)
-				l.start(own(l, file))
+				l.Proc.Signal(syscall.SIGUSR2)
+				_ = l.Proc.Wait(settleLimit)
+				l.Start(own(l, file))
 				logged[i] = 0
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -66,10 +67,10 @@ func twentyVIPs(n int, ipv6 bool) (vips []string) {
 
 // TestARPBudgetOfOneDirector counts the packets of a single director with 20 VIPs.
 func TestARPBudgetOfOneDirector(t *testing.T) {
-	f := newFarm(t, 2)
-	f.webs()
+	f := farm.New(t, 2)
+	f.StartWebs()
 	vips := twentyVIPs(20, false)
-	f.setup("dr", vips...)
+	f.SetUpNodes("dr", vips...)
 	file := func(n int) (text string) {
 		for _, a := range vips[:n] {
 			text += fmt.Sprintf("[[virtual]]\naddress = \"%s:80\"\n", a)
@@ -77,26 +78,26 @@ func TestARPBudgetOfOneDirector(t *testing.T) {
 		}
 		return text
 	}
-	hosts := []*lab.Host{f.director}
-	other := f.net.Host("other", "192.168.0.2/24")
+	hosts := []*lab.Host{f.Host}
+	other := f.Net.Host("other", "192.168.0.2/24")
 	other.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
 	for _, a := range vips[1:] {
 		other.AddAddr("eth0", a+"/32")
 	}
-	f.start(file(1))
-	f.reload(file(20))
+	f.StartReady(file(1))
+	f.Reload(file(20))
 	time.Sleep(announcing)
 	withinBudget(t, "another machine has the VIPs that a reload added", hosts, func() { time.Sleep(30 * time.Second) })
 
 	other.Cut()
-	lab.Within(t, 8*time.Second, "the director has all VIPs", func() bool { return len(f.director.Addrs("eth0")) >= 22 })
+	lab.Within(t, 8*time.Second, "the director has all VIPs", func() bool { return len(f.Host.Addrs("eth0")) >= 22 })
 	time.Sleep(announcing)
 	withinBudget(t, "quiet", hosts, func() { time.Sleep(80 * time.Second) })
-	withinBudget(t, "ipvsd doctor", hosts, func() { f.try("doctor", "-c", f.file()) })
+	withinBudget(t, "ipvsd doctor", hosts, func() { farm.TryOn(t, f.Host, "doctor", "-c", f.Config()) })
 	withinBudget(t, "a real server dies", hosts, func() {
-		load := f.client.Load(urlOf(vips[0]), lab.Every(50*time.Millisecond))
+		load := f.Client.Load(urlOf(vips[0]), lab.Every(50*time.Millisecond))
 		time.Sleep(2 * time.Second)
-		f.nodes[0].Cut()
+		f.Nodes[0].Cut()
 		time.Sleep(8 * time.Second)
 		if r := load.Stop(); r.Outage.Open {
 			t.Errorf("clients are not served: %v", r)
@@ -104,16 +105,16 @@ func TestARPBudgetOfOneDirector(t *testing.T) {
 	})
 	withinBudget(t, "a real server answers for all VIPs", hosts, func() {
 		for _, key := range []string{"all", "eth0"} {
-			f.nodes[1].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
+			f.Nodes[1].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
 		}
-		lab.Within(t, 30*time.Second, "the conflict is reported", func() bool { return hasConflict(f.status()) })
+		lab.Within(t, 30*time.Second, "the conflict is reported", func() bool { return hasConflict(f.Status()) })
 		time.Sleep(20 * time.Second)
 	})
 }
 
 // inGroups returns the file of director i with the VIPs in one group, or each in its own.
-func (c *cluster) inGroups(i int, separate bool, vips []string) string {
-	file := c.withVIPs(i, "", vips...)
+func inGroups(c *farm.Cluster, i int, separate bool, vips []string) string {
+	file := withVIPs(c, i, "", vips...)
 	for n, a := range vips {
 		if separate {
 			file += fmt.Sprintf("[[group]]\nname = \"g%d\"\nvips = [%q]\n", n, a)
@@ -122,8 +123,8 @@ func (c *cluster) inGroups(i int, separate bool, vips []string) string {
 	return file
 }
 
-func (l *lb) holdsAll(vips []string) bool {
-	return !slices.ContainsFunc(vips, func(a string) bool { return !l.holds(place{addr: a, ifname: "eth0"}) })
+func holdsAll(l *farm.Director, vips []string) bool {
+	return !slices.ContainsFunc(vips, func(a string) bool { return !l.Holds(a) })
 }
 
 // TestARPBudgetOfCluster counts the packets of two directors with 20 VIPs in faults that move nothing. Then the active one dies.
@@ -134,41 +135,41 @@ func TestARPBudgetOfCluster(t *testing.T) {
 	}{{"one group", false, false}, {"20 groups", true, false}, {"IPv6", false, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, vips := newRack(t), twentyVIPs(20, tt.ipv6)
-			one, two := r.lbs[0], r.lbs[1]
-			one.start(r.inGroups(0, tt.separate, vips))
-			lab.Eventually(t, "loadb1 holds the VIPs", func() bool { return one.holdsAll(vips) })
-			two.start(r.inGroups(1, tt.separate, vips))
+			one, two := r.Directors[0], r.Directors[1]
+			one.Start(inGroups(r.Cluster, 0, tt.separate, vips))
+			lab.Eventually(t, "loadb1 holds the VIPs", func() bool { return holdsAll(one, vips) })
+			two.Start(inGroups(r.Cluster, 1, tt.separate, vips))
 			time.Sleep(announcing + time.Second)
 			fault := func(what string, lasts time.Duration, begin, end func()) {
 				t.Helper()
-				withinBudget(t, what, []*lab.Host{one.host, two.host}, func() {
+				withinBudget(t, what, []*lab.Host{one.Host, two.Host}, func() {
 					begin()
 					time.Sleep(lasts)
 					end()
 					time.Sleep(2 * time.Second)
 				})
-				if !one.holdsAll(vips) || strings.Contains(two.proc.Output(), "address changed") {
+				if !holdsAll(one, vips) || strings.Contains(two.Proc.Output(), "address changed") {
 					t.Fatalf("%s: the VIPs have moved", what)
 				}
 			}
 			nothing := func() {}
-			cutLink := func() { one.host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP") }
-			healLink := func() { one.host.Run("iptables", "-F") }
-			load := r.client.Load(urlOf(vips[19]), lab.Every(time.Second))
+			cutLink := func() { one.Host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP") }
+			healLink := func() { one.Host.Run("iptables", "-F") }
+			load := r.Client.Load(urlOf(vips[19]), lab.Every(time.Second))
 			if !tt.separate && !tt.ipv6 {
 				fault("quiet", 70*time.Second, nothing, nothing)
 			}
 			fault("the cluster's link is cut", 8*time.Second, cutLink, healLink)
 			fault("the active process stands still", 600*time.Millisecond,
-				func() { one.proc.Signal(syscall.SIGSTOP) }, func() { one.proc.Signal(syscall.SIGCONT) })
-			fault("the standby receives nothing", 5*time.Second, func() { two.host.LossIn(100) }, func() { two.host.LossIn(0) })
-			fault("a machine announces a VIP", time.Second, func() { r.director.Announce(netip.MustParseAddr(vips[19])) }, nothing)
+				func() { one.Proc.Signal(syscall.SIGSTOP) }, func() { one.Proc.Signal(syscall.SIGCONT) })
+			fault("the standby receives nothing", 5*time.Second, func() { two.Host.LossIn(100) }, func() { two.Host.LossIn(0) })
+			fault("a machine announces a VIP", time.Second, func() { r.bystander.Announce(netip.MustParseAddr(vips[19])) }, nothing)
 			noneFailed(t, load.Stop())
-			fault("the witness dies", 5*time.Second, func() { r.client.Cut() }, func() { r.client.Heal() })
+			fault("the witness dies", 5*time.Second, func() { r.Client.Cut() }, func() { r.Client.Heal() })
 
 			time.Sleep(3 * time.Second)
 			r.die()
-			lab.Within(t, 400*time.Millisecond, "loadb2 holds the VIPs", func() bool { return two.holdsAll(vips) })
+			lab.Within(t, 400*time.Millisecond, "loadb2 holds the VIPs", func() bool { return holdsAll(two, vips) })
 		})
 	}
 }

@@ -1,11 +1,11 @@
 package scenario
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -58,11 +58,8 @@ func poll(limit time.Duration, ok func() bool) bool {
 	return true
 }
 
-// says runs a command on the director's socket, and wants an exit status and some words.
-func (f *farm) says(command string, want int, words ...string) {
-	f.t.Helper()
-	out, code := f.try(append(strings.Fields(command), "--socket", f.socket())...)
-	if code != want || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out, w) }) {
-		f.t.Errorf("ipvsd %s: exit %d, want %d and %q:\n%s", command, code, want, words, out)
-	}
+// commandSays runs a command on the director's socket, and wants an exit status and some words.
+func commandSays(f *farm.Farm, command string, want int, words ...string) {
+	f.T.Helper()
+	says(f.T, f.WantExit(want, strings.Fields(command)...), words...)
 }

@@ -2,25 +2,25 @@ package scenario
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestCommandsWithFilesOfOthers: root's commands give up its rights for a file of the user ipvsd or of a person,
 // and still do their work. The director runs with the user and the capabilities of its unit.
 func TestCommandsWithFilesOfOthers(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	d := f.director
+	f, _ := farm.NewDR(t, 2)
+	d := f.Host
 	d.Own("/etc", "/var/lib", "/home")
 	d.Private("/run")
 	sh := func(script string) string { t.Helper(); return d.Run("sh", "-ec", script) }
 	run := func(code int, want, args string) string {
 		t.Helper()
-		out, got := tryOn(t, d, strings.Fields(args)...)
+		out, got := farm.TryOn(t, d, strings.Fields(args)...)
 		if got != code || !strings.Contains(out, want) {
 			t.Errorf("ipvsd %s: exit %d, want %d and %q\n%s", args, got, code, want, out)
 		}
@@ -35,14 +35,14 @@ real = [{ address = "192.168.0.101" }]
 type = "external"
 command = ["/bin/sh", "-c", "grep -h '^Uid\\|^Cap[PEAI]' /proc/self/status /proc/$PPID/task/*/status >/run/out/$(id -u)"]
 `
-	web := quick(`scheduler = "rr"`, rs1, rs2)
+	web := farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2)
 	d.Run("sh", "-ec", `sed -i '/^ipvsd:/d' /etc/passwd /etc/group
 printf 'ipvsd:x:4001:4001::/:/bin/false\nalice:x:4002:4002::/home/alice:/bin/sh\n' >>/etc/passwd
 printf 'ipvsd:x:4001:\nalice:x:4002:\n' >>/etc/group
 install -d /etc/ipvsd; install -d -m 1777 /run/out; install -d -o ipvsd /run/ipvsd /var/lib/ipvsd; install "$0" /run/ipvsd-binary
 printf '[director]\ninherit_capabilities = true\n%s%s' "$1" "$2" >/etc/ipvsd/ipvsd.toml; chown ipvsd: /etc/ipvsd/ipvsd.toml
 mkdir -pm 700 /home/alice; printf %s "$1" >/home/alice/new.toml; chmod 664 /home/alice/new.toml; chown -R alice: /home/alice`,
-		os.Getenv(binaryVar), web, more)
+		farm.Binary(), web, more)
 
 	// Each thread of the command has the director's capabilities, 3000, and the program has none.
 	run(0, "more -> ", "probe more")
@@ -76,7 +76,7 @@ printf '[cluster]\nlisten = "192.168.0.103"\njoin = ["192.168.0.104"]\n' | insta
 	daemon := d.Start("setpriv", "--reuid=ipvsd", "--regid=ipvsd", "--clear-groups", "--inh-caps", caps, "--ambient-caps", caps,
 		"/run/ipvsd-binary", "director")
 	lab.Eventually(t, "the director has checked all real servers", func() bool {
-		out, _ := tryOn(t, d, "status", "--json")
+		out, _ := farm.TryOn(t, d, "status", "--json")
 		return strings.Count(out, fmt.Sprintf(`"state": %q`, status.StateUp)) >= 3
 	})
 	run(0, "Nothing to do", "plan")

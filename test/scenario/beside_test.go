@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -19,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord/ldirectordtest"
-	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -148,23 +147,16 @@ func number(t *testing.T, name string, usual int) int {
 // ipvsd imports the files and runs a director with the output.
 func (b *beside) ipvsd(files []cf) {
 	b.t.Helper()
-	argv := []string{os.Getenv(binaryVar), "config", "import", "--from", "ldirectord"}
+	argv := []string{farm.Binary(), "config", "import", "--from", "ldirectord"}
 	for _, f := range files {
 		argv = append(argv, f.path)
 	}
 	out, err := b.ours.Command(context.Background(), argv...).Output()
-	if code := exitStatus(b.t, err); code != 0 && code != 3 { // 3: odd.cf has what can't be carried over
+	if code := farm.ExitStatus(b.t, err); code != 0 && code != 3 { // 3: odd.cf has what can't be carried over
 		b.t.Fatalf("import: %v", err)
 	}
-	text := strings.Replace(string(out), "[director]\n", fmt.Sprintf("[director]\nstate_dir = %q\n", filepath.Join(b.dir, "state")), 1)
-	file, socket := b.write("ipvsd.toml", text, 0o644), filepath.Join(b.dir, "ipvsd.sock")
-	p := b.ours.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", socket)
-	b.logs = append(b.logs, func() { b.t.Logf("ipvsd with\n%s\n%s", text, p.Output()) })
-	lab.Eventually(b.t, "ipvsd is ready", func() bool {
-		var s status.Status
-		out, code := tryOn(b.t, b.ours, "status", "--json", "--socket", socket)
-		return code != 1 && json.Unmarshal([]byte(out), &s) == nil && s.Ready
-	})
+	d := farm.NewDirector(b.t, b.ours)
+	startImported(d, strings.Replace(string(out), "[director]\n", fmt.Sprintf("[director]\nstate_dir = %q\n", d.StateDir()), 1))
 }
 
 // handOver gives ldirectord's host the table as it is now, but for some virtual
@@ -322,9 +314,7 @@ func newNginx(t *testing.T, h *lab.Host, dir string) *nginx {
 		t.Fatal(err)
 	}
 	n.page(n.text)
-	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, nginxFile, dir), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	farm.WriteFile(t, filepath.Join(dir, "nginx.conf"), fmt.Sprintf(nginxFile, dir), 0o644)
 	n.start()
 	return n
 }
@@ -333,9 +323,7 @@ func newNginx(t *testing.T, h *lab.Host, dir string) *nginx {
 func (n *nginx) page(text string) {
 	n.t.Helper()
 	for _, name := range []string{"index.html", "deep/page.html"} {
-		if err := os.WriteFile(filepath.Join(n.dir, name), []byte(text), 0o644); err != nil {
-			n.t.Fatal(err)
-		}
+		farm.WriteFile(n.t, filepath.Join(n.dir, name), text, 0o644)
 	}
 }
 

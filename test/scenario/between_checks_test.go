@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -36,9 +36,9 @@ func awaitServer(t *testing.T, load *lab.Load, server string, limit time.Duratio
 }
 
 // killAndCut lets a real server die twice under load: its process, and its machine.
-func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
+func killAndCut(t *testing.T, f *farm.Farm, webs []*lab.Web, url string) {
 	t.Helper()
-	load := f.client.Load(url, lab.Deadline(4*time.Second))
+	load := f.Client.Load(url, lab.Deadline(4*time.Second))
 	time.Sleep(500 * time.Millisecond)
 	victim := 0
 	if load.Report().Servers["web1"].Count == 0 { // by a hash
@@ -61,11 +61,11 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 
 	began = time.Now()
 	time.Sleep(300 * time.Millisecond)
-	if load.Since(began.Add(100*time.Millisecond), f.nodes[victim].Name) == 0 { // wlc still counts the refused connections
+	if load.Since(began.Add(100*time.Millisecond), f.Nodes[victim].Name) == 0 { // wlc still counts the refused connections
 		victim = 1 - victim
 	}
 	began = time.Now()
-	f.nodes[victim].Cut()
+	f.Nodes[victim].Cut()
 	lab.Within(t, silentLimit+40*time.Millisecond, "the server has weight 0", func() bool { return !allServe(f) }) // 40 ms until its first client
 	time.Sleep(1200 * time.Millisecond)
 	load.Stop() // waits for the requests on the way
@@ -74,34 +74,34 @@ func killAndCut(t *testing.T, f *farm, webs []*lab.Web, url string) {
 	if len(r.Failed) > 1 || r.Slowest > 1500*time.Millisecond {
 		t.Errorf("cut: want at most 1 failure, and no request slower than 1.5 s: %v", r)
 	}
-	f.nodes[victim].Heal()
+	f.Nodes[victim].Heal()
 	lab.Within(t, time.Second, "the server has its weight again", func() bool { return allServe(f) })
 }
 
 // allServe reports whether the kernel has two real servers with weight.
-func allServe(f *farm) bool {
-	return strings.Count(readTable(f.t, f.director), " -w 1") == 2
+func allServe(f *farm.Farm) bool {
+	return strings.Count(farm.ReadTable(f.T, f.Host), " -w 1") == 2
 }
 
 // TestDeathBetweenChecks has the default settings.
 func TestDeathBetweenChecks(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(pairFile(`scheduler = "rr"`+"\n"+rarely, false))
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(pairFile(`scheduler = "rr"`+"\n"+rarely, false))
 	killAndCut(t, f, webs, "http://192.168.0.105/")
 
-	out, code := f.try("explain", "-c", f.file(), "--socket", f.socket(), "192.168.0.101")
+	out, code := f.Try("explain", "-c", f.Config(), "192.168.0.101")
 	told(t, "the story", out, code,
 		`192\.168\.0\.101:80 of web accepts no connections, noticed between two checks: no answer to 24 attempts.*weight 1 to 0`,
 		`192\.168\.0\.101:80 of web accepts connections again; weight 0 to 1`)
-	if log := f.proc.Output(); strings.Contains(log, "real server is down") || strings.Contains(log, "virtual service is") {
+	if log := f.Proc.Output(); strings.Contains(log, "real server is down") || strings.Contains(log, "virtual service is") {
 		t.Errorf("a verdict without a check:\n%s", log)
 	}
 }
 
 func TestDeathWithEachScheduler(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-j", "MARK", "--set-mark", "7")
-	f.director.AddAddr("eth0", vip4+"/32")
+	f, webs := farm.NewDR(t, 2)
+	f.Host.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", farm.VIP4, "-j", "MARK", "--set-mark", "7")
+	f.Host.AddAddr("eth0", farm.VIP4+"/32")
 	for i, keys := range []string{
 		`scheduler = "wlc"`,
 		"scheduler = \"sh\"\nscheduler_flags = [\"sh-fallback\"]",
@@ -112,12 +112,12 @@ func TestDeathWithEachScheduler(t *testing.T) {
 		t.Log(keys)
 		file := pairFile(keys+"\ncheck = { type = \"connect\", port = 80, interval = \"1000h\" }", false)
 		if i == 0 {
-			f.start(file)
+			f.StartReady(file)
 		} else {
-			f.reload(file)
+			f.Reload(file)
 		}
 		lab.Eventually(t, "the reload is in the kernel", func() bool {
-			return strings.Contains(readTable(t, f.director), "-a -f 7") == strings.Contains(keys, "fwmark") && allServe(f)
+			return strings.Contains(farm.ReadTable(t, f.Host), "-a -f 7") == strings.Contains(keys, "fwmark") && allServe(f)
 		})
 		killAndCut(t, f, webs, "http://192.168.0.105/")
 		time.Sleep(31 * time.Second) // the servers get a new budget of SYNs
@@ -127,16 +127,16 @@ func TestDeathWithEachScheduler(t *testing.T) {
 func TestDeathWithEachMethod(t *testing.T) {
 	for _, m := range []struct {
 		method, vip string
-	}{{"nat", vip4}, {"nat", vip6}, {"dr", vip6}, {"tun", vip4}} {
+	}{{"nat", farm.VIP4}, {"nat", farm.VIP6}, {"dr", farm.VIP6}, {"tun", farm.VIP4}} {
 		t.Run(m.method+" "+m.vip, func(t *testing.T) {
-			f := newFarm(t, 2)
-			webs := f.webs()
+			f := farm.New(t, 2)
+			webs := f.StartWebs()
 			if m.method == "nat" {
-				f.behind()
+				f.RouteForNAT()
 			} else {
-				f.setup(m.method, m.vip)
+				f.SetUpNodes(m.method, m.vip)
 			}
-			f.start(pairFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q\n%s", m.method, rarely), m.vip == vip6))
+			f.StartReady(pairFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q\n%s", m.method, rarely), m.vip == farm.VIP6))
 			killAndCut(t, f, webs, "http://"+target(m.vip, 80)+"/")
 		})
 	}
@@ -144,8 +144,8 @@ func TestDeathWithEachMethod(t *testing.T) {
 
 // TestSuspensionIsSafe has a real server that drops only SYNs, like one whose queue is full.
 func TestSuspensionIsSafe(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	for _, h := range f.nodes {
+	f, _ := farm.NewDR(t, 2)
+	for _, h := range f.Nodes {
 		h.Echo("tcp", ":7", h.Name)
 	}
 	file := func(keys string) string {
@@ -153,14 +153,14 @@ func TestSuspensionIsSafe(t *testing.T) {
 	}
 	syns := func(op string, nodes ...int) {
 		for _, i := range nodes {
-			f.nodes[i].Run("iptables", op, "INPUT", "-p", "tcp", "--syn", "-j", "DROP")
+			f.Nodes[i].Run("iptables", op, "INPUT", "-p", "tcp", "--syn", "-j", "DROP")
 		}
 	}
 	weights := func(what string, one, two uint32) {
 		t.Helper()
 		time.Sleep(1500 * time.Millisecond)
-		s := f.status()
-		a, b := real(s, "web", web1+":7"), real(s, "web", web2+":7")
+		s := f.Status()
+		a, b := farm.FindReal(s, "web", web1+":7"), farm.FindReal(s, "web", web2+":7")
 		if a.Weight != one || b.Weight != two || a.State != status.StateUp || !a.InKernel || s.Virtuals[0].Fallback {
 			t.Errorf("%s: want weights %d and %d, without a verdict or the fallback: %+v", what, one, two, s.Virtuals[0])
 		}
@@ -168,9 +168,9 @@ func TestSuspensionIsSafe(t *testing.T) {
 			t.Errorf("%s: the reason is %q", what, a.WeightReason)
 		}
 	}
-	f.start(file(sorryKey))
-	holds := []*lab.Hold{f.client.Hold("tcp", vip4+":7"), f.client.Hold("tcp", vip4+":7")}
-	f.client.Load("tcp://"+vip4+":7", lab.Every(50*time.Millisecond))
+	f.StartReady(file(sorryKey))
+	holds := []*lab.Hold{f.Client.Hold("tcp", farm.VIP4+":7"), f.Client.Hold("tcp", farm.VIP4+":7")}
+	f.Client.Load("tcp://"+farm.VIP4+":7", lab.Every(50*time.Millisecond))
 
 	syns("-A", 0)
 	weights("one is silent", 0, 1)
@@ -179,14 +179,14 @@ func TestSuspensionIsSafe(t *testing.T) {
 	syns("-D", 0, 1)
 	weights("both answer", 1, 1)
 
-	f.must("drain", web2)
+	f.WantExit(0, "drain", web2)
 	syns("-A", 0)
 	weights("the other one drains", 1, 0)
 	syns("-D", 0)
-	f.must("enable", web2)
+	f.WantExit(0, "enable", web2)
 
-	f.directorKeys = "watch_between_checks = false"
-	f.reload(file(""))
+	f.DirectorKeys = "watch_between_checks = false"
+	f.Reload(file(""))
 	syns("-A", 0)
 	weights("turned off", 1, 1)
 	for _, h := range holds {
@@ -198,11 +198,11 @@ func TestSuspensionIsSafe(t *testing.T) {
 
 // TestHealthyServersAreLeftAlone counts what healthy real servers see of the director.
 func TestHealthyServersAreLeftAlone(t *testing.T) {
-	f, _ := drFarm(t, 2)
+	f, _ := farm.NewDR(t, 2)
 	var accepted atomic.Int32
-	for i, h := range f.nodes {
+	for i, h := range f.Nodes {
 		// The second one listens only on the VIP, so it refuses the director's own handshakes.
-		l, err := h.Listen("tcp", []string{":81", vip4 + ":81"}[i])
+		l, err := h.Listen("tcp", []string{":81", farm.VIP4 + ":81"}[i])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,14 +216,14 @@ func TestHealthyServersAreLeftAlone(t *testing.T) {
 		}()
 	}
 	other := strings.NewReplacer(":80", ":81", `"web"`, `"other"`).Replace(pairFile("scheduler = \"rr\"\ncheck = { type = \"ping\" }", false))
-	f.start(pairFile("scheduler = \"rr\"\n"+rarely, false) + other)
+	f.StartReady(pairFile("scheduler = \"rr\"\n"+rarely, false) + other)
 	time.Sleep(time.Second)
 
 	director := netip.MustParseAddr("192.168.0.103")
-	packets := f.nodes[0].Capture(func(b []byte) bool { // TCP over IPv4
+	packets := f.Nodes[0].Capture(func(b []byte) bool { // TCP over IPv4
 		return len(b) > 34 && b[12] == 8 && b[13] == 0 && b[23] == syscall.IPPROTO_TCP && netip.AddrFrom4([4]byte(b[26:])) == director
 	})
-	load := f.client.Load("http://192.168.0.105/")
+	load := f.Client.Load("http://192.168.0.105/")
 	time.Sleep(3 * time.Second)
 	noneFailed(t, load.Stop())
 	if n := len(packets.Stop()); n > 0 {
@@ -232,7 +232,7 @@ func TestHealthyServersAreLeftAlone(t *testing.T) {
 
 	const idle = 10
 	for range idle {
-		c, err := f.client.Dial("tcp", vip4+":81", time.Second)
+		c, err := f.Client.Dial("tcp", farm.VIP4+":81", time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,29 +243,29 @@ func TestHealthyServersAreLeftAlone(t *testing.T) {
 		t.Errorf("long connections: the servers accepted %d, want those of the %d clients", n, idle)
 	}
 
-	stop := sendSYNs(t, f.client, 1024, time.Millisecond, true)
+	stop := sendSYNs(t, f.Client, 1024, time.Millisecond, true)
 	time.Sleep(3 * time.Second)
 	stop()
-	if log := f.proc.Output(); strings.Contains(log, unresponsive) {
+	if log := f.Proc.Output(); strings.Contains(log, unresponsive) {
 		t.Errorf("a healthy server was suspended:\n%s", log)
 	}
 }
 
 // TestReturnAfterVerdict has real servers that their checks took out, with the default interval.
 func TestReturnAfterVerdict(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(pairFile(fmt.Sprintf("scheduler = \"rr\"\ncheck = { type = \"http\", request = %q }", testPage), false))
-	f.client.Load("http://"+vip4, lab.Every(time.Second))
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(pairFile(fmt.Sprintf("scheduler = \"rr\"\ncheck = { type = \"http\", request = %q }", farm.TestPage), false))
+	f.Client.Load("http://"+farm.VIP4, lab.Every(time.Second))
 	for _, c := range []struct {
 		name       string
 		fail, mend func()
 	}{
 		{"refused", webs[0].Close, webs[0].Reopen},
 		{"status 503", func() { bad(webs[0]) }, func() { good(webs[0]) }},
-		{"silent", func() { f.nodes[0].Run("iptables", "-A", "INPUT", "-j", "DROP") }, func() { f.nodes[0].Run("iptables", "-F") }},
+		{"silent", func() { f.Nodes[0].Run("iptables", "-A", "INPUT", "-j", "DROP") }, func() { f.Nodes[0].Run("iptables", "-F") }},
 	} {
 		c.fail()
-		f.awaitState("web", web1+":80", status.StateDown)
+		f.AwaitState("web", web1+":80", status.StateDown)
 		time.Sleep(6500 * time.Millisecond) // a silent server's next check hangs now
 		c.mend()
 		lab.Within(t, defaultInterval, c.name+": the server has its weight again", func() bool { return allServe(f) })
@@ -274,21 +274,21 @@ func TestReturnAfterVerdict(t *testing.T) {
 
 // TestDeathInACluster kills a real server behind an address that all directors have, and after a failover.
 func TestDeathInACluster(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	c := clusterOf(f, 2)
-	c.setup("dr", vip4, edgeVIP)
-	for i, l := range c.lbs {
-		head, _, _ := strings.Cut(c.file(i, witnessed), "[check]")
+	f, webs := farm.NewDR(t, 2)
+	c := farm.ClusterOf(f, 2)
+	c.SetUpNodes("dr", farm.VIP4, edgeVIP)
+	for i, l := range c.Directors {
+		head := c.Head(i, farm.Witnessed)
 		edge := pairFile("scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]\n"+rarely, false)
-		l.start(head + pairFile("scheduler = \"rr\"\n"+rarely, false) + strings.NewReplacer(vip4, edgeVIP, `"web"`, `"edge"`).Replace(edge) +
+		l.Start(head + pairFile("scheduler = \"rr\"\n"+rarely, false) + strings.NewReplacer(farm.VIP4, edgeVIP, `"web"`, `"edge"`).Replace(edge) +
 			fmt.Sprintf("[[group]]\nname = \"edge\"\nvips = [%q]\nholders = \"all\"\n", edgeVIP))
 	}
 	lab.Eventually(t, "both are ready, and one is active", func() bool {
-		return c.lbs[0].status().Ready && c.lbs[1].status().Ready && (c.lbs[0].hasVIP() || c.lbs[1].hasVIP())
+		return c.Directors[0].Status().Ready && c.Directors[1].Status().Ready && (c.Directors[0].HoldsVIP() || c.Directors[1].HoldsVIP())
 	})
 	kill := func(what, vip string) {
 		t.Helper()
-		load := f.client.Load("http://" + vip + "/")
+		load := f.Client.Load("http://" + vip + "/")
 		awaitServer(t, load, "web1", 5*time.Second)
 		began := time.Now()
 		webs[0].Close()
@@ -305,36 +305,36 @@ func TestDeathInACluster(t *testing.T) {
 		awaitServer(t, load, "web1", time.Second)
 		load.Stop()
 	}
-	for _, l := range c.lbs {
-		c.routeEdge(l)
-		kill("holders = all, through "+l.name, edgeVIP)
+	for _, l := range c.Directors {
+		routeEdge(c, l)
+		kill("holders = all, through "+l.Name, edgeVIP)
 	}
-	active, standby := c.lbs[0], c.lbs[1]
-	if standby.hasVIP() {
+	active, standby := c.Directors[0], c.Directors[1]
+	if standby.HoldsVIP() {
 		active, standby = standby, active
 	}
-	active.host.Cut()
-	lab.Eventually(t, standby.name+" has the address", standby.hasVIP)
-	kill("after a failover", vip4)
+	active.Host.Cut()
+	lab.Eventually(t, standby.Name+" has the address", standby.HoldsVIP)
+	kill("after a failover", farm.VIP4)
 }
 
 // TestDeathWithLdirectordFile wants the lines of ldirectord's log, and so its mail, only after failurecount checks.
 func TestDeathWithLdirectordFile(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.director.Private("/var/lib/ipvsd")
-	f.director.AddAddr("eth0", vip4+"/32")
-	log := filepath.Join(f.dir, "log")
-	file := f.save("web.cf", fmt.Sprintf("quiescent=yes\ncheckinterval=2\nfailurecount=3\nlogfile=%q\n"+
-		"virtual=%s:80\n\tchecktype=connect\n\treal=%s gate\n\treal=%s gate\n", log, vip4, web1, web2))
-	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", f.socket())
+	f, webs := farm.NewDR(t, 2)
+	f.Host.Private("/var/lib/ipvsd")
+	f.Host.AddAddr("eth0", farm.VIP4+"/32")
+	log := f.Path("log")
+	file := f.Save("web.cf", fmt.Sprintf("quiescent=yes\ncheckinterval=2\nfailurecount=3\nlogfile=%q\n"+
+		"virtual=%s:80\n\tchecktype=connect\n\treal=%s gate\n\treal=%s gate\n", log, farm.VIP4, web1, web2))
+	f.Launch("-c", file)
 	lab.Eventually(t, "both serve", func() bool { return allServe(f) })
-	f.client.Load("http://"+vip4+"/", lab.Every(100*time.Millisecond))
+	f.Client.Load("http://"+farm.VIP4+"/", lab.Every(100*time.Millisecond))
 	outage := func(lasts time.Duration, suspended bool, lines int) {
 		t.Helper()
 		webs[0].Close()
 		time.Sleep(time.Second)
 		if allServe(f) == suspended {
-			t.Errorf("want suspended = %t:\n%s", suspended, f.table())
+			t.Errorf("want suspended = %t:\n%s", suspended, f.Table())
 		}
 		time.Sleep(lasts - time.Second)
 		webs[0].Reopen()
@@ -347,12 +347,12 @@ func TestDeathWithLdirectordFile(t *testing.T) {
 	outage(time.Second, true, 0)
 	outage(7*time.Second, true, 1)
 
-	f.save("web.cf.toml", "[director]\nwatch_between_checks = false\n")
-	f.director.Run("ipvsadm", "-e", "-t", vip4+":80", "-r", web2, "-g", "-w", "0")
+	f.Save("web.cf.toml", "[director]\nwatch_between_checks = false\n")
+	f.Host.Run("ipvsadm", "-e", "-t", farm.VIP4+":80", "-r", web2, "-g", "-w", "0")
 	time.Sleep(5 * time.Second)
-	f.awaitTable(at(web2, 0))
-	f.proc.Signal(syscall.SIGHUP)
-	f.awaitTable(at(web2, 1))
+	f.AwaitTable(at(web2, 0))
+	f.Proc.Signal(syscall.SIGHUP)
+	f.AwaitTable(at(web2, 1))
 	if err := os.Truncate(log, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -362,13 +362,13 @@ func TestDeathWithLdirectordFile(t *testing.T) {
 // TestLossKeepsHealthyServers loses 20 % of the director's packets in each direction, and stops its process again and again,
 // while clients open connections that never end. `make soak-loss` runs it for an hour.
 func TestLossKeepsHealthyServers(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
-	f.client.Run("iptables", "-A", "OUTPUT", "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "DROP")
-	f.nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "icmp") // only counts
-	f.director.LossIn(20)
-	f.director.LossOut(20)
-	defer sendSYNs(t, f.client, 1024, 50*time.Millisecond, true)()
+	f, _ := farm.NewDR(t, 2)
+	f.StartReady(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", fall = 10 }", false))
+	f.Client.Run("iptables", "-A", "OUTPUT", "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "DROP")
+	f.Nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "icmp") // only counts
+	f.Host.LossIn(20)
+	f.Host.LossOut(20)
+	defer sendSYNs(t, f.Client, 1024, 50*time.Millisecond, true)()
 	began := time.Now()
 	const step = 100 * time.Millisecond
 	var suspended, longest time.Duration // of the time in which the process runs
@@ -380,11 +380,11 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 			}
 			longest = max(longest, suspended)
 		}
-		f.proc.Signal(syscall.SIGSTOP)
+		f.Proc.Signal(syscall.SIGSTOP)
 		time.Sleep(rand.N(1500 * time.Millisecond))
-		f.proc.Signal(syscall.SIGCONT)
+		f.Proc.Signal(syscall.SIGCONT)
 	}
-	log := f.proc.Output()
+	log := f.Proc.Output()
 	t.Logf("%d suspensions, the longest for %v", strings.Count(log, unresponsive), longest)
 	if longest > time.Second {
 		t.Errorf("a healthy server had weight 0 for %v, want at most 1 s:\n%s", longest, log)
@@ -393,21 +393,21 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 		t.Fatalf("a healthy server was taken out:\n%s", log)
 	}
 	var attempts int
-	_, _ = fmt.Sscan(f.nodes[0].Run("iptables", "-nvxL", "INPUT", "1"), &attempts)
+	_, _ = fmt.Sscan(f.Nodes[0].Run("iptables", "-nvxL", "INPUT", "1"), &attempts)
 	t.Logf("in %v, web1 got %d of the director's pings", time.Since(began), attempts)
 	if attempts < int(time.Since(began).Seconds()/2) {
 		t.Error("the director has hardly suspected web1")
 	}
-	f.nodes[0].Cut()
+	f.Nodes[0].Cut()
 	lab.Within(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
 }
 
 // TestRollingRestart restarts one server after the other. The first one has only its last SYN left when it is needed.
 func TestRollingRestart(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", interval = \"15s\" }", false))
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", interval = \"15s\" }", false))
 	time.Sleep(32 * time.Second)
-	load := f.client.Load("http://192.168.0.105/")
+	load := f.Client.Load("http://192.168.0.105/")
 	time.Sleep(time.Second)
 	webs[0].Close()
 	lab.Eventually(t, "web1 has weight 0", func() bool { return !allServe(f) })

@@ -1,21 +1,21 @@
 package scenario
 
 import (
-	"os"
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestCommandsCheckWithDirectorsRights has a director that is not the package's: it runs as bob, with the group 77.
 func TestCommandsCheckWithDirectorsRights(t *testing.T) {
 	f := newShadowUsers(t)
-	f.sh(`install ` + os.Getenv(binaryVar) + ` /run/binary; install -d -o bob /run/state; chown bob /run/ipvsd
+	f.sh(`install ` + farm.Binary() + ` /run/binary; install -d -o bob /run/state; chown bob /run/ipvsd
 		echo secret >/run/roots; chmod 600 /run/roots; install -g 77 -m 640 /run/roots /run/shared
 		install -m 600 /etc/ssl/certs/ca-certificates.crt /run/roots.pem`)
 	file := func(director, check, weight string) string {
-		return "[director]\nstate_dir = '/run/state'\n" + director + "\n[[virtual]]\nname = 'web'\naddress = '" + vip4 + ":80'\n" +
+		return "[director]\nstate_dir = '/run/state'\n" + director + "\n[[virtual]]\nname = 'web'\naddress = '" + farm.VIP4 + ":80'\n" +
 			"check = { " + check + " }\nreal = [{ address = '192.168.0.101', weight = " + weight + " }]\n"
 	}
 	const program, inherit = "type = 'external', command = ['/run/check']", "inherit_capabilities = true"
@@ -28,7 +28,7 @@ func TestCommandsCheckWithDirectorsRights(t *testing.T) {
 	try := func(c trial) {
 		f.put("/run/new.toml", file(c.director, c.check, "5"))
 		f.sh("chown " + c.owner + " /run/new.toml")
-		out, code := tryOn(t, f.director, strings.Fields(c.command+" -c /run/new.toml")...)
+		out, code := farm.TryOn(t, f.Host, strings.Fields(c.command+" -c /run/new.toml")...)
 		ran := f.sh("touch /run/out/ran; cat /run/out/ran; rm /run/out/ran")
 		lacksStep := c.command == "plan" && !strings.Contains(out, "-w 5")
 		if code != c.code || ran != c.ran || !strings.Contains(out, c.says) || lacksStep {
@@ -39,10 +39,10 @@ func TestCommandsCheckWithDirectorsRights(t *testing.T) {
 
 	f.put("/run/old.toml", file("", "type = 'connect'", "1"))
 	const caps = "+net_admin,+net_raw"
-	f.director.Start("setpriv", "--reuid=bob", "--regid=bob", "--groups=77", "--inh-caps", caps, "--ambient-caps", caps,
+	f.Host.Start("setpriv", "--reuid=bob", "--regid=bob", "--groups=77", "--inh-caps", caps, "--ambient-caps", caps,
 		"/run/binary", "director", "-c", "/run/old.toml")
 	lab.Eventually(t, "the real server is up", func() bool {
-		out, _ := tryOn(t, f.director, "status", "--json")
+		out, _ := farm.TryOn(t, f.Host, "status", "--json")
 		return strings.Contains(out, `"state": "up"`)
 	})
 	for _, c := range []trial{
@@ -65,7 +65,7 @@ func TestCommandsCheckWithDirectorsRights(t *testing.T) {
 
 	f.put("/run/new.toml", file("", program, "1"))
 	f.sh("chown mon /run/new.toml")
-	if out, code := tryOn(t, f.director, "plan", "-c", "/run/new.toml"); code != 2 || !strings.Contains(out, ": unknown") {
+	if out, code := farm.TryOn(t, f.Host, "plan", "-c", "/run/new.toml"); code != 2 || !strings.Contains(out, ": unknown") {
 		t.Errorf("an untried check is the only change: exit %d\n%s", code, out)
 	}
 }

@@ -1,43 +1,42 @@
 package scenario
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestCleanStopsSyncDaemons: the daemons and the filters on lo outlive a killed director, but not `ipvsd clean`, which a removal of the package runs.
 func TestCleanStopsSyncDaemons(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startServices(onBothNodes("echo", echoService))
-	lb := c.lbs[1]
-	daemons := func() int { return strings.Count(lb.host.Run("ipvsadm", "-L", "--daemon"), "sync daemon") }
+	c := farm.NewCluster(t, 2)
+	c.StartServices(onBothNodes("echo", echoService))
+	lb := c.Directors[1]
+	daemons := func() int { return strings.Count(lb.Host.Run("ipvsadm", "-L", "--daemon"), "sync daemon") }
 	clean := func() {
-		lb.host.Run(os.Getenv(binaryVar), "clean", "--state-dir", filepath.Join(lb.dir, "state"), "--socket", lb.socket())
+		lb.Must("clean", "--state-dir", lb.StateDir())
 	}
 	lab.Eventually(t, "both daemons run", func() bool { return daemons() == 2 })
 	left := func() bool {
-		return daemons() != 0 || strings.Contains(lb.host.Run("tc", "qdisc", "show", "dev", "lo"), "clsact")
+		return daemons() != 0 || strings.Contains(lb.Host.Run("tc", "qdisc", "show", "dev", "lo"), "clsact")
 	}
-	if lb.stop(); left() {
+	if lb.Stop(); left() {
 		t.Error("a stop left a sync daemon or a filter")
 	}
-	lb.start(mustRead(t, lb.config()))
+	lb.Launch()
 	lab.Eventually(t, "both daemons run again", func() bool { return daemons() == 2 })
-	if lb.proc.Kill(); !left() {
+	if lb.Proc.Kill(); !left() {
 		t.Error("nothing is left to clean")
 	}
 	if clean(); left() {
 		t.Error("ipvsd clean left a sync daemon or a filter")
 	}
-	lb.host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "1") // as an earlier release left it
+	lb.Host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "1") // as an earlier release left it
 	if clean(); left() {
 		t.Error("ipvsd clean left the daemon of an earlier release")
 	}
-	lb.host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "99")
+	lb.Host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "99")
 	if clean(); daemons() != 1 {
 		t.Error("ipvsd clean stopped the daemon of another program")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/deploy/cloud/cloudtest"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -103,12 +104,9 @@ func (v *vpc) serve(addr string, h http.Handler) {
 // language.
 func cloudBlocks(t *testing.T, kind cloudtest.Kind) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/clouds.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := farm.ReadFile(t, "../../docs/clouds.md")
 	blocks := map[string]string{}
-	for i, part := range strings.Split(string(page), "\n```") {
+	for i, part := range strings.Split(page, "\n```") {
 		info, body, _ := strings.Cut(part, "\n")
 		language, cloud, _ := strings.Cut(info, " cloud=")
 		if i%2 == 1 && cloud == string(kind) {
@@ -119,7 +117,7 @@ func cloudBlocks(t *testing.T, kind cloudtest.Kind) map[string]string {
 }
 
 // start sets a director up as the page says and starts it.
-func (v *vpc) start(h *lab.Host, blocks map[string]string, key []byte) {
+func (v *vpc) start(h *lab.Host, blocks map[string]string, key string) {
 	v.t.Helper()
 	h.Private("/etc/ipvsd", "/run/ipvsd", "/var/lib/ipvsd", "/usr/lib/ipvsd")
 	h.Run("sh", "-ec", blocks["sh"])
@@ -132,7 +130,7 @@ func (v *vpc) start(h *lab.Host, blocks map[string]string, key []byte) {
 	}
 	h.Run("cp", filepath.Join(scripts, "move-elastic-ip"), filepath.Join(scripts, "move-reserved-ip"), "/usr/lib/ipvsd/")
 	for name, text := range map[string]string{
-		"cluster.key": string(key), "ipvsd.toml": strings.ReplaceAll(blocks["toml"], "snat = true\n", ""),
+		"cluster.key": key, "ipvsd.toml": strings.ReplaceAll(blocks["toml"], "snat = true\n", ""),
 		"cloud.conf": strings.ReplaceAll(blocks["text"], "TOKEN", cloudtest.Token),
 	} {
 		err := h.Do(func() error { return os.WriteFile("/etc/ipvsd/"+name, []byte(text), 0o600) })
@@ -140,21 +138,17 @@ func (v *vpc) start(h *lab.Host, blocks map[string]string, key []byte) {
 			v.t.Fatal(err)
 		}
 	}
-	cmd := h.Command(v.t.Context(), os.Getenv(binaryVar), "director")
+	cmd := h.Command(v.t.Context(), farm.Binary(), "director")
 	cmd.Env = v.env
 	proc := h.StartCmd(cmd)
 	v.procs = append(v.procs, proc)
-	v.t.Cleanup(func() {
-		if v.t.Failed() {
-			v.t.Logf("%s:\n%s", h.Name, proc.Output())
-		}
-	})
+	farm.LogOnFailure(v.t, h.Name, proc)
 }
 
 // status is a director's status. Its socket is in a folder that only its host sees.
 func (v *vpc) status(i int) status.Status {
 	v.t.Helper()
-	return statusOf(v.t, fmt.Sprintf("/proc/%d/root/run/ipvsd/ipvsd.sock", v.procs[i].PID()))
+	return farm.StatusAt(v.t, fmt.Sprintf("/proc/%d/root/run/ipvsd/ipvsd.sock", v.procs[i].PID()))
 }
 
 // active moves the role to director i; it doesn't wait for the cloud.
@@ -162,7 +156,7 @@ func (v *vpc) active(i int) bool {
 	v.t.Helper()
 	s := v.status(i)
 	if s.Ready && !s.Active {
-		tryOn(v.t, v.lbs[i], "failover", "--to", v.lbs[i].Name)
+		farm.TryOn(v.t, v.lbs[i], "failover", "--to", v.lbs[i].Name)
 	}
 	return s.Active
 }
@@ -199,12 +193,7 @@ func TestClouds(t *testing.T) {
 	for _, p := range providers {
 		t.Run(string(p.kind), func(t *testing.T) {
 			v := newVPC(t, p)
-			file := filepath.Join(t.TempDir(), "cluster.key")
-			v.router.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", file)
-			key, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			key := farm.ReadFile(t, farm.NewKey(t, v.router))
 			for _, h := range v.lbs {
 				v.start(h, cloudBlocks(t, p.kind), key)
 			}

@@ -10,13 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestClusterFaults hurts one cluster in many ways, each time until it is whole
 // again.
 func TestClusterFaults(t *testing.T) {
-	tr := startTwo(t, witnessed)
+	tr := startTwo(t, farm.Witnessed)
 	home := map[string]string{"default": "loadb1"}
 	tr.unmoved()
 	tr.arrange("nobody moved", home)
@@ -30,14 +31,14 @@ func TestClusterFaults(t *testing.T) {
 // who comes back never takes the address back, and never holds it beside the
 // other.
 func (tr *trial) returns() {
-	t := tr.t
-	one, two := tr.lbs[0], tr.lbs[1]
+	t := tr.T
+	one, two := tr.Directors[0], tr.Directors[1]
 
-	one.proc.Signal(syscall.SIGSTOP)
+	one.Proc.Signal(syscall.SIGSTOP)
 	frozen := time.Now()
-	lab.Eventually(t, "loadb2 holds the address of the frozen one", func() bool { return two.hasVIP() && !one.hasVIP() })
+	lab.Eventually(t, "loadb2 holds the address of the frozen one", func() bool { return two.HoldsVIP() && !one.HoldsVIP() })
 	time.Sleep(10*time.Second - time.Since(frozen))
-	one.proc.Signal(syscall.SIGCONT)
+	one.Proc.Signal(syscall.SIGCONT)
 	if d := tr.both(tr.places[0], 3*time.Second); d > time.Second {
 		t.Errorf("after it went on, both held the address for %v", d)
 	}
@@ -45,9 +46,9 @@ func (tr *trial) returns() {
 	tr.because("frozen for 10 s", one, "default", core.LeaseLapsed, core.Refuted)
 	tr.logged(one, "code="+string(core.LeaseLapsed))
 
-	two.proc.Kill()
+	two.Proc.Kill()
 	tr.whole("killed", "loadb1", core.HolderDead)
-	two.start(tr.file(1, witnessed))
+	two.Start(tr.File(1, farm.Witnessed))
 	tr.whole("started again", "loadb1", core.HolderDead)
 	tr.because("started again", two, "default", core.HolderKnown, core.Recovered, core.Refuted)
 }
@@ -55,8 +56,8 @@ func (tr *trial) returns() {
 // unmoved does what mustn't move the address: a wrong clock, packets lost one
 // way and now and then, a busy processor.
 func (tr *trial) unmoved() {
-	t := tr.t
-	one := tr.lbs[0]
+	t := tr.T
+	one := tr.Directors[0]
 
 	// All hosts of the lab have one clock. Where it is the machine's own, it
 	// isn't ours to set.
@@ -71,31 +72,31 @@ func (tr *trial) unmoved() {
 
 	// The other way is in TestClusterPartition.
 	tr.steady("the active one doesn't hear the standby", func() {
-		one.host.Run("iptables", "-I", "INPUT", "-s", "192.168.0.112", "-j", "DROP")
+		one.Host.Run("iptables", "-I", "INPUT", "-s", "192.168.0.112", "-j", "DROP")
 		time.Sleep(5 * time.Second)
-		one.host.Run("iptables", "-F", "INPUT")
+		one.Host.Run("iptables", "-F", "INPUT")
 	})
 
 	// A director whose checks fail for seconds hands over, and rightly so.
 	checkEvery := func(interval string) {
-		for i, l := range tr.lbs {
-			l.reload(strings.Replace(tr.file(i, witnessed), `interval = "500ms"`, `interval = "`+interval+`"`, 1))
+		for i, l := range tr.Directors {
+			l.Reload(strings.Replace(tr.File(i, farm.Witnessed), `interval = "500ms"`, `interval = "`+interval+`"`, 1))
 		}
 	}
 	tr.steady("a fifth of all packets is lost", func() {
 		checkEvery("1m")
 		defer checkEvery("500ms")
-		one.host.LossIn(20)
-		one.host.LossOut(20)
+		one.Host.LossIn(20)
+		one.Host.LossOut(20)
 		time.Sleep(20 * time.Second)
-		one.host.LossIn(0)
-		one.host.LossOut(0)
+		one.Host.LossIn(0)
+		one.Host.LossOut(0)
 	})
 
 	tr.steady("the processor is busy", func() {
 		var loops []*lab.Proc
 		for range 4 {
-			loops = append(loops, one.host.Start("sh", "-c", "while :; do :; done"))
+			loops = append(loops, one.Host.Start("sh", "-c", "while :; do :; done"))
 		}
 		time.Sleep(2 * time.Second)
 		for _, p := range loops {
@@ -121,16 +122,16 @@ func stepClock(t *testing.T, by time.Duration) {
 // split cuts two directors apart completely, each on its side, as the policies
 // have it (cluster/core/testdata/partitions.md).
 func (tr *trial) split() {
-	t := tr.t
-	one, two := tr.lbs[0], tr.lbs[1]
+	t := tr.T
+	one, two := tr.Directors[0], tr.Directors[1]
 	vip := tr.places[0]
 	// Frames are lost and the carrier stays: a cable that is pulled is a fault
 	// that its owner sees.
-	cut := func(l *lb) { l.host.LossIn(100); l.host.LossOut(100) }
-	heal := func(l *lb) time.Time { l.host.LossIn(0); l.host.LossOut(0); return time.Now() }
+	cut := func(l *farm.Director) { l.Host.LossIn(100); l.Host.LossOut(100) }
+	heal := func(l *farm.Director) time.Time { l.Host.LossIn(0); l.Host.LossOut(0); return time.Now() }
 	healed := func(what string, from time.Time) {
 		t.Helper()
-		lab.Eventually(t, what+": one holder", func() bool { return one.holds(vip) != two.holds(vip) })
+		lab.Eventually(t, what+": one holder", func() bool { return vip.isOn(one) != vip.isOn(two) })
 		t.Logf("%s: one holder %v after healing", what, time.Since(from).Round(10*time.Millisecond))
 	}
 
@@ -138,7 +139,7 @@ func (tr *trial) split() {
 	tr.steady("the standby is cut off", func() {
 		cut(two)
 		time.Sleep(5 * time.Second)
-		if two.hasVIP() {
+		if two.HoldsVIP() {
 			t.Error("the standby that was cut off took the address")
 		}
 		heal(two)
@@ -149,9 +150,9 @@ func (tr *trial) split() {
 	// The other one, which has the witness, takes over. The active one doesn't
 	// give up: it can't know that somebody else serves.
 	cut(one)
-	lab.Eventually(t, "loadb2 takes over", two.hasVIP)
+	lab.Eventually(t, "loadb2 takes over", two.HoldsVIP)
 	time.Sleep(2 * time.Second)
-	if !one.hasVIP() {
+	if !one.HoldsVIP() {
 		t.Error("the active one that was cut off gave up, which the policy doesn't say")
 	}
 	healed("the active one was cut off", heal(one))
@@ -159,8 +160,8 @@ func (tr *trial) split() {
 	tr.because("the active one was cut off", one, "default", core.HigherTerm, core.OtherHealthy, core.Refuted)
 
 	// The adverts of a director that receives nothing must not keep the address there.
-	two.host.LossIn(100)
-	lab.Within(t, 3*time.Second, "loadb1 takes over", one.hasVIP)
+	two.Host.LossIn(100)
+	lab.Within(t, 3*time.Second, "loadb1 takes over", one.HoldsVIP)
 	tr.served("the active one receives nothing")
 	tr.logged(one, "cluster note", "code="+string(core.PeerReceivesNothing))
 	healed("the active one received nothing", heal(two))
@@ -168,15 +169,15 @@ func (tr *trial) split() {
 
 	// Without a quorum both hold it, whoever is cut off.
 	const none = `quorum = "none"`
-	for i, l := range tr.lbs {
-		l.reload(tr.file(i, none))
+	for i, l := range tr.Directors {
+		l.Reload(tr.File(i, none))
 	}
 	cut(one)
-	lab.Eventually(t, "both hold it", func() bool { return one.hasVIP() && two.hasVIP() })
+	lab.Eventually(t, "both hold it", func() bool { return one.HoldsVIP() && two.HoldsVIP() })
 	time.Sleep(time.Second)
 	healed(`quorum = "none"`, heal(one))
 	holder := "loadb2"
-	if one.hasVIP() {
+	if one.HoldsVIP() {
 		holder = "loadb1"
 	}
 	tr.whole(`quorum = "none"`, holder, core.HolderDead)

@@ -2,12 +2,12 @@ package scenario
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // TestClusterKinds has a cluster whose gossip, witness and tutorial's service are
@@ -16,46 +16,46 @@ import (
 // live through a planned move and through a machine's death.
 func TestClusterKinds(t *testing.T) {
 	const gateway = "10.0.0.254"
-	c := newCluster(t, 2)
-	for i, l := range c.lbs {
-		l.host.Attach("inside", "eth1", fmt.Sprintf("10.0.0.%d/24", 111+i))
+	c := farm.NewCluster(t, 2)
+	for i, l := range c.Directors {
+		l.Host.Attach("inside", "eth1", fmt.Sprintf("10.0.0.%d/24", 111+i))
 	}
-	for i, h := range c.nodes {
-		h.Run(os.Getenv(binaryVar), "realserver", "setup", "--method", "dr", "--vip", vip4, "--vip", vip6)
-		inner := c.net.Bare(fmt.Sprintf("inner%d", i+1)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.%d/24", 11+i))
+	for i, h := range c.Nodes {
+		h.Run(farm.Binary(), "realserver", "setup", "--method", "dr", "--vip", farm.VIP4, "--vip", farm.VIP6)
+		inner := c.Net.Bare(fmt.Sprintf("inner%d", i+1)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.%d/24", 11+i))
 		inner.Route("default", gateway)
-		inner.Web(":80", fmt.Sprintf("web%d", i+1)).Page(testPage, 200, testBody)
+		inner.Web(":80", fmt.Sprintf("web%d", i+1)).Page(farm.TestPage, 200, farm.TestBody)
 		inner.Echo("tcp", ":7", inner.Name)
 	}
 	file := func(i int) string {
-		dr := c.file(i, witnessed)
+		dr := c.File(i, farm.Witnessed)
 		_, virtuals, _ := strings.Cut(dr, "\n[[virtual]]")
 		nat := strings.NewReplacer(`name = "`, `name = "nat-`, `scheduler = "rr"`, "scheduler = \"rr\"\nforward = \"nat\"").Replace("\n[[virtual]]" + virtuals)
 		return inIPv6(dr) + behindNAT(nat) + "\n[[vip]]\naddress = \"" + gateway + "\"\ninterface = \"eth1\"\n"
 	}
 	tr := newTrial(c)
-	tr.places = append(tr.places, place{vip6, "eth0", "default"}, place{gateway, "eth1", "default"})
+	tr.places = append(tr.places, place{farm.VIP6, "eth0", "default"}, place{gateway, "eth1", "default"})
 	tr.table = nil
 	for _, line := range tutorialTable {
 		tr.table = append(tr.table, inIPv6(line), behindNAT(line))
 	}
 
-	one, two := tr.lbs[0], tr.lbs[1]
-	c.startWith(file)
+	one, two := tr.Directors[0], tr.Directors[1]
+	c.StartWith(file)
 	tr.whole("the start", "loadb1")
 	tr.begin("http://[fd00::105]/", "[fd00::105]:7")
 	tr.tutorialTraffic()
 
-	one.stop()
+	one.Stop()
 	tr.whole("SIGTERM", "loadb2", planned...)
-	one.start(file(0))
+	one.Start(file(0))
 	tr.whole("the first one is back", "loadb2")
 
-	two.die()
+	two.PowerOff()
 	tr.awaitMove("loadb1")
-	two.host.Heal()
+	two.Host.Heal()
 	tr.whole("the second machine died", "loadb1", core.HolderDead)
-	two.start(file(1))
+	two.Start(file(1))
 	tr.whole("the second machine is back", "loadb1")
 	tr.end()
 }
@@ -75,15 +75,15 @@ func behindNAT(text string) string {
 // for an address of its own, and has the other's while that is dead.
 func TestClusterGroups(t *testing.T) {
 	const mail4 = "192.168.0.106"
-	c := newCluster(t, 2)
-	for _, h := range c.nodes {
-		h.Run(os.Getenv(binaryVar), "realserver", "setup", "--method", "dr", "--vip", vip4, "--vip", mail4)
+	c := farm.NewCluster(t, 2)
+	for _, h := range c.Nodes {
+		h.Run(farm.Binary(), "realserver", "setup", "--method", "dr", "--vip", farm.VIP4, "--vip", mail4)
 	}
 	tr := newTrial(c)
-	tr.places = []place{{vip4, "eth0", "web"}, {mail4, "eth0", "mail"}}
+	tr.places = []place{{farm.VIP4, "eth0", "web"}, {mail4, "eth0", "mail"}}
 	tr.table = append([]string{"-A -t 192.168.0.106:80 -s rr", "-a -t 192.168.0.106:80 -r 192.168.0.101:80 -g -w 1"}, tr.table...)
 	file := func(i int) string {
-		return c.file(i, relaxed) + fmt.Sprintf(`
+		return c.File(i, relaxed) + fmt.Sprintf(`
 [[virtual]]
 name = "mail"
 address = "192.168.0.106:80"
@@ -103,22 +103,22 @@ priority = %d
 `, 100-50*i, 50+50*i)
 	}
 	apart := map[string]string{"web": "loadb1", "mail": "loadb2"}
-	for i, l := range c.lbs {
-		l.start(file(i))
+	for i, l := range c.Directors {
+		l.Start(file(i))
 	}
 	tr.await("both groups are held", func() bool {
-		return tr.lbs[0].group("web").Holder != "" && tr.lbs[1].group("mail").Holder != ""
+		return tr.Directors[0].Group("web").Holder != "" && tr.Directors[1].Group("mail").Holder != ""
 	})
 	tr.arrange("both serve", apart)
 	tr.tutorialTraffic()
-	tr.loads = append(tr.loads, c.client.Load("http://192.168.0.106/"))
+	tr.loads = append(tr.loads, c.Client.Load("http://192.168.0.106/"))
 
-	tr.lbs[1].die()
+	tr.Directors[1].PowerOff()
 	tr.awaitMove("loadb1")
 	tr.whole("the second machine died", "loadb1")
-	tr.because("the second machine died", tr.lbs[0], "mail", core.HolderDead)
-	tr.lbs[1].host.Heal()
-	tr.lbs[1].start(file(1))
+	tr.because("the second machine died", tr.Directors[0], "mail", core.HolderDead)
+	tr.Directors[1].Host.Heal()
+	tr.Directors[1].Start(file(1))
 	tr.whole("it is back", "loadb1")
 	tr.arrange("both serve again", apart)
 	tr.served("both serve again")
@@ -127,17 +127,17 @@ priority = %d
 
 // arrange moves each group to a director, if it isn't there already.
 func (tr *trial) arrange(what string, where map[string]string) {
-	tr.t.Helper()
+	tr.T.Helper()
 	tr.await(what, func() bool {
 		all := true
 		for group, to := range where {
 			l := tr.lb(to)
-			if l.group(group).Holder == to {
+			if l.Group(group).Holder == to {
 				continue
 			}
 			all = false
-			out, code := tryOn(tr.t, l.host, "failover", "--group", group, "--to", to, "--socket", l.socket())
-			tr.t.Logf("failover --group %s --to %s: exit %d: %s", group, to, code, strings.TrimSpace(out))
+			out, code := l.Try("failover", "--group", group, "--to", to)
+			tr.T.Logf("failover --group %s --to %s: exit %d: %s", group, to, code, strings.TrimSpace(out))
 		}
 		return all
 	})
@@ -147,10 +147,10 @@ func (tr *trial) arrange(what string, where map[string]string) {
 // awaitMove waits until a director has all addresses: before that a dead one
 // must not come back.
 func (tr *trial) awaitMove(name string) {
-	tr.t.Helper()
+	tr.T.Helper()
 	tr.await(name+" takes over", func() bool {
 		for _, p := range tr.places {
-			if !tr.lb(name).holds(p) {
+			if !p.isOn(tr.lb(name)) {
 				return false
 			}
 		}

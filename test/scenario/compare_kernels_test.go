@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -24,9 +25,9 @@ const (
 )
 
 // templates returns the real server of each valid template in a director's kernel, by client.
-func (l *lb) templates() map[string]string {
+func templates(l *farm.Director) map[string]string {
 	servers := map[string]string{}
-	for line := range strings.Lines(connectionsOf(l.t, l.host)) {
+	for line := range strings.Lines(connectionsOf(l.T, l.Host)) {
 		if f := strings.Fields(line); len(f) > 7 && f[2] == "0000" && f[4] == "000B" {
 			servers[f[1]] = f[5]
 		}
@@ -36,75 +37,75 @@ func (l *lb) templates() map[string]string {
 
 // TestKernelsAreCompared: the standby repairs what no record tells it, and harmless differences raise no alarm.
 func TestKernelsAreCompared(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, h := range c.nodes {
+	c := farm.NewCluster(t, 2)
+	for _, h := range c.Nodes {
 		h.QuietServer(":9")
 		h.QuietServer(":11")
 		h.QuietServer(":13")
 	}
-	services := onBothNodes("sticky", "address = \""+vip4+":11\"\npersistence = \"1h\"") + onBothNodes("quiet", quietService)
-	c.startServices(services)
-	active, standby := c.lbs[0], c.lbs[1]
+	services := onBothNodes("sticky", "address = \""+farm.VIP4+":11\"\npersistence = \"1h\"") + onBothNodes("quiet", quietService)
+	c.StartServices(services)
+	active, standby := c.Directors[0], c.Directors[1]
 
-	ending, living := c.client.Rest(6, vip4+":9"), c.client.Rest(4, vip4+":9")
-	standby.awaitQuiet("at first", 10)
-	standby.stop()
+	ending, living := c.Client.Rest(6, farm.VIP4+":9"), c.Client.Rest(4, farm.VIP4+":9")
+	awaitQuiet(standby, "at first", 10)
+	standby.Stop()
 	ending.Broken()
 	time.Sleep(5 * time.Second)
-	standby.start(c.head(1) + services)
-	standby.awaitQuiet("but those that have ended", 4)
+	standby.Start(c.Head(1, farm.Witnessed) + services)
+	awaitQuiet(standby, "but those that have ended", 4)
 
 	late := onBothNodes("late", `address = "192.168.0.105:13"`)
-	standby.reload(c.head(1) + services + strings.Replace(late, `, { address = "192.168.0.102" }]`, "]", 1))
-	active.reload(c.head(0) + services + late)
+	standby.Reload(c.Head(1, farm.Witnessed) + services + strings.Replace(late, `, { address = "192.168.0.102" }]`, "]", 1))
+	active.Reload(c.Head(0, farm.Witnessed) + services + late)
 	time.Sleep(3 * time.Second)
-	early := c.client.Rest(4, vip4+":13")
+	early := c.Client.Rest(4, farm.VIP4+":13")
 	time.Sleep(noticeTime)
-	standby.reload(c.head(1) + services + late)
+	standby.Reload(c.Head(1, farm.Witnessed) + services + late)
 	lab.Within(t, 10*time.Second, "it counts those of a real server that came late", func() bool {
-		n, _ := standby.counts("late")
-		return n == 4 && standby.hasAll()
+		n, _ := standby.Connections("late")
+		return n == 4 && standby.HasAllConnections()
 	})
 
 	visit := func() map[string]string {
-		c.client.Rest(1, vip4+":11").Broken()
-		return active.templates()
+		c.Client.Rest(1, farm.VIP4+":11").Broken()
+		return templates(active)
 	}
 	first := visit()
 	server := map[string]string{"C0A80065": web1, "C0A80066": "192.168.0.102"}[first["C0A80001"]]
-	c.client.Rest(1, vip4+":11") // keeps the drain open
-	active.must("drain", "--virtual", "sticky", server)
+	c.Client.Rest(1, farm.VIP4+":11") // keeps the drain open
+	active.WantExit(0, "drain", "--virtual", "sticky", server)
 	moved := visit()
-	active.must("enable", "--virtual", "sticky", server)
+	active.WantExit(0, "enable", "--virtual", "sticky", server)
 	if len(moved) != 1 || moved["C0A80001"] == first["C0A80001"] {
 		t.Fatalf("the drain has moved the client from %v to %v", first, moved)
 	}
 	lab.Within(t, 15*time.Second, "the standby has the client's new server", func() bool {
-		return standby.templates()["C0A80001"] == moved["C0A80001"] && standby.hasAll()
+		return templates(standby)["C0A80001"] == moved["C0A80001"] && standby.HasAllConnections()
 	})
 
 	// Unanswered SYNs count as active for a minute, and only on the active director.
-	active.host.Route("198.18.0.0/15", "192.168.0.1")
+	active.Host.Route("198.18.0.0/15", "192.168.0.1")
 	doubts := 0
 	for second := range 40 {
 		if second%4 == 0 {
-			to := netip.MustParseAddrPort(vip4 + ":9")
-			c.client.Flood(lab.Flood{Via: active.host.MAC(), To: to, Flags: lab.SYN, First: second, N: 2, Packets: 1})
+			to := netip.MustParseAddrPort(farm.VIP4 + ":9")
+			c.Client.Flood(lab.Flood{Via: active.Host.MAC(), To: to, Flags: lab.SYN, First: second, N: 2, Packets: 1})
 		}
 		time.Sleep(time.Second)
-		if s := standby.status(); len(s.Problems) > 0 {
+		if s := standby.Status(); len(s.Problems) > 0 {
 			t.Fatalf("after %d s of handshakes: %v", second, s.Problems)
 		}
-		if !standby.hasAll() {
+		if !standby.HasAllConnections() {
 			doubts++
 		}
 	}
 	if doubts > 8 {
 		t.Errorf("the standby has doubted for %d of 40 s", doubts)
 	}
-	lab.Eventually(t, "the standby has all connections", standby.hasAll)
-	active.die()
-	lab.Eventually(t, "the standby takes over", standby.hasVIP)
+	lab.Eventually(t, "the standby has all connections", standby.HasAllConnections)
+	active.PowerOff()
+	lab.Eventually(t, "the standby takes over", standby.HoldsVIP)
 	atMostBroken(t, "older than the standby", living, 0)
 	atMostBroken(t, "older than its real server", early, 0)
 }
@@ -112,42 +113,42 @@ func TestKernelsAreCompared(t *testing.T) {
 // streamFault harms the way of the connections, until the result is called.
 type streamFault struct {
 	name string
-	hurt func(active, standby *lb) (heal func())
+	hurt func(active, standby *farm.Director) (heal func())
 }
 
-func commands(l *lb, hurt, heal string) func() {
-	l.shell(hurt)
-	return func() { l.shell(heal) }
+func commands(l *farm.Director, hurt, heal string) func() {
+	shell(l, hurt)
+	return func() { shell(l, heal) }
 }
 
-func dropOnLo(l *lb, match string) func() {
+func dropOnLo(l *farm.Director, match string) func() {
 	rule := " INPUT -i lo -p udp " + match + " -j DROP"
 	return commands(l, "iptables -I"+rule, "iptables -D"+rule)
 }
 
 var streamFaults = []streamFault{
-	{"the stream is dropped", func(_, s *lb) func() { return s.dropStream() }},
-	{"the stream is delayed", func(a, _ *lb) func() { return a.holdStream() }},
-	{"the master is stopped", func(a, _ *lb) func() { return commands(a, "ipvsadm --stop-daemon master || true", "true") }},
-	{"the backup is stopped", func(_, s *lb) func() { return commands(s, "ipvsadm --stop-daemon backup || true", "true") }},
-	{"the active director's lo is closed", func(a, _ *lb) func() { return dropOnLo(a, "") }},
-	{"the standby's lo drops long messages", func(_, s *lb) func() { return dropOnLo(s, "-m length --length 100:") }},
-	{"the master's queue overflows", func(a, _ *lb) func() {
-		before := a.host.Sysctl("net.ipv4.vs.sync_qlen_max")
-		a.host.SetSysctl("net.ipv4.vs.sync_qlen_max", "0")
-		return func() { a.host.SetSysctl("net.ipv4.vs.sync_qlen_max", before) }
+	{"the stream is dropped", func(_, s *farm.Director) func() { return dropStream(s) }},
+	{"the stream is delayed", func(a, _ *farm.Director) func() { return holdStream(a) }},
+	{"the master is stopped", func(a, _ *farm.Director) func() { return commands(a, "ipvsadm --stop-daemon master || true", "true") }},
+	{"the backup is stopped", func(_, s *farm.Director) func() { return commands(s, "ipvsadm --stop-daemon backup || true", "true") }},
+	{"the active director's lo is closed", func(a, _ *farm.Director) func() { return dropOnLo(a, "") }},
+	{"the standby's lo drops long messages", func(_, s *farm.Director) func() { return dropOnLo(s, "-m length --length 100:") }},
+	{"the master's queue overflows", func(a, _ *farm.Director) func() {
+		before := a.Host.Sysctl("net.ipv4.vs.sync_qlen_max")
+		a.Host.SetSysctl("net.ipv4.vs.sync_qlen_max", "0")
+		return func() { a.Host.SetSysctl("net.ipv4.vs.sync_qlen_max", before) }
 	}},
-	{"the standby's daemon hangs", func(_, s *lb) func() {
-		s.proc.Signal(syscall.SIGSTOP)
+	{"the standby's daemon hangs", func(_, s *farm.Director) func() {
+		s.Proc.Signal(syscall.SIGSTOP)
 		time.Sleep(time.Second)
-		s.proc.Signal(syscall.SIGCONT)
+		s.Proc.Signal(syscall.SIGCONT)
 		return func() {}
 	}},
-	{"a program replaces the standby's real servers", func(_, s *lb) func() {
-		server := fmt.Sprintf("-t %s:9 -r %s:9", vip4, web1)
+	{"a program replaces the standby's real servers", func(_, s *farm.Director) func() {
+		server := fmt.Sprintf("-t %s:9 -r %s:9", farm.VIP4, web1)
 		return commands(s, "ipvsadm -d "+server+"; sleep 0.1; ipvsadm -a "+server+" -g || true", "true")
 	}},
-	{"the standby reboots", func(_, s *lb) func() { s.reboot(); return func() {} }},
+	{"the standby reboots", func(_, s *farm.Director) func() { s.Reboot(); return func() {} }},
 }
 
 // TestStreamFaults cuts the active director's cable as soon as the standby says that it has all connections, with the
@@ -160,12 +161,12 @@ func TestStreamFaults(t *testing.T) {
 		if len(order) < 2 {
 			order = r.Perm(len(streamFaults))
 		}
-		lab.Eventually(t, "the standby has all connections", standby.hasAll)
-		resting := []*lab.Resting{c.client.Rest(3, vip4+":9")}
+		lab.Eventually(t, "the standby has all connections", standby.HasAllConnections)
+		resting := []*lab.Resting{c.Client.Rest(3, farm.VIP4+":9")}
 		what, heals := fmt.Sprintf("seed %d, round %d", *streamSeed, round), []func(){}
 		for _, i := range order[:2] {
 			what, heals = what+"; "+streamFaults[i].name, append(heals, streamFaults[i].hurt(active, standby))
-			resting = append(resting, c.client.Rest(1+r.IntN(6), vip4+":9"))
+			resting = append(resting, c.Client.Rest(1+r.IntN(6), farm.VIP4+":9"))
 		}
 		order = order[2:]
 		heal := func() {
@@ -173,22 +174,22 @@ func TestStreamFaults(t *testing.T) {
 				heals[0]()
 			}
 		}
-		if time.Sleep(noticeTime); !poll(time.Duration(r.IntN(5))*time.Second, standby.hasAll) {
+		if time.Sleep(noticeTime); !poll(time.Duration(r.IntN(5))*time.Second, standby.HasAllConnections) {
 			what += "; healed"
 			heal()
-			lab.Eventually(t, what+": the standby has all connections", standby.hasAll)
+			lab.Eventually(t, what+": the standby has all connections", standby.HasAllConnections)
 		}
-		active.host.Cut()
-		lab.Eventually(t, "the standby takes over", standby.hasVIP)
+		active.Host.Cut()
+		lab.Eventually(t, "the standby takes over", standby.HoldsVIP)
 		heal()
 		for _, connections := range resting {
 			atMostBroken(t, what, connections, 0)
 		}
-		active.host.Heal()
+		active.Host.Heal()
 		lab.Eventually(t, "one director is active", func() bool {
-			return active.hasVIP() != standby.hasVIP() && (active.hasAll() || standby.hasAll())
+			return active.HoldsVIP() != standby.HoldsVIP() && (active.HasAllConnections() || standby.HasAllConnections())
 		})
-		if active.hasVIP() {
+		if active.HoldsVIP() {
 			active, standby = standby, active
 		}
 	}

@@ -4,21 +4,21 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // dropStream drops the packets of the cluster's TCP port on a director, until the result is called.
-func (l *lb) dropStream() (undo func()) {
+func dropStream(l *farm.Director) (undo func()) {
 	rules := func(op string) {
 		for _, port := range []string{"--dport", "--sport"} {
-			l.host.Run("iptables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
-			l.host.Run("ip6tables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
+			l.Host.Run("iptables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
+			l.Host.Run("ip6tables", op, "INPUT", "-p", "tcp", port, "7946", "-j", "DROP")
 		}
 	}
 	rules("-I")
@@ -27,24 +27,24 @@ func (l *lb) dropStream() (undo func()) {
 
 // TestEveryConnectionSurvives has three directors in a network without multicast, with dr and nat for IPv4 and IPv6.
 func TestEveryConnectionSurvives(t *testing.T) {
-	c := newCluster(t, 3)
-	for i, l := range c.lbs {
-		l.host.Attach("inside", "eth1", fmt.Sprintf("10.0.0.%d/24", 111+i), fmt.Sprintf("fd01::%d/64", 111+i))
-		l.host.Run("iptables", "-A", "INPUT", "!", "-i", "lo", "-d", "224.0.0.0/4", "-j", "DROP")
+	c := farm.NewCluster(t, 3)
+	for i, l := range c.Directors {
+		l.Host.Attach("inside", "eth1", fmt.Sprintf("10.0.0.%d/24", 111+i), fmt.Sprintf("fd01::%d/64", 111+i))
+		l.Host.Run("iptables", "-A", "INPUT", "!", "-i", "lo", "-d", "224.0.0.0/4", "-j", "DROP")
 	}
-	for i, h := range c.nodes {
-		h.Run(os.Getenv(binaryVar), "realserver", "setup", "--method", "dr", "--vip", vip4, "--vip", vip6)
+	for i, h := range c.Nodes {
+		h.Run(farm.Binary(), "realserver", "setup", "--method", "dr", "--vip", farm.VIP4, "--vip", farm.VIP6)
 		h.QuietServer(":9")
 		h.QuietServer(":11")
-		inner := c.net.Bare(fmt.Sprint("inner", i+1)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.10%d/24", i+1), fmt.Sprintf("fd01::10%d/64", i+1))
+		inner := c.Net.Bare(fmt.Sprint("inner", i+1)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.10%d/24", i+1), fmt.Sprintf("fd01::10%d/64", i+1))
 		inner.Route("default", "10.0.0.254")
 		inner.Route("default", "fd01::254")
 		inner.QuietServer(":10")
 	}
 	inside := strings.NewReplacer(`"192.168.0.101"`, `"10.0.0.101"`, `"192.168.0.102"`, `"10.0.0.102"`, `"fd00::10`, `"fd01::10`)
-	addrs := []string{vip4 + ":9", "[" + vip6 + "]:9", vip4 + ":10", "[" + vip6 + "]:10"}
+	addrs := []string{farm.VIP4 + ":9", "[" + farm.VIP6 + "]:9", farm.VIP4 + ":10", "[" + farm.VIP6 + "]:10"}
 	services := "[[vip]]\naddress = \"10.0.0.254\"\ninterface = \"eth1\"\n[[vip]]\naddress = \"fd01::254\"\ninterface = \"eth1\"\n" +
-		onBothNodes("sticky", "address = \""+vip4+":11\"\nscheduler = \"rr\"\npersistence = \"1h\"")
+		onBothNodes("sticky", "address = \""+farm.VIP4+":11\"\nscheduler = \"rr\"\npersistence = \"1h\"")
 	for i, addr := range addrs {
 		if name := fmt.Sprint("s", i); strings.HasSuffix(addr, ":9") {
 			services += onBothNodes(name, fmt.Sprintf("address = %q", addr))
@@ -52,13 +52,15 @@ func TestEveryConnectionSurvives(t *testing.T) {
 			services += inside.Replace(onBothNodes(name, fmt.Sprintf("address = %q\nforward = \"nat\"", addr)))
 		}
 	}
-	c.startWith(func(i int) string { return strings.Replace(c.head(i), witnessed, "", 1) + services })
-	one, two, three := c.lbs[0], c.lbs[1], c.lbs[2]
+	c.StartWith(func(i int) string {
+		return strings.Replace(c.Head(i, farm.Witnessed), farm.Witnessed, "", 1) + services
+	})
+	one, two, three := c.Directors[0], c.Directors[1], c.Directors[2]
 
 	// With rr, a director that has forgotten the clients would give the first one that comes the same server as before.
-	clients := []*lab.Host{c.client, c.net.Host("client2", "192.168.0.2/24")}
+	clients := []*lab.Host{c.Client, c.Net.Host("client2", "192.168.0.2/24")}
 	serverOf := func(client *lab.Host) string {
-		conn, err := client.Dial("tcp", vip4+":11", 3*time.Second)
+		conn, err := client.Dial("tcp", farm.VIP4+":11", 3*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,51 +72,51 @@ func TestEveryConnectionSurvives(t *testing.T) {
 	}
 	first, second := serverOf(clients[0]), serverOf(clients[1])
 
-	resting := c.client.Rest(15, addrs...)
+	resting := c.Client.Rest(15, addrs...)
 	time.Sleep(15 * time.Second) // the kernel no longer repeats them
-	for _, l := range []*lb{three, two} {
-		l.reboot()
-		lab.Within(t, 10*time.Second, l.name+" has all connections", l.hasAll)
+	for _, l := range []*farm.Director{three, two} {
+		l.Reboot()
+		lab.Within(t, 10*time.Second, l.Name+" has all connections", l.HasAllConnections)
 	}
-	c.failoverWhenReady(two)
-	one.reboot()
-	c.failoverWhenReady(one)
+	failoverWhenReady(c, two)
+	one.Reboot()
+	failoverWhenReady(c, one)
 	atMostBroken(t, "all directors rebooted", resting, 0)
 	if b, a := serverOf(clients[1]), serverOf(clients[0]); a != first || b != second || a == b {
 		t.Errorf("the persistent clients had %s and %s, and now have %s and %s", first, second, a, b)
 	}
 
-	atMostBroken(t, "the stream is lost for 2 s around a planned failover", c.client.RestSteadily(func() {
-		undo := two.dropStream()
+	atMostBroken(t, "the stream is lost for 2 s around a planned failover", c.Client.RestSteadily(func() {
+		undo := dropStream(two)
 		defer time.AfterFunc(2*time.Second, undo).Stop()
 		time.Sleep(300 * time.Millisecond)
-		c.failoverWhenReady(two)
+		failoverWhenReady(c, two)
 		time.Sleep(200 * time.Millisecond)
 	}, addrs...), 0)
 
-	resting = c.client.Rest(5, addrs...)
-	young := c.client.RestSteadily(func() {
+	resting = c.Client.Rest(5, addrs...)
+	young := c.Client.RestSteadily(func() {
 		time.Sleep(time.Second)
-		two.die()
+		two.PowerOff()
 	}, addrs...)
-	lab.Eventually(t, "another director takes over", func() bool { return one.hasVIP() || three.hasVIP() })
+	lab.Eventually(t, "another director takes over", func() bool { return one.HoldsVIP() || three.HoldsVIP() })
 	atMostBroken(t, "death, connections of the last second", young, 3)
 	atMostBroken(t, "death, resting connections", resting, 0)
 }
 
 // TestStreamIsPrivate: the connections can be neither read nor forged, on the network or on a director.
 func TestStreamIsPrivate(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startServices(onBothNodes("echo", echoService))
-	active, standby := c.lbs[0], c.lbs[1]
+	c := farm.NewCluster(t, 2)
+	c.StartServices(onBothNodes("echo", echoService))
+	active, standby := c.Directors[0], c.Directors[1]
 	lab.Eventually(t, "the standby has all connections, and multicast is closed", func() bool {
-		return standby.hasAll() && !active.status().Cluster.Sync.Multicast && !standby.status().Cluster.Sync.Multicast
+		return standby.HasAllConnections() && !active.Status().Cluster.Sync.Multicast && !standby.Status().Cluster.Sync.Multicast
 	})
 	clientAndVIP := string([]byte{192, 168, 0, 1, 192, 168, 0, 105, 192, 168, 0}) // as in a record
-	clear := standby.host.Capture(func(frame []byte) bool { return strings.Contains(string(frame), clientAndVIP) })
-	held := c.holdMany(3, vip4+":7")
-	lab.Within(t, 300*time.Millisecond, "the standby has them", func() bool { n, _ := standby.counts("echo"); return n == 3 })
-	if list := connectionsOf(t, standby.host); strings.Contains(list, "7F000001") {
+	clear := standby.Host.Capture(func(frame []byte) bool { return strings.Contains(string(frame), clientAndVIP) })
+	held := holdMany(c, 3, farm.VIP4+":7")
+	lab.Within(t, 300*time.Millisecond, "the standby has them", func() bool { n, _ := standby.Connections("echo"); return n == 3 })
+	if list := connectionsOf(t, standby.Host); strings.Contains(list, "7F000001") {
 		t.Errorf("the standby has got markers:\n%s", list)
 	}
 	if n := len(clear.Stop()); n > 0 {
@@ -133,34 +135,34 @@ func TestStreamIsPrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	send(c.client, "192.168.0.1", "224.0.0.81:8848")
+	send(c.Client, "192.168.0.1", "224.0.0.81:8848")
 	daemons := regexp.MustCompile(`group=([\d.]+), port=(\d+)`)
-	for _, l := range c.lbs {
-		found := daemons.FindAllStringSubmatch(l.host.Run("ipvsadm", "-L", "--daemon"), -1)
+	for _, l := range c.Directors {
+		found := daemons.FindAllStringSubmatch(l.Host.Run("ipvsadm", "-L", "--daemon"), -1)
 		if len(found) != 2 {
-			t.Fatalf("%s has the daemons %q", l.name, found)
+			t.Fatalf("%s has the daemons %q", l.Name, found)
 		}
 		for _, d := range found {
-			send(l.host, "127.0.0.1", d[1]+":"+d[2])
-			if socket, err := l.host.ListenPacket("udp4", d[1]+":"+d[2]); err == nil { // with SO_REUSEADDR
+			send(l.Host, "127.0.0.1", d[1]+":"+d[2])
+			if socket, err := l.Host.ListenPacket("udp4", d[1]+":"+d[2]); err == nil { // with SO_REUSEADDR
 				socket.Close()
-				t.Errorf("%s: another program can listen on %s", l.name, d[0])
+				t.Errorf("%s: another program can listen on %s", l.Name, d[0])
 			}
 		}
 	}
 	time.Sleep(time.Second)
-	for _, l := range c.lbs {
-		if n, _ := l.counts("echo"); n != 3 {
-			t.Errorf("%s has %d connections, want 3", l.name, n)
+	for _, l := range c.Directors {
+		if n, _ := l.Connections("echo"); n != 3 {
+			t.Errorf("%s has %d connections, want 3", l.Name, n)
 		}
 	}
 
 	// The standby remembers that the other one needs no multicast.
-	active.stop()
-	standby.stop()
-	standby.start(mustRead(t, standby.config()))
-	lab.Eventually(t, "loadb2 is active", func() bool { return standby.status().Active })
-	if standby.status().Cluster.Sync.Multicast {
+	active.Stop()
+	standby.Stop()
+	standby.Launch()
+	lab.Eventually(t, "loadb2 is active", func() bool { return standby.Status().Active })
+	if standby.Status().Cluster.Sync.Multicast {
 		t.Error("multicast is open while the other director is away")
 	}
 	for _, h := range held {
@@ -170,108 +172,108 @@ func TestStreamIsPrivate(t *testing.T) {
 
 // TestStreamAfterInterference: other programs stop the daemons, remove the filters and close lo.
 func TestStreamAfterInterference(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, h := range c.nodes {
+	c := farm.NewCluster(t, 2)
+	for _, h := range c.Nodes {
 		h.QuietServer(":9")
 	}
-	c.startServices(onBothNodes("quiet", `address = "192.168.0.105:9"`))
-	active, standby := c.lbs[0], c.lbs[1]
+	c.StartServices(onBothNodes("quiet", `address = "192.168.0.105:9"`))
+	active, standby := c.Directors[0], c.Directors[1]
 	want := uint32(0)
 	catchesUp := func(what string, hurt, heal func()) {
 		t.Helper()
-		lab.Eventually(t, "the standby has all connections", standby.hasAll)
+		lab.Eventually(t, "the standby has all connections", standby.HasAllConnections)
 		hurt()
-		r := c.client.Rest(5, vip4+":9")
+		r := c.Client.Rest(5, farm.VIP4+":9")
 		t.Cleanup(func() { r.Broken() })
 		heal()
 		want += 5
-		lab.Within(t, 15*time.Second, "the standby catches up after "+what, func() bool { n, _ := standby.counts("quiet"); return n == want })
+		lab.Within(t, 15*time.Second, "the standby catches up after "+what, func() bool { n, _ := standby.Connections("quiet"); return n == want })
 	}
-	run := func(l *lb, argv ...string) func() { return func() { l.host.Run(argv...) } }
+	run := func(l *farm.Director, argv ...string) func() { return func() { l.Host.Run(argv...) } }
 	catchesUp("a stop of the master", run(active, "ipvsadm", "--stop-daemon", "master"), func() {})
 	catchesUp("a stop of the backup", run(standby, "ipvsadm", "--stop-daemon", "backup"), run(standby, "tc", "qdisc", "del", "dev", "lo", "clsact"))
 	catchesUp("the loss of its table", func() {}, func() {
 		time.Sleep(time.Second)
-		standby.host.Run("ipvsadm", "-C")
+		standby.Host.Run("ipvsadm", "-C")
 	})
 	catchesUp("a short loss on the active director's lo", run(active, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
 		time.Sleep(700 * time.Millisecond)
-		active.host.Run("iptables", "-F")
+		active.Host.Run("iptables", "-F")
 	})
 	catchesUp("the kernel's own thresholds", func() {
-		active.reload(mustRead(t, active.config()) + "[sysctl]\nmanage = false\n")
-		active.host.SetSysctl("net.ipv4.vs.sync_threshold", "3 50")
+		active.Reload(farm.ReadFile(t, active.Config()) + "[sysctl]\nmanage = false\n")
+		active.Host.SetSysctl("net.ipv4.vs.sync_threshold", "3 50")
 	}, func() {
 		lab.Eventually(t, "the standby names the sysctl", func() bool {
-			return strings.Contains(strings.Join(standby.status().Cluster.Problems, "\n"), "sync_threshold")
+			return strings.Contains(strings.Join(standby.Status().Cluster.Problems, "\n"), "sync_threshold")
 		})
-		active.host.SetSysctl("net.ipv4.vs.sync_threshold", "3 0")
+		active.Host.SetSysctl("net.ipv4.vs.sync_threshold", "3 0")
 	})
 	catchesUp("a firewall on lo", run(standby, "iptables", "-I", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"), func() {
 		lab.Eventually(t, "the active director has the reason", func() bool {
-			return strings.Contains(fmt.Sprint(active.status().Problems), "on the interface lo")
+			return strings.Contains(fmt.Sprint(active.Status().Problems), "on the interface lo")
 		})
-		standby.host.Run("iptables", "-F")
+		standby.Host.Run("iptables", "-F")
 	})
 	lab.Eventually(t, "the filters are back", func() bool {
-		return strings.Contains(standby.host.Run("tc", "filter", "show", "dev", "lo", "ingress"), "pref 7763")
+		return strings.Contains(standby.Host.Run("tc", "filter", "show", "dev", "lo", "ingress"), "pref 7763")
 	})
 }
 
 // TestStreamWithoutIPv4: the kernel's master has no source address there, and IPVS sees no markers of IPv4. A failover
 // is as quick as ever, and preempt waits for the connections that began while the director was away.
 func TestStreamWithoutIPv4(t *testing.T) {
-	c := newCluster(t, 2)
-	for i, l := range c.lbs {
-		l.host.DelAddr("eth0", fmt.Sprintf("192.168.0.%d/24", 111+i))
-		c.nodes[i].Run(os.Getenv(binaryVar), "realserver", "setup", "--method", "dr", "--vip", vip6)
-		c.nodes[i].QuietServer(":9")
+	c := farm.NewCluster(t, 2)
+	for i, l := range c.Directors {
+		l.Host.DelAddr("eth0", fmt.Sprintf("192.168.0.%d/24", 111+i))
+		c.Nodes[i].Run(farm.Binary(), "realserver", "setup", "--method", "dr", "--vip", farm.VIP6)
+		c.Nodes[i].QuietServer(":9")
 	}
-	one, two := c.lbs[0], c.lbs[1]
-	for i, l := range c.lbs {
-		l.start(inIPv6(c.head(i)) + "preempt = true\npreempt_delay = \"1s\"\n" + onBothNodes("quiet", `address = "[fd00::105]:9"`))
+	one, two := c.Directors[0], c.Directors[1]
+	for i, l := range c.Directors {
+		l.Start(inIPv6(c.Head(i, farm.Witnessed)) + "preempt = true\npreempt_delay = \"1s\"\n" + onBothNodes("quiet", `address = "[fd00::105]:9"`))
 	}
-	isActive := func(l *lb) func() bool { return func() bool { return l.status().Active } }
-	lab.Eventually(t, "loadb1 is active, and loadb2 has all connections", func() bool { return isActive(one)() && two.hasAll() })
-	one.host.Cut()
+	isActive := func(l *farm.Director) func() bool { return func() bool { return l.Status().Active } }
+	lab.Eventually(t, "loadb1 is active, and loadb2 has all connections", func() bool { return isActive(one)() && two.HasAllConnections() })
+	one.Host.Cut()
 	lab.Eventually(t, "loadb2 takes over", isActive(two))
 	time.Sleep(10 * time.Second)
-	resting := c.client.Rest(10, "[fd00::105]:9")
-	undo := one.dropStream()
-	one.host.Heal()
+	resting := c.Client.Rest(10, "[fd00::105]:9")
+	undo := dropStream(one)
+	one.Host.Heal()
 	time.Sleep(20 * time.Second)
 	if isActive(one)() {
 		t.Error("loadb1 preempts without the connections")
 	}
 	undo()
 	lab.Eventually(t, "loadb1 preempts", isActive(one))
-	lab.Eventually(t, "loadb2 has all connections", two.hasAll)
-	young := c.client.Rest(3, "[fd00::105]:9")
-	c.failover("loadb2")
+	lab.Eventually(t, "loadb2 has all connections", two.HasAllConnections)
+	young := c.Client.Rest(3, "[fd00::105]:9")
+	forceFailover(c, "loadb2")
 	atMostBroken(t, "preempt", resting, 0)
 	atMostBroken(t, "failover", young, 0)
-	if strings.Contains(one.proc.Output()+two.proc.Output(), "sync is impaired") {
+	if strings.Contains(one.Proc.Output()+two.Proc.Output(), "sync is impaired") {
 		t.Error("a director has had a problem with its kernel")
 	}
 }
 
 // TestWholeTableWhileEntriesExpire: the kernel's list skips entries when others expire during the read.
 func TestWholeTableWhileEntriesExpire(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startServices(withMulticast + onBothNodes("web", `address = "192.168.0.105:80"`) + onBothNodes("echo", echoService))
-	active, standby := c.lbs[0], c.lbs[1]
-	c.client.FillTables(netip.MustParseAddrPort(vip4+":80"), netip.MustParseAddrPort(web1+":80"), func() bool { return true }) // 10,000
+	c := farm.NewCluster(t, 2)
+	c.StartServices(withMulticast + onBothNodes("web", `address = "192.168.0.105:80"`) + onBothNodes("echo", echoService))
+	active, standby := c.Directors[0], c.Directors[1]
+	c.Client.FillTables(netip.MustParseAddrPort(farm.VIP4+":80"), netip.MustParseAddrPort(web1+":80"), func() bool { return true }) // 10,000
 	time.Sleep(time.Second)
-	standby.stop()
-	standby.host.ForgetIPVS()
-	want, _ := active.counts("web")
+	standby.Stop()
+	standby.Host.ForgetIPVS()
+	want, _ := active.Connections("web")
 	done := make(chan struct{})
 	defer close(done)
-	go c.client.ChurnTables("192.168.0.105:7", "192.168.0.101:7", done)
+	go c.Client.ChurnTables("192.168.0.105:7", "192.168.0.101:7", done)
 	time.Sleep(2 * time.Second)
-	standby.start(mustRead(t, standby.config()))
-	lab.Eventually(t, "the standby has all connections", standby.hasAll)
-	if got, _ := standby.counts("web"); got != want {
+	standby.Launch()
+	lab.Eventually(t, "the standby has all connections", standby.HasAllConnections)
+	if got, _ := standby.Connections("web"); got != want {
 		t.Errorf("the standby says that it has all, and has %d of %d", got, want)
 	}
 }

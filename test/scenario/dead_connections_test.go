@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/sysctl"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -25,20 +26,20 @@ func TestDeadConnections(t *testing.T) {
 }
 
 func deadConnections(t *testing.T, method string) {
-	f := newFarm(t, 2)
-	f.setup(method, vip4, vip6)
-	f.nodes[0].QuietServer(":7")
-	web2 := f.nodes[1]
+	f := farm.New(t, 2)
+	f.SetUpNodes(method, farm.VIP4, farm.VIP6)
+	f.Nodes[0].QuietServer(":7")
+	web2 := f.Nodes[1]
 	crash := web2.QuietServer(":7")
 
-	f.net.Bridge("home")
-	f.client.Attach("home", "eth1", "10.7.0.1/24")
-	f.client.SetSysctl("net.ipv4.ip_forward", "1")
-	f.client.Run("iptables", "-t", "nat", "-A", "POSTROUTING", "-s", "10.7.0.0/24", "-j", "MASQUERADE")
-	behindNAT := f.net.Bare("laptop").Attach("home", "eth0", "10.7.0.2/24")
+	f.Net.Bridge("home")
+	f.Client.Attach("home", "eth1", "10.7.0.1/24")
+	f.Client.SetSysctl("net.ipv4.ip_forward", "1")
+	f.Client.Run("iptables", "-t", "nat", "-A", "POSTROUTING", "-s", "10.7.0.0/24", "-j", "MASQUERADE")
+	behindNAT := f.Net.Bare("laptop").Attach("home", "eth0", "10.7.0.2/24")
 	behindNAT.Route("default", "10.7.0.1")
 
-	f.start(fmt.Sprintf(`
+	f.StartReady(fmt.Sprintf(`
 [check]
 interval = "1s"
 timeout = "500ms"
@@ -60,15 +61,15 @@ real = ["fd00::101", "fd00::102"]
 	const v4, v6 = "192.168.0.105:7", "[fd00::105]:7"
 	awaitWeb2 := func(state string) {
 		t.Helper()
-		f.awaitState("v4", "192.168.0.102:7", state)
-		f.awaitState("v6", "[fd00::102]:7", state)
+		f.AwaitState("v4", "192.168.0.102:7", state)
+		f.AwaitState("v6", "[fd00::102]:7", state)
 	}
 	// expect takes the active connections of web1 and web2, first for IPv4.
 	expect := func(what, want string) {
 		t.Helper()
 		time.Sleep(30 * time.Second) // longer than an entry lasts after a reset
 		var got []string
-		for _, v := range f.status().Virtuals {
+		for _, v := range f.Status().Virtuals {
 			got = append(got, fmt.Sprintf("%d/%d", v.Reals[0].Active, v.Reals[1].Active))
 		}
 		if strings.Join(got, " ") != want {
@@ -76,16 +77,16 @@ real = ["fd00::101", "fd00::102"]
 		}
 	}
 	awaitWeb2(status.StateUp)
-	f.awaitState("v4", "192.168.0.101:7", status.StateUp)
-	f.awaitState("v6", "[fd00::101]:7", status.StateUp)
+	f.AwaitState("v4", "192.168.0.101:7", status.StateUp)
+	f.AwaitState("v6", "[fd00::101]:7", status.StateUp)
 
-	living := []*lab.Resting{f.client.Rest(4, v4, v6), behindNAT.Rest(4, v4)}
+	living := []*lab.Resting{f.Client.Rest(4, v4, v6), behindNAT.Rest(4, v4)}
 	web2.Cut()
 	awaitWeb2(status.StateDown)
 	web2.Heal()
 	awaitWeb2(status.StateUp)
 	expect("after a pulled cable", "4/4 2/2")
-	if !strings.Contains(f.proc.Output(), "asking its clients") {
+	if !strings.Contains(f.Proc.Output(), "asking its clients") {
 		t.Error("no client was asked")
 	}
 	for _, r := range living {
@@ -95,11 +96,11 @@ real = ["fd00::101", "fd00::102"]
 	}
 
 	if sysctl.ReadHost("/proc/sys").KernelMajor < 6 {
-		behindNAT = f.client // dead connections behind a router with Linux 5.10 stay counted; see docs/pool.md
+		behindNAT = f.Client // dead connections behind a router with Linux 5.10 stay counted; see docs/pool.md
 	}
-	resting := []*lab.Resting{f.client.Rest(4, v4, v6), behindNAT.Rest(4, v4)}
+	resting := []*lab.Resting{f.Client.Rest(4, v4, v6), behindNAT.Rest(4, v4)}
 	for range 2 {
-		connectAndForget(t, f.client, v4)
+		connectAndForget(t, f.Client, v4)
 	}
 	web2.Cut()
 	crash()
@@ -136,12 +137,12 @@ func connectAndForget(t *testing.T, client *lab.Host, address string) {
 
 // deadConnectionsInCluster: the standby stops counting them, too, and the packets to the clients raise no problem.
 func deadConnectionsInCluster(t *testing.T) {
-	c := newCluster(t, 2)
-	web2 := c.nodes[1]
-	c.nodes[0].QuietServer(":9")
+	c := farm.NewCluster(t, 2)
+	web2 := c.Nodes[1]
+	c.Nodes[0].QuietServer(":9")
 	crash := web2.QuietServer(":9")
-	c.startWith(func(i int) string {
-		return c.file(i, witnessed) + `
+	c.StartWith(func(i int) string {
+		return c.File(i, farm.Witnessed) + `
 [[virtual]]
 name = "quiet"
 address = "192.168.0.105:9"
@@ -153,10 +154,10 @@ real = ["192.168.0.101", "192.168.0.102"]
 	})
 	await := func(address, state string, active int) {
 		t.Helper()
-		for _, l := range c.lbs {
-			lab.Within(t, 2*time.Minute, fmt.Sprintf("on %s, %s is %s with %d connections", l.name, address, state, active), func() bool {
+		for _, l := range c.Directors {
+			lab.Within(t, 2*time.Minute, fmt.Sprintf("on %s, %s is %s with %d connections", l.Name, address, state, active), func() bool {
 				time.Sleep(time.Second)
-				r := real(l.status(), "quiet", address)
+				r := farm.FindReal(l.Status(), "quiet", address)
 				return r.State == state && int(r.Active) == active
 			})
 		}
@@ -164,7 +165,7 @@ real = ["192.168.0.101", "192.168.0.102"]
 	const one, two = "192.168.0.101:9", "192.168.0.102:9"
 	await(one, status.StateUp, 0)
 	await(two, status.StateUp, 0)
-	resting := c.client.Rest(8, "192.168.0.105:9")
+	resting := c.Client.Rest(8, "192.168.0.105:9")
 	web2.Cut()
 	crash()
 	await(two, status.StateDown, 4)
@@ -172,11 +173,11 @@ real = ["192.168.0.101", "192.168.0.102"]
 	web2.QuietServer(":9")
 	await(two, status.StateUp, 0)
 	await(one, status.StateUp, 4)
-	for _, l := range c.lbs {
-		lab.Eventually(t, l.name+" has no problem", func() bool { return len(l.status().Problems) == 0 })
+	for _, l := range c.Directors {
+		lab.Eventually(t, l.Name+" has no problem", func() bool { return len(l.Status().Problems) == 0 })
 	}
-	c.lbs[0].host.Cut()
-	lab.Eventually(t, "the standby takes over", c.lbs[1].hasVIP)
+	c.Directors[0].Host.Cut()
+	lab.Eventually(t, "the standby takes over", c.Directors[1].HoldsVIP)
 	if broken, all := resting.Broken(); broken != all/2 {
 		t.Errorf("after a failover, %d of %d connections are broken, want those of web2", broken, all)
 	}
@@ -192,29 +193,29 @@ address = "192.168.0.105:7"
 check = { type = "connect", interval = "1s", timeout = "500ms" }
 real = ["192.168.0.101"]
 `
-	f := newFarm(t, 1)
-	f.setup("dr", vip4)
-	f.nodes[0].QuietServer(":7")
-	f.start(file)
-	f.awaitState("quiet", web1+":7", status.StateUp)
+	f := farm.New(t, 1)
+	f.SetUpNodes("dr", farm.VIP4)
+	f.Nodes[0].QuietServer(":7")
+	f.StartReady(file)
+	f.AwaitState("quiet", web1+":7", status.StateUp)
 	var living []*lab.Resting
 	for i := range clients {
-		h := f.net.Host(fmt.Sprint("c", i), fmt.Sprintf("192.168.0.%d/24", 10+i))
-		if r := h.Rest(1, vip4+":7"); i%3 == 0 {
+		h := f.Net.Host(fmt.Sprint("c", i), fmt.Sprintf("192.168.0.%d/24", 10+i))
+		if r := h.Rest(1, farm.VIP4+":7"); i%3 == 0 {
 			living = append(living, r)
 		} else {
 			h.Cut()
 		}
 	}
-	mac := f.director.MAC()
-	sent := f.director.Capture(func(frame []byte) bool {
-		return len(frame) >= 54 && bytes.Equal(frame[6:12], mac) && frame[23] == unix.IPPROTO_TCP && net.IP(frame[26:30]).String() == vip4
+	mac := f.Host.MAC()
+	sent := f.Host.Capture(func(frame []byte) bool {
+		return len(frame) >= 54 && bytes.Equal(frame[6:12], mac) && frame[23] == unix.IPPROTO_TCP && net.IP(frame[26:30]).String() == farm.VIP4
 	})
 	flap := func() {
-		f.nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-d", web1, "-j", "REJECT", "--reject-with", "tcp-reset")
-		f.awaitState("quiet", web1+":7", status.StateDown)
-		f.nodes[0].Run("iptables", "-F")
-		f.awaitState("quiet", web1+":7", status.StateUp)
+		f.Nodes[0].Run("iptables", "-A", "INPUT", "-p", "tcp", "-d", web1, "-j", "REJECT", "--reject-with", "tcp-reset")
+		f.AwaitState("quiet", web1+":7", status.StateDown)
+		f.Nodes[0].Run("iptables", "-F")
+		f.AwaitState("quiet", web1+":7", status.StateUp)
 	}
 	flap()
 	time.Sleep(20 * time.Second)
@@ -222,8 +223,8 @@ real = ["192.168.0.101"]
 		t.Fatalf("the director has sent %d packets to clients unasked", sent.Count())
 	}
 
-	f.reload(file + "probe_clients = true\n")
-	withinBudget(t, "asking the clients", []*lab.Host{f.director}, func() {
+	f.Reload(file + "probe_clients = true\n")
+	withinBudget(t, "asking the clients", []*lab.Host{f.Host}, func() {
 		flap()
 		time.Sleep(45 * time.Second)
 	})
@@ -232,7 +233,7 @@ real = ["192.168.0.101"]
 	}
 
 	flap()
-	f.reload(file)
+	f.Reload(file)
 	time.Sleep(3 * time.Second)
 	before := sent.Count()
 	time.Sleep(30 * time.Second)

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"bytes"
-	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -10,13 +9,15 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // playDemo plays the demo as a program whose output nobody watches: it ends with 0, in
 // time and readable.
 func playDemo(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(os.Getenv(binaryVar), append([]string{"demo"}, args...)...)
+	cmd := exec.Command(farm.Binary(), append([]string{"demo"}, args...)...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	start := time.Now()
@@ -27,7 +28,7 @@ func playDemo(t *testing.T, args ...string) string {
 			t.Logf("ipvsd demo: %v\n%s%s", err, out, log)
 		}
 	})
-	if code := exitStatus(t, err); code != 0 {
+	if code := farm.ExitStatus(t, err); code != 0 {
 		t.Errorf("exit status %d", code)
 	}
 	if took := time.Since(start); took > 2*time.Minute {

@@ -1,26 +1,26 @@
 package scenario
 
 import (
-	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestDeploys lets two deploys race on two directors, moves the drained server, and brings it back. No request fails.
 func TestDeploys(t *testing.T) {
-	c := newCluster(t, 2)
+	c := farm.NewCluster(t, 2)
 	file := func(i int, edits ...string) string {
-		text, _, _ := strings.Cut(c.file(i, witnessed), "[[virtual]]\nname = \"echo\"")
-		text = strings.NewReplacer(rs1, rs1+"\nname = 'web1'", rs2, rs2+"\nname = 'web2'").Replace(text)
+		text, _, _ := strings.Cut(c.File(i, farm.Witnessed), "[[virtual]]\nname = \"echo\"")
+		text = strings.NewReplacer(farm.Real1, farm.Real1+"\nname = 'web1'", farm.Real2, farm.Real2+"\nname = 'web2'").Replace(text)
 		return strings.NewReplacer(edits...).Replace(text)
 	}
-	c.startWith(func(i int) string { return file(i) })
+	c.StartWith(func(i int) string { return file(i) })
 	on := func(i int, command string) (string, int) {
-		return tryOn(t, c.lbs[i].host, append(strings.Fields(command), "--socket", c.lbs[i].socket())...)
+		return c.Directors[i].Try(strings.Fields(command)...)
 	}
 	must := func(i int, command string, exit int, want ...string) {
 		t.Helper()
@@ -31,12 +31,10 @@ func TestDeploys(t *testing.T) {
 	}
 	apply := func(i int, edits ...string) {
 		t.Helper()
-		if err := os.WriteFile(c.lbs[i].config(), []byte(file(i, edits...)), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		c.Directors[i].Write(file(i, edits...))
 		must(i, "apply", 0)
 	}
-	load := c.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
+	load := c.Client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
 
 	must(1, "disable web1 web2 --keep 1", 1, "fewer than 1")
 	var deploys sync.WaitGroup
@@ -51,13 +49,15 @@ func TestDeploys(t *testing.T) {
 
 	must(1, "drain web1 --keep 1 --wait", 0, "drained after")
 	must(0, "drain web1 --keep 2 --wait", 1, "fewer than 2")
-	c.nodes[0].Run("ip", "addr", "add", "192.168.0.103/24", "dev", "eth0")
-	for i := range c.lbs {
+	c.Nodes[0].Run("ip", "addr", "add", "192.168.0.103/24", "dev", "eth0")
+	for i := range c.Directors {
 		apply(i, "192.168.0.101", "192.168.0.103")
 	}
-	lab.Eventually(t, "web1 is up", func() bool { return real(c.lbs[0].status(), "web", "192.168.0.103:80").Verdict == "up" })
+	lab.Eventually(t, "web1 is up", func() bool { return farm.FindReal(c.Directors[0].Status(), "web", "192.168.0.103:80").Verdict == "up" })
 	time.Sleep(time.Second)
-	served := func() bool { return real(c.lbs[0].status(), "web", "192.168.0.103:80").Counters.Connections > 0 }
+	served := func() bool {
+		return farm.FindReal(c.Directors[0].Status(), "web", "192.168.0.103:80").Counters.Connections > 0
+	}
 	if served() {
 		t.Error("web1 gets clients at its new address")
 	}
@@ -68,7 +68,7 @@ func TestDeploys(t *testing.T) {
 	must(0, "status", 0)
 	apply(1, "192.168.0.101", "192.168.0.103", "web1", "web2", "web2", "web1")
 	time.Sleep(2 * time.Second)
-	for i := range c.lbs {
+	for i := range c.Directors {
 		must(i, "status --json", 2, "names_differ")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -24,9 +25,7 @@ func TestDeps(t *testing.T) {
 	h.Own("/etc", "/usr/lib/systemd", "/usr/sbin", "/var/lib/systemd")
 	dir := t.TempDir()
 	for name, text := range map[string]string{"apt-get": aptGet, "dpkg-query": "#!/bin/sh\nexit 1\n", "old-go": "#!/bin/sh\necho go1.19.8\n"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		farm.WriteFile(t, filepath.Join(dir, name), text, 0o755)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	if path, err := exec.LookPath("apt-get"); err != nil || filepath.Dir(path) != dir {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -24,7 +25,7 @@ type diagnosis struct {
 
 func examine(t *testing.T, h *lab.Host, args ...string) diagnosis {
 	t.Helper()
-	out, code := tryOn(t, h, append([]string{"doctor", "--json"}, args...)...)
+	out, code := farm.TryOn(t, h, append([]string{"doctor", "--json"}, args...)...)
 	d := diagnosis{t: t, code: code}
 	if err := json.Unmarshal([]byte(out), &d); err != nil {
 		t.Fatalf("doctor --json: %v\n%s", err, out)
@@ -66,4 +67,10 @@ func (d diagnosis) finding(check string) (reason, cure string) {
 	}
 	d.t.Errorf("no finding of %s", check)
 	return "", ""
+}
+
+// examineDirector runs the doctor with a director's configuration file and control socket.
+func examineDirector(d *farm.Director, flags ...string) diagnosis {
+	d.T.Helper()
+	return examine(d.T, d.Host, append([]string{"-c", d.Config(), "--socket", d.Socket()}, flags...)...)
 }

@@ -3,8 +3,6 @@ package scenario
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -48,15 +47,15 @@ func (n *nameServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 // does. One virtual service finds them in a file, another one in DNS. No request
 // fails, then or when the sources break.
 func TestDiscovery(t *testing.T) {
-	f := newFarm(t, 1)
-	f.behind()
+	f := farm.New(t, 1)
+	f.RouteForNAT()
 	// The ports of one client could collide on the shared real servers: see TestNATWithSameClientPort.
-	apiClient := f.net.Host("api-client", "192.168.0.2/24")
-	f.nodes[0].Route("192.168.0.2/32", "192.168.0.103")
-	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+	apiClient := f.Net.Host("api-client", "192.168.0.2/24")
+	f.Nodes[0].Route("192.168.0.2/32", "192.168.0.103")
+	f.Host.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
 	names := &nameServer{}
 	serveDNS := func() *dns.Server {
-		l, err := f.client.Listen("tcp", "192.168.0.1:53")
+		l, err := f.Client.Listen("tcp", "192.168.0.1:53")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +65,7 @@ func TestDiscovery(t *testing.T) {
 		return s
 	}
 	resolver := serveDNS()
-	list := filepath.Join(f.dir, "web.json")
+	list := f.Path("web.json")
 	publish := func(ports []int) {
 		t.Helper()
 		names.set(0, ports...)
@@ -80,14 +79,12 @@ func TestDiscovery(t *testing.T) {
 		}
 		// The director reads the file while it is half written.
 		for _, part := range [][]byte{text[:len(text)/2], text} {
-			if err := os.WriteFile(list, part, 0o644); err != nil {
-				t.Fatal(err)
-			}
+			farm.WriteFile(t, list, string(part), 0o644)
 			time.Sleep(300 * time.Millisecond)
 		}
 	}
 	containers := map[int]*lab.Web{}
-	run := func(port int) { containers[port] = f.nodes[0].Web(fmt.Sprintf(":%d", port), fmt.Sprint(port)) }
+	run := func(port int) { containers[port] = f.Nodes[0].Web(fmt.Sprintf(":%d", port), fmt.Sprint(port)) }
 
 	// Without any real server the director starts, and says what is missing.
 	file := `
@@ -109,8 +106,8 @@ forward = "nat"
 scheduler = "rr"
 discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 `
-	f.start(file)
-	f.eventually("the status says why there is no real server", func(s status.Status) bool {
+	f.StartReady(file)
+	f.Await("the status says why there is no real server", func(s status.Status) bool {
 		return s.Virtuals[0].Discovery.Error == "no such file or directory" && s.Virtuals[1].Discovery.Error == "the list is empty"
 	})
 
@@ -138,8 +135,8 @@ discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 			return true
 		}
 	}
-	f.eventually("ten real servers serve", serving(10))
-	loads := []*lab.Load{f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond)), apiClient.Load("http://192.168.0.105:81/", lab.Every(100*time.Millisecond))}
+	f.Await("ten real servers serve", serving(10))
+	loads := []*lab.Load{f.Client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond)), apiClient.Load("http://192.168.0.105:81/", lab.Every(100*time.Millisecond))}
 	noFailures := func(when string) {
 		t.Helper()
 		for _, l := range loads {
@@ -165,12 +162,12 @@ discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 		}
 		noFailures("containers come and go")
 	}
-	f.eventually("ten real servers serve", serving(10))
+	f.Await("ten real servers serve", serving(10))
 
 	// A DNS server that is slow, empty or dead, and a file that stays broken.
 	broken := func(what, api string) {
 		t.Helper()
-		f.eventually(what, func(s status.Status) bool { return s.Virtuals[1].Discovery.Error == api && serving(10)(s) })
+		f.Await(what, func(s status.Status) bool { return s.Virtuals[1].Discovery.Error == api && serving(10)(s) })
 		noFailures(what)
 	}
 	names.set(10*time.Second, alive...)
@@ -180,22 +177,20 @@ discover = { dns = "_api._tcp.test", resolver = "192.168.0.1" }
 	if err := resolver.Shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(list, []byte("["), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	farm.WriteFile(t, list, "[", 0o644)
 	broken("the DNS server is dead", "192.168.0.1:53: connect: connection refused")
-	f.proc.Kill()
-	f.restart()
+	f.Proc.Kill()
+	f.LaunchReady()
 	broken("the director is started again", "192.168.0.1:53: connect: connection refused")
 
 	// More than half vanish at once: they stay for a minute.
 	serveDNS()
 	publish(alive[:4])
-	f.eventually("the others are held", func(s status.Status) bool {
+	f.Await("the others are held", func(s status.Status) bool {
 		return s.Virtuals[0].Discovery.Held == 6 && s.Virtuals[1].Discovery.Held == 6 && serving(10)(s)
 	})
 	time.Sleep(time.Minute)
-	f.eventually("they leave", serving(4))
+	f.Await("they leave", serving(4))
 	for _, l := range loads {
 		noneFailed(t, l.Stop())
 	}

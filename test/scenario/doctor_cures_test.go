@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -37,9 +36,9 @@ func byEditing(says, old, now string) func(*faultyFarm, string) {
 
 // withConfiguration runs the cure, and then does what ifup would, as the reason of these findings says.
 func withConfiguration(f *faultyFarm, cure string) {
-	f.paste(f.director, cure)
+	f.paste(f.Host, cure)
 	if f.ipv6 {
-		f.director.AddAddr("eth0", "fd00::103/64")
+		f.Host.AddAddr("eth0", "fd00::103/64")
 	}
 }
 
@@ -57,8 +56,8 @@ func listenOnBoth(f *faultyFarm, cure string) {
 
 // besideClient has a real server with nat that answers the client directly.
 func besideClient(f *faultyFarm) {
-	f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
-	f.director.SetSysctl("net.ipv4.conf.eth0.send_redirects", "0")
+	f.Host.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+	f.Host.SetSysctl("net.ipv4.conf.eth0.send_redirects", "0")
 	f.run(webBy("nat", "192.168.0.101", ""))
 }
 
@@ -76,30 +75,30 @@ iptables -A INPUT -p tcp --dport 80 -j ACCEPT`
 var cureCases = []cureCase{
 	// These two come first, while no other case has left anything that uses the module.
 	{checks: "module", cause: func(f *faultyFarm) {
-		f.write(f.text(webByDR))
-		f.sh(f.director, `rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs`)
+		f.Write(f.text(webByDR))
+		f.sh(f.Host, `rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs`)
 	}, apply: func(f *faultyFarm, cure string) {
-		f.paste(f.director, cure)
+		f.paste(f.Host, cure)
 		f.run(webByDR)
 	}},
 	{checks: "hash-size", cause: func(f *faultyFarm) {
-		f.director.Private("/etc/modprobe.d")
-		f.write(f.text(webByDR))
-		f.sh(f.director, `rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs; modprobe ip_vs conn_tab_bits=12`)
+		f.Host.Private("/etc/modprobe.d")
+		f.Write(f.text(webByDR))
+		f.sh(f.Host, `rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs; modprobe ip_vs conn_tab_bits=12`)
 	}, apply: func(f *faultyFarm, cure string) {
-		f.paste(f.director, cure+"\nrmmod ip_vs; modprobe ip_vs") // as a reboot does
+		f.paste(f.Host, cure+"\nrmmod ip_vs; modprobe ip_vs") // as a reboot does
 		f.run(webByDR)
 	}},
 
 	{
-		checks: "file", cause: func(f *faultyFarm) { f.write(f.text(webBy("dr", "192.168.0.101", "sheduler = 1"))) },
+		checks: "file", cause: func(f *faultyFarm) { f.Write(f.text(webBy("dr", "192.168.0.101", "sheduler = 1"))) },
 		apply: func(f *faultyFarm, cure string) {
 			f.run(webByDR)
-			f.paste(f.director, f.quoted(cure, "^edit the file; `(.*)`"))
+			f.paste(f.Host, f.quoted(cure, "^edit the file; `(.*)`"))
 		},
 	},
 	{
-		checks: "scheduler", hurts: true, cause: func(f *faultyFarm) { f.write(f.text(webBy("dr", "192.168.0.101", `scheduler = "twos"`))) },
+		checks: "scheduler", hurts: true, cause: func(f *faultyFarm) { f.Write(f.text(webBy("dr", "192.168.0.101", `scheduler = "twos"`))) },
 		apply: func(f *faultyFarm, cure string) {
 			f.run(webBy("dr", "192.168.0.101", fmt.Sprintf("scheduler = %q", f.quoted(cure, `such as (\w+)`))))
 		},
@@ -107,12 +106,12 @@ var cureCases = []cureCase{
 	{checks: "forwarding expire conn-reuse counters", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
 		f.run(byHand + webBy("nat", "10.0.0.11", `persistence = "1m"`))
-		f.sh(f.director, "sysctl -w net.ipv4.ip_forward=0 net.ipv4.vs.conn_reuse_mode=0 net.ipv4.vs.run_estimation=0")
+		f.sh(f.Host, "sysctl -w net.ipv4.ip_forward=0 net.ipv4.vs.conn_reuse_mode=0 net.ipv4.vs.run_estimation=0")
 	}},
 	{checks: "backup-only sync key-mode expire", cause: func(f *faultyFarm) {
-		f.director.SetSysctl("net.ipv4.vs.backup_only", "1")
+		f.Host.SetSysctl("net.ipv4.vs.backup_only", "1")
 		f.run(byHand + f.alone("the cluster's key") + webByDR)
-		f.sh(f.director, "chmod 644 "+f.dir+"/*key")
+		f.sh(f.Host, "chmod 644 "+f.Dir+"/*key")
 	}},
 	{checks: "vip-check expire", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
 		f.run(byHand + webBy("dr", "192.168.0.101", `check = { type = "connect", path = "vip" }`))
@@ -120,97 +119,96 @@ var cureCases = []cureCase{
 	}},
 	{checks: "snat forwarding expire", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
-		f.sh(f.director, statefulFirewall)
+		f.sh(f.Host, statefulFirewall)
 		f.run(byHand + webByNAT)
 	}},
 	{checks: "changes", hurts: true, cause: func(f *faultyFarm) { // the lab's kernel has no NAT in nftables
 		f.sh(f.inside(), "ip route del default")
 		f.config = f.text(webBy("nat", "10.0.0.11", "snat = true"))
-		f.write(f.config)
-		f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
+		f.Start(f.config)
 		time.Sleep(5 * time.Second)
 	}, apply: func(f *faultyFarm, cure string) {
 		byEditing("do without snat, and make the director the gateway", "snat = true", "")(f, cure)
-		hosts := f.net.Hosts()
+		hosts := f.Net.Hosts()
 		hosts[len(hosts)-1].Route("default", f.text("10.0.0.1"))
 	}},
 	{checks: "clients", hurts: true, cause: func(f *faultyFarm) {
 		besideClient(f)
-		f.client.Load(f.text("http://192.168.0.105:80/"), lab.Every(500*time.Millisecond))
+		f.Client.Load(f.text("http://192.168.0.105:80/"), lab.Every(500*time.Millisecond))
 		time.Sleep(15 * time.Second)
 	}, apply: func(f *faultyFarm, cure string) {
 		f.quoted(cure, "(make it the gateway of the real servers)")
-		f.behind()
+		f.RouteForNAT()
 		time.Sleep(15 * time.Second) // until the director has seen enough clients
 	}},
 	{checks: "clients", name: "gateway", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
 		f.asGateway("tun")
-		f.client.Load("http://192.168.0.105:80/", lab.Every(500*time.Millisecond))
+		f.Client.Load("http://192.168.0.105:80/", lab.Every(500*time.Millisecond))
 		time.Sleep(20 * time.Second)
 	}, apply: func(f *faultyFarm, cure string) {
-		f.paste(f.director, f.quoted(cure, `is the gateway.*"(sysctl .*)"`))
+		f.paste(f.Host, f.quoted(cure, `is the gateway.*"(sysctl .*)"`))
 		time.Sleep(15 * time.Second)
 	}},
 	{checks: "clients", name: "gateway of a server without the VIP", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
 		f.run(webBy("dr", "10.0.0.11", ""))
-		f.client.Load("http://192.168.0.105:80/", lab.Every(500*time.Millisecond))
+		f.Client.Load("http://192.168.0.105:80/", lab.Every(500*time.Millisecond))
 		time.Sleep(20 * time.Second)
 	}, apply: func(f *faultyFarm, cure string) {
 		byEditing("the real server lacks the VIP", "10.0.0.11", "192.168.0.101")(f, cure)
 		time.Sleep(15 * time.Second)
 	}},
 	{checks: "gateway", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
-		f.director.SetSysctl("net.ipv4.ip_forward", "1")
+		f.Host.SetSysctl("net.ipv4.ip_forward", "1")
 		f.asGateway("dr")
 	}},
 	{checks: "lro", cause: func(f *faultyFarm) { // a bond without ports stands for the card, because a veth has no LRO
-		f.sh(f.director, "ip link add card up type bond; ethtool -K card lro on")
-		f.write(f.text(strings.Replace(onEth0, "eth0", "card", 1) + webByDR))
+		f.sh(f.Host, "ip link add card up type bond; ethtool -K card lro on")
+		f.Write(f.text(strings.Replace(onEth0, "eth0", "card", 1) + webByDR))
 		f.served = nil
 	}},
 	{checks: "nat-bypass", hurts: true, cause: besideClient, apply: byEditing(`forward = "dr"`, `"nat"`, `"dr"`)},
 	{checks: "redirects", only: "IPv4", cause: func(f *faultyFarm) {
-		f.behind()
+		f.RouteForNAT()
 		f.run(webBy("nat", "192.168.0.101", ""))
 	}},
 
 	{checks: "firewall", name: "port", hurts: true, cause: func(f *faultyFarm) {
 		f.run(webByDR)
-		f.sh(f.director, "iptables -A INPUT -p tcp --dport 80 -j REJECT")
+		f.sh(f.Host, "iptables -A INPUT -p tcp --dport 80 -j REJECT")
 	}},
 	{checks: "firewall", name: "policy", hurts: true, cause: func(f *faultyFarm) {
 		f.run(webByDR)
-		f.sh(f.director, "iptables -A INPUT -p tcp --sport 80 -j ACCEPT; iptables -P INPUT DROP; ip neigh flush all")
+		f.sh(f.Host, "iptables -A INPUT -p tcp --sport 80 -j ACCEPT; iptables -P INPUT DROP; ip neigh flush all")
 	}},
 	{checks: "firewall-close", cause: func(f *faultyFarm) {
-		f.sh(f.director, statefulFirewall)
+		f.sh(f.Host, statefulFirewall)
 		f.run(webByDR)
 	}},
 	{checks: "firewall-note", hurts: true, cause: func(f *faultyFarm) {
 		f.run(webByDR)
-		f.sh(f.director, "iptables -A INPUT -p tcp --dport 80 ! -s 192.168.0.77 -j DROP")
+		f.sh(f.Host, "iptables -A INPUT -p tcp --dport 80 ! -s 192.168.0.77 -j DROP")
 	}},
 	{checks: "tracking", cause: func(f *faultyFarm) {
-		f.sh(f.director, "iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP")
+		f.sh(f.Host, "iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP")
 		f.run(webByDR)
 	}},
 	{checks: "conntrack-full", hurts: true, cause: func(f *faultyFarm) {
 		const limit = "net.netfilter.nf_conntrack_max" // only the first network namespace can set it
-		f.sh(f.director, "iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP")
-		f.director.Echo("tcp", ":7", "director")
+		f.sh(f.Host, "iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP")
+		f.Host.Echo("tcp", ":7", "director")
 		f.run(webByDR)
 		for range 20 {
-			f.client.Hold("tcp", f.text("192.168.0.103:7"), time.Minute)
+			f.Client.Hold("tcp", f.text("192.168.0.103:7"), time.Minute)
 		}
-		before := f.director.Sysctl(limit)
-		f.t.Cleanup(func() { outsideOfHosts(f, "sysctl -w "+limit+"="+before) })
+		before := f.Host.Sysctl(limit)
+		f.T.Cleanup(func() { outsideOfHosts(f, "sysctl -w "+limit+"="+before) })
 		outsideOfHosts(f, "sysctl -w "+limit+"=20")
 	}, apply: outsideOfHosts},
 
 	{checks: "interface", name: "down", hurts: true, cause: func(f *faultyFarm) {
 		f.run(onEth0 + webByDR)
-		f.sh(f.director, "ip link set eth0 down")
+		f.sh(f.Host, "ip link set eth0 down")
 	}, apply: withConfiguration},
 	{
 		checks: "interface", name: "missing", hurts: true,
@@ -219,40 +217,40 @@ var cureCases = []cureCase{
 	},
 	{checks: "ipv6-off", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
 		f.run(onEth0 + webByDR)
-		f.director.SetSysctl("net.ipv6.conf.all.disable_ipv6", "1")
+		f.Host.SetSysctl("net.ipv6.conf.all.disable_ipv6", "1")
 	}, apply: withConfiguration},
 	{checks: "subnet-route", hurts: true, cause: func(f *faultyFarm) {
 		f.run(webByDR)
-		f.sh(f.director, "ip route del 192.168.0.0/24")
+		f.sh(f.Host, "ip route del 192.168.0.0/24")
 	}},
 	{checks: "subnet-route", name: "through a router", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
 		f.run(onEth0 + webByDR)
-		f.sh(f.director, "ip route del 192.168.0.0/24; ip route add 192.168.0.0/24 via 10.0.0.11 metric 100")
+		f.sh(f.Host, "ip route del 192.168.0.0/24; ip route add 192.168.0.0/24 via 10.0.0.11 metric 100")
 	}},
 	{checks: "client-route", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
-		f.director.DelAddr("eth0", f.text("192.168.0.103/24"))
+		f.Host.DelAddr("eth0", f.text("192.168.0.103/24"))
 		f.run(onEth0 + webByNAT)
 	}, apply: func(f *faultyFarm, cure string) { f.edit(`"192.168.0.105"`, f.quoted(cure, `such as ("[^"]*")`)) }},
 	{checks: "vrf", hurts: true, cause: func(f *faultyFarm) {
-		intoVRF(f.director)
-		f.t.Cleanup(func() { f.director.Run("ip", "link", "del", "eth0") }) // see TestVRFForwarding
+		intoVRF(f.Host)
+		f.T.Cleanup(func() { f.Host.Run("ip", "link", "del", "eth0") }) // see TestVRFForwarding
 		f.run(webByDR)
 	}},
 	{checks: "rp-filter", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
-		f.director.Route("default", "10.0.0.11")
-		f.director.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
-		far := f.net.Host("far", "203.0.113.5/32")
-		f.sh(far, "ip route add default dev eth0; ip neigh add 192.168.0.105 dev eth0 lladdr "+f.director.MAC().String())
+		f.Host.Route("default", "10.0.0.11")
+		f.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
+		far := f.Net.Host("far", "203.0.113.5/32")
+		f.sh(far, "ip route add default dev eth0; ip neigh add 192.168.0.105 dev eth0 lladdr "+f.Host.MAC().String())
 		f.sh(f.server, "ip route add default dev eth0")
 		f.served = func() error { return f.get(far) }
 		f.run(webByDR)
 	}},
 	{checks: "local-clients", hurts: true, cause: func(f *faultyFarm) {
 		f.run(webByDR)
-		f.served = func() error { return errors.Join(f.get(f.director), f.get(f.client)) }
+		f.served = func() error { return errors.Join(f.get(f.Host), f.get(f.Client)) }
 	}},
 
 	{checks: "udp-source", only: "IPv6", hurts: true, cause: func(f *faultyFarm) { f.wildcardUDP("dr") }, apply: listenOnBoth},
@@ -261,21 +259,21 @@ var cureCases = []cureCase{
 	{checks: "tunnel-mtu", name: "advmss", only: "IPv4", hurts: true, stays: true, cause: (*faultyFarm).throughTunnel, apply: withAdvmss},
 	{
 		checks: "tunnel-mtu", name: "pmtu_disc", only: "IPv4", hurts: true, cause: (*faultyFarm).throughTunnel,
-		apply: func(f *faultyFarm, cure string) { f.paste(f.director, f.quoted(cure, "`(sysctl .*?)`")) },
+		apply: func(f *faultyFarm, cure string) { f.paste(f.Host, f.quoted(cure, "`(sysctl .*?)`")) },
 	},
 	{checks: "tunnel-mtu", name: "pmtu_disc is no cure", only: "IPv6", hurts: true, stays: true, cause: func(f *faultyFarm) {
-		f.director.SetSysctl("net.ipv4.vs.pmtu_disc", "0")
+		f.Host.SetSysctl("net.ipv4.vs.pmtu_disc", "0")
 		f.throughTunnel()
 	}, apply: func(f *faultyFarm, cure string) {
 		if strings.Contains(cure, "pmtu_disc") {
-			f.t.Errorf("the cure is %s", cure)
+			f.T.Errorf("the cure is %s", cure)
 		}
 		withAdvmss(f, cure)
 	}},
 
 	{checks: "arp-answer", name: "on lo", only: "IPv4", cause: func(f *faultyFarm) {
 		f.run(strings.Replace(webByDR, "[{", `[{ address = "192.168.0.77", forward = "nat" }, {`, 1))
-		f.sh(f.director, "sysctl -w net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0")
+		f.sh(f.Host, "sysctl -w net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0")
 		f.server.SetSysctl("net.ipv4.conf.all.arp_ignore", "0")
 	}, apply: onServer},
 	{checks: "arp-answer", name: "on eth0", cause: func(f *faultyFarm) {
@@ -290,24 +288,24 @@ var cureCases = []cureCase{
 		onServer(f, cure)
 	}},
 	{checks: "director-is-real", cause: func(f *faultyFarm) {
-		f.director.Own("/etc", "/var/lib")
-		f.sh(f.director, "mkdir -p /etc/systemd/system/a.wants; touch /etc/systemd/system/a.wants/NetworkManager.service")
-		f.director.Web(":80", "director")
+		f.Host.Own("/etc", "/var/lib")
+		f.sh(f.Host, "mkdir -p /etc/systemd/system/a.wants; touch /etc/systemd/system/a.wants/NetworkManager.service")
+		f.Host.Web(":80", "director")
 		f.run(f.alone("key") + webBy("dr", "192.168.0.103", ""))
 	}},
 	{checks: "routed-address", cause: func(f *faultyFarm) {
 		f.config = f.text(f.alone("key") + "[[group]]\nname = \"edge\"\nvips = [\"192.168.0.105\"]\nholders = \"all\"\n" +
 			webBy("dr", "192.168.0.101", "scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]"))
-		f.write(f.config)
+		f.Write(f.config)
 		f.served = nil // clients need a routing daemon: TestManyDirectors
 	}, apply: func(f *faultyFarm, cure string) {
 		f.quoted(cure, "(an address outside of the directors' subnets)")
-		f.write(strings.ReplaceAll(f.config, f.text("192.168.0.105"), f.text("203.0.113.105")))
+		f.Write(strings.ReplaceAll(f.config, f.text("192.168.0.105"), f.text("203.0.113.105")))
 	}},
 
 	{checks: "owner", name: "keepalived has the addresses", cause: func(f *faultyFarm) {
-		f.directorKeys = leaveAddresses
-		f.sh(f.director, addVIP)
+		f.DirectorKeys = leaveAddresses
+		f.sh(f.Host, addVIP)
 		f.run(webByDR)
 		f.other = f.impersonate("keepalived")
 	}, apply: func(f *faultyFarm, cure string) {
@@ -315,25 +313,25 @@ var cureCases = []cureCase{
 		f.impersonate("keepalived", f.quoted(cure, `DAEMON_ARGS="(.*)"`))
 	}},
 	{checks: "address-owner", cause: func(f *faultyFarm) {
-		f.sh(f.director, addVIP)
+		f.sh(f.Host, addVIP)
 		f.run(webByDR)
 		f.impersonate("pacemakerd")
 	}, apply: func(f *faultyFarm, cure string) {
-		f.directorKeys = f.quoted(cure, `set (.*) in \[director\]`)
-		f.reload(f.config)
+		f.DirectorKeys = f.quoted(cure, `set (.*) in \[director\]`)
+		f.Reload(f.config)
 	}},
 	{checks: "port", cause: func(f *faultyFarm) {
-		f.director.Web(f.text("192.168.0.103:9117"), "other")
+		f.Host.Web(f.text("192.168.0.103:9117"), "other")
 		f.config = f.text("[http]\nlisten = \"192.168.0.103:9117\"\n" + webByDR)
-		f.write(f.config)
+		f.Write(f.config)
 	}, apply: func(f *faultyFarm, cure string) {
 		f.quoted(cure, `(another port in \[http\] listen)`)
-		f.start(strings.Replace(f.config, "9117", "9118", 1))
+		f.StartReady(strings.Replace(f.config, "9117", "9118", 1))
 	}},
 	{checks: "discovery", hurts: true, cause: func(f *faultyFarm) {
-		f.run(fmt.Sprintf("[[virtual]]\naddress = \"192.168.0.105:80\"\ndiscover = { file = \"%s/list.json\" }\n", f.dir))
+		f.run(fmt.Sprintf("[[virtual]]\naddress = \"192.168.0.105:80\"\ndiscover = { file = \"%s/list.json\" }\n", f.Dir))
 	}, apply: func(f *faultyFarm, _ string) {
-		f.sh(f.director, `echo '[{"targets": ["192.168.0.101"]}]' >`+f.dir+"/list.json; sleep 5")
+		f.sh(f.Host, `echo '[{"targets": ["192.168.0.101"]}]' >`+f.Dir+"/list.json; sleep 5")
 	}},
 
 	{checks: "node", name: "address and sysctls", hurts: true, cause: func(f *faultyFarm) {
@@ -357,7 +355,7 @@ var cureCases = []cureCase{
 	{checks: "node", name: "link-local gateway", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
 		f.asked = f.inside()
 		f.asked.Private("/var/lib/ipvsd")
-		f.director.AddAddr("eth1", "fe80::1/64")
+		f.Host.AddAddr("eth1", "fe80::1/64")
 		f.run(webByNAT)
 		f.sh(f.asked, "ipvsd realserver setup --method nat --gateway fe80::1%eth0; ip route replace default via 10.0.0.77")
 	}},
@@ -373,9 +371,9 @@ var cureCases = []cureCase{
 	{
 		checks: "ftp", name: "other port", hurts: true, cause: func(f *faultyFarm) { f.ftp(2121, `check = { type = "ftp" }`) },
 		apply: func(f *faultyFarm, cure string) {
-			f.paste(f.director, cure)
+			f.paste(f.Host, cure)
 			_, _, next := f.diagnose([]string{"ftp"}) // connection tracking
-			f.paste(f.director, next)
+			f.paste(f.Host, next)
 		},
 	},
 	{checks: "ftp-address", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
@@ -386,7 +384,7 @@ var cureCases = []cureCase{
 // outsideOfHosts runs a script in the first network namespace, as on a real machine.
 func outsideOfHosts(f *faultyFarm, script string) {
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
-		f.t.Fatalf("%s: %v: %s", script, err, out)
+		f.T.Fatalf("%s: %v: %s", script, err, out)
 	}
 }
 
@@ -459,7 +457,7 @@ func cureRuns(ftp bool) iter.Seq2[string, func(*testing.T)] {
 }
 
 func (c cureCase) try(f *faultyFarm) {
-	t, checks := f.t, strings.Fields(c.checks)
+	t, checks := f.T, strings.Fields(c.checks)
 	c.cause(f)
 	if c.hurts && f.served() == nil {
 		t.Error("the fault doesn't hurt")

@@ -5,19 +5,20 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // A real server that is enabled right after a cut doesn't get its connections back. The API is faster than two commands.
 func TestEnableRightAfterCut(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	for _, h := range f.nodes {
+	f, _ := farm.NewDR(t, 2)
+	for _, h := range f.Nodes {
 		h.QuietServer(":7")
 	}
-	f.start(quick(`scheduler = "rr"`, rs1, rs2) + echoes)
-	f.awaitTable("-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1", "-a -t 192.168.0.105:7 -r 192.168.0.102:7 -g -w 1")
-	client := api.NewClient(f.socket())
+	f.StartReady(farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2) + echoes)
+	f.AwaitTable("-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w 1", "-a -t 192.168.0.105:7 -r 192.168.0.102:7 -g -w 1")
+	client := api.NewClient(f.Socket())
 	for range 5 {
-		resting := f.client.Rest(10, "192.168.0.105:7")
+		resting := f.Client.Rest(10, "192.168.0.105:7")
 		resting.Forget("web2")
 		for _, path := range []string{"/v1/disable", "/v1/enable"} {
 			if err := client.Post(t.Context(), path, override.Request{Real: "192.168.0.101"}, &override.Response{}); err != nil {

@@ -13,27 +13,28 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // clientFarm has three real servers that answer with their names on the ports 1 to 3, and a client with many addresses.
 type clientFarm struct {
-	*farm
+	*farm.Farm
 	clients []netip.Addr
 }
 
 func newClientFarm(t *testing.T, addresses int) *clientFarm {
-	f := &clientFarm{farm: newFarm(t, 2)}
-	f.nodes = append(f.nodes, f.net.Host("web4", "192.168.0.104/24", "fd00::104/64"))
-	f.setup("dr", vip4, "fd00::105")
-	for _, h := range f.nodes {
+	f := &clientFarm{Farm: farm.New(t, 2)}
+	f.Nodes = append(f.Nodes, f.Net.Host("web4", "192.168.0.104/24", "fd00::104/64"))
+	f.SetUpNodes("dr", farm.VIP4, "fd00::105")
+	for _, h := range f.Nodes {
 		for port := 1; port <= 3; port++ {
 			h.Echo("tcp", fmt.Sprintf(":%d", port), h.Name)
 		}
 	}
 	for i := range addresses {
 		v4, v6 := fmt.Sprintf("192.168.0.%d", 17+i), fmt.Sprintf("fd00::%x:0:%d", 77*i, 17+i)
-		f.client.AddAddr("eth0", v4+"/24")
-		f.client.AddAddr("eth0", v6+"/64")
+		f.Client.AddAddr("eth0", v4+"/24")
+		f.Client.AddAddr("eth0", v6+"/64")
 		f.clients = append(f.clients, netip.MustParseAddr(v4), netip.MustParseAddr(v6))
 	}
 	return f
@@ -42,7 +43,7 @@ func newClientFarm(t *testing.T, addresses int) *clientFarm {
 // services returns a virtual service on a port for each family. Their names are like 1-ipv4.
 func (f *clientFarm) services(port int, keys4, keys6 string) (text string) {
 	for _, v := range []struct{ family, vip, real, keys string }{
-		{"ipv4", vip4, "192.168.0.", keys4},
+		{"ipv4", farm.VIP4, "192.168.0.", keys4},
 		{"ipv6", "[fd00::105]", "fd00::", keys6},
 	} {
 		text += fmt.Sprintf("[[virtual]]\nname = \"%d-%s\"\naddress = \"%s:%d\"\n%s\n"+
@@ -57,30 +58,30 @@ func (f *clientFarm) services(port int, keys4, keys6 string) (text string) {
 
 // connect returns the address of the real server that answers a client, or "" if none does. The connection stays open.
 func (f *clientFarm) connect(from netip.AddrPort, port uint16) string {
-	vip, real := vip4, "192.168.0.10"
+	vip, real := farm.VIP4, "192.168.0.10"
 	if from.Addr().Is6() {
 		vip, real = "fd00::105", "fd00::10"
 	}
 	var conn net.Conn
-	if err := f.client.Do(func() (err error) {
+	if err := f.Client.Do(func() (err error) {
 		conn, err = (&net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(from), Timeout: 3 * time.Second}).Dial("tcp", target(vip, port))
 		return err
 	}); err != nil {
 		return ""
 	}
-	f.t.Cleanup(func() { conn.Close() })
+	f.T.Cleanup(func() { conn.Close() })
 	fmt.Fprintln(conn)
 	answer, _ := bufio.NewReader(conn).ReadString(' ')
 	return target(real+strings.Trim(answer, "web "), port)
 }
 
 func (f *clientFarm) explain(client string, code int, wants ...string) {
-	f.t.Helper()
-	out, got := f.try("explain", client, "--socket", f.socket())
-	f.t.Log(out)
+	f.T.Helper()
+	out, got := f.Try("explain", client)
+	f.T.Log(out)
 	for _, want := range wants {
 		if got != code || !regexp.MustCompile(want).MatchString(out) {
-			f.t.Errorf("explain %s: exit %d, want %d and %s", client, got, code, want)
+			f.T.Errorf("explain %s: exit %d, want %d and %s", client, got, code, want)
 		}
 	}
 }
@@ -89,10 +90,10 @@ func (f *clientFarm) explain(client string, code int, wants ...string) {
 func TestExplainClient(t *testing.T) {
 	f := newClientFarm(t, 1)
 	const keys = "scheduler = \"rr\"\npersistence = \"5m\"\n"
-	f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-p", "tcp", "--dport", "3", "-j", "MARK", "--set-mark", "7")
-	f.start(f.services(1, keys+"persistence_netmask = 28", keys+"persistence_netmask = 64") + f.services(2, `scheduler = "wlc"`, "") +
+	f.Host.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", farm.VIP4, "-p", "tcp", "--dport", "3", "-j", "MARK", "--set-mark", "7")
+	f.StartReady(f.services(1, keys+"persistence_netmask = 28", keys+"persistence_netmask = 64") + f.services(2, `scheduler = "wlc"`, "") +
 		"[[virtual]]\nname = \"marked\"\nfwmark = 7\nfamily = \"ipv4\"\n" + keys +
-		"check = { type = \"connect\", port = 3 }\n[[virtual.real]]\n" + rs1 + "\n")
+		"check = { type = \"connect\", port = 3 }\n[[virtual.real]]\n" + farm.Real1 + "\n")
 	v4, v6 := netip.AddrPortFrom(f.clients[0], 0), netip.AddrPortFrom(f.clients[1], 0)
 	f.explain("192.168.0.17", 1, "no connection and no persistence")
 
@@ -108,9 +109,7 @@ func TestExplainClient(t *testing.T) {
 	f.explain("192.168.0.32", 1, "no connection and no persistence")
 	f.explain("[FD00::17]", 0, "1 ESTABLISHED on "+regexp.QuoteMeta(real6), "all clients of fd00::/64 on "+regexp.QuoteMeta(real6))
 
-	if out, code := f.try("drain", real4, "--socket", f.socket()); code != 0 {
-		t.Fatal(out)
-	}
+	f.Must("drain", real4)
 	f.explain("192.168.0.17", 0, "kept it on "+real4+", but that real server is out of service", real4+" of 1-ipv4 is draining")
 	next := f.connect(v4, 1)
 	if next == real4 {
@@ -130,8 +129,8 @@ func TestExplainHashedClient(t *testing.T) {
 	} {
 		file += f.services(i+1, keys, keys)
 	}
-	f.start(file)
-	director := api.NewClient(f.socket())
+	f.StartReady(file)
+	director := api.NewClient(f.Socket())
 	compare := func(firstPort uint16) (moved, refused int) {
 		for _, client := range f.clients {
 			for port := uint16(1); port <= 3; port++ {
@@ -158,8 +157,8 @@ func TestExplainHashedClient(t *testing.T) {
 	f.explain("203.0.113.7", 0,
 		`no connection to 1-ipv4.\nIts next connection goes to 192.168.0.10.:1 by the hash of its address \(sh\)`, "ADDRESS:PORT")
 
-	f.nodes[0].Cut()
-	f.eventually("web1 is down", func(s status.Status) bool {
+	f.Nodes[0].Cut()
+	f.Await("web1 is down", func(s status.Status) bool {
 		for _, v := range s.Virtuals {
 			if v.Reals[0].Weight > 0 {
 				return false

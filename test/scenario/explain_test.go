@@ -7,13 +7,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -40,15 +40,15 @@ func told(t *testing.T, what, out string, code int, patterns ...string) {
 // the director: each time ipvsd explain tells why, what changed in the kernel, and
 // when; at last from the disk alone.
 func TestExplain(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	good := strings.Replace(quick(`scheduler = "rr"`, rs1+"\n  weight = 3", rs2), "interval", "rise = 3\nfall = 2\ninterval", 1)
-	f.start(good)
+	f, webs := farm.NewDR(t, 2)
+	good := strings.Replace(farm.WebFile(`scheduler = "rr"`, farm.Real1+"\n  weight = 3", farm.Real2), "interval", "rise = 3\nfall = 2\ninterval", 1)
+	f.StartReady(good)
 	explain := func(args ...string) (string, int) {
-		return f.try(append([]string{"explain", "-c", f.file(), "--socket", f.socket()}, args...)...)
+		return f.Try(append([]string{"explain", "-c", f.Config()}, args...)...)
 	}
 
-	webs[0].Page(testPage, 200, "broken")
-	f.awaitState("web", "192.168.0.101:80", status.StateDown)
+	webs[0].Page(farm.TestPage, 200, "broken")
+	f.AwaitState("web", "192.168.0.101:80", status.StateDown)
 	out, code := explain("192.168.0.101")
 	told(t, "a real server that fell", out, code,
 		`At \d\d:\d\d:\d\d \(.*\) the check of 192\.168\.0\.101:80 in web failed 2 times in a row: body lacks "Test Page"`,
@@ -58,30 +58,27 @@ func TestExplain(t *testing.T) {
 	out, code = explain("web")
 	told(t, "its virtual service", out, code, `192\.168\.0\.101:80 in web failed`, `1 of 2 real servers of web serves\.\n    192\.168\.0\.101:80 is down: body lacks`)
 
-	webs[0].Page(testPage, 200, testBody)
-	f.awaitState("web", "192.168.0.101:80", status.StateUp)
+	webs[0].Page(farm.TestPage, 200, farm.TestBody)
+	f.AwaitState("web", "192.168.0.101:80", status.StateUp)
 	out, code = explain("192.168.0.101:80")
 	told(t, "a real server that came back", out, code, `failed 2 times in a row`, `succeeded 3 times in a row: `, `went from 0 to 3`,
 		`Now, at .* is up`)
 
-	if out, code := f.try("drain", "192.168.0.102", "--reason", "new kernel", "--socket", f.socket()); code != 0 {
-		t.Errorf("drain: exit %d\n%s", code, out)
-	}
+	f.WantExit(0, "drain", "192.168.0.102", "--reason", "new kernel")
 	out, code = explain("192.168.0.102")
 	told(t, "a drain", out, code, `192\.168\.0\.102:80 of web is draining: drain by .*: new kernel; weight 1 to 0\.`, `the kernel was changed\.\n    -e .* -w 0\n`, "Held back since")
 
 	bad := strings.Replace(good, "scheduler", "sheduler", 1)
-	f.write(bad)
-	f.proc.Signal(syscall.SIGHUP)
-	f.eventually("the reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
+	f.HangUp(bad)
+	f.Await("the reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
 	out, code = explain("reload")
 	told(t, "a refused reload", out, code, `the file was read again \(SIGHUP\) and refused: 1 error\.\n    .*ipvsd\.toml:\d+: unknown key "sheduler"; did you mean "scheduler"\?`,
 		"Now, at .* the file runs that was loaded at")
-	f.reload(strings.Replace(good, "weight = 3", "weight = 5", 1))
+	f.Reload(strings.Replace(good, "weight = 3", "weight = 5", 1))
 	out, code = explain("reload")
 	told(t, "a reload", out, code, `taken over: 1 change\.\n    .*weight 3 -> 5`, `the kernel was changed\.\n    -e .* -w 5\n`)
 
-	page := f.director.Run("curl", "-sf", "http://127.0.0.1:9117/api/v1/journal?kind=verdict&real=192.168.0.101&limit=1")
+	page := f.Host.Run("curl", "-sf", "http://127.0.0.1:9117/api/v1/journal?kind=verdict&real=192.168.0.101&limit=1")
 	var answer struct{ Entries []event.Event }
 	if err := json.Unmarshal([]byte(page), &answer); err != nil || len(answer.Entries) != 1 || answer.Entries[0].After != "up" {
 		t.Errorf("the journal over HTTP: %v\n%s", err, page)
@@ -90,12 +87,12 @@ func TestExplain(t *testing.T) {
 		t.Errorf("a stranger: exit %d\n%s", code, out)
 	}
 
-	f.proc.Kill()
+	f.Proc.Kill()
 	out, code = explain("192.168.0.101")
 	told(t, "without a director", out, code, "No director is running at .*; this is from its journal in .*", "failed 2 times in a row", "succeeded 3 times in a row")
 
 	// A last line that a crash left half does no harm.
-	ring, err := os.OpenFile(filepath.Join(f.dir, "state", "journal.jsonl"), os.O_WRONLY|os.O_APPEND, 0)
+	ring, err := os.OpenFile(filepath.Join(f.Dir, "state", "journal.jsonl"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +100,7 @@ func TestExplain(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = ring.Close()
-	f.restart()
+	f.LaunchReady()
 	out, code = explain()
 	told(t, "after a kill", out, code, `the director ended some time after this without logging a shutdown: it was killed`, `ipvsd .* started with`)
 	out, code = explain("--since", "1h")
@@ -115,15 +112,15 @@ func TestExplain(t *testing.T) {
 // TestExplainFailover kills the active director: the one that took over tells how
 // that went, phase by phase.
 func TestExplainFailover(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(witnessed)
-	two := c.lbs[1]
-	c.lbs[0].proc.Kill()
-	c.oneHolder("loadb2")
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed)
+	two := c.Directors[1]
+	c.Directors[0].Proc.Kill()
+	c.AwaitHolder("loadb2")
 	var out string
 	var code int
 	lab.Eventually(t, "loadb2 tells the phases", func() bool {
-		out, code = tryOn(t, two.host, "explain", "failover", "-c", two.config(), "--socket", two.socket())
+		out, code = two.Try("explain", "failover", "-c", two.Config())
 		return strings.Contains(out, "first announcement")
 	})
 	told(t, "a failover", out, code,
@@ -148,13 +145,13 @@ func awaitJournal(t *testing.T, socket, text string) {
 // TestClusterJournal changes the election, the list of directors and an address, one at a
 // time: each of them must wake the goroutine that writes the journal.
 func TestClusterJournal(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(witnessed)
-	one := c.lbs[0]
-	awaitJournal(t, c.lbs[1].socket(), "loadb1 holds group default")
-	c.lbs[1].die()
-	awaitJournal(t, one.socket(), "director loadb2 is dead")
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed)
+	one := c.Directors[0]
+	awaitJournal(t, c.Directors[1].Socket(), "loadb1 holds group default")
+	c.Directors[1].PowerOff()
+	awaitJournal(t, one.Socket(), "director loadb2 is dead")
 	time.Sleep(5 * time.Second) // the last announcements and the first error of a join
-	one.host.Run("ip", "address", "del", "192.168.0.105/32", "dev", "eth0")
-	awaitJournal(t, one.socket(), "another program removed the address 192.168.0.105/32")
+	one.Host.Run("ip", "address", "del", "192.168.0.105/32", "dev", "eth0")
+	awaitJournal(t, one.Socket(), "another program removed the address 192.168.0.105/32")
 }

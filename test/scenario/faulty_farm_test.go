@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,12 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // faultyFarm is the farm of one cureCase. Its methods take texts for IPv4, and translate them if it uses IPv6.
 type faultyFarm struct {
-	*farm
+	*farm.Farm
 	ipv6   bool
 	server *lab.Host    // 192.168.0.101; by dr it serves the VIP
 	config string       // the director's file, already translated
@@ -43,14 +43,12 @@ func webBy(forward, real, more string) string {
 var webByDR, webByNAT = webBy("dr", "192.168.0.101", ""), webBy("nat", "10.0.0.11", "")
 
 func newFaultyFarm(t *testing.T, ipv6 bool) *faultyFarm {
-	f := &faultyFarm{farm: newFarm(t, 1), ipv6: ipv6}
-	f.server, f.asked = f.nodes[0], f.director
+	f := &faultyFarm{Farm: farm.New(t, 1), ipv6: ipv6}
+	f.server, f.asked = f.Nodes[0], f.Host
 	f.server.Web(":80", "web1")
 	f.server.Private("/var/lib/ipvsd")
-	f.server.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-	f.server.SetSysctl("net.ipv4.conf.all.arp_announce", "2")
-	f.server.AddAddr("lo", f.text("192.168.0.105/32"))
-	f.served = func() error { return f.get(f.client) }
+	farm.SetUpNodeByHand(f.server, f.text(farm.VIP4))
+	f.served = func() error { return f.get(f.Client) }
 	return f
 }
 
@@ -74,41 +72,41 @@ func (f *faultyFarm) get(from *lab.Host) error {
 
 // shell runs a script as it is. ipvsd is the binary under test.
 func (f *faultyFarm) shell(h *lab.Host, script string) (string, error) {
-	return h.Try("sh", "-ec", `ipvsd() { "$`+binaryVar+`" "$@"; }`+"\n"+script)
+	return h.Try("sh", "-ec", `ipvsd() { "$`+farm.BinaryVar+`" "$@"; }`+"\n"+script)
 }
 
 // paste runs a printed cure.
 func (f *faultyFarm) paste(h *lab.Host, cure string) {
-	f.t.Helper()
+	f.T.Helper()
 	if out, err := f.shell(h, cure); err != nil {
-		f.t.Fatalf("on %s: %s\n%v: %s", h.Name, cure, err, out)
+		f.T.Fatalf("on %s: %s\n%v: %s", h.Name, cure, err, out)
 	}
 }
 
-func (f *faultyFarm) sh(h *lab.Host, script string) { f.t.Helper(); f.paste(h, f.text(script)) }
+func (f *faultyFarm) sh(h *lab.Host, script string) { f.T.Helper(); f.paste(h, f.text(script)) }
 
 // run starts the director, and gives it time for the first checks.
 func (f *faultyFarm) run(config string) {
-	f.t.Helper()
+	f.T.Helper()
 	f.config = "[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n" + f.text(config)
-	f.start(f.config)
+	f.StartReady(f.config)
 	time.Sleep(2 * time.Second)
 }
 
 // edit replaces a text in the file, and reloads it.
 func (f *faultyFarm) edit(old, now string) {
-	f.t.Helper()
+	f.T.Helper()
 	if !strings.Contains(f.config, f.text(old)) {
-		f.t.Fatalf("the file has no %s", old)
+		f.T.Fatalf("the file has no %s", old)
 	}
 	f.config = strings.Replace(f.config, f.text(old), f.text(now), 1)
-	f.reload(f.config)
+	f.Reload(f.config)
 }
 
 // inside adds the real server 10.0.0.11, whose gateway is the director.
 func (f *faultyFarm) inside() *lab.Host {
-	f.director.Attach("inside", "eth1", f.text("10.0.0.1/24"))
-	h := f.net.Bare("inside").Attach("inside", "eth0", f.text("10.0.0.11/24"))
+	f.Host.Attach("inside", "eth1", f.text("10.0.0.1/24"))
+	h := f.Net.Bare("inside").Attach("inside", "eth0", f.text("10.0.0.11/24"))
 	h.Route("default", f.text("10.0.0.1"))
 	h.Web(":80", "inside")
 	return h
@@ -119,32 +117,29 @@ func (f *faultyFarm) asGateway(method string) {
 	server := f.inside()
 	server.Private("/var/lib/ipvsd")
 	f.sh(server, "ipvsd realserver setup --vip 192.168.0.105 --method "+method)
-	f.director.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
+	f.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
 	f.run(webBy(method, "10.0.0.11", ""))
 }
 
 // alone returns the section of a cluster in which this director holds the addresses.
 func (f *faultyFarm) alone(keyFile string) string {
-	f.director.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", filepath.Join(f.dir, keyFile))
-	return fmt.Sprintf("[cluster]\nname = \"one\"\nlisten = \"192.168.0.103:7946\"\njoin = [\"192.168.0.103:7946\"]\n"+
-		"interface = \"eth0\"\nkey_file = %q\n", filepath.Join(f.dir, keyFile))
+	f.Host.Run(farm.Binary(), "cluster", "keygen", "-o", f.Path(keyFile))
+	return farm.ClusterTable("one", f.Path(keyFile), "192.168.0.103:7946") + "listen = \"192.168.0.103:7946\"\ninterface = \"eth0\"\n"
 }
 
 // impersonate starts a process that does nothing, with the name and the arguments of another program.
 func (f *faultyFarm) impersonate(name string, args ...string) *lab.Proc {
-	program := filepath.Join(f.t.TempDir(), name)
-	if err := os.WriteFile(program, []byte("#!/bin/sh\nsleep 1000\n"), 0o755); err != nil {
-		f.t.Fatal(err)
-	}
-	return f.director.Start(append([]string{program}, args...)...)
+	program := filepath.Join(f.T.TempDir(), name)
+	farm.WriteFile(f.T, program, "#!/bin/sh\nsleep 1000\n", 0o755)
+	return f.Host.Start(append([]string{program}, args...)...)
 }
 
 // quoted returns the first part of a text that matches a pattern's group.
 func (f *faultyFarm) quoted(text, pattern string) string {
-	f.t.Helper()
+	f.T.Helper()
 	m := regexp.MustCompile(pattern).FindStringSubmatch(text)
 	if m == nil {
-		f.t.Fatalf("no %s in: %s", pattern, text)
+		f.T.Fatalf("no %s in: %s", pattern, text)
 	}
 	return m[1]
 }
@@ -159,10 +154,10 @@ func (f *faultyFarm) throughTunnel() {
 	f.server.DelAddr("lo", f.text("192.168.0.105/32"))
 	f.sh(f.server, `ipvsd realserver setup --vip 192.168.0.105 --method tun
 		ip route del 192.168.0.0/24; ip route add 192.168.0.103 dev eth0; ip route add default dev eth0`)
-	f.director.Run("sh", "-ec", `iptables -A OUTPUT -p icmp -j DROP; ip6tables -A OUTPUT -p ipv6-icmp --icmpv6-type packet-too-big -j DROP`)
+	f.Host.Run("sh", "-ec", `iptables -A OUTPUT -p icmp -j DROP; ip6tables -A OUTPUT -p ipv6-icmp --icmpv6-type packet-too-big -j DROP`)
 	f.run(webBy("tun", "192.168.0.101", ""))
 	f.served = func() error {
-		c, err := f.client.Dial("tcp", f.text("192.168.0.105:80"), time.Second)
+		c, err := f.Client.Dial("tcp", f.text("192.168.0.105:80"), time.Second)
 		if err != nil {
 			return err
 		}
@@ -181,7 +176,7 @@ func (f *faultyFarm) wildcardUDP(method string) {
 	f.echo = f.server.Echo("udp", ":80", "web1")
 	f.run(webBy(method, "192.168.0.101", "protocol = \"udp\"\n"+`check = { type = "udp", send = "hello", expect = "web1" }`))
 	f.served = func() error {
-		if newFlow(f.t, f.client, f.text("192.168.0.105:80")).ask() == "" {
+		if newFlow(f.T, f.Client, f.text("192.168.0.105:80")).ask() == "" {
 			return errors.New("no answer")
 		}
 		return nil
@@ -190,8 +185,8 @@ func (f *faultyFarm) wildcardUDP(method string) {
 
 // ftp serves passive FTP through nat on a port, without the module ip_vs_ftp.
 func (f *faultyFarm) ftp(port int, more string) {
-	f.director.Private("/etc/modules-load.d", "/etc/modprobe.d")
-	servers := ftpFarm{farm: &farm{t: f.t, nodes: []*lab.Host{f.inside()}}}
+	f.Host.Private("/etc/modules-load.d", "/etc/modprobe.d")
+	servers := ftpFarm{Farm: &farm.Farm{T: f.T, Network: &farm.Network{T: f.T, Nodes: []*lab.Host{f.inside()}}}}
 	listen, mode := "listen=YES", pasv
 	if f.ipv6 {
 		listen, mode = "listen_ipv6=YES", epsv
@@ -199,9 +194,9 @@ func (f *faultyFarm) ftp(port int, more string) {
 	servers.serve(fmt.Sprintf("listen=NO\n%s\nlisten_port=%d", listen, port))
 	address := fmt.Sprint("192.168.0.105:", port)
 	f.run(strings.Replace(webBy("nat", "10.0.0.11", more), "192.168.0.105:80", address, 1))
-	f.director.Run("sh", "-c", "! grep -q ^ip_vs_ftp /proc/modules || rmmod ip_vs_ftp")
+	f.Host.Run("sh", "-c", "! grep -q ^ip_vs_ftp /proc/modules || rmmod ip_vs_ftp")
 	f.served = func() error {
-		_, err := f.client.Try("curl", "-gsS", "-m", "3", "--no-ftp-skip-pasv-ip", mode, f.text("ftp://"+address+"/name"))
+		_, err := f.Client.Try("curl", "-gsS", "-m", "3", "--no-ftp-skip-pasv-ip", mode, f.text("ftp://"+address+"/name"))
 		return err
 	}
 }
@@ -209,11 +204,11 @@ func (f *faultyFarm) ftp(port int, more string) {
 // diagnose returns the checks that find something, those of them that are no notes, and the cures of some checks as one text.
 func (f *faultyFarm) diagnose(checks []string) (found, problems []string, cures string) {
 	var args []string
-	if f.asked == f.director {
-		args = []string{"-c", f.file(), "--socket", f.socket()}
+	if f.asked == f.Host {
+		args = []string{"-c", f.Config(), "--socket", f.Socket()}
 	}
 	var lines []string
-	for _, x := range examine(f.t, f.asked, args...).Findings {
+	for _, x := range examine(f.T, f.asked, args...).Findings {
 		found = append(found, x.Check)
 		if x.Severity != "note" && x.Check != "clock" { // nothing sets the lab's clock
 			problems = append(problems, x.Check+": "+x.Reason)

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -39,32 +38,23 @@ const markRules = `table inet marks { chain in { type filter hook prerouting pri
 
 // rules returns what `ipvsd firewall` prints for a file.
 func (w *walled) rules(format, file string) string {
-	w.t.Helper()
-	cmd := w.director.Command(w.t.Context(), os.Getenv(binaryVar), "firewall", "--format", format, "-c", w.save("rules.toml", file))
+	w.T.Helper()
+	cmd := w.Host.Command(w.T.Context(), farm.Binary(), "firewall", "--format", format, "-c", w.Save("rules.toml", file))
 	out, err := cmd.Output()
 	if err != nil {
-		w.t.Fatalf("ipvsd firewall: %v\n%s", err, out)
+		w.T.Fatalf("ipvsd firewall: %v\n%s", err, out)
 	}
 	return string(out)
 }
 
-func (w *walled) save(name, text string) string {
-	w.t.Helper()
-	file := filepath.Join(w.dir, name)
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		w.t.Fatal(err)
-	}
-	return file
-}
-
 func (w *walled) nft(rules string) {
-	w.t.Helper()
-	w.director.Run("nft", "-f", w.save("rules.nft", rules))
+	w.T.Helper()
+	w.Host.Run("nft", "-f", w.Save("rules.nft", rules))
 }
 
 // clusterFile returns the file of a director of the cluster.
 func (w *walled) clusterFile(i int, services ...walledService) string {
-	head, _, _ := strings.Cut(w.cluster.file(i, witnessed+"\n#end"), "#end")
+	head, _, _ := strings.Cut(w.Cluster.File(i, farm.Witnessed+"\n#end"), "#end")
 	return head + w.virtuals(services...)
 }
 
@@ -72,7 +62,7 @@ func (w *walled) clusterFile(i int, services ...walledService) string {
 // that runs before the firewall does, then in a cluster that starts after it. open
 // applies the output of `ipvsd firewall`.
 func (w *walled) everyMode(format string, start, reload func(), open func(rules string)) {
-	t := w.t
+	t := w.T
 	direct, mixed, all := walledDirect, walledMixed, walledAll
 	if format == "firewalld" { // each of its commands takes seconds here
 		direct = []walledService{walledDR, walledTunnel}
@@ -80,9 +70,9 @@ func (w *walled) everyMode(format string, start, reload func(), open func(rules 
 		all = append(slices.Clip(mixed), walledSNAT)
 	}
 	w.nft(markRules)
-	w.start(w.virtuals(direct...))
-	w.works("no firewall", w.status)
-	if tables := w.sh("nft list tables"); strings.Contains(tables, "ipvsd") || w.director.Sysctl("net.netfilter.nf_conntrack_count") != "0" {
+	w.StartReady(w.virtuals(direct...))
+	w.works("no firewall", w.Status)
+	if tables := w.sh("nft list tables"); strings.Contains(tables, "ipvsd") || w.Host.Sysctl("net.netfilter.nf_conntrack_count") != "0" {
 		t.Errorf("without a firewall, connections are tracked, or there are tables:\n%s", tables)
 	}
 
@@ -97,7 +87,7 @@ func (w *walled) everyMode(format string, start, reload func(), open func(rules 
 	}
 	named := slices.DeleteFunc(slices.Clone(all), func(s walledService) bool { return s == walledMark })
 	everything := w.clusterFile(0, all...)
-	found, _ := w.findings(w.save("all.toml", everything), w.socket())
+	found, _ := w.findings(w.Save("all.toml", everything), w.Socket())
 	for _, want := range append(w.each("firewall", named...),
 		"firewall cluster 7946/tcp", "firewall cluster 7946/udp") {
 		if !slices.Contains(found, want) {
@@ -108,34 +98,32 @@ func (w *walled) everyMode(format string, start, reload func(), open func(rules 
 	open(w.rules(format, w.virtuals(all...)))
 	for _, services := range [][]walledService{direct, mixed, all} {
 		when := fmt.Sprintf("%d kinds of services", len(services))
-		w.reload(w.virtuals(services...))
+		w.Reload(w.virtuals(services...))
 		if format == "firewalld" && len(services) == len(mixed) {
 			w.sh(w.doctorFinds("the reverse path filter", "firewall checked6"))
 		}
 		time.Sleep(3 * time.Second) // a check that the firewall drops has failed by now
-		w.works(when, w.status)
+		w.works(when, w.Status)
 		w.doctorFinds(when)
-		if got, want := w.director.Sysctl("net.ipv4.vs.conntrack") == "1", len(services) > len(direct); got != want {
+		if got, want := w.Host.Sysctl("net.ipv4.vs.conntrack") == "1", len(services) > len(direct); got != want {
 			t.Errorf("%s: net.ipv4.vs.conntrack is on: %t", when, got)
 		}
 	}
 	reload()
-	w.works("after a reload of the firewall", w.status)
-	if out, code := w.try("drain", "192.168.0.102", "--wait", "--socket", w.socket()); code != 0 {
-		t.Errorf("drain: exit %d\n%s", code, out)
-	}
-	w.proc.Signal(syscall.SIGTERM)
-	_ = w.proc.Wait(10 * time.Second)
-	w.try("clean", "--state-dir", w.dir+"/state", "--socket", w.socket())
+	w.works("after a reload of the firewall", w.Status)
+	w.WantExit(0, "drain", "192.168.0.102", "--wait")
+	w.Proc.Signal(syscall.SIGTERM)
+	_ = w.Proc.Wait(10 * time.Second)
+	w.Try("clean", "--state-dir", w.StateDir())
 	if tables := w.sh("nft list tables"); strings.Contains(tables, "ipvsd") {
 		t.Errorf("ipvsd clean left tables:\n%s", tables)
 	}
-	w.director.SetSysctl("net.ipv4.vs.conntrack", "0")
+	w.Host.SetSysctl("net.ipv4.vs.conntrack", "0")
 
 	services := []walledService{walledDR, walledTunnel, walledNAT}
 	before := w.rules(format, w.virtuals(all...))
 	open(newLines(before, w.rules(format, w.clusterFile(0, services...))))
-	w.startWith(func(i int) string { return w.clusterFile(i, services...) })
+	w.StartWith(func(i int) string { return w.clusterFile(i, services...) })
 	w.failsOver()
 }
 
@@ -153,17 +141,15 @@ func newLines(before, now string) string {
 // failsOver moves connections to the director with the firewall, which has seen none of
 // their packets. On each, the first packet after that is another one.
 func (w *walled) failsOver() {
-	t, first := w.t, w.lbs[0]
+	t, first := w.T, w.Directors[0]
 	move := func(to string) {
-		if out, code := tryOn(t, first.host, "failover", "--to", to, "--socket", first.socket()); code != 0 {
-			t.Fatalf("failover: exit %d\n%s", code, out)
-		}
-		w.oneHolder(to)
+		first.Must("failover", "--to", to)
+		w.AwaitHolder(to)
 	}
 	move("loadb2")
 	w.serves("on the director without a firewall")
 	dial := func(s walledService, vip string) net.Conn {
-		c, err := w.client.Dial("tcp", target(vip, s.port), time.Second)
+		c, err := w.Client.Dial("tcp", target(vip, s.port), time.Second)
 		if err == nil {
 			err = ask(c, time.Second)
 		}
@@ -182,7 +168,7 @@ func (w *walled) failsOver() {
 	w.echoes[slices.IndexFunc(w.echoes, func(e *lab.Echo) bool { return e.Name == "nat" })].Close()
 	talking["nat4"].Close()
 	delete(talking, "nat4")
-	server, client := connectedPair(t, w.nodes[0], target("192.168.0.101", walledNAT.port), w.client, target(vip4, walledNAT.port))
+	server, client := connectedPair(t, w.Nodes[0], target("192.168.0.101", walledNAT.port), w.Client, target(farm.VIP4, walledNAT.port))
 	time.Sleep(syncDelay)
 
 	move("loadb1")
@@ -200,20 +186,20 @@ func (w *walled) failsOver() {
 		c.Close()
 	}
 	lab.Eventually(t, "the connections end after the failover", func() bool {
-		return w.open() == 0 && !slices.ContainsFunc(first.status().Virtuals, func(v status.Virtual) bool { return v.Reals[0].Active > 0 })
+		return w.open() == 0 && !slices.ContainsFunc(first.Status().Virtuals, func(v status.Virtual) bool { return v.Reals[0].Active > 0 })
 	})
-	if found, cures := w.findings(first.config(), first.socket()); len(found) > 0 {
+	if found, cures := w.findings(first.Config(), first.Socket()); len(found) > 0 {
 		t.Errorf("in the cluster, the doctor finds %q\n%s", found, cures)
 	}
 }
 
 // reopens wants the doctor's cure to open a port that a script denies.
 func (w *walled) reopens(deny string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.sh(deny)
-	found, cures := w.findings(w.lbs[0].config(), w.lbs[0].socket())
-	if w.answers(walledDR, vip4) || !slices.Contains(found, "firewall dr4") {
-		w.t.Fatalf("the port is open, or the doctor doesn't say that it is closed: %q", found)
+	found, cures := w.findings(w.Directors[0].Config(), w.Directors[0].Socket())
+	if w.answers(walledDR, farm.VIP4) || !slices.Contains(found, "firewall dr4") {
+		w.T.Fatalf("the port is open, or the doctor doesn't say that it is closed: %q", found)
 	}
 	w.sh(cures)
 	w.services = []walledService{walledDR}
@@ -222,8 +208,8 @@ func (w *walled) reopens(deny string) {
 
 // passesTooBig lets the client say that an answer of the real server was too big, as a router would.
 func (w *walled) passesTooBig(vip string) {
-	t := w.t
-	c, err := w.client.Dial("udp", target(vip, walledUDP.port), time.Second)
+	t := w.T
+	c, err := w.Client.Dial("udp", target(vip, walledUDP.port), time.Second)
 	if err == nil {
 		defer c.Close()
 		err = ask(c, time.Second)
@@ -248,7 +234,7 @@ func (w *walled) passesTooBig(vip string) {
 		binary.BigEndian.PutUint16(message[2:], ^uint16(sum))
 	}
 	var icmp net.Conn
-	if err := w.client.Do(func() (err error) { icmp, err = net.Dial(network, vip); return err }); err != nil {
+	if err := w.Client.Do(func() (err error) { icmp, err = net.Dial(network, vip); return err }); err != nil {
 		t.Fatal(err)
 	}
 	defer icmp.Close()
@@ -256,12 +242,12 @@ func (w *walled) passesTooBig(vip string) {
 		t.Fatal(err)
 	}
 	lab.Eventually(t, "the real server learns the path MTU from "+vip, func() bool {
-		return strings.Contains(w.nodes[0].Run("ip", "route", "get", to.Addr().String(), "from", vip), "mtu 1300")
+		return strings.Contains(w.Nodes[0].Run("ip", "route", "get", to.Addr().String(), "from", vip), "mtu 1300")
 	})
 }
 
 func TestDebianUFW(t *testing.T) {
-	w := newWalled(t, []string{vip4, vip6}, walledAll...)
+	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledAll...)
 	w.everyMode("ufw",
 		func() { w.sh("ufw logging off; ufw --force enable") },
 		func() { w.sh("echo net/ipv4/ip_forward=0 >>/etc/ufw/sysctl.conf; ufw reload") },
@@ -288,7 +274,7 @@ func statefulRules(input string) string {
 }
 
 func TestDebianNftables(t *testing.T) {
-	w := newWalled(t, []string{vip4, vip6}, walledAll...)
+	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledAll...)
 	rules := strings.Replace(statefulRules("ct state invalid drop"), "drop;\n\t\tct state established,related accept", "drop;", 1)
 	w.everyMode("nftables",
 		func() { w.nft(rules) },
@@ -308,30 +294,30 @@ func TestDebianNftables(t *testing.T) {
 // TestDebianRuleSets has rule sets that a careless cure would break or open, and Docker's.
 func TestDebianRuleSets(t *testing.T) {
 	sctp := walledService{"sctp", "sctp", 7010, 0, ""}
-	w := newWalled(t, []string{vip4, vip6}, append(slices.Clip(walledAll), sctp)...)
+	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, append(slices.Clip(walledAll), sctp)...)
 	direct, mixed := []walledService{walledDR, walledTunnel}, []walledService{walledDR, walledTunnel, walledNAT}
-	w.start(w.virtuals(direct...))
+	w.StartReady(w.virtuals(direct...))
 	use := func(rules string, services ...walledService) {
 		t.Helper()
-		w.reload(w.virtuals(walledDR))
-		w.director.SetSysctl("net.ipv4.vs.conntrack", "0")
+		w.Reload(w.virtuals(walledDR))
+		w.Host.SetSysctl("net.ipv4.vs.conntrack", "0")
 		w.nft(rules)
-		w.reload(w.virtuals(services...))
+		w.Reload(w.virtuals(services...))
 		time.Sleep(3 * time.Second)
 	}
 
 	// Only new packets: untracked ones would be dropped, and with the sysctl for nat, an ACK would be invalid.
 	const onlyNew = "ct state invalid drop\ntcp dport 7001-7007 ct state new accept"
 	use(statefulRules(onlyNew), walledDR, walledTunnel, walledNAT, walledMark)
-	w.works("ct state new, with nat", w.status)
+	w.works("ct state new, with nat", w.Status)
 	use(statefulRules(onlyNew), direct...)
 	w.serves("ct state new")
 	w.sh(w.doctorFinds("ct state new", w.each("firewall-close", direct...)...))
-	w.works("ct state new, with the doctor's rules", w.status)
+	w.works("ct state new, with the doctor's rules", w.Status)
 	w.doctorFinds("ct state new, with the doctor's rules")
 
 	use(statefulRules("tcp dport 7001-7003 ct state new,invalid accept"), mixed...)
-	w.works("invalid packets are accepted", w.status)
+	w.works("invalid packets are accepted", w.Status)
 	w.doctorFinds("invalid packets are accepted")
 
 	use(statefulRules("ct state invalid drop\nsctp dport 7010 accept"), sctp)
@@ -345,7 +331,7 @@ func TestDebianRuleSets(t *testing.T) {
 	// A gateway that masquerades all that it sends.
 	use(statefulRules("ct state invalid drop\ntcp dport 7001-7003 accept")+
 		"table inet nat { chain out { type nat hook postrouting priority srcnat; oif eth0 masquerade; }; }", mixed...)
-	w.works("masquerading", w.status)
+	w.works("masquerading", w.Status)
 
 	// What Docker 28 writes, without a published port.
 	use("flush ruleset", mixed...)
@@ -363,28 +349,28 @@ func TestDebianRuleSets(t *testing.T) {
 	done
 	iptables -t nat -A POSTROUTING -s 172.17.0.0/16 ! -o docker0 -j MASQUERADE`)
 	w.services = direct
-	w.works("Docker", w.status)
+	w.works("Docker", w.Status)
 	if cures := w.doctorFinds("Docker", w.each("firewall", walledNAT)...); !strings.Contains(cures, "DOCKER-USER") {
 		t.Errorf("the cure for Docker is\n%s", cures)
 	}
 	w.sh(w.rules("iptables", w.virtuals(walledDR, walledTunnel, walledNAT, walledSNAT)))
 	time.Sleep(time.Second)
 	w.services = mixed
-	w.works("Docker with the rules", w.status)
-	w.reload(w.virtuals(walledDR, walledTunnel, walledNAT, walledSNAT))
-	w.works("Docker with snat", w.status)
+	w.works("Docker with the rules", w.Status)
+	w.Reload(w.virtuals(walledDR, walledTunnel, walledNAT, walledSNAT))
+	w.works("Docker with snat", w.Status)
 	w.doctorFinds("Docker with the rules")
 
 	// The doctor finds a closed port if, and only if, a client does. Its cure opens the port.
-	w.vips = []string{vip4}
+	w.vips = []string{farm.VIP4}
 	use("flush ruleset", walledDR)
 	try := func(name string, open bool) {
 		t.Helper()
 		time.Sleep(time.Second)
-		if w.answers(walledDR, vip4) != open {
+		if w.answers(walledDR, farm.VIP4) != open {
 			t.Errorf("%s: the port is open: %t", name, !open)
 		}
-		found, cures := w.findings(w.farm.file(), w.socket())
+		found, cures := w.findings(w.Config(), w.Socket())
 		if slices.Contains(found, "firewall dr4") == open {
 			t.Errorf("%s: the doctor finds %q", name, found)
 		} else if !open {

@@ -10,7 +10,7 @@ func TestDebianNeighborDiscovery(t *testing.T) {
 		t.Run(accepted, func(t *testing.T) {
 			cureCase{checks: "firewall", hurts: true, cause: func(f *faultyFarm) {
 				f.run(webByDR)
-				f.sh(f.director, `nft "table inet filter { chain input { type filter hook input priority 0; policy drop;
+				f.sh(f.Host, `nft "table inet filter { chain input { type filter hook input priority 0; policy drop;
 					`+accepted+`; tcp dport 80 accept; tcp sport 80 accept; }; }"; ip neigh flush all`)
 			}}.try(newFaultyFarm(t, true))
 		})

@@ -12,16 +12,17 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestDebianSets: for each kind of set, the ports that count as closed are those at which a client fails.
 func TestDebianSets(t *testing.T) {
 	n := lab.New(t)
-	client, director := n.Host("client", "192.168.0.1/24"), n.Host("director", vip4+"/24")
+	client, director := n.Host("client", "192.168.0.1/24"), n.Host("director", farm.VIP4+"/24")
 	cfg := &config.Config{}
 	for port := uint16(7001); port <= 7007; port++ {
-		address := target(vip4, port)
+		address := target(farm.VIP4, port)
 		director.QuietServer(address)
 		key := table.ByAddr(table.TCP, netip.MustParseAddrPort(address))
 		cfg.Virtuals = append(cfg.Virtuals, config.Virtual{Name: address, Service: table.Service{ServiceKey: key}})

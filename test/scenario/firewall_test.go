@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -28,7 +29,9 @@ var (
 
 // walled is a farm whose first director has a firewall.
 type walled struct {
-	*cluster
+	*farm.Cluster
+	*farm.Director // runs without a cluster, on the host of the first director
+
 	vips     []string
 	services []walledService // those that run
 	echoes   []*lab.Echo
@@ -37,42 +40,42 @@ type walled struct {
 // newWalled builds the hosts, with an echo server for each of the services. The first
 // node takes direct routing, the second one tunnels.
 func newWalled(t *testing.T, vips []string, services ...walledService) *walled {
-	w := &walled{cluster: clusterOf(newFarm(t, 2), 2), vips: vips}
-	w.director = w.lbs[0].host
+	w := &walled{Cluster: farm.ClusterOf(farm.New(t, 2), 2), vips: vips}
+	w.Director = farm.NewDirector(t, w.Directors[0].Host)
 	for i, method := range []string{"dr", "tun"} {
-		(&farm{t: t, nodes: w.nodes[i : i+1]}).setup(method, vips...)
+		farm.SetUpNode(w.Nodes[i], method, vips...)
 	}
 	for _, vip := range vips {
 		family, client := "-4", "192.168.0.1"
-		if vip == vip6 {
+		if vip == farm.VIP6 {
 			family, client = "-6", "fd00::1"
 		}
-		w.nodes[0].Run("ip", family, "rule", "add", "from", walledNode(0, vip), "to", client, "table", "100")
-		w.nodes[0].Run("ip", family, "route", "add", client, "via", walledGateway[vip], "dev", "eth0", "table", "100")
+		w.Nodes[0].Run("ip", family, "rule", "add", "from", walledNode(0, vip), "to", client, "table", "100")
+		w.Nodes[0].Run("ip", family, "route", "add", client, "via", walledGateway[vip], "dev", "eth0", "table", "100")
 		for _, s := range services {
 			addr := vip
 			if strings.Contains(s.keys, `"nat"`) {
 				addr = walledNode(s.node, vip)
 			}
 			if s.node >= 0 {
-				w.echoes = append(w.echoes, w.nodes[s.node].Echo(s.protocol, target(addr, s.port), s.name))
-			} else if vip == vip4 { // for both families
-				w.echoes = append(w.echoes, w.director.Echo(s.protocol, fmt.Sprint(":", s.port), s.name))
+				w.echoes = append(w.echoes, w.Nodes[s.node].Echo(s.protocol, target(addr, s.port), s.name))
+			} else if vip == farm.VIP4 { // for both families
+				w.echoes = append(w.echoes, w.Host.Echo(s.protocol, fmt.Sprint(":", s.port), s.name))
 			}
 		}
 	}
 	for _, key := range []string{"ipv4.conf.all", "ipv4.conf.eth0", "ipv6.conf.eth0"} {
-		w.nodes[0].SetSysctl("net."+key+".accept_redirects", "0")
+		w.Nodes[0].SetSysctl("net."+key+".accept_redirects", "0")
 	}
-	for _, l := range w.lbs {
-		l.host.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
-		l.host.SetSysctl("net.ipv4.conf.eth0.send_redirects", "0")
+	for _, l := range w.Directors {
+		l.Host.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+		l.Host.SetSysctl("net.ipv4.conf.eth0.send_redirects", "0")
 	}
 	return w
 }
 
 // walledGateway has the address by which real servers reach the active director.
-var walledGateway = map[string]string{vip4: "192.168.0.106", vip6: "fd00::106"}
+var walledGateway = map[string]string{farm.VIP4: "192.168.0.106", farm.VIP6: "fd00::106"}
 
 // walledNode returns the address of a node in the family of a VIP. Node -1 is the director.
 func walledNode(node int, vip string) string {
@@ -84,7 +87,7 @@ func walledNode(node int, vip string) string {
 }
 
 func (s walledService) nameOn(vip string) string {
-	return s.name + map[string]string{vip4: "4", vip6: "6"}[vip]
+	return s.name + map[string]string{farm.VIP4: "4", farm.VIP6: "6"}[vip]
 }
 
 // virtuals returns the file for these services, which from now on are those that run.
@@ -98,7 +101,7 @@ func (w *walled) virtuals(services ...walledService) string {
 			real := target(walledNode(s.node, vip), s.port)
 			if strings.Contains(s.keys, "fwmark") {
 				real = walledNode(s.node, vip)
-				match = fmt.Sprintf("family = %q", map[string]string{vip4: "ipv4", vip6: "ipv6"}[vip])
+				match = fmt.Sprintf("family = %q", map[string]string{farm.VIP4: "ipv4", farm.VIP6: "ipv6"}[vip])
 			}
 			if !strings.Contains(s.keys, "check") {
 				match += "\ncheck = { type = \"on\" }"
@@ -121,7 +124,7 @@ func ask(c net.Conn, limit time.Duration) error {
 
 // answers reports whether a client gets an answer at once.
 func (w *walled) answers(s walledService, vip string) bool {
-	c, err := w.client.Dial(s.protocol, target(vip, s.port), 500*time.Millisecond)
+	c, err := w.Client.Dial(s.protocol, target(vip, s.port), 500*time.Millisecond)
 	if err != nil {
 		return false
 	}
@@ -131,13 +134,13 @@ func (w *walled) answers(s walledService, vip string) bool {
 
 // serves wants answers from all services: soon, and then without a failure.
 func (w *walled) serves(when string) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, vip := range w.vips {
 		for _, s := range w.services {
-			lab.Eventually(w.t, when+": "+s.nameOn(vip)+" answers", func() bool { return w.answers(s, vip) })
+			lab.Eventually(w.T, when+": "+s.nameOn(vip)+" answers", func() bool { return w.answers(s, vip) })
 			for range 2 {
 				if !w.answers(s, vip) {
-					w.t.Errorf("%s: %s answers only sometimes", when, s.nameOn(vip))
+					w.T.Errorf("%s: %s answers only sometimes", when, s.nameOn(vip))
 				}
 			}
 		}
@@ -154,23 +157,23 @@ func (w *walled) open() (n int) {
 
 // works wants answers, and that real servers and director see the connections end.
 func (w *walled) works(when string, of func() status.Status) {
-	w.t.Helper()
+	w.T.Helper()
 	w.serves(when)
-	lab.Eventually(w.t, when+": the connections end", func() bool {
+	lab.Eventually(w.T, when+": the connections end", func() bool {
 		return w.open() == 0 && !slices.ContainsFunc(of().Virtuals, func(v status.Virtual) bool { return v.Reals[0].Active > 0 })
 	})
 }
 
 // sh runs a script on the director with the firewall.
 func (w *walled) sh(script string) string {
-	w.t.Helper()
-	return w.director.Run("sh", "-ec", script)
+	w.T.Helper()
+	return w.Host.Run("sh", "-ec", script)
 }
 
 // findings returns what the doctor says about the firewall as "check object", and the cures as a script.
 func (w *walled) findings(file, socket string) (found []string, cures string) {
-	w.t.Helper()
-	for _, f := range examine(w.t, w.director, "-c", file, "--socket", socket).Findings {
+	w.T.Helper()
+	for _, f := range examine(w.T, w.Host, "-c", file, "--socket", socket).Findings {
 		if strings.HasPrefix(f.Check, "firewall") || f.Check == "snat" {
 			found, cures = append(found, f.Check+" "+f.Object), cures+f.Cure+"\n"
 		}
@@ -181,10 +184,10 @@ func (w *walled) findings(file, socket string) (found []string, cures string) {
 
 // doctorFinds wants these findings about the single director, and returns their cures.
 func (w *walled) doctorFinds(when string, want ...string) string {
-	w.t.Helper()
-	found, cures := w.findings(w.farm.file(), w.socket())
+	w.T.Helper()
+	found, cures := w.findings(w.Config(), w.Socket())
 	if slices.Sort(want); !slices.Equal(found, want) {
-		w.t.Errorf("%s: the doctor finds %q, want %q\n%s", when, found, want, cures)
+		w.T.Errorf("%s: the doctor finds %q, want %q\n%s", when, found, want, cures)
 	}
 	return cures
 }
@@ -203,11 +206,11 @@ func (w *walled) each(check string, services ...walledService) (out []string) {
 // director can't have rules of its own. It makes nat work where that breaks nothing,
 // and the doctor names the rules for the rest.
 func TestFirewallWithoutNftables(t *testing.T) {
-	w := newWalled(t, []string{vip4, vip6}, walledDR, walledNAT)
-	w.start(w.virtuals(walledDR, walledNAT))
-	w.works("no firewall", w.status)
-	if got := w.director.Sysctl("net.ipv4.vs.conntrack"); got != "0" || strings.Contains(w.proc.Output(), "nftables") {
-		t.Errorf("without a firewall, net.ipv4.vs.conntrack is %s, and the log is\n%s", got, w.proc.Output())
+	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledDR, walledNAT)
+	w.StartReady(w.virtuals(walledDR, walledNAT))
+	w.works("no firewall", w.Status)
+	if got := w.Host.Sysctl("net.ipv4.vs.conntrack"); got != "0" || strings.Contains(w.Proc.Output(), "nftables") {
+		t.Errorf("without a firewall, net.ipv4.vs.conntrack is %s, and the log is\n%s", got, w.Proc.Output())
 	}
 	w.sh(`for t in iptables-legacy ip6tables-legacy; do for chain in INPUT FORWARD; do
 		$t -A $chain -p ipv6-icmp -j ACCEPT
@@ -226,14 +229,14 @@ func TestFirewallWithoutNftables(t *testing.T) {
 		t.Error("the firewall lets FIN pass, so that there is nothing to find")
 	}
 	w.sh(w.doctorFinds("open", append(w.each("firewall-close", walledDR, walledNAT), w.each("firewall", walledNAT)...)...))
-	w.works("with the doctor's rules", w.status)
+	w.works("with the doctor's rules", w.Status)
 	w.doctorFinds("with the doctor's rules")
 
 	// With nat alone, the ports are enough.
 	w.sh(`for t in iptables-legacy ip6tables-legacy; do for chain in INPUT FORWARD; do
 		while $t -S $chain 1 | grep -q 'port 700'; do $t -D $chain 1; done
 	done; done`)
-	w.reload(w.virtuals(walledNAT))
-	w.works("nat alone", w.status)
+	w.Reload(w.virtuals(walledNAT))
+	w.works("nat alone", w.Status)
 	w.doctorFinds("nat alone")
 }

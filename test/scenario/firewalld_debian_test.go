@@ -6,25 +6,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 func TestDebianFirewalld(t *testing.T) {
-	w := newWalled(t, []string{vip4, vip6}, walledAll...)
+	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledAll...)
 	w.everyMode("firewalld",
 		func() {
 			// The package's installation script makes this link.
 			w.sh(`mkdir -p /run/dbus; cd /usr/share/polkit-1/actions
 				ln -sf org.fedoraproject.FirewallD1.server.policy.choice org.fedoraproject.FirewallD1.policy`)
-			w.director.Start("dbus-daemon", "--system", "--nofork", "--nopidfile")
+			w.Host.Start("dbus-daemon", "--system", "--nofork", "--nopidfile")
 			lab.Within(t, time.Minute, "D-Bus runs", func() bool {
-				_, err := w.director.Try("test", "-S", "/run/dbus/system_bus_socket")
+				_, err := w.Host.Try("test", "-S", "/run/dbus/system_bus_socket")
 				return err == nil
 			})
-			w.director.Start("firewalld", "--nofork", "--nopid")
+			w.Host.Start("firewalld", "--nofork", "--nopid")
 			lab.Eventually(t, "firewalld runs", func() bool {
 				time.Sleep(3 * time.Second)
-				_, err := w.director.Try("firewall-cmd", "--state")
+				_, err := w.Host.Try("firewall-cmd", "--state")
 				return err == nil
 			})
 		},

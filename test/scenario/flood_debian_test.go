@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -14,20 +15,20 @@ import (
 // It needs a small machine: GUEST_MEGABYTES=512.
 func TestShortFlood(t *testing.T) {
 	f := floodFarm(t)
-	f.restart()
-	idle, err := f.client.Dial("tcp", vip4+":7", time.Second)
+	f.LaunchReady()
+	idle, err := f.Client.Dial("tcp", farm.VIP4+":7", time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer idle.Close()
 	served := func() bool {
-		_, err := f.client.Get("http://"+vip4, time.Second)
+		_, err := f.Client.Get("http://"+farm.VIP4, time.Second)
 		return err == nil
 	}
 	const portion = 10_000
-	web := netip.MustParseAddrPort(vip4 + ":80")
+	web := netip.MustParseAddrPort(farm.VIP4 + ":80")
 	room := availableMemory(t)
-	for n := 0; f.director.Sysctl("net.ipv4.vs.drop_packet") != "3"; n += portion {
+	for n := 0; f.Host.Sysctl("net.ipv4.vs.drop_packet") != "3"; n += portion {
 		left := availableMemory(t)
 		if left < room/12 || n > 1_000_000 {
 			t.Fatalf("%d SYNs left %d of %d MB, and the director accepts more", n, left/megabyte, room/megabyte)
@@ -35,7 +36,7 @@ func TestShortFlood(t *testing.T) {
 		if n%(10*portion) == 0 {
 			t.Logf("%d SYNs, %d MB available", n, left/megabyte)
 		}
-		f.client.Flood(lab.Flood{Via: f.director.MAC(), To: web, Flags: lab.SYN, First: n, N: portion, Packets: portion})
+		f.Client.Flood(lab.Flood{Via: f.Host.MAC(), To: web, Flags: lab.SYN, First: n, N: portion, Packets: portion})
 		time.Sleep(100 * time.Millisecond)
 	}
 	t.Logf("the table is full, %d MB available", availableMemory(t)/megabyte)
@@ -44,7 +45,7 @@ func TestShortFlood(t *testing.T) {
 	}
 	stillThere(t, idle)
 
-	f.director.Run("ipvsadm", "-D", "-t", web.String())
+	f.Host.Run("ipvsadm", "-D", "-t", web.String())
 	lab.Eventually(t, "a client is served", served)
 	stillThere(t, idle)
 }

@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -43,47 +43,45 @@ func (d disk) thaw() { d.host.Run("fsfreeze", "--unfreeze", d.dir) }
 // TestFrozenDisk changes all that the director stores, and its log, while their disk hangs. Each change takes
 // effect, a failed real server goes out, and all is stored when the disk is back.
 func TestFrozenDisk(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	state, list := filepath.Join(f.dir, "state"), filepath.Join(f.dir, "list.json")
-	disk := newDisk(t, f.director, state)
+	f, webs := farm.NewDR(t, 2)
+	state, list := f.StateDir(), f.Path("list.json")
+	disk := newDisk(t, f.Host, state)
 	discover := func(real string) {
-		if err := os.WriteFile(list, []byte(`[{"targets": ["`+real+`"]}]`), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		farm.WriteFile(t, list, `[{"targets": ["`+real+`"]}]`, 0o644)
 	}
 	discover("192.168.0.101:81")
-	file := quick(`scheduler = "rr"`, rs1, rs2) +
+	file := farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2) +
 		"[[virtual]]\naddress = \"192.168.0.105:81\"\ncheck = { type = \"on\" }\ndiscover = { file = \"" + list + "\" }\n"
-	f.write(file)
-	f.proc = f.director.Start("sh", "-c", `exec "$@" 2>"$0"`, filepath.Join(state, "log"),
-		os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
-	f.awaitState("web", f.node(1, false), "up")
+	f.Write(file)
+	f.Proc = f.Host.Start("sh", "-c", `exec "$@" 2>"$0"`, filepath.Join(state, "log"),
+		farm.Binary(), "director", "-c", f.Config(), "--socket", f.Socket())
+	f.AwaitState("web", f.Node(1, false), "up")
 	disk.freeze()
 
-	out, code := f.try("drain", "192.168.0.102", "--socket", f.socket())
+	out, code := f.Try("drain", "192.168.0.102")
 	if code != 0 {
 		t.Fatalf("drain: exit %d\n%s", code, out)
 	}
 	says(t, out, "not saved")
-	f.try("enable", "192.168.0.102", "--reason", "while frozen", "--socket", f.socket())
+	f.Try("enable", "192.168.0.102", "--reason", "while frozen")
 	discover("192.168.0.102:81")
-	f.awaitTable("-a -t 192.168.0.105:81 -r 192.168.0.102:81 -g -w 1")
-	f.reload(file + "[[virtual]]\naddress = \"192.168.0.106:80\"\nreal = [{ " + rs2 + " }]\n")
-	f.awaitTable("-a -t 192.168.0.106:80 -r 192.168.0.102:80 -g -w 1")
+	f.AwaitTable("-a -t 192.168.0.105:81 -r 192.168.0.102:81 -g -w 1")
+	f.Reload(file + "[[virtual]]\naddress = \"192.168.0.106:80\"\nreal = [{ " + farm.Real2 + " }]\n")
+	f.AwaitTable("-a -t 192.168.0.106:80 -r 192.168.0.102:80 -g -w 1")
 
-	webs[0].Page(testPage, 503, "")
+	webs[0].Page(farm.TestPage, 503, "")
 	lab.Within(t, 3*time.Second, "web1 is out", func() bool {
-		return hasLines(readTable(t, f.director), "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
+		return farm.HasLines(farm.ReadTable(t, f.Host), "-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
 	})
-	load := f.client.Load("http://192.168.0.105/")
+	load := f.Client.Load("http://192.168.0.105/")
 	time.Sleep(15 * time.Second)
 	r := load.Stop()
 	if noneFailed(t, r); len(r.Servers) != 1 {
 		t.Errorf("want only web2: %v", r)
 	}
-	out, _ = f.try("status", "--socket", f.socket())
+	out, _ = f.Try("status")
 	says(t, out, "the disk does not respond")
-	if stuck := f.status().Stuck; len(stuck) > 0 {
+	if stuck := f.Status().Stuck; len(stuck) > 0 {
 		t.Errorf("stuck: %v", stuck)
 	}
 
@@ -92,35 +90,35 @@ func TestFrozenDisk(t *testing.T) {
 		"intents.json": "while frozen", "services.json": "192.168.0.106", "addresses.json": "192.168.0.106", "log": "real server is down",
 	} {
 		lab.Eventually(t, name+" has "+text, func() bool {
-			stored, err := f.director.Try("cat", filepath.Join(state, name)) // the first write makes the file
+			stored, err := f.Host.Try("cat", filepath.Join(state, name)) // the first write makes the file
 			return err == nil && strings.Contains(stored, text)
 		})
 	}
-	lab.Eventually(t, "the problem is gone", func() bool { return f.status().DiskError == "" })
+	lab.Eventually(t, "the problem is gone", func() bool { return f.Status().DiskError == "" })
 }
 
 // TestStuckLoop lets the loop of the active director hang in a read. The standby takes over, and both say why.
 // If it is the only director left, it keeps the address, because its kernel still forwards.
 func TestStuckLoop(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(witnessed)
-	one, two := c.lbs[0], c.lbs[1]
-	pipe := filepath.Join(one.dir, "pipe")
-	one.host.Run("mkfifo", pipe)
-	one.host.Run("mount", "--bind", pipe, "/proc/sys/net/ipv4/vs/expire_nodest_conn")
-	load := c.client.Load("http://192.168.0.105/")
-	lab.Within(t, 16*time.Second, "loadb2 takes over", two.hasVIP)
-	if stuck := one.status().Stuck; !slices.Equal(stuck, []string{"director"}) {
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed)
+	one, two := c.Directors[0], c.Directors[1]
+	pipe := one.Path("pipe")
+	one.Host.Run("mkfifo", pipe)
+	one.Host.Run("mount", "--bind", pipe, "/proc/sys/net/ipv4/vs/expire_nodest_conn")
+	load := c.Client.Load("http://192.168.0.105/")
+	lab.Within(t, 16*time.Second, "loadb2 takes over", two.HoldsVIP)
+	if stuck := one.Status().Stuck; !slices.Equal(stuck, []string{"director"}) {
 		t.Errorf("stuck: %v", stuck)
 	}
 	time.Sleep(2 * time.Second)
-	for _, l := range c.lbs {
-		out, code := tryOn(t, l.host, "status", "--socket", l.socket())
+	for _, l := range c.Directors {
+		out, code := l.Try("status")
 		if says(t, out, "is stuck"); code != 2 {
-			t.Errorf("status on %s: exit %d", l.name, code)
+			t.Errorf("status on %s: exit %d", l.Name, code)
 		}
 	}
-	two.proc.Signal(syscall.SIGTERM)
-	c.oneHolder(one.name)
+	two.Proc.Signal(syscall.SIGTERM)
+	c.AwaitHolder(one.Name)
 	noneFailed(t, load.Stop())
 }

@@ -9,25 +9,26 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // ftpFarm is a director with two vsftpd behind it, in a network that the client can't reach.
 // Each has a file "name" with its name.
 type ftpFarm struct {
-	*farm
+	*farm.Farm
 	servers []*lab.Proc
 }
 
 func newFTPFarm(t *testing.T) *ftpFarm {
-	f := &ftpFarm{farm: newFarm(t, 0)}
-	f.director.Private("/etc/modules-load.d", "/etc/modprobe.d")
-	f.director.Attach("inside", "eth1", "10.0.0.1/24", "fd00:1::1/64")
+	f := &ftpFarm{Farm: farm.New(t, 0)}
+	f.Host.Private("/etc/modules-load.d", "/etc/modprobe.d")
+	f.Host.Attach("inside", "eth1", "10.0.0.1/24", "fd00:1::1/64")
 	for i := 1; i <= 2; i++ {
-		h := f.net.Bare(fmt.Sprint("ftp", i)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.1%d/24", i), fmt.Sprintf("fd00:1::1%d/64", i))
+		h := f.Net.Bare(fmt.Sprint("ftp", i)).Attach("inside", "eth0", fmt.Sprintf("10.0.0.1%d/24", i), fmt.Sprintf("fd00:1::1%d/64", i))
 		h.Route("default", "10.0.0.1")
 		h.Route("default", "fd00:1::1")
-		f.nodes = append(f.nodes, h)
+		f.Nodes = append(f.Nodes, h)
 	}
 	return f
 }
@@ -38,7 +39,7 @@ func (f *ftpFarm) serve(settings string) {
 		p.Kill()
 	}
 	f.servers = nil
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		root := "/run/" + h.Name
 		conf := fmt.Sprintf("anonymous_enable=YES\nanon_root=%s\nsecure_chroot_dir=%[1]s\n"+
 			"seccomp_sandbox=NO\nisolate=NO\nisolate_network=NO\n%s\n", root, settings)
@@ -58,8 +59,8 @@ func ftpService(address, more string) string {
 }
 
 func (f *ftpFarm) run(file string) {
-	f.start(file)
-	f.eventually("the servers are up", func(s status.Status) bool {
+	f.StartReady(file)
+	f.Await("the servers are up", func(s status.Status) bool {
 		for _, v := range s.Virtuals {
 			for _, r := range v.Reals {
 				if r.Weight == 0 {
@@ -79,28 +80,28 @@ const (
 
 // fetches checks twice whether a client gets the file.
 func (f *ftpFarm) fetches(want bool, mode, address string) {
-	f.t.Helper()
+	f.T.Helper()
 	for range 2 {
-		out, err := f.client.Try("curl", "-gsS", "-m", "3", "--no-ftp-skip-pasv-ip", mode, "ftp://"+address+"/name")
-		if got := err == nil && slices.ContainsFunc(f.nodes, func(h *lab.Host) bool { return h.Name == out }); got != want {
-			f.t.Fatalf("curl %s %s: %q, %v; want success: %v", mode, address, out, err, want)
+		out, err := f.Client.Try("curl", "-gsS", "-m", "3", "--no-ftp-skip-pasv-ip", mode, "ftp://"+address+"/name")
+		if got := err == nil && slices.ContainsFunc(f.Nodes, func(h *lab.Host) bool { return h.Name == out }); got != want {
+			f.T.Fatalf("curl %s %s: %q, %v; want success: %v", mode, address, out, err, want)
 		}
 	}
 }
 
 func (f *ftpFarm) look(more ...string) diagnosis {
-	f.t.Helper()
-	return examine(f.t, f.director, append([]string{"-c", f.file(), "--socket", f.socket()}, more...)...)
+	f.T.Helper()
+	return examineDirector(f.Director, more...)
 }
 
 // TestFTP: a director that may load modules needs nothing else for passive FTP through nat.
 func TestFTP(t *testing.T) {
 	f := newFTPFarm(t)
 	f.serve("listen=NO\nlisten_ipv6=YES")
-	f.run(ftpService(vip4+":21", "") + ftpService("["+vip6+"]:21", ""))
-	f.fetches(true, pasv, vip4)
-	f.fetches(true, epsv, vip4)
-	f.fetches(true, epsv, "["+vip6+"]")
+	f.run(ftpService(farm.VIP4+":21", "") + ftpService("["+farm.VIP6+"]:21", ""))
+	f.fetches(true, pasv, farm.VIP4)
+	f.fetches(true, epsv, farm.VIP4)
+	f.fetches(true, epsv, "["+farm.VIP6+"]")
 	f.look().has("the module is loaded")
 }
 
@@ -108,24 +109,24 @@ func TestFTP(t *testing.T) {
 // the doctor loads it. For servers that announce their own address, the doctor does, also for the next boot.
 func TestFTPPersistent(t *testing.T) {
 	f := newFTPFarm(t)
-	const announceVIP = "listen=YES\npasv_address=" + vip4
+	const announceVIP = "listen=YES\npasv_address=" + farm.VIP4
 	f.serve(announceVIP)
-	f.run(ftpService(vip4+":21", `persistence = "5m"`))
+	f.run(ftpService(farm.VIP4+":21", `persistence = "5m"`))
 	f.look("--fix").has("the servers announce the VIP")
-	f.fetches(true, pasv, vip4)
+	f.fetches(true, pasv, farm.VIP4)
 
 	f.serve("listen=YES")
-	f.fetches(false, pasv, vip4)
+	f.fetches(false, pasv, farm.VIP4)
 	f.look().has("the servers announce their own address", "ftp 192.168.0.105:21")
 	f.look("--fix").has("fixed")
-	f.fetches(true, pasv, vip4)
-	f.fetches(true, epsv, vip4)
-	if list := f.director.Run("cat", "/etc/modules-load.d/ip_vs_ftp.conf"); list != "ip_vs_ftp\n" {
+	f.fetches(true, pasv, farm.VIP4)
+	f.fetches(true, epsv, farm.VIP4)
+	if list := f.Host.Run("cat", "/etc/modules-load.d/ip_vs_ftp.conf"); list != "ip_vs_ftp\n" {
 		t.Errorf("the modules for the next boot: %q", list)
 	}
 
 	f.serve(announceVIP)
-	f.fetches(false, pasv, vip4)
+	f.fetches(false, pasv, farm.VIP4)
 	if _, cure := f.look().finding("ftp"); !strings.Contains(cure, "remove pasv_address") {
 		t.Errorf("with the module and pasv_address: cure %q", cure)
 	}
@@ -135,12 +136,12 @@ func TestFTPPersistent(t *testing.T) {
 func TestFTPOtherPort(t *testing.T) {
 	f := newFTPFarm(t)
 	f.serve("listen=YES\nlisten_port=2121")
-	const address = vip4 + ":2121"
+	const address = farm.VIP4 + ":2121"
 	f.run(ftpService(address, ""))
 	f.fetches(false, pasv, address)
-	f.look().follow("ftp", f.director) // the module
+	f.look().follow("ftp", f.Host) // the module
 	f.fetches(false, pasv, address)
-	f.look().follow("ftp", f.director) // connection tracking
+	f.look().follow("ftp", f.Host) // connection tracking
 	f.fetches(true, pasv, address)
 	f.fetches(true, epsv, address)
 	f.look().has("cured")
@@ -148,17 +149,17 @@ func TestFTPOtherPort(t *testing.T) {
 
 // TestFTPDirectRouting: passive FTP needs persistence, and `ipvsd config check` says so.
 func TestFTPDirectRouting(t *testing.T) {
-	f := &ftpFarm{farm: newFarm(t, 2)}
-	f.setup("dr", vip4)
+	f := &ftpFarm{Farm: farm.New(t, 2)}
+	f.SetUpNodes("dr", farm.VIP4)
 	f.serve("listen=YES")
 	for _, persistence := range []string{"0s", "5m"} {
-		f.run(fmt.Sprintf("[[virtual]]\naddress = \"%s:21\"\npersistence = %q\nreal = [{ %s }, { %s }]\n", vip4, persistence, rs1, rs2))
+		f.run(fmt.Sprintf("[[virtual]]\naddress = \"%s:21\"\npersistence = %q\nreal = [{ %s }, { %s }]\n", farm.VIP4, persistence, farm.Real1, farm.Real2))
 		works := persistence != "0s"
-		f.fetches(works, pasv, vip4)
-		if out, code := f.try("config", "check", "-c", f.file()); code != 0 || strings.Contains(out, "add persistence") == works {
+		f.fetches(works, pasv, farm.VIP4)
+		if out, code := farm.TryOn(t, f.Host, "config", "check", "-c", f.Config()); code != 0 || strings.Contains(out, "add persistence") == works {
 			t.Errorf("persistence %s: config check: exit %d\n%s", persistence, code, out)
 		}
-		f.proc.Kill()
+		f.Proc.Kill()
 	}
 }
 
@@ -166,8 +167,8 @@ func TestFTPDirectRouting(t *testing.T) {
 func TestFTPDrain(t *testing.T) {
 	f := newFTPFarm(t)
 	f.serve("listen=YES")
-	f.run(ftpService(vip4+":21", ""))
-	conn, err := f.client.Dial("tcp", vip4+":21", time.Second)
+	f.run(ftpService(farm.VIP4+":21", ""))
+	conn, err := f.Client.Dial("tcp", farm.VIP4+":21", time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +181,7 @@ func TestFTPDrain(t *testing.T) {
 	}
 	openData := func() error {
 		_, port, _ := strings.Cut(ask("EPSV"), "|||")
-		_, err := f.client.Dial("tcp", vip4+":"+strings.TrimSuffix(port, "|)"), 5*time.Second)
+		_, err := f.Client.Dial("tcp", farm.VIP4+":"+strings.TrimSuffix(port, "|)"), 5*time.Second)
 		return err
 	}
 	_, _ = control.ReadLine()
@@ -190,11 +191,11 @@ func TestFTPDrain(t *testing.T) {
 		t.Fatalf("before the drain: got %v, want a data connection", err)
 	}
 	server := "10.0.0.11"
-	if f.status().Virtuals[0].Reals[0].Active == 0 {
+	if f.Status().Virtuals[0].Reals[0].Active == 0 {
 		server = "10.0.0.12"
 	}
 	const note = "may have to log in again"
-	if got, _ := f.try("drain", server, "--socket", f.socket()); !strings.Contains(got, note) {
+	if got, _ := f.Try("drain", server); !strings.Contains(got, note) {
 		t.Errorf("drain prints %q, want %q in it", got, note)
 	}
 	if openData() == nil {

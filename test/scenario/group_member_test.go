@@ -3,6 +3,8 @@ package scenario
 import (
 	"strings"
 	"testing"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // TestMemberOfGroup runs commands as a person who may control the director, but can't read its secrets.
@@ -42,7 +44,7 @@ systemctl start ipvsd`)
 		t.Helper()
 		as := "setpriv --reuid " + user + " --regid " + user + " --init-groups "
 		out, err := w.command(t.Context(), w.hosts["lb1"], as+"ipvsd "+command).CombinedOutput()
-		got := exitStatus(t, err)
+		got := farm.ExitStatus(t, err)
 		if code >= 0 && got != code || !strings.Contains(string(out), want) || strings.Contains(string(out), "has errors") {
 			t.Errorf("%s: ipvsd %s: exit %d, want %d and %q\n%s", user, command, got, code, want, out)
 		}

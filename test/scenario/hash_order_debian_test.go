@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -26,13 +27,13 @@ func TestHashReorderKinds(t *testing.T) {
 	f := newReorderFarm(t)
 	for _, kind := range [][2]string{{"sh", shFlags}, {"mh", mhFlags}, {"dh", "quiescent = true"}} {
 		scheduler, keys := kind[0], kind[1]
-		f.lb.reload(f.file(scheduler, keys, f.servers[1:]))
-		f.measure(scheduler+", reload", func() { f.lb.reload(f.file(scheduler, keys, f.servers)) })
+		f.lb.Reload(f.file(scheduler, keys, f.servers[1:]))
+		f.measure(scheduler+", reload", func() { f.lb.Reload(f.file(scheduler, keys, f.servers)) })
 		f.enableFirst(scheduler)
 
-		f.lb.reload(f.file(scheduler, strings.Replace(keys, "quiescent = true", "quiescent = false", 1), f.servers))
-		f.nodes[0].SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
-		f.measure(scheduler+", check passes again", func() { f.nodes[0].SetSysctl("net.ipv4.icmp_echo_ignore_all", "0") })
+		f.lb.Reload(f.file(scheduler, strings.Replace(keys, "quiescent = true", "quiescent = false", 1), f.servers))
+		f.Nodes[0].SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
+		f.measure(scheduler+", check passes again", func() { f.Nodes[0].SetSysctl("net.ipv4.icmp_echo_ignore_all", "0") })
 	}
 	noneBroken(t, "at the end", f.held)
 }
@@ -44,8 +45,8 @@ const (
 
 // reorderFarm has a director of a cluster with a UDP service that schedules every packet, and a TCP service with open connections.
 type reorderFarm struct {
-	*cluster
-	lb      *lb
+	*farm.Cluster
+	lb      *farm.Director
 	servers []string
 	clients []net.Conn
 	held    []*lab.Hold
@@ -55,15 +56,15 @@ type reorderFarm struct {
 }
 
 func newReorderFarm(t *testing.T) *reorderFarm {
-	f := &reorderFarm{cluster: newCluster(t, 1)}
-	f.lb = f.lbs[0]
+	f := &reorderFarm{Cluster: farm.NewCluster(t, 1)}
+	f.lb = f.Directors[0]
 	for n := 201; n <= 240; n++ {
 		f.addServer(n)
 	}
-	f.lb.start(f.file("sh", shFlags, f.servers))
-	lab.Eventually(t, "the director is active", f.lb.hasVIP)
+	f.lb.Start(f.file("sh", shFlags, f.servers))
+	lab.Eventually(t, "the director is active", f.lb.HoldsVIP)
 	for i := range reorderClients {
-		err := f.client.Do(func() error {
+		err := f.Client.Do(func() error {
 			c, err := net.DialUDP("udp", &net.UDPAddr{Port: 20000 + i}, &net.UDPAddr{IP: net.IPv4(192, 168, 0, 106), Port: 53})
 			f.clients = append(f.clients, c)
 			return err
@@ -73,24 +74,24 @@ func newReorderFarm(t *testing.T) *reorderFarm {
 		}
 		t.Cleanup(func() { f.clients[i].Close() })
 	}
-	f.lb.must("disable", firstServer) // it gets no TCP connections, which would break with it
+	f.lb.WantExit(0, "disable", firstServer) // it gets no TCP connections, which would break with it
 	for range 4 {
-		f.held = append(f.held, f.client.Hold("tcp", vip4+":7", 100*time.Millisecond))
+		f.held = append(f.held, f.Client.Hold("tcp", farm.VIP4+":7", 100*time.Millisecond))
 	}
 	time.Sleep(200 * time.Millisecond)
-	f.lb.must("enable", firstServer)
+	f.lb.WantExit(0, "enable", firstServer)
 	return f
 }
 
 func (f *reorderFarm) addServer(n int) {
 	addr := fmt.Sprint("192.168.0.", n)
 	f.servers = append(f.servers, fmt.Sprint(n))
-	f.nodes[0].AddAddr("eth0", addr+"/24")
-	socket, err := f.nodes[0].ListenPacket("udp4", addr+":53")
+	f.Nodes[0].AddAddr("eth0", addr+"/24")
+	socket, err := f.Nodes[0].ListenPacket("udp4", addr+":53")
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
-	f.t.Cleanup(func() { socket.Close() })
+	f.T.Cleanup(func() { socket.Close() })
 	go func() {
 		client := make([]byte, 1)
 		for {
@@ -107,21 +108,21 @@ func (f *reorderFarm) addServer(n int) {
 // file has a health check only for the first server.
 func (f *reorderFarm) file(scheduler, keys string, servers []string) string {
 	udp := hashedService(scheduler, 53, keys+"\nforward = \"nat\"\none_packet = true", servers...)
-	tcp := strings.NewReplacer(`"udp"`, `"tcp"`, "192.168.0.106", vip4).Replace(hashedService("sh", 7, shFlags, servers...))
+	tcp := strings.NewReplacer(`"udp"`, `"tcp"`, "192.168.0.106", farm.VIP4).Replace(hashedService("sh", 7, shFlags, servers...))
 	checks := strings.NewReplacer(`type = "connect", port = 80`, `type = "on"`,
 		firstServer+`"`, firstServer+`", check = { type = "ping", interval = "300ms", timeout = "250ms" }`)
-	return f.head(0) + checks.Replace(udp+tcp)
+	return f.Head(0, farm.Witnessed) + checks.Replace(udp+tcp)
 }
 
 func (f *reorderFarm) enableFirst(scheduler string) {
-	f.lb.must("disable", firstServer)
-	f.measure(scheduler+", enable", func() { f.lb.must("enable", firstServer) })
+	f.lb.WantExit(0, "disable", firstServer)
+	f.measure(scheduler+", enable", func() { f.lb.WantExit(0, "enable", firstServer) })
 }
 
 // measure sends a packet every 2 ms while change adds the first server. It counts those that are lost or reach a third server.
 func (f *reorderFarm) measure(what string, change func()) {
-	table := func() string { return f.lb.host.Run("ipvsadm", "-Sn") }
-	lab.Eventually(f.t, what+": the first server is gone", func() bool {
+	table := func() string { return f.lb.Host.Run("ipvsadm", "-Sn") }
+	lab.Eventually(f.T, what+": the first server is gone", func() bool {
 		time.Sleep(300 * time.Millisecond)
 		return !strings.Contains(table(), firstServer+":53")
 	})
@@ -133,7 +134,7 @@ func (f *reorderFarm) measure(what string, change func()) {
 	close(stop)
 	sent := <-total
 	if now := table(); !strings.Contains(now, firstServer+":53 -m -w 1") {
-		f.t.Fatalf("%s: the first server doesn't serve:\n%s", what, now)
+		f.T.Fatalf("%s: the first server doesn't serve:\n%s", what, now)
 	}
 
 	f.mu.Lock()
@@ -147,9 +148,9 @@ func (f *reorderFarm) measure(what string, change func()) {
 		}
 	}
 	clear(f.reached[:])
-	f.t.Logf("%s: %d of %d packets reached neither the client's old nor its new server", what, strays, sent)
+	f.T.Logf("%s: %d of %d packets reached neither the client's old nor its new server", what, strays, sent)
 	if strays > 25 {
-		f.t.Errorf("%s: want at most 25", what)
+		f.T.Errorf("%s: want at most 25", what)
 	}
 }
 

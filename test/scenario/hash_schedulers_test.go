@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -93,15 +94,15 @@ func connectionsOf(t *testing.T, director *lab.Host) string {
 
 // TestSourceHashWeights has weights that add up to more than the 256 buckets of sh.
 func TestSourceHashWeights(t *testing.T) {
-	f := newFarm(t, 1)
-	f.webs()
+	f := farm.New(t, 1)
+	f.StartWebs()
 	for n := 201; n <= 206; n++ {
-		f.nodes[0].AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", n))
+		f.Nodes[0].AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", n))
 	}
 	shares := func(when string, weights map[int]int) [256]int {
 		t.Helper()
 		time.Sleep(4 * time.Second)
-		chosen := chosenBy(t, f.director, f.client, 53)
+		chosen := chosenBy(t, f.Host, f.Client, 53)
 		got, total := map[int]int{}, 0
 		for _, n := range chosen {
 			got[n]++
@@ -114,40 +115,37 @@ func TestSourceHashWeights(t *testing.T) {
 				t.Errorf("%s: server %d has %d clients, want about %d; all: %v", when, n, got[n], want, got)
 			}
 		}
-		if out, code := f.try("plan", "-c", f.file(), "--socket", f.socket()); code != 0 {
+		if out, code := f.Try("plan", "-c", f.Config()); code != 0 {
 			t.Errorf("%s: plan: exit %d\n%s", when, code, out)
 		}
 		return chosen
 	}
-	f.start(shortUDP + hashedService("sh", 53, shFlags, "201=100", "202=100", "203=100", "204=100", "205=100"))
+	f.StartReady(shortUDP + hashedService("sh", 53, shFlags, "201=100", "202=100", "203=100", "204=100", "205=100"))
 	weights := map[int]int{201: 100, 202: 100, 203: 100, 204: 100, 205: 100}
 	before := shares("five times 100", weights)
 
-	f.nodes[0].DelAddr("eth0", "192.168.0.203/24")
-	f.awaitTable("-a -u 192.168.0.106:53 -r 192.168.0.203:53 -g -w 0")
+	f.Nodes[0].DelAddr("eth0", "192.168.0.203/24")
+	f.AwaitTable("-a -u 192.168.0.106:53 -r 192.168.0.203:53 -g -w 0")
 	time.Sleep(4 * time.Second)
-	for i, now := range chosenBy(t, f.director, f.client, 53) {
+	for i, now := range chosenBy(t, f.Host, f.Client, 53) {
 		if (now != before[i]) != (before[i] == 203) || now == 0 {
 			t.Fatalf("server 203 is down, and a client of server %d gets server %d", before[i], now)
 		}
 	}
-	f.nodes[0].AddAddr("eth0", "192.168.0.203/24")
+	f.Nodes[0].AddAddr("eth0", "192.168.0.203/24")
 
-	f.must("real", "add", "port53", "192.168.0.206", "--weight", "301")
+	f.WantExit(0, "real", "add", "port53", "192.168.0.206", "--weight", "301")
 	weights[206] = 301
 	shares("one more at run time", weights)
 
-	f.nodes[0].DelAddr("eth0", "192.168.0.204/24")
-	f.awaitTable("-a -u 192.168.0.106:53 -r 192.168.0.204:53 -g -w 0")
+	f.Nodes[0].DelAddr("eth0", "192.168.0.204/24")
+	f.AwaitTable("-a -u 192.168.0.106:53 -r 192.168.0.204:53 -g -w 0")
 	delete(weights, 204)
 	before = shares("unequal weights, and one is down", weights)
 
-	f.proc.Signal(syscall.SIGUSR2)
-	if err := f.proc.Wait(10 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	f.restart()
-	if shares("after a restart", weights) != before || strings.Contains(f.proc.Output(), "kernel step") {
+	f.StopWith(syscall.SIGUSR2, 10*time.Second)
+	f.LaunchReady()
+	if shares("after a restart", weights) != before || strings.Contains(f.Proc.Output(), "kernel step") {
 		t.Error("the restart has changed the table")
 	}
 }
@@ -156,42 +154,42 @@ func TestSourceHashWeights(t *testing.T) {
 // histories. They choose the same real server for every client, and no connection breaks
 // while real servers are put into order.
 func TestStandbyHasTheSameHashTables(t *testing.T) {
-	c := newCluster(t, 2)
-	reals := c.nodes[0]
+	c := farm.NewCluster(t, 2)
+	reals := c.Nodes[0]
 	for n := 201; n <= 205; n++ {
 		reals.AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", n))
 	}
 	kinds := [][2]string{{"mh", mhFlags}, {"sh", shFlags}, {"dh", ""}, {"mh", `scheduler_flags = ["mh-port"]`}}
 	file := func(i int, servers ...string) string {
-		text := c.head(i) + "[cluster.sync]\nenabled = false\n" + shortUDP
+		text := c.Head(i, farm.Witnessed) + "[cluster.sync]\nenabled = false\n" + shortUDP
 		for n, k := range kinds {
 			text += hashedService(k[0], 53+n, k[1], servers...)
 		}
 		echo := hashedService("sh", 7, shFlags, servers...)
-		return text + strings.NewReplacer(`"udp"`, `"tcp"`, "192.168.0.106", vip4).Replace(echo)
+		return text + strings.NewReplacer(`"udp"`, `"tcp"`, "192.168.0.106", farm.VIP4).Replace(echo)
 	}
-	active, standby := c.lbs[0], c.lbs[1]
+	active, standby := c.Directors[0], c.Directors[1]
 	same := func(when string) {
 		t.Helper()
 		time.Sleep(5 * time.Second)
-		standby.host.AddAddr("lo", "192.168.0.106/32")
-		defer standby.host.DelAddr("lo", "192.168.0.106/32")
+		standby.Host.AddAddr("lo", "192.168.0.106/32")
+		defer standby.Host.DelAddr("lo", "192.168.0.106/32")
 		for n, k := range kinds {
-			here, there := chosenBy(t, active.host, c.client, 53+n), chosenBy(t, standby.host, c.client, 53+n)
+			here, there := chosenBy(t, active.Host, c.Client, 53+n), chosenBy(t, standby.Host, c.Client, 53+n)
 			if here != there || slices.Contains(here[:], 0) {
 				t.Errorf("%s: %s on port %d: the directors choose different real servers, or none:\n%v\n%v", when, k[0], 53+n, here, there)
 			}
 		}
 	}
 	reboot := func(file string) {
-		standby.stop()
-		standby.host.Run("ipvsadm", "-C")
-		standby.start(file)
+		standby.Stop()
+		standby.Host.Run("ipvsadm", "-C")
+		standby.Start(file)
 	}
 	four := []string{"202", "203", "204=2", "205"}
-	c.startWith(func(i int) string { return file(i, four...) })
+	c.StartWith(func(i int) string { return file(i, four...) })
 	time.Sleep(2 * time.Second)
-	held := c.holdMany(10, vip4+":7")
+	held := holdMany(c, 10, farm.VIP4+":7")
 
 	reals.DelAddr("eth0", "192.168.0.204/24")
 	time.Sleep(5 * time.Second)
@@ -201,22 +199,20 @@ func TestStandbyHasTheSameHashTables(t *testing.T) {
 	same("the real server is back")
 
 	five := append(four, "201")
-	active.reload(file(0, five...))
+	active.Reload(file(0, five...))
 	reboot(file(1, five...))
 	same("a real server was added, and the standby rebooted")
 
 	// An earlier version leaves the real servers in any order.
-	standby.stop()
+	standby.Stop()
 	for _, port := range []string{"53", "54", "55"} {
-		standby.host.Run("ipvsadm", "-d", "-u", "192.168.0.106:"+port, "-r", "192.168.0.201")
-		standby.host.Run("ipvsadm", "-a", "-u", "192.168.0.106:"+port, "-r", "192.168.0.201", "-g")
+		standby.Host.Run("ipvsadm", "-d", "-u", "192.168.0.106:"+port, "-r", "192.168.0.201")
+		standby.Host.Run("ipvsadm", "-a", "-u", "192.168.0.106:"+port, "-r", "192.168.0.201", "-g")
 	}
-	standby.start(file(1, five...))
+	standby.Start(file(1, five...))
 	same("after an upgrade")
-	for _, l := range c.lbs {
-		if out, code := tryOn(t, l.host, "plan", "-c", l.config(), "--socket", l.socket()); code != 0 {
-			t.Errorf("plan on %s: exit %d\n%s", l.name, code, out)
-		}
+	for _, l := range c.Directors {
+		l.WantExit(0, "plan", "-c", l.Config())
 	}
 	noneBroken(t, "at the end", held)
 }

@@ -8,13 +8,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // TestDebianHashTableSize changes the size as docs/connection-table.md says, with and without the package's file.
 func TestDebianHashTableSize(t *testing.T) {
 	const packaged, own = "/usr/lib/modprobe.d/00-ipvsd.conf", "/etc/modprobe.d/ip_vs.conf"
-	f := newFarm(t, 0)
-	f.write(onBothNodes("web", `address = "192.168.0.105:80"`))
+	f := farm.New(t, 0)
+	f.Write(onBothNodes("web", `address = "192.168.0.105:80"`))
 	for _, tt := range []struct {
 		name, change string
 		bits, least  int // newer kernels take less on a small machine
@@ -23,19 +25,19 @@ func TestDebianHashTableSize(t *testing.T) {
 		{"the operator's file alone", "rm " + packaged + "; echo options ip_vs conn-tab-bits=12 >" + own, 12, 12},
 		{"no file", "rm " + own, 20, 19},
 	} {
-		f.director.Run("sh", "-ec", "mkdir -p /etc/modprobe.d; "+tt.change+"; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
-		proc := f.restart()
-		head := f.director.Run("head", "-n1", "/proc/net/ip_vs")
+		f.Host.Run("sh", "-ec", "mkdir -p /etc/modprobe.d; "+tt.change+"; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
+		proc := f.LaunchReady()
+		head := f.Host.Run("head", "-n1", "/proc/net/ip_vs")
 		if !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.bits)) && !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.least)) {
 			t.Errorf("%s: %s, want 2^%d", tt.name, head, tt.bits)
 		}
-		if small := examine(t, f.director, "-c", f.file(), "--socket", f.socket()).reports("hash-size"); small != (tt.bits == 12) {
+		if small := examineDirector(f.Director).reports("hash-size"); small != (tt.bits == 12) {
 			t.Errorf("%s: the doctor reports a small table: %t", tt.name, small)
 		}
 		proc.Signal(os.Interrupt)
 		if err := proc.Wait(10 * time.Second); err != nil {
 			t.Fatal(err)
 		}
-		f.director.Run(os.Getenv(binaryVar), "clean", "--state-dir", f.dir+"/state", "--socket", f.socket())
+		f.Must("clean", "--state-dir", f.StateDir())
 	}
 }

@@ -3,6 +3,8 @@ package scenario
 import (
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 const heartbeatFile = `keepalive 1
@@ -19,11 +21,11 @@ node lb1 lb2
 
 // startHeartbeats starts Debian's heartbeat on both directors, and waits until the first one serves.
 func startHeartbeats(t *testing.T) *managedPair {
-	p := newManagedPair(t, vip4)
+	p := newManagedPair(t, farm.VIP4)
 	p.write("/etc/ha.d/ha.cf", heartbeatFile)
 	p.write("/etc/ha.d/authkeys", "auth 1\n1 sha1 lab\n")
-	p.write("/etc/ha.d/haresources", "lb1 ldirectord::ldirectord.cf IPaddr2::"+vip4+"/24/eth0\n")
-	p.write("/etc/ha.d/ldirectord.cf", ldirectordFile(vip4))
+	p.write("/etc/ha.d/haresources", "lb1 ldirectord::ldirectord.cf IPaddr2::"+farm.VIP4+"/24/eth0\n")
+	p.write("/etc/ha.d/ldirectord.cf", ldirectordFile(farm.VIP4))
 	for _, n := range []*managedNode{p.one, p.two} {
 		// After a death, two of heartbeat's scripts write to its FIFO at once, line by line. If the lines mix, it takes nothing over.
 		n.sh(`sed -i 's/| cat - >> $HA_FIFO/| dd bs=4096 iflag=fullblock status=none >> $HA_FIFO/' /etc/ha.d/shellfuncs
@@ -31,7 +33,7 @@ func startHeartbeats(t *testing.T) *managedPair {
 		// heartbeat closes every possible file descriptor before it runs a script.
 		n.sh("chmod 644 /etc/ha.d/ha.cf /etc/ha.d/haresources; ulimit -n 128; /usr/libexec/heartbeat/heartbeat >/dev/null 2>&1")
 	}
-	p.awaitActive(p.one, vip4)
+	p.awaitActive(p.one, farm.VIP4)
 	time.Sleep(15 * time.Second) // heartbeat refuses a failover until it has settled
 	return p
 }
@@ -40,7 +42,7 @@ func startHeartbeats(t *testing.T) *managedPair {
 func TestHeartbeat(t *testing.T) {
 	const file = "ldirectord.cf"
 	p := startHeartbeats(t)
-	if !p.one.runsIPVSD(file) || p.two.runsIPVSD(file) || p.two.reals(vip4) > 0 {
+	if !p.one.runsIPVSD(file) || p.two.runsIPVSD(file) || p.two.reals(farm.VIP4) > 0 {
 		t.Fatal("ipvsd must run on lb1, and only there")
 	}
 	p.underTraffic("the package is removed and installed", 0, func() { p.backAndForth(p.one, file) })
@@ -56,15 +58,15 @@ func TestHeartbeat(t *testing.T) {
 
 	p.underTraffic("planned failover", managerOutage, func() {
 		p.one.Run("/usr/share/heartbeat/hb_standby")
-		p.awaitActive(p.two, vip4)
+		p.awaitActive(p.two, farm.VIP4)
 	})
-	if p.one.runsIPVSD(file) || p.one.reals(vip4) > 0 || !p.two.runsIPVSD(file) {
+	if p.one.runsIPVSD(file) || p.one.reals(farm.VIP4) > 0 || !p.two.runsIPVSD(file) {
 		t.Error("after the failover, ipvsd must run on lb2, and only there")
 	}
 
 	p.underTraffic("the active director loses power", managerOutage, func() {
 		p.two.powerOff()
-		p.awaitActive(p.one, vip4)
+		p.awaitActive(p.one, farm.VIP4)
 	})
 	p.checksWork(p.one)
 }
@@ -81,7 +83,7 @@ func TestFromHeartbeat(t *testing.T) {
 	replace := func(n *managedNode) {
 		n.Run("/usr/libexec/heartbeat/heartbeat", "-k")
 		n.Start("/usr/bin/ipvsd", "director")
-		p.await("ipvsd on "+n.Name+" has checked the real servers", func() bool { return n.reals(vip4) == 2 })
+		p.await("ipvsd on "+n.Name+" has checked the real servers", func() bool { return n.reals(farm.VIP4) == 2 })
 	}
 	p.underTraffic("the standby switches", 0, func() {
 		replace(p.two)
@@ -89,6 +91,6 @@ func TestFromHeartbeat(t *testing.T) {
 	})
 	p.underTraffic("the active director switches", managerOutage, func() {
 		replace(p.one)
-		p.awaitActive(p.two, vip4)
+		p.awaitActive(p.two, farm.VIP4)
 	})
 }

@@ -3,7 +3,6 @@ package scenario
 import (
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -47,27 +47,27 @@ func repeatFrames(t *testing.T, h *lab.Host, frames ...[]byte) {
 
 // cutMessages drops the messages of the first director, and waits until the second one has its confirmation.
 func (r *rack) cutMessages() {
-	r.t.Helper()
-	r.lbs[0].host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP")
-	lab.Within(r.t, 6*time.Second, "loadb1 confirms", func() bool {
-		return strings.Contains(r.lbs[1].group("default").Waits, "it confirms")
+	r.T.Helper()
+	r.Directors[0].Host.Run("iptables", "-I", "OUTPUT", "-d", "192.168.0.112", "-j", "DROP")
+	lab.Within(r.T, 6*time.Second, "loadb1 confirms", func() bool {
+		return strings.Contains(r.Directors[1].Group("default").Waits, "it confirms")
 	})
 }
 
 // TestFalseHolderFrames has a third machine that keeps sending answers for a director that dies. They don't delay the takeover.
 func TestFalseHolderFrames(t *testing.T) {
-	at, addr := place{addr: vip4, ifname: "eth0"}, netip.MustParseAddr(vip4).As16()
+	at, addr := place{addr: farm.VIP4, ifname: "eth0"}, netip.MustParseAddr(farm.VIP4).As16()
 	unsigned := func(from net.HardwareAddr) [][]byte {
 		return [][]byte{slices.Concat(slices.Repeat([]byte{0xff}, 6), from, []byte(holderHead), addr[:], []byte{0, 10})}
 	}
 	for name, frames := range map[string]func(*rack) [][]byte{
-		"unsigned":                func(r *rack) [][]byte { return unsigned(r.director.MAC()) },
-		"with the director's MAC": func(r *rack) [][]byte { return unsigned(r.lbs[0].host.MAC()) },
+		"unsigned":                func(r *rack) [][]byte { return unsigned(r.bystander.MAC()) },
+		"with the director's MAC": func(r *rack) [][]byte { return unsigned(r.Directors[0].Host.MAC()) },
 		"replayed": func(r *rack) (frames [][]byte) {
-			answers := r.lbs[1].host.Capture(func(f []byte) bool { return strings.HasPrefix(string(f[12:]), holderHead) })
+			answers := r.Directors[1].Host.Capture(func(f []byte) bool { return strings.HasPrefix(string(f[12:]), holderHead) })
 			r.cutMessages()
 			for _, f := range slices.Backward(answers.Stop()) {
-				copy(f.Data[6:], r.director.MAC())
+				copy(f.Data[6:], r.bystander.MAC())
 				frames = append(frames, f.Data)
 			}
 			return frames
@@ -75,11 +75,11 @@ func TestFalseHolderFrames(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRack(t)
-			r.start("standard", vip4)
-			repeatFrames(t, r.director, frames(r)...)
+			r.start("standard", farm.VIP4)
+			repeatFrames(t, r.bystander, frames(r)...)
 			r.die()
-			lab.Within(t, 500*time.Millisecond, "loadb2 holds the address", func() bool { return r.lbs[1].holds(at) })
-			r.awaitSecondServes(vip4)
+			lab.Within(t, 500*time.Millisecond, "loadb2 holds the address", func() bool { return at.isOn(r.Directors[1]) })
+			r.awaitSecondServes(farm.VIP4)
 		})
 	}
 }
@@ -88,26 +88,21 @@ func TestFalseHolderFrames(t *testing.T) {
 // still keeps its VIP.
 func TestHolderFramesAndKeys(t *testing.T) {
 	r := newRack(t)
-	r.start("standard", vip4)
-	one, two := r.lbs[0], r.lbs[1]
-	load := r.client.Load(urlOf(vip4), lab.Every(200*time.Millisecond))
-	one.must("cluster", "rotate")
+	r.start("standard", farm.VIP4)
+	one, two := r.Directors[0], r.Directors[1]
+	load := r.Client.Load(urlOf(farm.VIP4), lab.Every(200*time.Millisecond))
+	one.WantExit(0, "cluster", "rotate")
 	r.cutMessages()
 
-	one.host.Run("iptables", "-F")
-	r.oneHolder("loadb1")
-	one.proc.Signal(unix.SIGUSR2)
-	if err := one.proc.Wait(10 * time.Second); err != nil {
-		t.Fatalf("restart: %v", err)
-	}
-	if err := os.WriteFile(r.key, []byte(gossip.GenerateKey()+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	one.start(mustRead(t, one.config()))
+	one.Host.Run("iptables", "-F")
+	r.AwaitHolder("loadb1")
+	one.StopWith(unix.SIGUSR2, 10*time.Second)
+	farm.WriteFile(t, r.Key, gossip.GenerateKey()+"\n", 0o600)
+	one.Launch()
 	time.Sleep(5 * time.Second)
-	withinBudget(t, "different keys", []*lab.Host{one.host, two.host}, func() { time.Sleep(10 * time.Second) })
-	if !one.hasVIP() || strings.Contains(two.proc.Output(), "address changed") {
-		t.Errorf("loadb1 has the VIP: %v; loadb2: %+v", one.hasVIP(), two.group("default"))
+	withinBudget(t, "different keys", []*lab.Host{one.Host, two.Host}, func() { time.Sleep(10 * time.Second) })
+	if !one.HoldsVIP() || strings.Contains(two.Proc.Output(), "address changed") {
+		t.Errorf("loadb1 has the VIP: %v; loadb2: %+v", one.HoldsVIP(), two.Group("default"))
 	}
 	noneFailed(t, load.Stop())
 }

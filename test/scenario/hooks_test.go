@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -85,15 +85,13 @@ func (m *mailbox) talk(conn net.Conn) {
 // environment, mail comes to another host, and a hook that hangs delays neither
 // the kernel nor mail nor, but for its deadline, other hooks.
 func TestHooks(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	mail := newMailbox(t, f.client, "192.168.0.1:25")
-	told := filepath.Join(f.dir, "told")
+	f, webs := farm.NewDR(t, 2)
+	mail := newMailbox(t, f.Client, "192.168.0.1:25")
+	told := f.Path("told")
 	script := func(name, body string) string {
 		t.Helper()
-		path := filepath.Join(f.dir, name)
-		if err := os.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		path := f.Path(name)
+		farm.WriteFile(t, path, "#!/bin/sh\n"+body+"\n", 0o755)
 		return path
 	}
 	tell := script("tell", `echo "$IPVSD_EVENT $1 $IPVSD_VIRTUAL $IPVSD_VIRTUAL_ADDRESS $IPVSD_REAL $IPVSD_UP/$IPVSD_ALL $IPVSD_FALLBACK: $IPVSD_REASON" >>`+told)
@@ -111,18 +109,18 @@ retries = 0
 to = ["ops@example.org"]
 smtp = "192.168.0.1:25"
 `, realDown, tell, tell, tell)
-		return head + quick("scheduler = \"rr\"\ncomment = \"the shop\"\nfallback = { address = \"127.0.0.1\" }", rs1, rs2)
+		return head + farm.WebFile("scheduler = \"rr\"\ncomment = \"the shop\"\nfallback = { address = \"127.0.0.1\" }", farm.Real1, farm.Real2)
 	}
 	lines := func() string {
 		b, _ := os.ReadFile(told)
 		return string(b)
 	}
-	f.start(file(tell))
+	f.StartReady(file(tell))
 	if text := lines(); text != "" {
 		t.Errorf("told at the start, where all is well:\n%s", text)
 	}
 
-	webs[0].Page(testPage, 500, "no")
+	webs[0].Page(farm.TestPage, 500, "no")
 	lab.Eventually(t, "the hook ran", func() bool {
 		return strings.HasPrefix(lines(), "real_down arg web 192.168.0.105:80 192.168.0.101:80 1/2 : ")
 	})
@@ -142,12 +140,12 @@ smtp = "192.168.0.1:25"
 
 	// Another program, which hangs: the table changes at once all the same.
 	_ = os.Remove(told)
-	f.reload(file(hang))
+	f.Reload(file(hang))
 	lab.Eventually(t, "the reload was told", func() bool { return strings.HasPrefix(lines(), "reload") })
-	webs[1].Page(testPage, 500, "no")
-	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 0", "-a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1")
-	webs[0].Page(testPage, 200, testBody)
-	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
+	webs[1].Page(farm.TestPage, 500, "no")
+	f.AwaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 0", "-a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1")
+	webs[0].Page(farm.TestPage, 200, farm.TestBody)
+	f.AwaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
 	lab.Eventually(t, "more mail came", func() bool { return len(mail.got()) >= 2 })
 	if text := mail.got()[1]; !strings.Contains(text, "192.168.0.102:80: down since") {
 		t.Errorf("the second mail:\n%s", text)
@@ -155,17 +153,17 @@ smtp = "192.168.0.1:25"
 	lab.Eventually(t, "the hooks behind it ran", func() bool {
 		return strings.Contains(lines(), "real_up arg web 192.168.0.105:80 192.168.0.101:80")
 	})
-	if !strings.Contains(f.proc.Output(), "timeout after 4s, killed") {
+	if !strings.Contains(f.Proc.Output(), "timeout after 4s, killed") {
 		t.Error("the log says nothing of the program that hung")
 	}
-	f.eventually("the status has the comment", func(s status.Status) bool { return s.Virtuals[0].Comment == "the shop" })
+	f.Await("the status has the comment", func(s status.Status) bool { return s.Virtuals[0].Comment == "the shop" })
 }
 
 // TestHookForAddedService: the hook runs for a virtual service that a reload adds, and not again for the others.
 func TestHookForAddedService(t *testing.T) {
-	f, _ := drFarm(t, 1)
-	mail := newMailbox(t, f.client, "192.168.0.1:25")
-	told := filepath.Join(f.dir, "told")
+	f, _ := farm.NewDR(t, 1)
+	mail := newMailbox(t, f.Client, "192.168.0.1:25")
+	told := f.Path("told")
 	file := fmt.Sprintf(`
 [hooks]
 virtual_up = ["/bin/sh", "-c", "echo $IPVSD_VIRTUAL $IPVSD_PHASE >>%s"]
@@ -174,9 +172,9 @@ virtual_up_at_start = true
 to = ["ops@example.org"]
 smtp = "192.168.0.1:25"
 `, told) + webByDR
-	f.start(file)
-	f.awaitState("web", f.node(0, false), status.StateUp)
-	f.reload(file + `
+	f.StartReady(file)
+	f.AwaitState("web", f.Node(0, false), status.StateUp)
+	f.Reload(file + `
 [[virtual]]
 name = "unchecked"
 address = "192.168.0.105:81"

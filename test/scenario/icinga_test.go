@@ -2,13 +2,13 @@ package scenario
 
 import (
 	"bufio"
-	"os"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -22,10 +22,7 @@ object Service "ipvsd" { host_name = "lb1"; check_command = "ipvsd"; check_inter
 
 // TestIcinga sets up Icinga 2 as docs/monitoring.md says, and reads what it makes of the plug-in's results.
 func TestIcinga(t *testing.T) {
-	page, err := os.ReadFile("../../docs/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := farm.ReadFile(t, "../../docs/monitoring.md")
 	w := newWalk(t)
 	director := w.hosts["lb1"]
 	web1, web2 := w.hosts["web1"].Web(":80", "web1"), w.hosts["web2"].Web(":80", "web2")
@@ -44,16 +41,12 @@ func TestIcinga(t *testing.T) {
 			}
 		}
 	}()
-	mustWrite(t, w.dir+"/icinga2.conf", regexp.MustCompile("object CheckCommand[^`]*").FindString(string(page))+icingaObjects)
+	farm.WriteFile(t, w.dir+"/icinga2.conf", regexp.MustCompile("object CheckCommand[^`]*").FindString(page)+icingaObjects, 0o644)
 	w.must("lb1", `apt install -y ./ipvsd_*.deb; usermod -aG ipvsd nagios
 ipvsd init --vip 192.168.0.105:80 --real 192.168.0.101,192.168.0.102; systemctl start ipvsd
 install -d -o nagios /run/icinga2; install -m 644 icinga2.conf /run/icinga2`)
 	icinga := director.Start("icinga2", "daemon", "-c", "/run/icinga2/icinga2.conf")
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("%s", icinga.Output())
-		}
-	})
+	farm.LogOnFailure(t, "icinga2", icinga)
 	reports := func(state, realsUp string) {
 		t.Helper()
 		lab.Within(t, time.Minute, "state "+state+" with "+realsUp+" real servers", func() bool {

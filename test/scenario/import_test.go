@@ -1,6 +1,14 @@
 package scenario
 
-import "testing"
+import (
+	"encoding/json"
+	"regexp"
+	"testing"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
 
 // differences are all that the two tables may differ in, and why that is right.
 // All come of odd.cf; the importer has a note for each.
@@ -76,4 +84,21 @@ func TestImport(t *testing.T) {
 			t.Errorf("a difference that isn't there: ldirectord %q, ipvsd %q, because %s", d.theirs, d.ours, d.why)
 		}
 	}
+}
+
+// startImported starts a director with an imported file, and waits until "ipvsd status" reports that it is ready.
+func startImported(d *farm.Director, text string) {
+	d.T.Helper()
+	d.T.Logf("the imported file:\n%s", text)
+	d.Start(text)
+	lab.Eventually(d.T, "ipvsd is ready", func() bool {
+		var s status.Status
+		out, code := d.Try("status", "--json")
+		return code != 1 && json.Unmarshal([]byte(out), &s) == nil && s.Ready
+	})
+}
+
+// withoutKey lets the cluster of an imported file run without a key file.
+func withoutKey(file string) string {
+	return regexp.MustCompile(`(?m)^key_file = .*`).ReplaceAllString(file, "name = \"lb\"\ninsecure = true")
 }

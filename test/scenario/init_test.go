@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -88,7 +89,7 @@ func TestInit(t *testing.T) {
 		t.Errorf("want answers from both real servers: %v", r)
 	}
 	active := "lb1"
-	if hasAddress(w.hosts["lb2"], "eth0", "192.168.0.105/32") {
+	if farm.HasAddress(w.hosts["lb2"], "eth0", "192.168.0.105/32") {
 		active = "lb2"
 	}
 	w.must(active, "systemctl poweroff -ff")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -24,7 +25,7 @@ func TestInterrupt(t *testing.T) {
 	defer writer.Close()
 	for _, command := range [][]string{{"config", "check"}, {"director"}} {
 		for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
-			p := h.Start(slices.Concat([]string{os.Getenv(binaryVar)}, command, []string{"-c", pipe})...)
+			p := h.Start(slices.Concat([]string{farm.Binary()}, command, []string{"-c", pipe})...)
 			time.Sleep(2 * time.Second)
 			if !p.Running() {
 				t.Fatalf("it doesn't wait:\n%s", p.Output())

@@ -3,7 +3,6 @@ package scenario
 import (
 	"context"
 	"crypto/md5"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -109,9 +108,7 @@ func newChecked(t *testing.T) *checked {
 
 func (k *checked) script(name, text string) {
 	k.t.Helper()
-	if err := os.WriteFile(filepath.Join(k.dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o755); err != nil {
-		k.t.Fatal(err)
-	}
+	farm.WriteFile(k.t, filepath.Join(k.dir, name), "#!/bin/sh\n"+text+"\n", 0o755)
 }
 
 const rightPage = "This is the right page\n"
@@ -155,45 +152,24 @@ func (k *checked) file(whose string) string {
 		b.WriteString("}\n")
 	}
 	path := filepath.Join(k.dir, whose+".conf")
-	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
-		k.t.Fatal(err)
-	}
+	farm.WriteFile(k.t, path, b.String(), 0o644)
 	return path
 }
 
 func (k *checked) keepalived(file string) {
 	p := k.theirs.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--log-detail", "--check", "--use-file", file,
 		"--pid", filepath.Join(k.dir, "main.pid"), "--checkers_pid", filepath.Join(k.dir, "checkers.pid"))
-	k.t.Cleanup(func() {
-		if k.t.Failed() {
-			k.t.Logf("keepalived:\n%s", p.Output())
-		}
-	})
+	farm.LogOnFailure(k.t, "keepalived", p)
 }
 
 // ipvsd runs a director with what is imported of a file.
 func (k *checked) ipvsd(file string) {
 	k.t.Helper()
-	out, err := k.ours.Command(context.Background(), os.Getenv(binaryVar), "config", "import", "--from", "keepalived", file).Output()
-	if code := exitStatus(k.t, err); code != 3 { // the programs don't run as root
+	out, err := k.ours.Command(context.Background(), farm.Binary(), "config", "import", "--from", "keepalived", file).Output()
+	if code := farm.ExitStatus(k.t, err); code != 3 { // the programs don't run as root
 		k.t.Fatalf("import: exit %d, and 3 was to come", code)
 	}
-	toml, socket := filepath.Join(k.dir, "ipvsd.toml"), filepath.Join(k.dir, "ipvsd.sock")
-	text := fmt.Sprintf("[director]\nstate_dir = %q\n", filepath.Join(k.dir, "state")) + string(out)
-	if err := os.WriteFile(toml, []byte(text), 0o644); err != nil {
-		k.t.Fatal(err)
-	}
-	p := k.ours.Start(os.Getenv(binaryVar), "director", "-c", toml, "--socket", socket)
-	k.t.Cleanup(func() {
-		if k.t.Failed() {
-			k.t.Logf("ipvsd with\n%s\n%s", text, p.Output())
-		}
-	})
-	lab.Eventually(k.t, "ipvsd is ready", func() bool {
-		var s status.Status
-		out, code := tryOn(k.t, k.ours, "status", "--json", "--socket", socket)
-		return code != 1 && json.Unmarshal([]byte(out), &s) == nil && s.Ready
-	})
+	startImported(farm.NewDirector(k.t, k.ours), string(out))
 }
 
 func (k *checked) answer(how []string) {

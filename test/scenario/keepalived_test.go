@@ -2,13 +2,12 @@ package scenario
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -17,36 +16,36 @@ import (
 // the time and one that holds one: the standby first, which waits while
 // keepalived has the address elsewhere; then the active one.
 func TestFromKeepalived(t *testing.T) {
-	c := newCluster(t, 2)
-	one, two := c.lbs[0], c.lbs[1]
-	one.keepalived(keepalivedFile(0))
+	c := farm.NewCluster(t, 2)
+	one, two := c.Directors[0], c.Directors[1]
+	startKeepalived(one, keepalivedFile(0))
 	lab.Eventually(t, "keepalived on loadb1 holds the address, and its servers are up", func() bool {
-		_, err := c.client.Get("http://192.168.0.105/", time.Second)
-		return err == nil && one.hasVIP()
+		_, err := c.Client.Get("http://192.168.0.105/", time.Second)
+		return err == nil && one.HoldsVIP()
 	})
-	two.keepalived(keepalivedFile(1)) // later: if both take the address at once, keepalived can hang
-	hold := c.client.Hold("tcp", "192.168.0.105:7")
+	startKeepalived(two, keepalivedFile(1)) // later: if both take the address at once, keepalived can hang
+	hold := c.Client.Hold("tcp", "192.168.0.105:7")
 	time.Sleep(syncDelay)
 
-	load := c.client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
-	two.stopKeepalived()
-	two.start(c.imported(1))
-	holder := one.host.MAC("eth0").String()
+	load := c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
+	stopKeepalived(two)
+	two.Start(importedFile(c, 1))
+	holder := one.Host.MAC("eth0").String()
 	lab.Eventually(t, "ipvsd on loadb2 has checked all, and says who has the address", func() bool {
-		s := two.status()
+		s := two.Status()
 		return s.Ready && s.Cluster != nil && strings.Contains(s.Cluster.Groups[0].Waits, holder)
 	})
 	for range 30 {
-		if two.hasVIP() {
+		if two.HoldsVIP() {
 			t.Fatal("ipvsd took the address while keepalived had it")
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 	noneFailed(t, load.Stop())
 	time.Sleep(syncDelay) // what a standby of ipvsd is told by keepalived's sync daemon
-	load = c.client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
-	one.stopKeepalived()
-	lab.Eventually(t, "ipvsd on loadb2 has taken the address", two.hasVIP)
+	load = c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
+	stopKeepalived(one)
+	lab.Eventually(t, "ipvsd on loadb2 has taken the address", two.HoldsVIP)
 	time.Sleep(time.Second)
 	r := load.Stop()
 	t.Logf("keepalived stopped on the active director: %v", r)
@@ -57,18 +56,18 @@ func TestFromKeepalived(t *testing.T) {
 		t.Errorf("the held connection: %v", held)
 	}
 
-	load = c.client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
-	one.start(c.imported(0))
+	load = c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
+	one.Start(importedFile(c, 0))
 	lab.Eventually(t, "both directors see each other", func() bool {
 		alive := 0
-		if s := two.status(); s.Cluster != nil {
+		if s := two.Status(); s.Cluster != nil {
 			for _, m := range s.Cluster.Members {
 				if m.State == "alive" {
 					alive++
 				}
 			}
 		}
-		return alive == 2 && one.status().Ready
+		return alive == 2 && one.Status().Ready
 	})
 	noneFailed(t, load.Stop())
 }
@@ -103,41 +102,34 @@ vrrp_instance VI_1 {
 `, i+1, 100-10*i, 111+i, 112-i) + servers(80, "192.168.0.101", "192.168.0.102") + servers(7, "192.168.0.101")
 }
 
-// keepalived starts it with a file of its own.
-func (l *lb) keepalived(file string) {
-	l.t.Helper()
-	path := filepath.Join(l.dir, "keepalived.conf")
-	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-		l.t.Fatal(err)
-	}
-	l.proc = l.host.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--use-file", path,
-		"--pid", filepath.Join(l.dir, "main.pid"), "--vrrp_pid", filepath.Join(l.dir, "vrrp.pid"),
-		"--checkers_pid", filepath.Join(l.dir, "checkers.pid"))
-	proc := l.proc
-	l.t.Cleanup(func() {
-		if l.t.Failed() {
-			l.t.Logf("%s, keepalived:\n%s", l.name, proc.Output())
-		}
-	})
+// startKeepalived starts it with a file of its own.
+func startKeepalived(l *farm.Director, file string) {
+	l.T.Helper()
+	path := l.Path("keepalived.conf")
+	farm.WriteFile(l.T, path, file, 0o600)
+	l.Proc = l.Host.Start("/usr/sbin/keepalived", "--dont-fork", "--log-console", "--use-file", path,
+		"--pid", l.Path("main.pid"), "--vrrp_pid", l.Path("vrrp.pid"),
+		"--checkers_pid", l.Path("checkers.pid"))
+	farm.LogOnFailure(l.T, l.Name+", keepalived", l.Proc)
 }
 
-func (l *lb) stopKeepalived() {
-	l.t.Helper()
-	l.proc.Signal(syscall.SIGTERM)
-	_ = l.proc.Wait(20 * time.Second) // its status is its own affair
-	if table := l.host.Run("ipvsadm", "-Sn"); table != "" {
-		l.t.Errorf("the guide says that keepalived empties the table when it stops; on %s it left\n%s", l.name, table)
+func stopKeepalived(l *farm.Director) {
+	l.T.Helper()
+	l.Proc.Signal(syscall.SIGTERM)
+	_ = l.Proc.Wait(20 * time.Second) // its status is its own affair
+	if table := l.Host.Run("ipvsadm", "-Sn"); table != "" {
+		l.T.Errorf("the guide says that keepalived empties the table when it stops; on %s it left\n%s", l.Name, table)
 	}
 }
 
-// imported is what the importer makes of director i's file; the lab has no
+// importedFile is what the importer makes of director i's file; the lab has no
 // gateway that could be a witness, and its directories are not the machine's.
-func (c *cluster) imported(i int) string {
-	c.t.Helper()
-	l := c.lbs[i]
-	out, code := tryOn(c.t, l.host, "config", "import", "--from", "keepalived", filepath.Join(l.dir, "keepalived.conf"))
+func importedFile(c *farm.Cluster, i int) string {
+	c.T.Helper()
+	l := c.Directors[i]
+	out, code := farm.TryOn(c.T, l.Host, "config", "import", "--from", "keepalived", l.Path("keepalived.conf"))
 	if code != 0 {
-		c.t.Fatalf("import: exit %d\n%s", code, out)
+		c.T.Fatalf("import: exit %d\n%s", code, out)
 	}
 	var toml strings.Builder
 	for line := range strings.Lines(out) {
@@ -145,7 +137,6 @@ func (c *cluster) imported(i int) string {
 			toml.WriteString(line)
 		}
 	}
-	file := strings.Replace(toml.String(), "[cluster]\n", "[cluster]\n"+witnessed+"\n", 1)
-	file = strings.Replace(file, `"/etc/ipvsd/cluster.key"`, fmt.Sprintf("%q", c.key), 1)
-	return fmt.Sprintf("[director]\nstate_dir = %q\n", filepath.Join(l.dir, "state")) + file
+	file := strings.Replace(toml.String(), "[cluster]\n", "[cluster]\n"+farm.Witnessed+"\n", 1)
+	return strings.Replace(file, `"/etc/ipvsd/cluster.key"`, fmt.Sprintf("%q", c.Key), 1)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -26,7 +27,7 @@ one_packet = true
 type = "ping"
 ` + kindCheck,
 			table: "-A -u 192.168.0.105:53 -s rr -o", real: "192.168.0.101:53", reason: "no echo reply within 400ms",
-			kill: func(f *farm, _ *lab.Echo) { f.nodes[0].Cut() }, heal: func(f *farm, _ *lab.Echo) { f.nodes[0].Heal() },
+			kill: func(f *farm.Farm, _ *lab.Echo) { f.Nodes[0].Cut() }, heal: func(f *farm.Farm, _ *lab.Echo) { f.Nodes[0].Heal() },
 		},
 		{
 			name: "sctp", url: "sctp://192.168.0.105:3868", network: "sctp", port: ":3868",
@@ -55,7 +56,7 @@ one_packet = true
 type = "ping"
 ` + kindCheck6,
 			table: "-A -u [fd00::105]:53 -s rr -o", real: "[fd00::101]:53", reason: "no echo reply within 400ms",
-			kill: func(f *farm, _ *lab.Echo) { f.nodes[0].Cut() }, heal: func(f *farm, _ *lab.Echo) { f.nodes[0].Heal() },
+			kill: func(f *farm.Farm, _ *lab.Echo) { f.Nodes[0].Cut() }, heal: func(f *farm.Farm, _ *lab.Echo) { f.Nodes[0].Heal() },
 		},
 		{
 			name: "fwmark", url: "tcp://192.168.0.105:7", network: "tcp", port: ":7",
@@ -70,8 +71,8 @@ type = "connect"
 port = 7
 ` + kindCheck + "\n[[vip]]\naddress = \"192.168.0.105/32\"\ninterface = \"eth0\"\n",
 			table: "-A -f 5 -s rr", real: "192.168.0.101:0", reason: "connection refused",
-			prepare: func(f *farm) {
-				f.director.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", vip4, "-j", "MARK", "--set-mark", "5")
+			prepare: func(f *farm.Farm) {
+				f.Host.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", farm.VIP4, "-j", "MARK", "--set-mark", "5")
 			},
 			kill: closeEcho, heal: reopenEcho,
 		},
@@ -99,29 +100,29 @@ address = "fd00::102"
 `
 )
 
-func closeEcho(_ *farm, e *lab.Echo)  { e.Close() }
-func reopenEcho(_ *farm, e *lab.Echo) { e.Reopen() }
+func closeEcho(_ *farm.Farm, e *lab.Echo)  { e.Close() }
+func reopenEcho(_ *farm.Farm, e *lab.Echo) { e.Reopen() }
 
 // kind is one kind of virtual service and how to hurt its first real server.
 type kind struct {
 	name, file, table, url, network, port, real, reason string
 
-	prepare    func(*farm)
-	kill, heal func(*farm, *lab.Echo)
+	prepare    func(*farm.Farm)
+	kill, heal func(*farm.Farm, *lab.Echo)
 }
 
 func (k kind) run(t *testing.T) {
-	f := newFarm(t, 2)
-	f.setup("dr", vip4, vip6)
+	f := farm.New(t, 2)
+	f.SetUpNodes("dr", farm.VIP4, farm.VIP6)
 	var first *lab.Echo
-	for i, h := range f.nodes {
+	for i, h := range f.Nodes {
 		// A datagram's answer has to come from the VIP, so the server binds to it.
 		addr := k.port
 		switch {
 		case k.network == "udp" && k.name == "ipv6-udp":
-			addr = "[" + vip6 + "]" + k.port
+			addr = "[" + farm.VIP6 + "]" + k.port
 		case k.network == "udp":
-			addr = vip4 + k.port
+			addr = farm.VIP4 + k.port
 		}
 		e := h.Echo(k.network, addr, h.Name)
 		if i == 0 {
@@ -131,13 +132,13 @@ func (k kind) run(t *testing.T) {
 	if k.prepare != nil {
 		k.prepare(f)
 	}
-	f.start(k.file)
-	f.awaitTable(k.table)
+	f.StartReady(k.file)
+	f.AwaitTable(k.table)
 	lab.Eventually(t, "the service answers", func() bool {
-		_, err := f.client.Get(k.url, time.Second)
+		_, err := f.Client.Get(k.url, time.Second)
 		return err == nil
 	})
-	load := f.client.Load(k.url)
+	load := f.Client.Load(k.url)
 	both := func(r lab.Report) bool { return r.Servers["web1"].Count >= 10 && r.Servers["web2"].Count >= 10 }
 	if !load.WaitFor(both, 5*time.Second) {
 		t.Fatalf("no spread: %v", load.Report())
@@ -145,12 +146,12 @@ func (k kind) run(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	k.kill(f, first)
-	f.awaitState("svc", k.real, status.StateDown)
-	f.eventually("weight 0: "+k.reason, func(s status.Status) bool {
-		r := real(s, "svc", k.real)
+	f.AwaitState("svc", k.real, status.StateDown)
+	f.Await("weight 0: "+k.reason, func(s status.Status) bool {
+		r := farm.FindReal(s, "svc", k.real)
 		return r.Weight == 0 && strings.HasPrefix(r.Reason, k.reason)
 	})
-	load = f.client.Load(k.url)
+	load = f.Client.Load(k.url)
 	time.Sleep(time.Second)
 	r := load.Stop()
 	noneFailed(t, r)
@@ -158,8 +159,8 @@ func (k kind) run(t *testing.T) {
 		t.Errorf("the dead server answered %d requests", n)
 	}
 	k.heal(f, first)
-	f.awaitState("svc", k.real, status.StateUp)
-	load = f.client.Load(k.url)
+	f.AwaitState("svc", k.real, status.StateUp)
+	load = f.Client.Load(k.url)
 	if !load.WaitFor(both, 5*time.Second) {
 		t.Errorf("no spread after the return: %v", load.Report())
 	}
@@ -169,13 +170,13 @@ func (k kind) run(t *testing.T) {
 // TestPersistence keeps a client with its real server, and moves it when that
 // server dies.
 func TestPersistence(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(quick("scheduler = \"rr\"\npersistence = \"1m\"\npersistence_netmask = 24", rs1, rs2))
-	f.awaitTable("-A -t 192.168.0.105:80 -s rr -p 60 -M 255.255.255.0")
-	if got := f.director.Sysctl("net.ipv4.vs.expire_quiescent_template"); got != "1" {
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(farm.WebFile("scheduler = \"rr\"\npersistence = \"1m\"\npersistence_netmask = 24", farm.Real1, farm.Real2))
+	f.AwaitTable("-A -t 192.168.0.105:80 -s rr -p 60 -M 255.255.255.0")
+	if got := f.Host.Sysctl("net.ipv4.vs.expire_quiescent_template"); got != "1" {
 		t.Errorf("expire_quiescent_template is %s", got)
 	}
-	load := f.client.Load("http://192.168.0.105/")
+	load := f.Client.Load("http://192.168.0.105/")
 	time.Sleep(time.Second)
 	r := load.Report()
 	if len(r.Servers) != 1 || len(r.Failed) > 0 {
@@ -186,10 +187,10 @@ func TestPersistence(t *testing.T) {
 		stuck, other = other, stuck
 	}
 	// A second client of the same /24 goes to the same server.
-	if got, err := f.net.Host("neighbour", "192.168.0.77/24").Get("http://192.168.0.105/", time.Second); err != nil || got != stuck.Name {
+	if got, err := f.Net.Host("neighbour", "192.168.0.77/24").Get("http://192.168.0.105/", time.Second); err != nil || got != stuck.Name {
 		t.Errorf("the neighbour is served by %q (%v), want %s", got, err, stuck.Name)
 	}
-	stuck.Page(testPage, 500, "no")
+	stuck.Page(farm.TestPage, 500, "no")
 	if !load.WaitFor(func(r lab.Report) bool { return r.Servers[other.Name].Count > 10 }, 5*time.Second) {
 		t.Errorf("the client was not moved: %v", load.Report())
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -12,27 +13,26 @@ import (
 // in time. Neither a request nor a new connection fails, and each move ends
 // within a second.
 func TestLargeTable(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(witnessed + "\n" + withMulticast)
-	c.fill(100_000)
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed + "\n" + withMulticast)
+	fillTables(c, 100_000)
 
-	load := c.client.Load("http://192.168.0.105/", lab.Every(10*time.Millisecond))
+	load := c.Client.Load("http://192.168.0.105/", lab.Every(10*time.Millisecond))
 	time.Sleep(100 * time.Millisecond)
-	c.failover("loadb2")
+	forceFailover(c, "loadb2")
 	time.Sleep(time.Second)
 	noneFailed(t, load.Stop())
-	c.oneHolder("loadb2")
+	c.AwaitHolder("loadb2")
 
 	var held []*lab.Hold
 	for range 20 {
-		held = append(held, c.client.Hold("tcp", "192.168.0.105:7", 500*time.Millisecond))
+		held = append(held, c.Client.Hold("tcp", "192.168.0.105:7", 500*time.Millisecond))
 	}
-	c.failover("loadb1")
+	forceFailover(c, "loadb1")
 	time.Sleep(6 * time.Second)
 
-	c.lbs[0].host.Cut()
-	c.lbs[0].proc.Kill()
-	lab.Within(t, time.Second, "loadb2 takes over from the dead loadb1", c.lbs[1].hasVIP)
+	c.Directors[0].PowerOff()
+	lab.Within(t, time.Second, "loadb2 takes over from the dead loadb1", c.Directors[1].HoldsVIP)
 	time.Sleep(time.Second)
 	for _, h := range held {
 		r := h.Stop()

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -36,28 +37,26 @@ const (
 
 // ldFarm is a farm whose director has ldirectord's directories for itself, and the VIP from another program.
 type ldFarm struct {
-	*farm
+	*farm.Farm
 	web  []*lab.Web
 	ours string // the link to ipvsd
 }
 
 func newLdFarm(t *testing.T) *ldFarm {
 	t.Helper()
-	f := &ldFarm{farm: newFarm(t, 2)}
-	f.web, f.ours = f.webs(), filepath.Join(f.dir, "ldirectord")
-	for _, h := range f.nodes {
-		h.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-		h.SetSysctl("net.ipv4.conf.all.arp_announce", "2")
-		h.AddAddr("lo", vip4+"/32")
+	f := &ldFarm{Farm: farm.New(t, 2)}
+	f.web, f.ours = f.StartWebs(), f.Path("ldirectord")
+	for _, h := range f.Nodes {
+		farm.SetUpNodeByHand(h, farm.VIP4)
 	}
-	f.director.AddAddr("eth0", vip4+"/32")
-	f.director.Private("/run", "/etc/ha.d", "/var/log", "/var/lib/ipvsd-ldirectord")
-	if err := os.Symlink(os.Getenv(binaryVar), f.ours); err != nil {
+	f.Host.AddAddr("eth0", farm.VIP4+"/32")
+	f.Host.Private("/run", "/etc/ha.d", "/var/log", "/var/lib/ipvsd-ldirectord")
+	if err := os.Symlink(farm.Binary(), f.ours); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("log:\n%s\ntable:\n%s", f.read(defaultLdLog), f.table())
+			t.Logf("log:\n%s\ntable:\n%s", f.read(defaultLdLog), f.Table())
 		}
 		for _, name := range f.pidFiles() { // daemons leave the process group that the lab ends
 			pid := f.pid(name)
@@ -70,14 +69,14 @@ func newLdFarm(t *testing.T) *ldFarm {
 }
 
 func (f *ldFarm) do(action func() error) {
-	f.t.Helper()
-	if err := f.director.Do(action); err != nil {
-		f.t.Fatal(err)
+	f.T.Helper()
+	if err := f.Host.Do(action); err != nil {
+		f.T.Fatal(err)
 	}
 }
 
 func (f *ldFarm) put(path, text string) {
-	f.t.Helper()
+	f.T.Helper()
 	f.do(func() error { return os.WriteFile(path, []byte(text), 0o755) })
 }
 
@@ -102,9 +101,9 @@ func (f *ldFarm) pidFiles() (names []string) {
 }
 
 func (f *ldFarm) kill(pid int, sig syscall.Signal) {
-	f.t.Helper()
+	f.T.Helper()
 	if pid <= 0 || syscall.Kill(pid, sig) != nil {
-		f.t.Fatalf("no process %d", pid)
+		f.T.Fatalf("no process %d", pid)
 	}
 }
 
@@ -115,29 +114,29 @@ func hasEnded(pid int) bool {
 
 // call runs a command on the director. It fails if a daemon keeps the pipes of the command.
 func (f *ldFarm) call(argv ...string) (status int, stdout, stderr string) {
-	f.t.Helper()
+	f.T.Helper()
 	var out, errs strings.Builder
-	cmd := f.director.Command(f.t.Context(), argv...)
+	cmd := f.Host.Command(f.T.Context(), argv...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	return exitStatus(f.t, cmd.Run()), out.String(), errs.String()
+	return farm.ExitStatus(f.T, cmd.Run()), out.String(), errs.String()
 }
 
 // want runs a command, checks its exit status and that its output has the texts, and returns the output.
 func (f *ldFarm) want(status int, command string, texts ...string) string {
-	f.t.Helper()
+	f.T.Helper()
 	argv := strings.Fields(command)
-	argv[0] = map[string]string{"ldirectord": f.ours, "original": originalLdirectord, "ipvsd": os.Getenv(binaryVar)}[argv[0]]
+	argv[0] = map[string]string{"ldirectord": f.ours, "original": originalLdirectord, "ipvsd": farm.Binary()}[argv[0]]
 	got, stdout, stderr := f.call(argv...)
 	if got != status || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(stdout+stderr, s) }) {
-		f.t.Fatalf("%s: exit status %d, want %d and %q:\n%s%s", command, got, status, texts, stdout, stderr)
+		f.T.Fatalf("%s: exit status %d, want %d and %q:\n%s%s", command, got, status, texts, stdout, stderr)
 	}
 	return stdout + stderr
 }
 
 func (f *ldFarm) awaitText(path, pattern string) {
-	f.t.Helper()
+	f.T.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
-	lab.Eventually(f.t, path+" has "+pattern, func() bool { return re.MatchString(f.read(path)) })
+	lab.Eventually(f.T, path+" has "+pattern, func() bool { return re.MatchString(f.read(path)) })
 }
 
 // TestLdirectordCommand: what cluster managers rely on, and where the command is better than the original.
@@ -147,7 +146,7 @@ func TestLdirectordCommand(t *testing.T) {
 	f.put(defaultCF, good)
 	f.want(3, "ldirectord status", "ldirectord is stopped for "+defaultCF)
 	f.want(0, "ldirectord "+defaultCF+" start")
-	f.awaitTable(cfWeb1, cfWeb2)
+	f.AwaitTable(cfWeb1, cfWeb2)
 	pid := f.pid("ldirectord.cf")
 	process := func(name string) string { return f.read(fmt.Sprintf("/proc/%d/%s", pid, name)) }
 	if comm, line := process("comm"), process("cmdline"); comm != "ldirectord\n" || line != f.ours+"\x00"+defaultCF+"\x00start\x00" {
@@ -158,7 +157,7 @@ func TestLdirectordCommand(t *testing.T) {
 			t.Errorf("%s of the daemon is %s", link, got)
 		}
 	}
-	if ports := f.director.Run("ss", "-Htuln"); ports != "" {
+	if ports := f.Host.Run("ss", "-Htuln"); ports != "" {
 		t.Errorf("open ports:\n%s", ports)
 	}
 
@@ -178,7 +177,7 @@ func TestLdirectordCommand(t *testing.T) {
 	f.put("/run/ldirectord.cf", cfHead+cfOther)
 	f.want(3, "ldirectord /run/ldirectord.cf status")
 
-	load := f.client.Load("http://" + vip4 + "/")
+	load := f.Client.Load("http://" + farm.VIP4 + "/")
 	pid = f.pid("ldirectord")
 	f.want(0, "ldirectord restart")
 	if !hasEnded(pid) || hasEnded(f.pid("ldirectord")) {
@@ -195,13 +194,13 @@ func TestLdirectordCommand(t *testing.T) {
 
 	f.do(func() error { return os.Remove(defaultCF) })
 	f.want(0, "ldirectord stop", "Config file ldirectord.cf not found")
-	if table, files := f.table(), f.pidFiles(); table != "" || len(files) > 0 || !hasEnded(pid) {
+	if table, files := f.Table(), f.pidFiles(); table != "" || len(files) > 0 || !hasEnded(pid) {
 		t.Errorf("after stop: pid files %v, table:\n%s", files, table)
 	}
 
 	// A pid file that names another process is stale, and that process gets no signal.
 	f.put(defaultCF, good)
-	tail := f.director.Start("tail", "-f", defaultLdLog)
+	tail := f.Host.Start("tail", "-f", defaultLdLog)
 	f.put("/run/ldirectord.ldirectord.pid", fmt.Sprintln(tail.PID()))
 	f.want(1, "ldirectord status", "ldirectord stale pid file /var/run/ldirectord.ldirectord.pid")
 	f.want(0, "ldirectord restart")
@@ -210,7 +209,7 @@ func TestLdirectordCommand(t *testing.T) {
 	}
 	f.kill(f.pid("ldirectord"), syscall.SIGQUIT)
 	f.awaitText(defaultLdLog, `terminated on signal: QUIT$`)
-	f.awaitTable("!" + cfWeb1)
+	f.AwaitTable("!" + cfWeb1)
 
 	f.put(defaultCF, "logfile=\"/no/such/log\"\n"+good)
 	lab.Eventually(t, "no pid file", func() bool { return len(f.pidFiles()) == 0 })
@@ -224,13 +223,13 @@ func TestLdirectordTakeover(t *testing.T) {
 	f.put(defaultCF, "fork=yes\nquiescent=yes\n"+cfHead+cfWeb)
 	f.want(0, "original ldirectord.cf start")
 	f.awaitText(defaultLdLog, `Spawned child \S+ PID=\d+$`)
-	f.awaitTable(cfWeb1, cfWeb2)
+	f.AwaitTable(cfWeb1, cfWeb2)
 	original := f.pid("ldirectord.cf")
 	worker, _ := strconv.Atoi(regexp.MustCompile(`PID=(\d+)`).FindStringSubmatch(f.read(defaultLdLog))[1])
 	f.web[1].Close()
-	f.awaitTable(strings.Replace(cfWeb2, "-w 2", "-w 0", 1))
+	f.AwaitTable(strings.Replace(cfWeb2, "-w 2", "-w 0", 1))
 
-	load := f.client.Load("http://" + vip4 + "/")
+	load := f.Client.Load("http://" + farm.VIP4 + "/")
 	f.want(0, "ldirectord ldirectord.cf status", fmt.Sprint("running with pid: ", original))
 	f.do(func() error { return os.Remove("/run/ldirectord.ldirectord.cf.pid") }) // as it does after an error in the file
 	f.want(0, "ldirectord status", fmt.Sprint("running with pid: ", original))
@@ -240,7 +239,7 @@ func TestLdirectordTakeover(t *testing.T) {
 	}
 	time.Sleep(3 * time.Second)
 	f.web[1].Reopen()
-	f.awaitTable(cfWeb1, cfWeb2)
+	f.AwaitTable(cfWeb1, cfWeb2)
 
 	f.kill(f.pid("ldirectord"), syscall.SIGKILL)
 	time.Sleep(time.Second)
@@ -251,13 +250,13 @@ func TestLdirectordTakeover(t *testing.T) {
 
 	// A daemon that doesn't react is killed in time, and its services go, too.
 	f.want(0, "ldirectord stop")
-	deaf := f.director.Start("perl", "-e", `$SIG{TERM} = "IGNORE"; print "ready\n"; close STDOUT; sleep 100`, originalLdirectord, "start")
+	deaf := f.Host.Start("perl", "-e", `$SIG{TERM} = "IGNORE"; print "ready\n"; close STDOUT; sleep 100`, originalLdirectord, "start")
 	lab.Eventually(t, "it ignores SIGTERM", func() bool { return deaf.Output() != "" })
 	f.put("/run/ldirectord.ldirectord.pid", fmt.Sprintln(deaf.PID()))
-	f.director.Run("ipvsadm", "-A", "-t", vip4+":80")
+	f.Host.Run("ipvsadm", "-A", "-t", farm.VIP4+":80")
 	began := time.Now()
 	f.want(0, "ldirectord stop", "killing pid")
-	if took, table := time.Since(began), f.table(); took > 10*time.Second || table != "" || !hasEnded(deaf.PID()) {
+	if took, table := time.Since(began), f.Table(); took > 10*time.Second || table != "" || !hasEnded(deaf.PID()) {
 		t.Errorf("stop took %v and left:\n%s", took, table)
 	}
 }
@@ -269,39 +268,39 @@ func TestLdirectordInstances(t *testing.T) {
 	f.put("/etc/ha.d/other.cf", "execute=ldirectord.cf\n"+cfHead+cfOther)
 	f.put("/etc/ha.d/other.cf.toml", "[http]\nlisten = \"127.0.0.1:9118\"\n")
 	f.want(0, "ldirectord start")
-	f.awaitTable(cfWeb1, cfWeb2, cfThird)
+	f.AwaitTable(cfWeb1, cfWeb2, cfThird)
 	f.want(0, "ldirectord status", "for "+defaultCF+" is running", "for /etc/ha.d/other.cf is running")
-	if text, err := f.director.Get("http://127.0.0.1:9118/metrics", time.Second); !strings.Contains(text, "192.168.0.106:80") {
+	if text, err := f.Host.Get("http://127.0.0.1:9118/metrics", time.Second); !strings.Contains(text, "192.168.0.106:80") {
 		t.Errorf("metrics: %v\n%s", err, text)
 	}
 
 	f.want(0, "ipvsd status", defaultCF, "/etc/ha.d/other.cf", "192.168.0.105:80", "192.168.0.106:80")
 	f.want(0, "ipvsd drain 192.168.0.101 --wait")
-	f.awaitTable("!"+cfWeb1, cfWeb2, "!"+cfThird)
+	f.AwaitTable("!"+cfWeb1, cfWeb2, "!"+cfThird)
 	other := f.pid("other.cf")
 	f.want(0, "ldirectord ldirectord.cf restart")
 	if !hasEnded(other) || hasEnded(f.pid("other.cf")) {
 		t.Errorf("the restart has not replaced %d", other)
 	}
-	f.awaitTable("!"+cfWeb1, cfWeb2, "!"+cfThird)
+	f.AwaitTable("!"+cfWeb1, cfWeb2, "!"+cfThird)
 	f.want(0, "ipvsd enable 192.168.0.101:80 --virtual 192.168.0.106:80")
-	f.awaitTable("!"+cfWeb1, cfThird)
+	f.AwaitTable("!"+cfWeb1, cfThird)
 	f.want(0, "ipvsd enable 192.168.0.101")
 	f.want(1, "ipvsd drain 192.168.0.9", "no real server")
 	f.want(0, "ipvsd probe 192.168.0.106:80")
 	f.want(1, "ipvsd apply", "--socket /run/ipvsd-ldirectord/other.cf.sock")
 	f.web[1].Close()
-	f.awaitTable("!" + cfWeb2)
+	f.AwaitTable("!" + cfWeb2)
 	f.want(2, "ipvsd status")
 	f.want(0, "ipvsd explain 192.168.0.102", "connection refused")
 
 	// Beside an ordinary director, whose JSON stays one object.
-	f.write("[http]\nlisten = \"\"\n[[virtual]]\naddress = \"192.168.0.107:80\"\n[[virtual.real]]\naddress = \"192.168.0.101:80\"\n")
-	f.director.Start(os.Getenv(binaryVar), "director", "-c", f.file())
+	f.Write("[http]\nlisten = \"\"\n[[virtual]]\naddress = \"192.168.0.107:80\"\n[[virtual.real]]\naddress = \"192.168.0.101:80\"\n")
+	f.Host.Start(farm.Binary(), "director", "-c", f.Config())
 	const fourth = "-a -t 192.168.0.107:80 -r 192.168.0.101:80 -g -w 1"
-	f.awaitTable(fourth)
+	f.AwaitTable(fourth)
 	f.want(2, "ipvsd status", "192.168.0.105:80", "192.168.0.106:80", "192.168.0.107:80")
-	_, text, _ := f.call(os.Getenv(binaryVar), "status", "--json")
+	_, text, _ := f.call(farm.Binary(), "status", "--json")
 	if strings.Count(text, "\n}\n") != 1 || !strings.Contains(text, ".107:80") {
 		t.Errorf("status --json:\n%s", text)
 	}
@@ -310,12 +309,12 @@ func TestLdirectordInstances(t *testing.T) {
 
 	f.put(defaultCF, cfHead+cfWeb)
 	f.want(0, "ldirectord reload")
-	f.awaitTable(cfWeb1, "!"+cfThird)
+	f.AwaitTable(cfWeb1, "!"+cfThird)
 	f.put(defaultCF, "execute=other.cf\n"+cfHead+cfWeb)
 	f.want(0, "ldirectord reload")
-	f.awaitTable(cfWeb1, cfThird)
+	f.AwaitTable(cfWeb1, cfThird)
 	f.want(0, "ldirectord stop")
-	f.awaitTable("!"+cfWeb1, "!"+cfThird, fourth)
+	f.AwaitTable("!"+cfWeb1, "!"+cfThird, fourth)
 	if files := f.pidFiles(); len(files) > 0 {
 		t.Errorf("pid files after the stop: %v", files)
 	}
@@ -324,11 +323,11 @@ func TestLdirectordInstances(t *testing.T) {
 
 // subjects starts a mail server on the director, and returns a function that returns the subjects so far.
 func (f *ldFarm) subjects() func() []string {
-	l, err := f.director.Listen("tcp", "127.0.0.1:25")
+	l, err := f.Host.Listen("tcp", "127.0.0.1:25")
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
-	f.t.Cleanup(func() { l.Close() })
+	f.T.Cleanup(func() { l.Close() })
 	var mu sync.Mutex
 	var list []string
 	go func() {
@@ -363,11 +362,11 @@ func TestLdirectordReports(t *testing.T) {
 	f.put("/etc/ha.d/other.cf", cfHead+cfOther)
 	f.put(defaultCF, "logfile=\"/var/log/own.log\"\nexecute=other.cf\nemailalert=ops@example.org\nemailalertfreq=20\nquiescent=yes\n"+
 		cfHead+cfWeb+"\tservicename=shop\n\tmonitorfile=/var/log/checks\n")
-	p := f.director.Start(os.Getenv(binaryVar), "director", "-c", defaultCF, "--socket", f.socket())
+	p := f.Launch("-c", defaultCF)
 	f.awaitText("/var/log/own.log", `^`+date+`\|ldirectord.cf\|`+strconv.Itoa(p.PID())+`\] `+added)
 	f.awaitText("/var/log/checks", `^`+date+`\] \[\d+\] connect tcp 192.168.0.101 80 1 gate /  \[up\] -$`)
 	f.awaitText("/var/log/checks", `\] connect tcp 192.168.0.102 80 2 gate /  \[down\] connection refused$`)
-	f.awaitTable(cfThird)
+	f.AwaitTable(cfThird)
 	time.Sleep(30 * time.Second)
 	f.do(func() error { return os.Rename("/var/log/own.log", "/var/log/own.log.1") })
 	f.web[1].Reopen()
@@ -377,7 +376,7 @@ func TestLdirectordReports(t *testing.T) {
 	if err := p.Wait(10 * time.Second); err != nil {
 		t.Fatalf("%v\n%s", err, p.Output())
 	}
-	f.awaitTable("!" + cfThird)
+	f.AwaitTable("!" + cfThird)
 	want := []string{
 		"[shop] Added real server: 192.168.0.101:80 (192.168.0.105:80) (Weight set to 1)",
 		"[shop] Inaccessible real server: 192.168.0.102:80 (192.168.0.105:80)",
@@ -395,7 +394,7 @@ func TestLdirectordReports(t *testing.T) {
 		{"", "-d", "2>", `^` + added},
 	} {
 		f.put(defaultCF, foreground.head+cfHead+cfWeb)
-		p := f.director.Start("sh", "-c", fmt.Sprintf("exec %s %s start %s/var/log/stream", f.ours, foreground.option, foreground.redirect))
+		p := f.Host.Start("sh", "-c", fmt.Sprintf("exec %s %s start %s/var/log/stream", f.ours, foreground.option, foreground.redirect))
 		f.awaitText("/var/log/stream", foreground.line)
 		if files := f.pidFiles(); len(files) > 0 {
 			t.Errorf("pid files of a daemon in the foreground: %v", files)
@@ -406,7 +405,7 @@ func TestLdirectordReports(t *testing.T) {
 		}
 	}
 
-	syslog, err := f.director.ListenPacket("unixgram", "/run/log")
+	syslog, err := f.Host.ListenPacket("unixgram", "/run/log")
 	if err != nil {
 		t.Fatal(err)
 	}

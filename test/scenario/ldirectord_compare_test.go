@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // ldStep is a call of ldirectord, or something that happens to its daemon.
@@ -61,7 +63,7 @@ func ldSteps() []ldStep {
 		{name: "one is back", before: func(f *ldFarm) { f.web[1].Reopen() }},
 		{name: "all are back", before: func(f *ldFarm) { f.web[0].Reopen() }},
 		{name: "weight 0 by hand", before: func(f *ldFarm) {
-			f.director.Run("ipvsadm", "-e", "-t", vip4+":80", "-r", "192.168.0.101:80", "-g", "-w", "0")
+			f.Host.Run("ipvsadm", "-e", "-t", farm.VIP4+":80", "-r", "192.168.0.101:80", "-g", "-w", "0")
 		}},
 		{name: "that server fails", before: func(f *ldFarm) { f.web[0].Close() }},
 		{name: "and gets its weight back", before: func(f *ldFarm) { f.web[0].Reopen() }},
@@ -76,7 +78,7 @@ func ldSteps() []ldStep {
 		{name: "autoreload removes", before: file(strings.Replace(good, "\treal=192.168.0.102:80 gate 2\n", "", 1) + removing)},
 		{name: "stop", args: "ldirectord.cf stop"},
 		{
-			name: "restart when stopped", before: func(f *ldFarm) { f.director.Run("ipvsadm", "-C"); f.put(defaultCF, good) },
+			name: "restart when stopped", before: func(f *ldFarm) { f.Host.Run("ipvsadm", "-C"); f.put(defaultCF, good) },
 			args: "ldirectord.cf restart", difference: "first check", ours: parts{"log": starts},
 		},
 		{name: "restart", args: "ldirectord.cf restart", difference: "restart", ours: parts{"log": adopts}},
@@ -142,7 +144,7 @@ func runLdSteps(t *testing.T, original bool, seen map[string]bool) (results []ma
 		result := map[string]string{
 			"status": fmt.Sprint(status), "stdout": stdout, "stderr": stderr,
 			"log":   strings.Join(slices.Sorted(slices.Values(lines)), "\n"),
-			"table": strings.Join(slices.Sorted(slices.Values(strings.Split(f.table(), "\n"))), "\n"),
+			"table": strings.Join(slices.Sorted(slices.Values(strings.Split(f.Table(), "\n"))), "\n"),
 		}
 		for part, text := range result {
 			result[part] = ldPID.ReplaceAllString(text, "${1}PID")

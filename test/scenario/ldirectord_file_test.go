@@ -3,8 +3,6 @@ package scenario
 import (
 	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,27 +12,28 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // awaitLines waits until a file of the farm has exactly these lines.
-func (f *farm) awaitLines(name string, lines ...string) {
-	f.t.Helper()
-	lab.Eventually(f.t, fmt.Sprintf("%s has %q", name, lines), func() bool {
-		text, _ := os.ReadFile(filepath.Join(f.dir, name))
+func awaitLines(f *farm.Farm, name string, lines ...string) {
+	f.T.Helper()
+	lab.Eventually(f.T, fmt.Sprintf("%s has %q", name, lines), func() bool {
+		text, _ := os.ReadFile(f.Path(name))
 		return string(text) == strings.Join(lines, "\n")+"\n"
 	})
 }
 
 // TestLdirectordFile runs a director with an ldirectord.cf, which is edited under traffic.
 func TestLdirectordFile(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.director.Private("/var/lib/ipvsd")
+	f, webs := farm.NewDR(t, 2)
+	f.Host.Private("/var/lib/ipvsd")
 	// Perl also runs scripts without #!.
-	tell := f.save("tell", "echo \"$*\" >>"+f.dir+"/told\n")
-	check := f.save("check", "echo \"$*\" >"+f.dir+"/checked\n")
+	tell := f.Save("tell", "echo \"$*\" >>"+f.Dir+"/told\n")
+	check := f.Save("check", "echo \"$*\" >"+f.Dir+"/checked\n")
 	edit := func(autoreload, more string) string {
-		return f.save("web.cf", fmt.Sprintf(`checkinterval=1
+		return f.Save("web.cf", fmt.Sprintf(`checkinterval=1
 autoreload=%s
 callback=%q
 virtual=192.168.0.105:21
@@ -52,69 +51,67 @@ virtual=192.168.0.105:80
 	request=%q
 	fallbackcommand=%[2]s fallback
 	real=192.168.0.101 gate
-%[5]s`, autoreload, tell, check, testPage, more))
+%[5]s`, autoreload, tell, check, farm.TestPage, more))
 	}
 	file := edit("yes", "\treceive=\"(?!down)\"\n")
 	for _, command := range [][]string{{"config", "check"}, {"plan"}, {"probe", "192.168.0.105:80"}, {"doctor"}} {
-		out, code := f.try(append(command, "-c", file)...)
-		if code == 0 || !strings.Contains(out, file+":19") || strings.Contains(f.table(), vip4) {
-			t.Fatalf("%s: exit status %d, %s\n%s", command, code, out, f.table())
+		out, code := farm.TryOn(t, f.Host, append(command, "-c", file)...)
+		if code == 0 || !strings.Contains(out, file+":19") || strings.Contains(f.Table(), farm.VIP4) {
+			t.Fatalf("%s: exit status %d, %s\n%s", command, code, out, f.Table())
 		}
 	}
 
 	edit("yes", "")
-	if out, code := f.try("plan", "-c", file); code != 2 || !strings.Contains(out, "-A -t 192.168.0.105:80 -s wrr") {
+	if out, code := farm.TryOn(t, f.Host, "plan", "-c", file); code != 2 || !strings.Contains(out, "-A -t 192.168.0.105:80 -s wrr") {
 		t.Errorf("plan: exit status %d, %s", code, out)
 	}
-	probed, _ := f.try("probe", "-c", file, "192.168.0.105:110")
+	probed, _ := farm.TryOn(t, f.Host, "probe", "-c", file, "192.168.0.105:110")
 	if !strings.Contains(probed, "192.168.0.101:80") {
 		t.Errorf("probe: %s", probed)
 	}
-	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", f.socket())
-	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
-	f.awaitLines("checked", "192.168.0.105 21 127.0.0.1 2121")
-	if got := f.director.Run("sh", "-c", "ip address; ss -Hltn; sysctl net.ipv4.vs.expire_nodest_conn"); strings.Contains(got, vip4) ||
+	f.Launch("-c", file)
+	f.AwaitTable("-a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 1")
+	awaitLines(f, "checked", "192.168.0.105 21 127.0.0.1 2121")
+	if got := f.Host.Run("sh", "-c", "ip address; ss -Hltn; sysctl net.ipv4.vs.expire_nodest_conn"); strings.Contains(got, farm.VIP4) ||
 		strings.Contains(got, "LISTEN") || !strings.HasSuffix(strings.TrimSpace(got), "= 0") {
 		t.Errorf("the director has changed the machine:\n%s", got)
 	}
-	f.director.AddAddr("eth0", vip4+"/32")
-	load := f.client.Load("http://" + vip4 + "/")
+	f.Host.AddAddr("eth0", farm.VIP4+"/32")
+	load := f.Client.Load("http://" + farm.VIP4 + "/")
 
 	const second = "\treal=192.168.0.102 gate\n"
 	edit("no", second) // the running file has autoreload
 	if !load.WaitFor(func(r lab.Report) bool { return r.Servers["web2"].Count > 0 }, 10*time.Second) {
-		t.Fatalf("the new server gets no clients:\n%s", f.proc.Output())
+		t.Fatalf("the new server gets no clients:\n%s", f.Proc.Output())
 	}
-	f.awaitLines("told", file)
+	awaitLines(f, "told", file)
 	edit("no", second) // only the time changes
 	time.Sleep(3 * time.Second)
 	edit("no", "\tweight=2\n")
-	f.awaitLines("told", file, file)
-	if s := f.status().Config; s.Reloads["ok"] != 1 || s.Error != "" {
+	awaitLines(f, "told", file, file)
+	if s := f.Status().Config; s.Reloads["ok"] != 1 || s.Error != "" {
 		t.Errorf("without autoreload: %+v", s)
 	}
-	f.proc.Signal(syscall.SIGHUP)
-	f.eventually("the error is shown", func(s status.Status) bool { return strings.Contains(s.Config.Error, file+":19: ") })
-	f.awaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1")
+	f.Proc.Signal(syscall.SIGHUP)
+	f.Await("the error is shown", func(s status.Status) bool { return strings.Contains(s.Config.Error, file+":19: ") })
+	f.AwaitTable("-a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 1")
 	for _, command := range [][]string{{"apply", "--confirm", "1m"}, {"rollback"}, {"apply", "--all", file}} {
-		if out, code := f.try(append(command, "--socket", f.socket())...); code != 1 || !strings.Contains(out, "ldirectord") {
-			t.Errorf("%s: exit status %d, %s", command, code, out)
-		}
+		says(t, f.WantExit(1, command...), "ldirectord")
 	}
 	noneFailed(t, load.Stop())
 
 	webs[0].Close()
 	webs[1].Close()
-	f.awaitLines("told", file, file, "fallback start 192.168.0.105:80 tcp")
+	awaitLines(f, "told", file, file, "fallback start 192.168.0.105:80 tcp")
 	webs[1].Reopen()
-	f.awaitLines("told", file, file, "fallback start 192.168.0.105:80 tcp", "fallback stop 192.168.0.105:80 tcp")
+	awaitLines(f, "told", file, file, "fallback start 192.168.0.105:80 tcp", "fallback stop 192.168.0.105:80 tcp")
 
-	shown, _ := f.try("status", "--json", "--socket", f.socket())
-	f.proc.Signal(syscall.SIGTERM)
-	if err := f.proc.Wait(10 * time.Second); err != nil || strings.Contains(probed+shown+f.proc.Output(), "hush") {
-		t.Errorf("%v\n%s\n%s\n%s", err, probed, shown, f.proc.Output())
+	shown, _ := f.Try("status", "--json")
+	f.Proc.Signal(syscall.SIGTERM)
+	if err := f.Proc.Wait(10 * time.Second); err != nil || strings.Contains(probed+shown+f.Proc.Output(), "hush") {
+		t.Errorf("%v\n%s\n%s\n%s", err, probed, shown, f.Proc.Output())
 	}
-	if got := f.table(); strings.Contains(got, ":80") || !strings.Contains(got, "-r 127.0.0.1:21") {
+	if got := f.Table(); strings.Contains(got, ":80") || !strings.Contains(got, "-r 127.0.0.1:21") {
 		t.Errorf("after the stop, only the service with cleanstop=no should be left:\n%s", got)
 	}
 }
@@ -122,11 +119,11 @@ virtual=192.168.0.105:80
 // TestImportedRules imports what the real ipvsadm-save writes, with numbers and with names. A director with that file
 // builds the same table.
 func TestImportedRules(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	f.director.Own("/etc")
-	f.director.Run("sh", "-c", `cp "$0" /etc/hosts; echo 'hosts: files' >/etc/nsswitch.conf; ipvsadm-restore <"$1"`,
-		f.save("hosts", "192.168.0.105 shop\n192.168.0.101 web1\nfd00::105 shop6\nfd00::101 web1\n"),
-		f.save("rules", `-A -t 192.168.0.105:80 -s wrr
+	f, _ := farm.NewDR(t, 2)
+	f.Host.Own("/etc")
+	f.Host.Run("sh", "-c", `cp "$0" /etc/hosts; echo 'hosts: files' >/etc/nsswitch.conf; ipvsadm-restore <"$1"`,
+		f.Save("hosts", "192.168.0.105 shop\n192.168.0.101 web1\nfd00::105 shop6\nfd00::101 web1\n"),
+		f.Save("rules", `-A -t 192.168.0.105:80 -s wrr
 -a -t 192.168.0.105:80 -r 192.168.0.101 -g -w 3
 -a -t 192.168.0.105:80 -r 192.168.0.102 -g -w 0
 -A -t 192.168.0.105:25 -s mh -b mh-port -p 300 -M 255.255.255.0
@@ -142,21 +139,21 @@ func TestImportedRules(t *testing.T) {
 -A -f 5
 -a -f 5 -r 192.168.0.101:81 -m
 `))
-	saved := func(options ...string) string { return f.director.Run(append([]string{"ipvsadm-save"}, options...)...) }
+	saved := func(options ...string) string { return f.Host.Run(append([]string{"ipvsadm-save"}, options...)...) }
 	numbers, names := saved("-n"), saved()
 	imported := func(rules string) string {
-		return f.director.Run("sh", "-c", `"$0" config import "$1" 2>/dev/null`, os.Getenv(binaryVar), f.save("saved", rules))
+		return f.Host.Run("sh", "-c", `"$0" config import "$1" 2>/dev/null`, farm.Binary(), f.Save("saved", rules))
 	}
 	file := imported(numbers)
 	if diff := cmp.Diff(file, imported(names)); !strings.Contains(names, "[shop6]:https") || diff != "" {
 		t.Errorf("from\n%s\n%s", names, diff)
 	}
-	f.director.Run("ipvsadm", "-C")
-	f.start(file)
+	f.Host.Run("ipvsadm", "-C")
+	f.StartReady(file)
 	if got := saved("-n"); got != numbers {
 		t.Errorf("the table is\n%s\nwant\n%s", got, numbers)
 	}
-	if who, err := f.client.Get("http://"+vip4+"/", 2*time.Second); who != "web1" {
+	if who, err := f.Client.Get("http://"+farm.VIP4+"/", 2*time.Second); who != "web1" {
 		t.Errorf("%q, %v", who, err)
 	}
 }
@@ -164,10 +161,10 @@ func TestImportedRules(t *testing.T) {
 // TestImportedNotify runs the real keepalived, and then ipvsd with the imported file. Both run the same notify programs
 // when they take the addresses and when they stop.
 func TestImportedNotify(t *testing.T) {
-	f := newFarm(t, 0)
-	f.director.Private("/run")
-	tell := f.save("tell", "#!/bin/sh\ncase $3 in BACKUP) exit;; esac\necho $1 $2 $3 >>"+f.dir+"/told\n")
-	conf := f.save("keepalived.conf", fmt.Sprintf(`vrrp_instance WRITER {
+	f := farm.New(t, 0)
+	f.Host.Private("/run")
+	tell := f.Save("tell", "#!/bin/sh\ncase $3 in BACKUP) exit;; esac\necho $1 $2 $3 >>"+f.Dir+"/told\n")
+	conf := f.Save("keepalived.conf", fmt.Sprintf(`vrrp_instance WRITER {
 	interface eth0
 	virtual_router_id 5
 	priority 100
@@ -188,7 +185,7 @@ vrrp_instance READER {
 	notify %[1]s
 }
 `, tell))
-	f.director.Run("sh", "-c", `chmod 644 "$0"; chmod -R go-w "$1"`, conf, f.dir)
+	f.Host.Run("sh", "-c", `chmod 644 "$0"; chmod -R go-w "$1"`, conf, f.Dir)
 	observe := func(p *lab.Proc) []string {
 		time.Sleep(10 * time.Second)
 		p.Signal(syscall.SIGTERM)
@@ -196,12 +193,12 @@ vrrp_instance READER {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		told := f.director.Run("sh", "-c", `cat "$0" && rm "$0"`, filepath.Join(f.dir, "told"))
+		told := f.Host.Run("sh", "-c", `cat "$0" && rm "$0"`, f.Path("told"))
 		return slices.Sorted(strings.SplitSeq(strings.TrimSpace(told), "\n"))
 	}
-	want := observe(f.director.Start("keepalived", "--dont-fork", "--log-console", "--vrrp", "-f", conf))
-	file, _ := f.director.Try("sh", "-c", `"$0" config import --join 192.168.0.103 "$1" 2>/dev/null`, os.Getenv(binaryVar), conf)
-	got := observe(f.start(regexp.MustCompile(`(?m)^key_file = .*`).ReplaceAllString(file, "name = \"lb\"\ninsecure = true")))
+	want := observe(f.Host.Start("keepalived", "--dont-fork", "--log-console", "--vrrp", "-f", conf))
+	file, _ := f.Host.Try("sh", "-c", `"$0" config import --join 192.168.0.103 "$1" 2>/dev/null`, farm.Binary(), conf)
+	got := observe(f.StartReady(withoutKey(file)))
 	if !slices.Equal(got, want) || len(got) != 5 {
 		t.Errorf("ipvsd ran %q, keepalived %q", got, want)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -249,11 +250,11 @@ func (c verdictCase) serve(t *testing.T, h *lab.Host, addr string) {
 func TestLdirectordVerdicts(t *testing.T) {
 	f := newLdFarm(t)
 	f.web[0].Close()
-	f.nodes[0].Private("/var/lib/nginx", "/srv")
-	f.nodes[0].Run("sh", "-c", "mkdir /srv/status; echo alive | tee /srv/index.html >/srv/status/index.html")
-	f.nodes[0].Start("nginx", "-e", "stderr", "-c", f.save("nginx.conf", "daemon off; master_process off; pid /srv/pid; events {} "+
+	f.Nodes[0].Private("/var/lib/nginx", "/srv")
+	f.Nodes[0].Run("sh", "-c", "mkdir /srv/status; echo alive | tee /srv/index.html >/srv/status/index.html")
+	f.Nodes[0].Start("nginx", "-e", "stderr", "-c", f.Save("nginx.conf", "daemon off; master_process off; pid /srv/pid; events {} "+
 		"http { access_log off; server { listen 80; server_name web1.test; server_name_in_redirect on; root /srv; } }"))
-	lab.Eventually(t, "nginx answers", func() bool { _, err := f.client.Get("http://192.168.0.101/", time.Second); return err == nil })
+	lab.Eventually(t, "nginx answers", func() bool { _, err := f.Client.Get("http://192.168.0.101/", time.Second); return err == nil })
 
 	trusted, authority := selfSignedCert(t, "trusted")
 	unknown, _ := selfSignedCert(t, "unknown")
@@ -262,34 +263,34 @@ func TestLdirectordVerdicts(t *testing.T) {
 	file, rules := "checktimeout=3\ncheckinterval=3600\n", ""
 	for i, c := range cases {
 		port := firstPort + i
-		c.serve(t, f.nodes[0], fmt.Sprint("192.168.0.101:", port))
-		file += fmt.Sprintf("virtual=%s:%d\n\treal=192.168.0.101:%[2]d gate%s\n\t%s\n", vip4, port, c.real, strings.ReplaceAll(c.lines, "; ", "\n\t"))
-		service := fmt.Sprintf("%s %s:%d", map[bool]string{false: "-t", true: "-u"}[c.udp != nil], vip4, port)
+		c.serve(t, f.Nodes[0], fmt.Sprint("192.168.0.101:", port))
+		file += fmt.Sprintf("virtual=%s:%d\n\treal=192.168.0.101:%[2]d gate%s\n\t%s\n", farm.VIP4, port, c.real, strings.ReplaceAll(c.lines, "; ", "\n\t"))
+		service := fmt.Sprintf("%s %s:%d", map[bool]string{false: "-t", true: "-u"}[c.udp != nil], farm.VIP4, port)
 		rules += fmt.Sprintf("-A %s\n-a %[1]s -r 192.168.0.101 -g -w 1\n", service)
 		if c.script != "" {
-			file += "\tcheckcommand=" + f.save(fmt.Sprint(port), "#!/bin/sh\n"+c.script+"\n") + "\n"
+			file += "\tcheckcommand=" + f.Save(fmt.Sprint(port), "#!/bin/sh\n"+c.script+"\n") + "\n"
 		}
 	}
-	file += "virtual=1\n\treal=192.168.0.101 gate\n\tchecktype=external\n\tcheckcommand=" + f.save("last", "echo >/run/last\n") + "\n"
+	file += "virtual=1\n\treal=192.168.0.101 gate\n\tchecktype=external\n\tcheckcommand=" + f.Save("last", "echo >/run/last\n") + "\n"
 
-	original := &ldFarm{farm: &farm{t: t, director: f.net.Host("original", "192.168.0.104/24")}}
-	original.director.Private("/run", "/etc/ha.d", "/var/log")
-	original.director.Run("sh", "-c", "ipvsadm -R <"+f.save("rules", rules)) // saves it most calls of ipvsadm, which are slow here
+	original := &ldFarm{Farm: f.WithDirector(f.Net.Host("original", "192.168.0.104/24"))}
+	original.Host.Private("/run", "/etc/ha.d", "/var/log")
+	original.Host.Run("sh", "-c", "ipvsadm -R <"+f.Save("rules", rules)) // saves it most calls of ipvsadm, which are slow here
 	daemons := map[string]*ldFarm{originalLdirectord: original, f.ours: f}
 	for program, d := range daemons {
-		d.director.Own("/etc")
-		d.director.Run("rm", "-f", "/etc/hosts", "/etc/resolv.conf")
+		d.Host.Own("/etc")
+		d.Host.Run("rm", "-f", "/etc/hosts", "/etc/resolv.conf")
 		d.put("/etc/hosts", "192.168.0.101 web1.test\n192.168.0.102 web2.test\n")
 		d.put("/etc/resolv.conf", "nameserver 127.0.0.1\nsearch other.test farm.test\n")
 		d.put(defaultCF, "supervised=yes\n"+file)
-		daemon := d.director.Start("env", "-C", "/", "PERL_LWP_SSL_CA_FILE="+f.save("ca.pem", authority), program, "start")
+		daemon := d.Host.Start("env", "-C", "/", "PERL_LWP_SSL_CA_FILE="+f.Save("ca.pem", authority), program, "start")
 		for start := time.Now(); d.read("/run/last") == ""; time.Sleep(time.Second) {
 			if !daemon.Running() || time.Since(start) > 5*time.Minute {
 				t.Fatalf("%s has not checked all:\n%s", program, daemon.Output())
 			}
 		}
 		time.Sleep(20 * time.Second) // ours has no order
-		table := d.table()
+		table := d.Table()
 		for i, c := range cases {
 			server := fmt.Sprint("192.168.0.101:", firstPort+i)
 			if up := strings.Contains(table, "-r "+server); up == c.down {
@@ -306,19 +307,19 @@ func TestLdirectordVerdicts(t *testing.T) {
 // TestLdirectordUnusableSection: after a boot, the rest of the file serves, and the status says what is wrong.
 func TestLdirectordUnusableSection(t *testing.T) {
 	f := newLdFarm(t)
-	script := f.save("check", "#!/bin/sh\n")
-	f.director.Run("chmod", "-x", script)
+	script := f.Save("check", "#!/bin/sh\n")
+	f.Host.Run("chmod", "-x", script)
 	f.put(defaultCF, cfHead+cfWeb+strings.Replace(cfOther, "connect", "external\n\tcheckcommand="+script, 1)+"virtual=192.168.0.107:0\n\tchecktype=on\n")
 	f.put("/run/ldirectord.ldirectord.pid", "stale\n")
 	f.want(0, "ldirectord start", "at line 12: checkcommand: ", "at line 13: ")
-	f.awaitTable(cfWeb1, cfWeb2, "!"+cfThird)
+	f.AwaitTable(cfWeb1, cfWeb2, "!"+cfThird)
 	f.want(2, "ipvsd status", "not in effect", defaultCF+":12: ", "expire_nodest_conn=1", "expire_quiescent_template=1")
 	f.want(1, "ipvsd config check -c "+defaultCF, defaultCF+":12: ")
 	f.want(2, "ldirectord restart", "at line 12: ")
 
-	f.director.Run("chmod", "+x", script)
-	f.awaitTable(cfThird)
-	f.director.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1")
+	f.Host.Run("chmod", "+x", script)
+	f.AwaitTable(cfThird)
+	f.Host.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1")
 	if out := f.want(2, "ipvsd status"); strings.Contains(out, "expire_") {
 		t.Errorf("the sysctl is set:\n%s", out)
 	}
@@ -330,29 +331,29 @@ func TestLdirectordLeavesTable(t *testing.T) {
 	heavy := strings.NewReplacer("gate\n", "gate 100\n", "gate 2\n", "gate 100\n", "wrr", "sh").Replace(cfWeb)
 	f.put(defaultCF, cfHead+heavy+cfOther)
 	f.want(0, "ldirectord start")
-	f.awaitTable(cfWeb1+"00", cfThird)
-	configured := f.table()
-	f.director.Run("sh", "-c", "ipvsadm -E -t $0 -s lc; ipvsadm -e -t $0 -r 192.168.0.101 -w 3", vip4+":80")
-	f.director.Run("sh", "-c", "ipvsadm -d -t $0 -r 192.168.0.102; ipvsadm -a -t $0 -r 192.168.0.109; ipvsadm -D -t 192.168.0.106:80", vip4+":80")
-	changed := f.table()
+	f.AwaitTable(cfWeb1+"00", cfThird)
+	configured := f.Table()
+	f.Host.Run("sh", "-c", "ipvsadm -E -t $0 -s lc; ipvsadm -e -t $0 -r 192.168.0.101 -w 3", farm.VIP4+":80")
+	f.Host.Run("sh", "-c", "ipvsadm -d -t $0 -r 192.168.0.102; ipvsadm -a -t $0 -r 192.168.0.109; ipvsadm -D -t 192.168.0.106:80", farm.VIP4+":80")
+	changed := f.Table()
 	time.Sleep(time.Minute)
-	if got := f.table(); got != changed {
+	if got := f.Table(); got != changed {
 		t.Errorf("the table is\n%s\nand was\n%s", got, changed)
 	}
 	f.want(2, "ipvsd status", "ipvsadm, changed it", "ipvsadm, removed it")
 	f.want(0, "ldirectord reload")
-	f.awaitTable(append(strings.Split(strings.TrimSpace(configured), "\n"), "!-a -t 192.168.0.105:80 -r 192.168.0.109:80 -g -w 1")...)
+	f.AwaitTable(append(strings.Split(strings.TrimSpace(configured), "\n"), "!-a -t 192.168.0.105:80 -r 192.168.0.109:80 -g -w 1")...)
 }
 
 // TestLdirectordSendmail: without smtp= and without a mail server, the mail program gets the message.
 func TestLdirectordSendmail(t *testing.T) {
 	f := newLdFarm(t)
-	f.director.Own("/usr/sbin")
+	f.Host.Own("/usr/sbin")
 	f.do(func() error { return os.RemoveAll("/usr/sbin/sendmail") })
 	f.put("/usr/sbin/sendmail", "#!/bin/sh\n{ echo \"$*\"; cat; } >>/run/mail\n")
 	f.put(defaultCF, "emailalert=\"ann@farm.test\"\nemailalertstatus=running\n"+cfHead+cfWeb)
 	f.want(0, "ldirectord start")
-	f.awaitTable(cfWeb1, cfWeb2)
+	f.AwaitTable(cfWeb1, cfWeb2)
 	f.web[0].Close()
 	f.awaitText("/run/mail", `(?s)^-i -- ann@farm.test$.*^Subject: Deleted real server: 192.168.0.101:80`)
 }

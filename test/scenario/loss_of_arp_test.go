@@ -5,33 +5,34 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestLostNeighborEntry has a healthy real server that has forgotten the director's MAC address, and whose questions for it
 // are lost. With direct routing its clients notice nothing, but it can't answer the director's handshakes.
 func TestLostNeighborEntry(t *testing.T) {
-	for family, vip := range map[string]string{"ipv4": vip4, "ipv6": vip6} {
+	for family, vip := range map[string]string{"ipv4": farm.VIP4, "ipv6": farm.VIP6} {
 		t.Run(family, func(t *testing.T) {
-			f := newFarm(t, 2)
-			f.webs()
-			f.setup("dr", vip)
-			f.start(pairFile("scheduler = \"rr\"\n"+rarely, vip == vip6))
-			load := f.client.Load("http://"+target(vip, 80), lab.Every(100*time.Millisecond))
+			f := farm.New(t, 2)
+			f.StartWebs()
+			f.SetUpNodes("dr", vip)
+			f.StartReady(pairFile("scheduler = \"rr\"\n"+rarely, vip == farm.VIP6))
+			load := f.Client.Load("http://"+target(vip, 80), lab.Every(100*time.Millisecond))
 			time.Sleep(time.Second)
 			noneFailed(t, load.Stop())
 
-			f.nodes[0].SetSysctl("net."+family+".neigh.eth0.mcast_solicit", "0")
-			f.nodes[0].Run("ip", "neigh", "del", map[string]string{vip4: "192.168.0.103", vip6: "fd00::103"}[vip], "dev", "eth0")
+			f.Nodes[0].SetSysctl("net."+family+".neigh.eth0.mcast_solicit", "0")
+			f.Nodes[0].Run("ip", "neigh", "del", map[string]string{farm.VIP4: "192.168.0.103", farm.VIP6: "fd00::103"}[vip], "dev", "eth0")
 			for range 2 { // a connection that stays open is a reason to look
-				c, err := f.client.Dial("tcp", target(vip, 80), time.Second)
+				c, err := f.Client.Dial("tcp", target(vip, 80), time.Second)
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer c.Close()
 			}
 			time.Sleep(2 * time.Second)
-			if strings.Contains(f.proc.Output(), unresponsive) {
+			if strings.Contains(f.Proc.Output(), unresponsive) {
 				t.Error("a healthy server was suspended")
 			}
 		})

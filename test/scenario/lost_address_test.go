@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -20,33 +21,35 @@ func TestLostAddress(t *testing.T) {
 }
 
 func lostAddress(t *testing.T, profile string) {
-	c := clusterOf(newFarm(t, 0), 2)
-	one, two := c.lbs[0], c.lbs[1]
-	c.withOutside(one.host, two.host)
-	for _, l := range c.lbs {
-		l.host.Web(":80", l.name)
+	c := farm.ClusterOf(farm.New(t, 0), 2)
+	one, two := c.Directors[0], c.Directors[1]
+	withOutside(c.Network, one.Host, two.Host)
+	for _, l := range c.Directors {
+		l.Host.Web(":80", l.Name)
 	}
-	c.startWith(func(i int) string {
-		head, _, _ := strings.Cut(c.file(i, fmt.Sprintf("profile = %q", profile)), "[check]")
+	c.StartWith(func(i int) string {
+		head := c.Head(i, fmt.Sprintf("profile = %q", profile))
 		return head + prefixedVIPs
 	})
-	own := map[*lb]string{one: "192.168.0.111", two: "192.168.0.112"}
-	lose := func(l *lb) { l.host.DelAddr("eth0", own[l]+"/24") }
-	regain := func(l *lb) { ipBatch(l.host, "addr add "+own[l]+"/24 dev eth0; route replace default via "+gateway4) }
-	faulty := func(l *lb, why string) {
+	own := map[*farm.Director]string{one: "192.168.0.111", two: "192.168.0.112"}
+	lose := func(l *farm.Director) { l.Host.DelAddr("eth0", own[l]+"/24") }
+	regain := func(l *farm.Director) {
+		ipBatch(l.Host, "addr add "+own[l]+"/24 dev eth0; route replace default via "+gateway4)
+	}
+	faulty := func(l *farm.Director, why string) {
 		t.Helper()
-		lab.Within(t, map[string]time.Duration{"standard": time.Second, "relaxed": 4 * time.Second}[profile], l.name+" is faulty: "+why, func() bool {
-			s := l.status().Cluster
-			return s.Groups[0].State == "fault" && strings.Contains(fmt.Sprint(s.Notes), why) && !l.hasVIP()
+		lab.Within(t, map[string]time.Duration{"standard": time.Second, "relaxed": 4 * time.Second}[profile], l.Name+" is faulty: "+why, func() bool {
+			s := l.Status().Cluster
+			return s.Groups[0].State == "fault" && strings.Contains(fmt.Sprint(s.Notes), why) && !l.HoldsVIP()
 		})
 	}
 	// step runs f under load. Afterwards the cluster is whole, and holder has the VIPs.
-	step := func(what string, holder *lb, limit time.Duration, f func()) {
+	step := func(what string, holder *farm.Director, limit time.Duration, f func()) {
 		t.Helper()
-		load := impatient(c.client, vip4)
+		load := impatient(c.Client, farm.VIP4)
 		time.Sleep(200 * time.Millisecond)
 		f()
-		c.oneHolder(holder.name)
+		c.AwaitHolder(holder.Name)
 		time.Sleep(time.Second)
 		briefOutage(t, what, load, limit)
 	}
@@ -54,25 +57,25 @@ func lostAddress(t *testing.T, profile string) {
 	const none = time.Millisecond
 
 	step("the default route", two, none, func() {
-		ipBatch(one.host, "route del default")
+		ipBatch(one.Host, "route del default")
 		faulty(one, "eth0 has lost its IPv4 default route")
-		ipBatch(one.host, "route add default via "+gateway4)
+		ipBatch(one.Host, "route add default via "+gateway4)
 	})
 	step("the IPv6 address", one, none, func() {
-		two.host.DelAddr("eth0", "fd00::112/64")
+		two.Host.DelAddr("eth0", "fd00::112/64")
 		faulty(two, "eth0 has lost its own address fd00::112")
-		two.host.AddAddr("eth0", "fd00::112/64")
+		two.Host.AddAddr("eth0", "fd00::112/64")
 	})
 	step("the default route of both", one, none, func() {
-		for _, l := range c.lbs {
-			l.host.Start("ip", "route", "del", "default")
+		for _, l := range c.Directors {
+			l.Host.Start("ip", "route", "del", "default")
 		}
 		time.Sleep(2 * time.Second)
-		if out, _ := tryOn(t, one.host, "status", "--socket", one.socket()); !strings.Contains(out, "lost its IPv4 default route") {
+		if out, _ := one.Try("status"); !strings.Contains(out, "lost its IPv4 default route") {
 			t.Errorf("status:\n%s", out)
 		}
-		for _, l := range c.lbs {
-			l.host.Route("0.0.0.0/0", gateway4)
+		for _, l := range c.Directors {
+			l.Host.Route("0.0.0.0/0", gateway4)
 		}
 	})
 	step("the address of the cluster's messages", two, time.Second, func() {
@@ -86,18 +89,17 @@ func lostAddress(t *testing.T, profile string) {
 		lose(one)
 		lose(two)
 		time.Sleep(6 * time.Second)
-		if !two.hasVIP() {
+		if !two.HoldsVIP() {
 			t.Error("the active director gave up the VIP")
 		}
 		regain(two)
 		regain(one)
 	})
 	step("a faulty director is better than none", one, 5*time.Second, func() {
-		ipBatch(one.host, "route del default")
+		ipBatch(one.Host, "route del default")
 		faulty(one, "default route")
-		two.host.Cut()
-		two.proc.Kill()
-		lab.Eventually(t, "it takes over", one.hasVIP)
+		two.PowerOff()
+		lab.Eventually(t, "it takes over", one.HoldsVIP)
 	})
 	step("no other director", one, 200*time.Millisecond, func() {
 		lose(one)
@@ -107,18 +109,18 @@ func lostAddress(t *testing.T, profile string) {
 
 // TestLostSubnetRoute: without the route, a director still receives the cluster's messages, but can't send any.
 func TestLostSubnetRoute(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(witnessed)
-	one := c.lbs[0]
-	load := impatient(c.client, vip4)
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed)
+	one := c.Directors[0]
+	load := impatient(c.Client, farm.VIP4)
 	time.Sleep(200 * time.Millisecond)
-	ipBatch(one.host, "route del 192.168.0.0/24")
+	ipBatch(one.Host, "route del 192.168.0.0/24")
 	time.Sleep(3 * time.Second)
-	if s := one.status().Cluster; s.Groups[0].State != "fault" || !strings.Contains(fmt.Sprint(s.Notes), "lost the route to its IPv4 subnet") {
+	if s := one.Status().Cluster; s.Groups[0].State != "fault" || !strings.Contains(fmt.Sprint(s.Notes), "lost the route to its IPv4 subnet") {
 		t.Errorf("%+v", s)
 	}
 	briefOutage(t, "the subnet's route", load, time.Second)
-	ipBatch(one.host, "route add 192.168.0.0/24 dev eth0")
-	lab.Within(t, 5*time.Second, "it is a standby again", func() bool { return one.status().Cluster.Groups[0].State == "standby" })
-	c.oneHolder("loadb2")
+	ipBatch(one.Host, "route add 192.168.0.0/24 dev eth0")
+	lab.Within(t, 5*time.Second, "it is a standby again", func() bool { return one.Status().Cluster.Groups[0].State == "standby" })
+	c.AwaitHolder("loadb2")
 }

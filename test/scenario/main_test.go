@@ -4,16 +4,12 @@
 package scenario
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/test/internal/builds"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
-
-// binaryVar names the ipvsd binary under test to the tests inside the lab.
-const binaryVar = "IPVSD_BINARY"
 
 // laterSuffix is what the name of the second binary has besides. That one
 // behaves as a later version may: it writes a higher version, and fields, flags,
@@ -32,14 +28,11 @@ func TestMain(m *testing.M) {
 // buildBinary builds ipvsd outside of the lab, where the Go tool is quick,
 // unless the environment names a binary.
 func buildBinary(dir string) error {
-	if os.Getenv(binaryVar) != "" {
+	if farm.Binary() != "" {
 		return nil
 	}
-	binary := filepath.Join(dir, "ipvsd")
-	for name, tags := range map[string]string{binary: "", binary + laterSuffix: "futureversion"} {
-		if err := builds.Binary(name, tags); err != nil {
-			return err
-		}
+	if err := farm.Build(dir); err != nil {
+		return err
 	}
-	return os.Setenv(binaryVar, binary)
+	return builds.Binary(farm.Binary()+laterSuffix, "futureversion")
 }

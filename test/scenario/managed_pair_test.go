@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -45,11 +45,7 @@ func newManagedPair(t *testing.T, vips ...string) *managedPair {
 	p := &managedPair{t: t, client: n.Host("client", "192.168.0.1/24"), vips: vips}
 	for i := range 2 {
 		h := n.Host(fmt.Sprintf("web%d", i+1), fmt.Sprintf("192.168.0.%d/24", 101+i))
-		h.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-		h.SetSysctl("net.ipv4.conf.all.arp_announce", "2")
-		for _, vip := range vips {
-			h.AddAddr("lo", vip+"/32")
-		}
+		farm.SetUpNodeByHand(h, vips...)
 		p.webs = append(p.webs, h.Web(":80", h.Name))
 	}
 	p.one, p.two = newManagedNode(t, n.Host("lb1", "192.168.0.103/24")), newManagedNode(t, n.Host("lb2", "192.168.0.104/24"))
@@ -126,12 +122,12 @@ func (p *managedPair) neverOnBoth(n, other *managedNode) {
 }
 
 func (n *managedNode) has(vip string) bool {
-	return slices.ContainsFunc(n.Addrs("eth0"), func(p netip.Prefix) bool { return p.Addr().String() == vip })
+	return farm.HasAddress(n.Host, "eth0", vip)
 }
 
 // reals counts the real servers of a VIP that get traffic.
 func (n *managedNode) reals(vip string) (count int) {
-	for line := range strings.Lines(readTable(n.t, n.Host)) {
+	for line := range strings.Lines(farm.ReadTable(n.t, n.Host)) {
 		if strings.HasPrefix(line, "-a -t "+vip+":80 ") && strings.Contains(line, " -w 1") {
 			count++
 		}
@@ -156,7 +152,7 @@ func (n *managedNode) daemon(file string) (pid int, program string) {
 // runsIPVSD tells whether ipvsd runs a file.
 func (n *managedNode) runsIPVSD(file string) bool {
 	_, program := n.daemon(file)
-	return filepath.Base(program) == filepath.Base(os.Getenv(binaryVar))
+	return filepath.Base(program) == filepath.Base(farm.Binary())
 }
 
 // killDaemon kills the ipvsd that runs a file, and waits for its end.

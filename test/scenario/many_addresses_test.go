@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -105,45 +105,43 @@ func TestManyAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := newRack(t)
-	one, two := r.lbs[0], r.lbs[1]
-	r.client.Run("sh", "-ec", "ip route add 10.20.0.0/16 dev eth0; ip route add fd00:20::/64 dev eth0")
+	one, two := r.Directors[0], r.Directors[1]
+	r.Client.Run("sh", "-ec", "ip route add 10.20.0.0/16 dev eth0; ip route add fd00:20::/64 dev eth0")
 	track := filepath.Join(t.TempDir(), "track")
 	setTrack := func(value string) {
-		if err := os.WriteFile(track, []byte(value), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		farm.WriteFile(t, track, value, 0o644)
 	}
 	setTrack("0")
 	const noSync = "[cluster.sync]\nenabled = false\n"
-	first := r.withVIPs(0, "preempt = true\npreempt_delay = \"1s\"\n"+noSync, vips...)
-	one.start(first)
-	lab.Eventually(t, "loadb1 is active", func() bool { return strings.Contains(one.proc.Output(), "addresses up") })
-	two.start(r.withVIPs(1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", noSync, track), vips...))
-	lab.Eventually(t, "loadb2 is a standby", func() bool { return strings.Contains(two.proc.Output(), "to=standby") })
+	first := withVIPs(r.Cluster, 0, "preempt = true\npreempt_delay = \"1s\"\n"+noSync, vips...)
+	one.Start(first)
+	lab.Eventually(t, "loadb1 is active", func() bool { return strings.Contains(one.Proc.Output(), "addresses up") })
+	two.Start(withVIPs(r.Cluster, 1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", noSync, track), vips...))
+	lab.Eventually(t, "loadb2 is a standby", func() bool { return strings.Contains(two.Proc.Output(), "to=standby") })
 
-	move := func(what string, from, to *lb, do func()) {
+	move := func(what string, from, to *farm.Director, do func()) {
 		t.Helper()
 		var loads []*lab.Load
 		for _, i := range []int{0, 1, len(vips) - 2, len(vips) - 1} {
-			loads = append(loads, r.client.Load(urlOf(vips[i]), lab.Every(40*time.Millisecond)))
+			loads = append(loads, r.Client.Load(urlOf(vips[i]), lab.Every(40*time.Millisecond)))
 		}
-		capture := captureAnnouncements(t, r.client, to.host.MAC())
+		capture := captureAnnouncements(t, r.Client, to.Host.MAC())
 		time.Sleep(200 * time.Millisecond)
-		removal, began := firstRemoval(t, from.host), time.Now()
+		removal, began := firstRemoval(t, from.Host), time.Now()
 		do()
 		var removed time.Time
 		select {
 		case removed = <-removal:
 		case <-time.After(settleLimit):
-			t.Fatalf("%s: %s keeps its addresses", what, from.name)
+			t.Fatalf("%s: %s keeps its addresses", what, from.Name)
 		}
 		time.Sleep(time.Second)
 		for _, l := range loads {
 			served := l.Stop()
-			if served.Servers[from.name].Count == 0 || served.Servers[to.name].Count == 0 {
+			if served.Servers[from.Name].Count == 0 || served.Servers[to.Name].Count == 0 {
 				t.Errorf("%s: want answers from both directors: %v", what, served)
 			}
-			noneFailed(t, withoutOpenAtMove(served, from.name, to.name))
+			noneFailed(t, withoutOpenAtMove(served, from.Name, to.Name))
 		}
 		frames, seen := capture(), make(map[netip.Addr]bool)
 		frames = frames[:min(len(frames), len(vips))]
@@ -159,17 +157,15 @@ func TestManyAddresses(t *testing.T) {
 			t.Errorf("%s: an address was removed %v before the last one was announced", what, last.Sub(removed))
 		}
 	}
-	move("SIGTERM", one, two, one.stop)
-	move("preempt", two, one, func() { one.start(first) })
+	move("SIGTERM", one, two, one.Stop)
+	move("preempt", two, one, func() { one.Start(first) })
 	move("failover", one, two, func() {
-		if out, code := tryOn(t, two.host, "failover", "--socket", two.socket()); code != 0 || !strings.Contains(out, "held the addresses all the time") {
-			t.Errorf("failover: exit %d\n%s", code, out)
-		}
+		says(t, two.WantExit(0, "failover"), "held the addresses all the time")
 	})
 	move("hard fault", two, one, func() { setTrack("254") })
-	for _, l := range r.lbs {
-		if out := l.proc.Output(); strings.Contains(out, "failed, retrying") || strings.Contains(out, "is slow") {
-			t.Errorf("%s has logged a failure", l.name)
+	for _, l := range r.Directors {
+		if out := l.Proc.Output(); strings.Contains(out, "failed, retrying") || strings.Contains(out, "is slow") {
+			t.Errorf("%s has logged a failure", l.Name)
 		}
 	}
 }

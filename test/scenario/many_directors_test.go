@@ -2,12 +2,11 @@ package scenario
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -15,7 +14,7 @@ import (
 // servers of which the last is down.
 type balanced struct {
 	*routed
-	lbs []*lb
+	lbs []*farm.Director
 }
 
 func newBalanced(t *testing.T, directors int) *balanced {
@@ -24,16 +23,15 @@ func newBalanced(t *testing.T, directors int) *balanced {
 	b.bird(b.router, "router", "BGP")
 	for i := range 4 {
 		h := b.net.Behind(fmt.Sprintf("web%d", i+1), 21+i)
-		h.Private("/var/lib/ipvsd")
-		h.Run(os.Getenv(binaryVar), "realserver", "setup", "--vip", sharedVIP4, "--vip", sharedVIP6)
+		farm.SetUpNode(h, "dr", sharedVIP4, sharedVIP6)
 		if i < 3 {
 			h.Echo("tcp", ":7", h.Name)
 		}
 	}
 	for i, h := range b.directors {
-		l := &lb{t: t, name: h.Name, host: h, dir: t.TempDir()}
+		l := farm.NewDirector(t, h)
 		b.lbs = append(b.lbs, l)
-		l.start(b.file(i))
+		l.Start(b.file(i))
 		b.bird(h, "director", "BGP")
 	}
 	b.awaitPaths(directors)
@@ -76,7 +74,7 @@ address = "203.0.113.10:7"
 scheduler = "mh"
 scheduler_flags = ["mh-port", "mh-fallback"]
 real = [{ address = "192.0.2.21" }, { address = "192.0.2.22" }, { address = "192.0.2.23" }, { address = "192.0.2.24" }]
-`, filepath.Join(b.lbs[i].dir, "state"), i+1, 11+i, join.String(), sharedVIP4, sharedVIP6)
+`, b.lbs[i].StateDir(), i+1, 11+i, join.String(), sharedVIP4, sharedVIP6)
 }
 
 // TestManyDirectors has four directors with the same address behind a router, 200
@@ -113,38 +111,32 @@ func TestManyDirectors(t *testing.T) {
 			t.Fatalf("%s: %d of %d established connections broke", what, broken, len(held))
 		}
 	}
-	run := func(l *lb, args ...string) {
-		t.Helper()
-		if out, code := tryOn(t, l.host, append(args, "--socket", l.socket())...); code != 0 {
-			t.Errorf("ipvsd %s: exit %d\n%s", strings.Join(args, " "), code, out)
-		}
-	}
 	one, two, three, four := b.lbs[0], b.lbs[1], b.lbs[2], b.lbs[3]
 
-	step("withdraw", noneLost, func() { run(one, "withdraw", "lb2"); b.awaitPaths(3) })
-	step("announce", noneLost, func() { run(two, "announce"); b.awaitPaths(4) })
-	step("stop", noneLost, func() { three.stop(); b.awaitPaths(3) })
-	step("start", noneLost, func() { three.start(b.file(2)); b.awaitPaths(4) })
-	step("kill", noneLost, func() { two.proc.Kill(); b.awaitPaths(3) })
-	step("start after kill", noneLost, func() { two.start(b.file(1)); b.awaitPaths(4) })
-	step("cut off", repeated, func() { four.host.Cut(); b.awaitPaths(3) })
+	step("withdraw", noneLost, func() { one.WantExit(0, "withdraw", "lb2"); b.awaitPaths(3) })
+	step("announce", noneLost, func() { two.WantExit(0, "announce"); b.awaitPaths(4) })
+	step("stop", noneLost, func() { three.Stop(); b.awaitPaths(3) })
+	step("start", noneLost, func() { three.Start(b.file(2)); b.awaitPaths(4) })
+	step("kill", noneLost, func() { two.Proc.Kill(); b.awaitPaths(3) })
+	step("start after kill", noneLost, func() { two.Start(b.file(1)); b.awaitPaths(4) })
+	step("cut off", repeated, func() { four.Host.Cut(); b.awaitPaths(3) })
 	step("reboot while a real server is down", noneLost, func() {
-		four.proc.Kill()
-		four.host.Run("ipvsadm", "-C")
-		four.host.Run("ip", "addr", "flush", "dev", "lo", "scope", "global")
-		four.host.Heal()
-		four.start(b.file(3))
+		four.Proc.Kill()
+		four.Host.Run("ipvsadm", "-C")
+		four.Host.Run("ip", "addr", "flush", "dev", "lo", "scope", "global")
+		four.Host.Heal()
+		four.Start(b.file(3))
 		b.awaitPaths(4)
 	})
 
 	// Unknown hardware addresses: neither checks nor connections reach a real server.
-	unreachable := func(l *lb, yes bool) {
+	unreachable := func(l *farm.Director, yes bool) {
 		for n := range 4 {
 			real := fmt.Sprintf("192.0.2.%d", 21+n)
 			if yes {
-				l.host.Run("ip", "neigh", "replace", real, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "permanent")
+				l.Host.Run("ip", "neigh", "replace", real, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "permanent")
 			} else {
-				l.host.Run("ip", "neigh", "del", real, "dev", "eth0")
+				l.Host.Run("ip", "neigh", "del", real, "dev", "eth0")
 			}
 		}
 	}

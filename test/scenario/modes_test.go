@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -36,9 +37,9 @@ fallback = { address = %q, forward = "dr" }
 
 func tutorialFile(method string, ipv6 bool) string {
 	if ipv6 {
-		return fmt.Sprintf(tutorial, target(vip6, 80), method, "[::1]:80", "fd00::101", "fd00::102")
+		return fmt.Sprintf(tutorial, target(farm.VIP6, 80), method, "[::1]:80", "fd00::101", "fd00::102")
 	}
-	return fmt.Sprintf(tutorial, target(vip4, 80), method, "127.0.0.1:80", "192.168.0.101", "192.168.0.102")
+	return fmt.Sprintf(tutorial, target(farm.VIP4, 80), method, "127.0.0.1:80", "192.168.0.101", "192.168.0.102")
 }
 
 // TestTutorial takes the tutorial's farm through its life, by every forwarding
@@ -67,22 +68,22 @@ func eachMode(t *testing.T, otherFamily bool, life func(t *testing.T, method str
 }
 
 func tutorialLife(t *testing.T, method string, ipv6 bool) {
-	f := newFarm(t, 2)
-	vip := vip4
+	f := farm.New(t, 2)
+	vip := farm.VIP4
 	if ipv6 {
-		vip = vip6
+		vip = farm.VIP6
 	}
-	webs := f.webs()
+	webs := f.StartWebs()
 	switch method {
 	case "nat":
-		f.behind()
+		f.RouteForNAT()
 	default:
-		f.setup(method, vip)
+		f.SetUpNodes(method, vip)
 	}
-	sorry := f.director.Web(":80", "sorry")
-	f.start(tutorialFile(method, ipv6))
+	sorry := f.Host.Web(":80", "sorry")
+	f.StartReady(tutorialFile(method, ipv6))
 
-	load := f.client.Load("http://" + target(vip, 80) + "/")
+	load := f.Client.Load("http://" + target(vip, 80) + "/")
 	spread := func(names ...string) {
 		t.Helper()
 		from := time.Now()
@@ -100,43 +101,43 @@ func tutorialLife(t *testing.T, method string, ipv6 bool) {
 			return true
 		}, 5*time.Second)
 		if !ok {
-			t.Fatalf("want answers of %v only: %v\n%s", names, load.Report(), f.table())
+			t.Fatalf("want answers of %v only: %v\n%s", names, load.Report(), f.Table())
 		}
 	}
 	spread("web1", "web2")
 
 	// Death: out within the interval and the check's own time, in again after.
 	webs[0].Close()
-	f.awaitState("web", f.node(0, ipv6), status.StateDown)
+	f.AwaitState("web", f.Node(0, ipv6), status.StateDown)
 	// The check that was under way when it died may have been cut off first.
-	f.eventually("weight 0: connection refused", func(s status.Status) bool {
-		r := real(s, "web", f.node(0, ipv6))
+	f.Await("weight 0: connection refused", func(s status.Status) bool {
+		r := farm.FindReal(s, "web", f.Node(0, ipv6))
 		return r.Weight == 0 && r.Reason == "connection refused"
 	})
 	spread("web2")
 	webs[0].Reopen()
-	f.awaitState("web", f.node(0, ipv6), status.StateUp)
+	f.AwaitState("web", f.Node(0, ipv6), status.StateUp)
 	spread("web1", "web2")
 
 	// A broken page, with the server alive.
-	webs[1].Page(testPage, 200, "Wartung\n")
-	f.awaitState("web", f.node(1, ipv6), status.StateDown)
-	if r := real(f.status(), "web", f.node(1, ipv6)); r.Reason != `body lacks "Test Page"` {
+	webs[1].Page(farm.TestPage, 200, "Wartung\n")
+	f.AwaitState("web", f.Node(1, ipv6), status.StateDown)
+	if r := farm.FindReal(f.Status(), "web", f.Node(1, ipv6)); r.Reason != `body lacks "Test Page"` {
 		t.Errorf("broken page: reason %q", r.Reason)
 	}
 	spread("web1")
 
 	// Nobody left: the fallback has the traffic, and only as long.
-	webs[0].Page(testPage, 503, "no")
-	f.awaitState("web", f.node(0, ipv6), status.StateDown)
-	if r := real(f.status(), "web", f.node(0, ipv6)); r.Reason != "status 503" {
+	webs[0].Page(farm.TestPage, 503, "no")
+	f.AwaitState("web", f.Node(0, ipv6), status.StateDown)
+	if r := farm.FindReal(f.Status(), "web", f.Node(0, ipv6)); r.Reason != "status 503" {
 		t.Errorf("error page: reason %q", r.Reason)
 	}
 	spread("sorry")
-	webs[0].Page(testPage, 200, testBody)
-	webs[1].Page(testPage, 200, testBody)
-	f.awaitState("web", f.node(0, ipv6), status.StateUp)
-	f.awaitState("web", f.node(1, ipv6), status.StateUp)
+	webs[0].Page(farm.TestPage, 200, farm.TestBody)
+	webs[1].Page(farm.TestPage, 200, farm.TestBody)
+	f.AwaitState("web", f.Node(0, ipv6), status.StateUp)
+	f.AwaitState("web", f.Node(1, ipv6), status.StateUp)
 	spread("web1", "web2")
 
 	// Only the dead server's share may have failed, until its check saw it.

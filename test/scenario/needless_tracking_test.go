@@ -3,27 +3,29 @@ package scenario
 import (
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // TestNeedlessTracking: the doctor notes connection tracking only where the firewall works without it, and its cure keeps the clients.
 func TestNeedlessTracking(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	f.start(onBothNodes("web", `address = "192.168.0.105:80"`))
+	f, _ := farm.NewDR(t, 2)
+	f.StartReady(onBothNodes("web", `address = "192.168.0.105:80"`))
 	look := func(when string, want bool) diagnosis {
 		t.Helper()
-		d := examine(t, f.director, "-c", f.file(), "--socket", f.socket())
+		d := examineDirector(f.Director)
 		if d.reports("tracking") != want {
 			t.Errorf("%s: %+v", when, d.Findings)
 		}
 		return d
 	}
 	look("without a firewall", false)
-	f.director.Run("sh", "-ec", `iptables -A INPUT -m conntrack --ctstate NEW,ESTABLISHED -j ACCEPT; iptables -P INPUT DROP`)
+	f.Host.Run("sh", "-ec", `iptables -A INPUT -m conntrack --ctstate NEW,ESTABLISHED -j ACCEPT; iptables -P INPUT DROP`)
 	look("with a firewall that needs the state", false)
-	f.director.Run("iptables", "-A", "INPUT", "-p", "tcp", "--dport", "80", "-j", "ACCEPT")
-	look("with an open port", true).follow("tracking", f.director)
+	f.Host.Run("iptables", "-A", "INPUT", "-p", "tcp", "--dport", "80", "-j", "ACCEPT")
+	look("with an open port", true).follow("tracking", f.Host)
 	look("after the cure", false)
-	if _, err := f.client.Get("http://192.168.0.105/", time.Second); err != nil {
+	if _, err := f.Client.Get("http://192.168.0.105/", time.Second); err != nil {
 		t.Errorf("after the cure: %v", err)
 	}
 }

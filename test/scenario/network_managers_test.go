@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -34,9 +35,9 @@ interface = "eth0"
 )
 
 // withOutside gives the hosts default routes, and the client's host the outside world.
-func (f *farm) withOutside(hosts ...*lab.Host) {
-	f.client.AddAddr("lo", outside4+"/32")
-	f.client.AddAddr("lo", outside6+"/128")
+func withOutside(f *farm.Network, hosts ...*lab.Host) {
+	f.Client.AddAddr("lo", outside4+"/32")
+	f.Client.AddAddr("lo", outside6+"/128")
 	for _, h := range hosts {
 		h.Route("0.0.0.0/0", gateway4)
 		h.Route("::/0", gateway6)
@@ -88,15 +89,15 @@ func addressError(s status.Status, text string) bool {
 // TestOwnAddressInAnyOrder does to a single director what network managers do. Afterwards the machine has its routes
 // and connects from its own addresses, and the VIPs have their prefixes.
 func TestOwnAddressInAnyOrder(t *testing.T) {
-	f, _ := drFarm(t, 1)
-	d := f.director
+	f, _ := farm.NewDR(t, 1)
+	d := f.Host
 	// What release 261810f left after a DHCP restart: the own address is secondary and has no route.
 	ipBatch(d, "addr del 192.168.0.103/24 dev eth0; addr add 192.168.0.105/24 dev eth0 label eth0:vip metric 7760240 noprefixroute;"+
 		"addr add 192.168.0.103/24 dev eth0")
-	f.start(prefixedVIPs + "[[vip]]\naddress = \"192.168.0.107\"\ninterface = \"eth0\"\n" + quick("", rs1))
+	f.StartReady(prefixedVIPs + "[[vip]]\naddress = \"192.168.0.107\"\ninterface = \"eth0\"\n" + farm.WebFile("", farm.Real1))
 	awaitSource(t, d, "192.168.0.103", "192.168.0.101")
-	f.withOutside(d)
-	f.awaitState("web", f.node(0, false), "up")
+	withOutside(f.Network, d)
+	f.AwaitState("web", f.Node(0, false), "up")
 	const (
 		del, flush = "addr del 192.168.0.103/24 dev eth0", "addr flush dev eth0 scope global"
 		add        = "addr add 192.168.0.103/24 dev eth0; route replace default via 192.168.0.1"
@@ -124,7 +125,7 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 			what := fmt.Sprintf("%s, promote_secondaries=%s", tt.name, promote)
 			d.SetSysctl("net.ipv4.conf.all.promote_secondaries", "0")
 			d.SetSysctl("net.ipv4.conf.eth0.promote_secondaries", promote)
-			load := impatient(f.client, vip4)
+			load := impatient(f.Client, farm.VIP4)
 			for _, batch := range tt.batches {
 				time.Sleep(150 * time.Millisecond)
 				ipBatch(d, batch)
@@ -138,13 +139,13 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 				!strings.Contains(got, "192.168.0.105/24") || !strings.Contains(got, "192.168.0.106/24") || !strings.Contains(got, "fd00::105/64") {
 				t.Fatalf("%s: eth0 has %s", what, got)
 			}
-			f.eventually("no address has an error", func(s status.Status) bool {
+			f.Await("no address has an error", func(s status.Status) bool {
 				return !slices.ContainsFunc(s.Addresses, func(a status.Address) bool { return a.Error != "" })
 			})
 		}
 	}
 
-	load := impatient(f.client, vip4)
+	load := impatient(f.Client, farm.VIP4)
 	ipBatch(d, del)
 	time.Sleep(3 * time.Second) // the health checks fail meanwhile
 	ipBatch(d, add)
@@ -152,51 +153,52 @@ func TestOwnAddressInAnyOrder(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	ipBatch(d, "route del default")
-	f.eventually("status says what is lost", func(s status.Status) bool { return addressError(s, "lost its IPv4 default") })
+	f.Await("status says what is lost", func(s status.Status) bool { return addressError(s, "lost its IPv4 default") })
 	ipBatch(d, "link del eth0")
-	f.eventually("status says what is lost", func(s status.Status) bool { return addressError(s, "no interface eth0") })
+	f.Await("status says what is lost", func(s status.Status) bool { return addressError(s, "no interface eth0") })
 	d.Attach("lan", "eth0")
-	f.eventually("the VIPs come first", func(s status.Status) bool { return addressError(s, "lost its own address") })
+	f.Await("the VIPs come first", func(s status.Status) bool { return addressError(s, "lost its own address") })
 	ipBatch(d, add)
 	awaitSource(t, d, "192.168.0.103", "192.168.0.101", outside4)
 	lab.Eventually(t, "clients are served", func() bool {
-		body, _ := f.client.Get("http://"+vip4+"/", 300*time.Millisecond)
+		body, _ := f.Client.Get("http://"+farm.VIP4+"/", 300*time.Millisecond)
 		return body != ""
 	})
 }
 
 // dhcpServer starts dnsmasq on the client's host. Each of hosts is a client and its address, as in dnsmasq's --dhcp-host.
-func (f *farm) dhcpServer(hosts ...string) {
+func dhcpServer(f *farm.Network, hosts ...string) {
+	dir := f.T.TempDir()
 	args := []string{
-		"dnsmasq", "-k", "-C", "/dev/null", "-p0", "-u", "root", "-x", filepath.Join(f.dir, "dnsmasq.pid"), "--no-ping",
-		"-l", filepath.Join(f.dir, "leases"), "-F", "192.168.0.110,192.168.0.120,1h", "--dhcp-authoritative",
+		"dnsmasq", "-k", "-C", "/dev/null", "-p0", "-u", "root", "-x", filepath.Join(dir, "dnsmasq.pid"), "--no-ping",
+		"-l", filepath.Join(dir, "leases"), "-F", "192.168.0.110,192.168.0.120,1h", "--dhcp-authoritative",
 	}
 	for _, h := range hosts {
 		args = append(args, "-G", h)
 	}
-	f.client.Start(args...)
+	f.Client.Start(args...)
 }
 
-func (l *lb) dhclient(args ...string) *lab.Proc {
-	files := []string{"dhclient", "-4", "-d", "-pf", filepath.Join(l.dir, "dhclient.pid"), "-lf", filepath.Join(l.dir, "lease"), "eth0"}
-	return l.host.Start(append(files, args...)...)
+func dhclient(l *farm.Director, args ...string) *lab.Proc {
+	files := []string{"dhclient", "-4", "-d", "-pf", l.Path("dhclient.pid"), "-lf", l.Path("lease"), "eth0"}
+	return l.Host.Start(append(files, args...)...)
 }
 
 // TestDHCPRestart restarts the real dhclient on the active director, and then the real systemd-networkd on the other.
 func TestDHCPRestart(t *testing.T) {
-	c := newCluster(t, 2)
-	one, two := c.lbs[0], c.lbs[1]
-	c.withOutside()
-	c.dhcpServer(one.host.MAC().String()+",192.168.0.111", two.host.MAC().String()+",192.168.0.112")
-	networkd := func() *lab.Proc { return two.host.Start("/lib/systemd/systemd-networkd") }
-	leased := func(l *lb, own string) {
+	c := farm.NewCluster(t, 2)
+	one, two := c.Directors[0], c.Directors[1]
+	withOutside(c.Network)
+	dhcpServer(c.Network, one.Host.MAC().String()+",192.168.0.111", two.Host.MAC().String()+",192.168.0.112")
+	networkd := func() *lab.Proc { return two.Host.Start("/lib/systemd/systemd-networkd") }
+	leased := func(l *farm.Director, own string) {
 		t.Helper()
-		lab.Eventually(t, l.name+" has its lease", func() bool { return sourceFor(l.host, outside4) == own })
-		awaitSource(t, l.host, own, "192.168.0.101")
+		lab.Eventually(t, l.Name+" has its lease", func() bool { return sourceFor(l.Host, outside4) == own })
+		awaitSource(t, l.Host, own, "192.168.0.101")
 	}
-	one.host.Own("/etc")
-	two.host.Private("/run/systemd", "/sys") // without /sys, networkd doesn't wait for udev
-	if err := two.host.Do(func() error {
+	one.Host.Own("/etc")
+	two.Host.Private("/run/systemd", "/sys") // without /sys, networkd doesn't wait for udev
+	if err := two.Host.Do(func() error {
 		if err := os.Mkdir("/run/systemd/network", 0o755); err != nil {
 			return err
 		}
@@ -204,30 +206,30 @@ func TestDHCPRestart(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	two.host.Run("mount", "-o", "remount,ro", "/sys")
-	for _, l := range c.lbs {
-		ipBatch(l.host, "addr flush dev eth0 scope global")
+	two.Host.Run("mount", "-o", "remount,ro", "/sys")
+	for _, l := range c.Directors {
+		ipBatch(l.Host, "addr flush dev eth0 scope global")
 	}
-	client, manager := one.dhclient(), networkd()
+	client, manager := dhclient(one), networkd()
 	t.Cleanup(func() { t.Logf("%s%s", client.Output(), manager.Output()) })
 	leased(one, "192.168.0.111")
 	leased(two, "192.168.0.112")
-	c.startWith(func(i int) string { return c.file(i, "") + prefixedVIPs })
+	c.StartWith(func(i int) string { return c.File(i, "") + prefixedVIPs })
 
-	load := impatient(c.client, vip4)
+	load := impatient(c.Client, farm.VIP4)
 	time.Sleep(time.Second)
 	client.Kill()
-	if err := one.dhclient("-r").Wait(10 * time.Second); err != nil {
+	if err := dhclient(one, "-r").Wait(10 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	client = one.dhclient()
+	client = dhclient(one)
 	leased(one, "192.168.0.111")
 	time.Sleep(3 * time.Second)
 	briefOutage(t, "dhclient", load, time.Second)
 
-	tryOn(t, two.host, "failover", "--to", two.name, "--socket", two.socket()) // it may be active already
-	c.oneHolder(two.name)
-	load = impatient(c.client, vip4)
+	two.Try("failover", "--to", two.Name) // it may be active already
+	c.AwaitHolder(two.Name)
+	load = impatient(c.Client, farm.VIP4)
 	time.Sleep(time.Second)
 	manager.Signal(os.Interrupt)
 	if err := manager.Wait(10 * time.Second); err != nil {

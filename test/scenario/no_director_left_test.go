@@ -4,18 +4,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // TestNoDirectorLeft does what docs/operations.md says for the case that no director runs:
 // the machine of a stopped director serves with the address added by hand, and a web server
 // can be the director.
 func TestNoDirectorLeft(t *testing.T) {
-	f := newFarm(t, 2)
-	f.webs()
-	f.setup("dr", vip4)
+	f, _ := farm.NewDR(t, 2)
 	allAnswer := func(when string) {
 		t.Helper()
-		load := f.client.Load("http://" + vip4 + "/")
+		load := f.Client.Load("http://" + farm.VIP4 + "/")
 		time.Sleep(time.Second)
 		r := load.Stop()
 		noneFailed(t, r)
@@ -31,16 +31,13 @@ scheduler = "rr"
 check = { type = "http", interval = "1s" }
 real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 `
-	f.start(file)
-	f.proc.Signal(syscall.SIGTERM)
-	if err := f.proc.Wait(patience); err != nil {
-		t.Fatal(err)
-	}
-	f.director.Run("ip", "address", "add", vip4+"/32", "dev", "eth0")
+	f.StartReady(file)
+	f.StopWith(syscall.SIGTERM, patience)
+	f.Host.Run("ip", "address", "add", farm.VIP4+"/32", "dev", "eth0")
 	allAnswer("address added by hand")
 
-	f.director.Cut()
-	f.director, f.dir = f.nodes[0], t.TempDir()
-	f.start(file)
+	f.Host.Cut()
+	f.Director = farm.NewDirector(t, f.Nodes[0])
+	f.StartReady(file)
 	allAnswer("a web server is the director")
 }

@@ -4,21 +4,21 @@ import (
 	"context"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // TestNotify is systemd's side of Type=notify: READY comes after the first
 // programming, the watchdog is fed, and a reload and a stop are told.
 func TestNotify(t *testing.T) {
-	f, _ := drFarm(t, 1)
-	f.write(quick(`scheduler = "rr"`, rs1))
-	path := filepath.Join(f.dir, "notify")
+	f, _ := farm.NewDR(t, 1)
+	f.Write(farm.WebFile(`scheduler = "rr"`, farm.Real1))
+	path := f.Path("notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
@@ -39,12 +39,12 @@ func TestNotify(t *testing.T) {
 		}
 	}
 
-	cmd := f.director.Command(context.Background(), os.Getenv(binaryVar), "director", "-c", f.file(), "--socket", f.socket())
+	cmd := f.Host.Command(context.Background(), f.Argv("director", "-c", f.Config())...)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=3000000")
-	f.proc = f.director.StartCmd(cmd)
+	f.Proc = f.Host.StartCmd(cmd)
 	await("READY=1")
-	if !strings.Contains(f.table(), "-A -t 192.168.0.105:80 -s rr") {
-		t.Errorf("READY before the table was programmed:\n%s", f.table())
+	if !strings.Contains(f.Table(), "-A -t 192.168.0.105:80 -s rr") {
+		t.Errorf("READY before the table was programmed:\n%s", f.Table())
 	}
 	if strings.Contains(strings.Join(said, "\n"), "WATCHDOG=1") {
 		t.Errorf("the watchdog was fed before READY: %v", said)
@@ -53,11 +53,11 @@ func TestNotify(t *testing.T) {
 	await("WATCHDOG=1")
 	await("STATUS=1 of 1 real server up")
 	said = nil
-	f.proc.Signal(syscall.SIGHUP)
+	f.Proc.Signal(syscall.SIGHUP)
 	await("RELOADING=1")
 	await("READY=1")
-	f.eventually("reloaded", func(s status.Status) bool { return s.Config.Reloads["ok"] == 1 })
+	f.Await("reloaded", func(s status.Status) bool { return s.Config.Reloads["ok"] == 1 })
 
-	f.proc.Signal(syscall.SIGTERM)
+	f.Proc.Signal(syscall.SIGTERM)
 	await("STOPPING=1")
 }

@@ -4,52 +4,50 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// awaitProblem waits until each director shows a problem of one of them, in the JSON, the exit status and --nagios.
-func (c *cluster) awaitProblem(code string, of *lb, nagios string) {
-	c.t.Helper()
-	for _, l := range c.lbs {
-		lab.Eventually(c.t, l.name+" shows "+code+" of "+of.name, func() bool {
-			return slices.ContainsFunc(l.status().Problems, func(p status.Problem) bool { return p.Code == code && p.Director == of.name })
+// awaitProblemOnAll waits until each director shows a problem of one of them, in the JSON, the exit status and --nagios.
+func awaitProblemOnAll(c *farm.Cluster, code string, of *farm.Director, nagios string) {
+	c.T.Helper()
+	for _, l := range c.Directors {
+		lab.Eventually(c.T, l.Name+" shows "+code+" of "+of.Name, func() bool {
+			return slices.ContainsFunc(l.Status().Problems, func(p status.Problem) bool { return p.Code == code && p.Director == of.Name })
 		})
-		if out, exit := tryOn(c.t, l.host, "status", "--socket", l.socket()); exit != 2 {
-			c.t.Errorf("%s: status on %s exits with %d:\n%s", code, l.name, exit, out)
+		if out, exit := l.Try("status"); exit != 2 {
+			c.T.Errorf("%s: status on %s exits with %d:\n%s", code, l.Name, exit, out)
 		}
-		out, _ := tryOn(c.t, l.host, "status", "--nagios", "--socket", l.socket())
-		says(c.t, out, "IPVSD "+nagios)
+		out, _ := l.Try("status", "--nagios")
+		says(c.T, out, "IPVSD "+nagios)
 	}
 }
 
-func (c *cluster) awaitNoProblem() {
-	c.t.Helper()
-	for _, l := range c.lbs {
-		lab.Eventually(c.t, l.name+" shows no problem", func() bool { return len(l.status().Problems) == 0 })
+func awaitNoProblem(c *farm.Cluster) {
+	c.T.Helper()
+	for _, l := range c.Directors {
+		lab.Eventually(c.T, l.Name+" shows no problem", func() bool { return len(l.Status().Problems) == 0 })
 	}
 }
 
 // TestOneTruth causes faults that only some outputs, or only one director, used to show.
 func TestOneTruth(t *testing.T) {
-	c := newCluster(t, 2)
-	share := c.dir + "/share"
+	c := farm.NewCluster(t, 2)
+	share := t.TempDir() + "/share"
 	ask := func(text string) {
-		if err := os.WriteFile(share, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		farm.WriteFile(t, share, text, 0o644)
 	}
 	ask("100")
 	file := func(i int) string {
-		return c.file(i, witnessed) + "[[virtual]]\nname = \"shop\"\naddress = \"192.168.0.105:81\"\nscheduler = \"wlc\"\n" +
-			"check = { type = \"agent\", port = 82 }\nreal = [{ " + rs1 + ", weight = 10 }]\n"
+		return c.File(i, farm.Witnessed) + "[[virtual]]\nname = \"shop\"\naddress = \"192.168.0.105:81\"\nscheduler = \"wlc\"\n" +
+			"check = { type = \"agent\", port = 82 }\nreal = [{ " + farm.Real1 + ", weight = 10 }]\n"
 	}
-	c.nodes[0].Web(":81", "shop")
-	agent, err := c.nodes[0].Listen("tcp", ":82")
+	c.Nodes[0].Web(":81", "shop")
+	agent, err := c.Nodes[0].Listen("tcp", ":82")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,40 +59,35 @@ func TestOneTruth(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	c.startWith(file)
-	one, two := c.lbs[0], c.lbs[1]
-	c.awaitNoProblem()
+	c.StartWith(file)
+	one, two := c.Directors[0], c.Directors[1]
+	awaitNoProblem(c)
 
 	ask("0")
-	c.awaitProblem("not_serving", one, "CRITICAL")
-	if _, err := c.client.Get("http://192.168.0.105:81/", time.Second); err == nil || one.status().Virtuals[2].Serving {
-		t.Errorf("the agent asks for 0 %%: the client gets %v, and the status has %+v", err, one.status().Virtuals[2])
+	awaitProblemOnAll(c, "not_serving", one, "CRITICAL")
+	if _, err := c.Client.Get("http://192.168.0.105:81/", time.Second); err == nil || one.Status().Virtuals[2].Serving {
+		t.Errorf("the agent asks for 0 %%: the client gets %v, and the status has %+v", err, one.Status().Virtuals[2])
 	}
 	ask("50")
-	c.awaitNoProblem()
-	planned := c.dir + "/planned.toml"
-	if err := os.WriteFile(planned, []byte(strings.Replace(file(0), "weight = 10", "weight = 0", 1)), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	out, _ := tryOn(t, one.host, "plan", "-c", planned, "--socket", one.socket())
+	awaitNoProblem(c)
+	planned := t.TempDir() + "/planned.toml"
+	farm.WriteFile(t, planned, strings.Replace(file(0), "weight = 10", "weight = 0", 1), 0o644)
+	out, _ := one.Try("plan", "-c", planned)
 	says(t, out, "-e -t 192.168.0.105:81 -r 192.168.0.101:81 -g -w 0")
 
 	for text, code := range map[string]string{file(1) + "typo": "file_refused", file(1) + "quiescent = false\n": "files_differ"} {
 		for _, text := range []string{text, file(1)} {
-			if err := os.WriteFile(two.config(), []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-			two.proc.Signal(syscall.SIGHUP)
+			two.HangUp(text)
 			if text != file(1) {
-				c.awaitProblem(code, two, "WARNING")
+				awaitProblemOnAll(c, code, two, "WARNING")
 			}
 		}
-		c.awaitNoProblem()
+		awaitNoProblem(c)
 	}
 
-	for _, h := range c.nodes {
-		h.Run("ip", "addr", "del", vip4+"/32", "dev", "lo")
+	for _, h := range c.Nodes {
+		h.Run("ip", "addr", "del", farm.VIP4+"/32", "dev", "lo")
 	}
-	defer c.client.Load("http://192.168.0.105/").Stop()
-	c.awaitProblem("clients_fail", one, "CRITICAL")
+	defer c.Client.Load("http://192.168.0.105/").Stop()
+	awaitProblemOnAll(c, "clients_fail", one, "CRITICAL")
 }

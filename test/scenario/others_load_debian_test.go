@@ -10,16 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // processorTime counts instructions on this kernel, so it doesn't depend on how busy the machine is.
-func (l *lb) processorTime() (sum time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", l.proc.PID()))
+func processorTime(l *farm.Director) (sum time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", l.Proc.PID()))
 	for _, file := range threads {
 		var ran int64
-		if _, err := fmt.Sscan(mustRead(l.t, file), &ran); err != nil {
-			l.t.Fatal(err)
+		if _, err := fmt.Sscan(farm.ReadFile(l.T, file), &ran); err != nil {
+			l.T.Fatal(err)
 		}
 		sum += time.Duration(ran)
 	}
@@ -28,14 +29,14 @@ func (l *lb) processorTime() (sum time.Duration) {
 
 // TestDebianBesideOthers: what other programs keep in the kernel costs an idle director little, and it still repairs its table.
 func TestDebianBesideOthers(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startServices(onBothNodes("web", `address = "192.168.0.105:80"`))
-	active := c.lbs[0]
+	c := farm.NewCluster(t, 2)
+	c.StartServices(onBothNodes("web", `address = "192.168.0.105:80"`))
+	active := c.Directors[0]
 	idle := func() time.Duration {
 		time.Sleep(12 * time.Second)
-		before := active.processorTime()
+		before := processorTime(active)
 		time.Sleep(20 * time.Second)
-		return active.processorTime() - before
+		return processorTime(active) - before
 	}
 	alone := idle()
 
@@ -45,7 +46,7 @@ func TestDebianBesideOthers(t *testing.T) {
 			fmt.Fprintf(input, line+"\n", fmt.Sprintf("198.18.%d.%d", i/256, i%256))
 		}
 		input.WriteString(after)
-		cmd := active.host.Command(t.Context(), strings.Fields(program)...)
+		cmd := active.Host.Command(t.Context(), strings.Fields(program)...)
 		cmd.Stdin = input
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", program, err, out)
@@ -57,7 +58,7 @@ func TestDebianBesideOthers(t *testing.T) {
 	feed("ip -batch -", "", 3000, "route add blackhole %s", "")
 	feed("ipvsadm -R", "", 150, "-A -t %s:80", "")
 	for range 500 {
-		socket, err := active.host.ListenPacket("udp4", "127.0.0.1:0")
+		socket, err := active.Host.ListenPacket("udp4", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,9 +69,9 @@ func TestDebianBesideOthers(t *testing.T) {
 		t.Error("that is too much")
 	}
 
-	active.host.Run("ipvsadm", "-D", "-t", vip4+":80")
+	active.Host.Run("ipvsadm", "-D", "-t", farm.VIP4+":80")
 	lab.Within(t, 5*time.Second, "clients are served again", func() bool {
-		_, err := c.client.Get("http://"+vip4, time.Second)
+		_, err := c.Client.Get("http://"+farm.VIP4, time.Second)
 		return err == nil
 	})
 }

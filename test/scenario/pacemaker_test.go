@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // Three set-ups share one cluster, because its start costs more than all that follows.
@@ -116,7 +118,7 @@ func TestPacemaker(t *testing.T) {
 	p.awaitActive(one, p.vips...)
 	p.await("the standby has the clone's table", func() bool { return two.reals(cloneVIP) == 2 })
 	if !one.runsIPVSD(files[0]) || !one.runsIPVSD(files[1]) || two.reals(groupVIP) > 0 || two.reals(plainVIP) != 2 {
-		t.Fatalf("after the start, lb1 has\n%s\nand lb2\n%s", printTable(one.Host), printTable(two.Host))
+		t.Fatalf("after the start, lb1 has\n%s\nand lb2\n%s", farm.PrintTable(one.Host), farm.PrintTable(two.Host))
 	}
 
 	p.underTraffic("the package is removed and installed", 0, func() {
@@ -134,7 +136,7 @@ func TestPacemaker(t *testing.T) {
 		time.Sleep(10 * time.Second)
 	})
 	if one.has(cloneVIP) || one.has(plainVIP) || one.reals(cloneVIP) != 2 || one.reals(plainVIP) != 2 {
-		t.Errorf("lb1 must keep its tables without the addresses; it has %v and\n%s", one.Addrs("eth0"), printTable(one.Host))
+		t.Errorf("lb1 must keep its tables without the addresses; it has %v and\n%s", one.Addrs("eth0"), farm.PrintTable(one.Host))
 	}
 
 	p.underTraffic("planned failover", managerOutage, func() {

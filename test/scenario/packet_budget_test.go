@@ -3,11 +3,11 @@ package scenario
 import (
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -15,20 +15,20 @@ const defaultInterval = 10*time.Second + 200*time.Millisecond // with the time t
 
 // limitedFarm has two real servers with `ufw limit` on port 80, from which only f.client is exempt.
 type limitedFarm struct {
-	*farm
+	*farm.Farm
 	webs []*lab.Web
 }
 
 func newLimitedFarm(t *testing.T, method string) limitedFarm {
-	f := newFarm(t, 2)
-	webs := f.webs()
+	f := farm.New(t, 2)
+	webs := f.StartWebs()
 	if method == "nat" {
-		f.behind()
+		f.RouteForNAT()
 	} else {
-		f.setup(method, vip4)
+		f.SetUpNodes(method, farm.VIP4)
 	}
-	for _, h := range f.nodes {
-		h.Run("iptables", "-A", "INPUT", "-s", f.client.Addr("4").String(), "-j", "ACCEPT")
+	for _, h := range f.Nodes {
+		h.Run("iptables", "-A", "INPUT", "-s", f.Client.Addr("4").String(), "-j", "ACCEPT")
 		h.Run("iptables", "-A", "OUTPUT", "-d", "192.168.0.103", "-p", "icmp", "--icmp-type", "port-unreachable") // only counts
 		ufwLimit(t, h, 80)
 	}
@@ -36,23 +36,23 @@ func newLimitedFarm(t *testing.T, method string) limitedFarm {
 }
 
 func (f limitedFarm) neverRejected(what string) {
-	f.t.Helper()
-	for _, h := range f.nodes {
-		if n := rulePackets(f.t, h, "iptables", "OUTPUT", 1); n > 0 {
-			f.t.Fatalf("%s: %s has rejected the director %d times:\n%s", what, h.Name, n, f.proc.Output())
+	f.T.Helper()
+	for _, h := range f.Nodes {
+		if n := rulePackets(f.T, h, "iptables", "OUTPUT", 1); n > 0 {
+			f.T.Fatalf("%s: %s has rejected the director %d times:\n%s", what, h.Name, n, f.Proc.Output())
 		}
 	}
 }
 
 // openSessions opens connections that stay open.
-func openSessions(f *farm, n int, pause time.Duration) {
-	f.t.Helper()
+func openSessions(f *farm.Farm, n int, pause time.Duration) {
+	f.T.Helper()
 	for range n {
-		c, err := f.client.Dial("tcp", vip4+":80", 3*time.Second)
+		c, err := f.Client.Dial("tcp", farm.VIP4+":80", 3*time.Second)
 		if err != nil {
-			f.t.Fatalf("%v\n%s", err, f.proc.Output())
+			f.T.Fatalf("%v\n%s", err, f.Proc.Output())
 		}
-		f.t.Cleanup(func() { c.Close() })
+		f.T.Cleanup(func() { c.Close() })
 		time.Sleep(pause)
 	}
 }
@@ -60,52 +60,52 @@ func openSessions(f *farm, n int, pause time.Duration) {
 // TestLimitedServersStayUp has healthy real servers, and clients that look as if they failed.
 func TestLimitedServersStayUp(t *testing.T) {
 	f := newLimitedFarm(t, "dr")
-	other := f.net.Host("other", "192.168.0.2/24")
-	f.start(pairFile(`scheduler = "rr"`, false))
+	other := f.Net.Host("other", "192.168.0.2/24")
+	f.StartReady(pairFile(`scheduler = "rr"`, false))
 	during := func(what string, act func()) {
 		t.Helper()
 		act()
 		f.neverRejected(what)
-		if strings.Contains(f.proc.Output(), unresponsive) || !allServe(f.farm) {
-			t.Fatalf("%s: a healthy server was taken out:\n%s", what, f.proc.Output())
+		if strings.Contains(f.Proc.Output(), unresponsive) || !allServe(f.Farm) {
+			t.Fatalf("%s: a healthy server was taken out:\n%s", what, f.Proc.Output())
 		}
 	}
-	during("long connections", func() { openSessions(f.farm, 30, 2*time.Second) })
+	during("long connections", func() { openSessions(f.Farm, 30, 2*time.Second) })
 	during("short and long ones in turn", func() {
 		for range 8 {
-			load := f.client.Load("http://" + vip4)
+			load := f.Client.Load("http://" + farm.VIP4)
 			time.Sleep(time.Second)
 			noneFailed(t, load.Stop())
-			openSessions(f.farm, 6, 20*time.Millisecond)
+			openSessions(f.Farm, 6, 20*time.Millisecond)
 			time.Sleep(5 * time.Second)
 		}
 	})
 	during("a client over its own limit", func() {
-		load := other.Load("http://"+vip4, lab.Every(200*time.Millisecond))
+		load := other.Load("http://"+farm.VIP4, lab.Every(200*time.Millisecond))
 		time.Sleep(35 * time.Second)
 		if r := load.Stop(); r.OK != 10 {
 			t.Errorf("want five answers from each server: %v", r)
 		}
 	})
 	during("half-open connections", func() {
-		defer sendSYNs(t, f.client, 1024, 100*time.Millisecond, true)()
+		defer sendSYNs(t, f.Client, 1024, 100*time.Millisecond, true)()
 		time.Sleep(35 * time.Second)
 	})
 	during("a server that gets many copies of a SYN before its answer arrives", func() {
 		time.Sleep(31 * time.Second)
-		f.nodes[0].Delay(300 * time.Millisecond)
-		openSessions(f.farm, 4, 3*time.Second)
+		f.Nodes[0].Delay(300 * time.Millisecond)
+		openSessions(f.Farm, 4, 3*time.Second)
 	})
 }
 
 func TestLimitedServersWithLdirectordFile(t *testing.T) {
 	f := newLimitedFarm(t, "dr")
-	f.director.Private("/var/lib/ipvsd")
-	f.director.AddAddr("eth0", vip4+"/32")
-	file := f.save("web.cf", fmt.Sprintf("virtual=%s:80\n\tchecktype=connect\n\treal=%s gate\n\treal=%s gate\n", vip4, web1, web2))
-	f.proc = f.director.Start(os.Getenv(binaryVar), "director", "-c", file, "--socket", f.socket())
-	lab.Eventually(t, "both serve", func() bool { return allServe(f.farm) })
-	openSessions(f.farm, 40, 2*time.Second)
+	f.Host.Private("/var/lib/ipvsd")
+	f.Host.AddAddr("eth0", farm.VIP4+"/32")
+	file := f.Save("web.cf", fmt.Sprintf("virtual=%s:80\n\tchecktype=connect\n\treal=%s gate\n\treal=%s gate\n", farm.VIP4, web1, web2))
+	f.Launch("-c", file)
+	lab.Eventually(t, "both serve", func() bool { return allServe(f.Farm) })
+	openSessions(f.Farm, 40, 2*time.Second)
 	f.neverRejected("long connections")
 }
 
@@ -114,20 +114,20 @@ func TestDeathOfLimitedServer(t *testing.T) {
 	for _, method := range []string{"dr", "nat"} {
 		t.Run(method, func(t *testing.T) {
 			f := newLimitedFarm(t, method)
-			f.start(pairFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q", method), false))
+			f.StartReady(pairFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q", method), false))
 			suffer := func(what string, most int, fail, mend func()) {
 				t.Helper()
-				load := f.client.Load("http://"+vip4, lab.Deadline(4*time.Second))
+				load := f.Client.Load("http://"+farm.VIP4, lab.Deadline(4*time.Second))
 				time.Sleep(time.Second)
 				fail()
 				time.Sleep(1500 * time.Millisecond)
 				r := load.Stop()
 				t.Logf("%s: %v", what, r)
-				if len(r.Failed) > most || r.Slowest > 1500*time.Millisecond || allServe(f.farm) {
+				if len(r.Failed) > most || r.Slowest > 1500*time.Millisecond || allServe(f.Farm) {
 					t.Errorf("%s: want weight 0, at most %d failures, and no request slower than 1.5 s: %v", what, most, r)
 				}
 				mend()
-				lab.Within(t, defaultInterval, "the server has its weight again", func() bool { return allServe(f.farm) })
+				lab.Within(t, defaultInterval, "the server has its weight again", func() bool { return allServe(f.Farm) })
 				f.neverRejected(what)
 			}
 			kill := func(what string) { suffer(what, 5, f.webs[0].Close, f.webs[0].Reopen) }
@@ -137,11 +137,11 @@ func TestDeathOfLimitedServer(t *testing.T) {
 			kill("the first death")
 			kill("a second one after the return")
 			time.Sleep(31 * time.Second)
-			openSessions(f.farm, 20, 300*time.Millisecond)
+			openSessions(f.Farm, 20, 300*time.Millisecond)
 			kill("after false suspicions")
 			time.Sleep(31 * time.Second)
-			openSessions(f.farm, 20, 300*time.Millisecond)
-			suffer("its machine dies after false suspicions", 1, func() { f.nodes[0].Cut() }, func() { f.nodes[0].Heal() })
+			openSessions(f.Farm, 20, 300*time.Millisecond)
+			suffer("its machine dies after false suspicions", 1, func() { f.Nodes[0].Cut() }, func() { f.Nodes[0].Heal() })
 			time.Sleep(31 * time.Second)
 			f.neverRejected("afterwards")
 		})
@@ -159,102 +159,102 @@ func TestBanEnds(t *testing.T) {
 
 func banEnds(t *testing.T, check string) {
 	f := newLimitedFarm(t, "dr")
-	f.start(pairFile("scheduler = \"rr\"\n"+check, false))
+	f.StartReady(pairFile("scheduler = \"rr\"\n"+check, false))
 	time.Sleep(35 * time.Second)
 	for range 10 {
-		_, _ = f.director.Get("http://"+web1, 100*time.Millisecond)
+		_, _ = f.Host.Get("http://"+web1, 100*time.Millisecond)
 	}
 	banned := time.Now()
-	load := f.client.Load("http://"+vip4, lab.Every(500*time.Millisecond))
-	openSessions(f.farm, 2, 0)
-	lab.Within(t, defaultInterval, "the check fails", func() bool { return !allServe(f.farm) })
+	load := f.Client.Load("http://"+farm.VIP4, lab.Every(500*time.Millisecond))
+	openSessions(f.Farm, 2, 0)
+	lab.Within(t, defaultInterval, "the check fails", func() bool { return !allServe(f.Farm) })
 	time.Sleep(time.Until(banned.Add(30*time.Second + defaultInterval + 4*time.Second))) // the sessions cause one SYN of the watch
 	for range 6 {
-		if !allServe(f.farm) {
-			t.Fatalf("the ban lasts for %v:\n%s", time.Since(banned), f.proc.Output())
+		if !allServe(f.Farm) {
+			t.Fatalf("the ban lasts for %v:\n%s", time.Since(banned), f.Proc.Output())
 		}
 		time.Sleep(10 * time.Second)
 	}
 	noneFailed(t, load.Stop())
-	if strings.Contains(f.proc.Output(), unresponsive) {
-		t.Errorf("the ban has suspended a server:\n%s", f.proc.Output())
+	if strings.Contains(f.Proc.Output(), unresponsive) {
+		t.Errorf("the ban has suspended a server:\n%s", f.Proc.Output())
 	}
 }
 
 // TestOwnSYNOverTheLimit has real servers that serve their clients, but accept no further connection of the director.
 func TestOwnSYNOverTheLimit(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	f.start(pairFile("scheduler = \"rr\"\n"+rarely, false))
+	f, _ := farm.NewDR(t, 2)
+	f.StartReady(pairFile("scheduler = \"rr\"\n"+rarely, false))
 	for i, verdict := range []string{"REJECT", "DROP"} {
-		f.nodes[i].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "tcp", "--syn", "-j", verdict)
+		f.Nodes[i].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "tcp", "--syn", "-j", verdict)
 	}
 	openSessions(f, 8, time.Second)
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		if rulePackets(t, h, "iptables", "INPUT", 1) == 0 {
 			t.Errorf("the director hasn't tried %s", h.Name)
 		}
 	}
-	if strings.Contains(f.proc.Output(), unresponsive) {
-		t.Errorf("a healthy server was suspended:\n%s", f.proc.Output())
+	if strings.Contains(f.Proc.Output(), unresponsive) {
+		t.Errorf("a healthy server was suspended:\n%s", f.Proc.Output())
 	}
 }
 
 // TestAttemptsBackOff counts the SYNs to a real server that stays dead.
 func TestAttemptsBackOff(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(pairFile(`scheduler = "rr"`, false))
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(pairFile(`scheduler = "rr"`, false))
 	time.Sleep(35 * time.Second)
-	f.nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "tcp", "--syn") // only counts
+	f.Nodes[0].Run("iptables", "-A", "INPUT", "-s", "192.168.0.103", "-p", "tcp", "--syn") // only counts
 	webs[0].Close()
-	f.client.Load("http://"+vip4, lab.Every(time.Second))
+	f.Client.Load("http://"+farm.VIP4, lab.Every(time.Second))
 	time.Sleep(2 * time.Minute)
-	if n := rulePackets(t, f.nodes[0], "iptables", "INPUT", 1); n > 12+3 {
+	if n := rulePackets(t, f.Nodes[0], "iptables", "INPUT", 1); n > 12+3 {
 		t.Errorf("%d SYNs in two minutes, of which the checks send 12", n)
 	}
 }
 
 // TestDeathsCauseFewARPRequests lets a machine with five addresses and two ports on each die.
 func TestDeathsCauseFewARPRequests(t *testing.T) {
-	f, _ := drFarm(t, 2)
+	f, _ := farm.NewDR(t, 2)
 	reals := `{ address = "192.168.0.102" }`
 	for i := range 5 {
-		f.nodes[0].AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", 50+i))
+		f.Nodes[0].AddAddr("eth0", fmt.Sprintf("192.168.0.%d/24", 50+i))
 		reals += fmt.Sprintf(`, { address = "192.168.0.%d" }`, 50+i)
 	}
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		h.Web(":81", h.Name)
 	}
 	service := func(port int) string {
-		return fmt.Sprintf("[[virtual]]\naddress = \"%s:%d\"\nscheduler = \"rr\"\nreal = [%s]\n", vip4, port, reals)
+		return fmt.Sprintf("[[virtual]]\naddress = \"%s:%d\"\nscheduler = \"rr\"\nreal = [%s]\n", farm.VIP4, port, reals)
 	}
-	f.start(service(80) + service(81))
-	f.client.Load("http://" + vip4)
-	f.client.Load("http://" + vip4 + ":81")
+	f.StartReady(service(80) + service(81))
+	f.Client.Load("http://" + farm.VIP4)
+	f.Client.Load("http://" + farm.VIP4 + ":81")
 	time.Sleep(2 * time.Second)
-	requests := f.nodes[1].Capture(func(b []byte) bool { // broadcasts for the five addresses
+	requests := f.Nodes[1].Capture(func(b []byte) bool { // broadcasts for the five addresses
 		return len(b) >= 42 && b[12] == 8 && b[13] == 6 && b[21] == 1 && 50 <= b[41] && b[41] < 55
 	})
-	f.nodes[0].Cut()
+	f.Nodes[0].Cut()
 	time.Sleep(time.Second)
 	if n := requests.Count(); n == 0 || n > 4 {
 		t.Errorf("%d ARP requests in the second after the death, want 1 to 4", n)
 	}
 	time.Sleep(time.Second)
-	if n := strings.Count(f.proc.Output(), unresponsive); n != 10 {
-		t.Errorf("%d real servers accept no connections, want 10:\n%s", n, f.proc.Output())
+	if n := strings.Count(f.Proc.Output(), unresponsive); n != 10 {
+		t.Errorf("%d real servers accept no connections, want 10:\n%s", n, f.Proc.Output())
 	}
 }
 
 // TestBusyDirector has a flood of packets to one virtual service, and real servers that fail in another.
 func TestBusyDirector(t *testing.T) {
-	f := newFarm(t, 2)
-	webs := f.webs()
-	f.behind()
-	f.director.Run("sh", "-ec", "ip link add out type dummy; ip link set out up; ip addr add 10.9.1.1/24 dev out")
-	f.director.Route("198.18.0.0/15", f.client.Addr("4").String())
-	f.start(pairFile("scheduler = \"rr\"\nforward = \"nat\"", false) +
-		fmt.Sprintf("[[virtual]]\naddress = \"%s:81\"\ncheck = { type = \"on\" }\nreal = [{ address = \"10.9.1.11\" }]\n", vip4))
-	via, to := f.director.MAC(), netip.MustParseAddrPort(vip4+":81")
+	f := farm.New(t, 2)
+	webs := f.StartWebs()
+	f.RouteForNAT()
+	f.Host.Run("sh", "-ec", "ip link add out type dummy; ip link set out up; ip addr add 10.9.1.1/24 dev out")
+	f.Host.Route("198.18.0.0/15", f.Client.Addr("4").String())
+	f.StartReady(pairFile("scheduler = \"rr\"\nforward = \"nat\"", false) +
+		fmt.Sprintf("[[virtual]]\naddress = \"%s:81\"\ncheck = { type = \"on\" }\nreal = [{ address = \"10.9.1.11\" }]\n", farm.VIP4))
+	via, to := f.Host.MAC(), netip.MustParseAddrPort(farm.VIP4+":81")
 
 	total := 0 // of all floods, so that no flood has the clients of an earlier one
 	// flood returns the share of the time in which a packet socket gets IPv4 packets.
@@ -262,15 +262,12 @@ func TestBusyDirector(t *testing.T) {
 		began, listening, rounds := time.Now(), 0, 0
 		for sent := 0; time.Since(began) < lasts; {
 			due := int(12_000*time.Since(began).Seconds())/100*100 - sent
-			f.client.Flood(lab.Flood{Via: via, To: to, Flags: lab.SYN, First: total % clients, N: min(clients, due/5), Packets: due})
+			f.Client.Flood(lab.Flood{Via: via, To: to, Flags: lab.SYN, First: total % clients, N: min(clients, due/5), Packets: due})
 			sent, total = sent+due, total+due
 			for range 7 {
 				time.Sleep(10 * time.Millisecond)
-				sockets, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/packet", f.proc.PID()))
-				if err != nil {
-					t.Fatal(err)
-				}
-				listening += strings.Count(string(sockets), " 0800 ")
+				sockets := farm.ReadFile(t, fmt.Sprintf("/proc/%d/net/packet", f.Proc.PID()))
+				listening += strings.Count(sockets, " 0800 ")
 				rounds++
 			}
 		}
@@ -286,7 +283,7 @@ func TestBusyDirector(t *testing.T) {
 	}
 
 	flood(2*time.Second, 100)
-	load := f.client.Load("http://" + vip4)
+	load := f.Client.Load("http://" + farm.VIP4)
 	flood(time.Second, 100)
 	webs[0].Close()
 	began := time.Now()
@@ -295,8 +292,8 @@ func TestBusyDirector(t *testing.T) {
 		t.Errorf("want 1 to 5 failures: %v", r)
 	}
 
-	f.nodes[1].Run("ip", "route", "flush", "table", "100") // its answers bypass the director
-	for began := time.Now(); !strings.Contains(f.proc.Output(), `msg="clients fail"`); flood(time.Second, 100) {
+	f.Nodes[1].Run("ip", "route", "flush", "table", "100") // its answers bypass the director
+	for began := time.Now(); !strings.Contains(f.Proc.Output(), `msg="clients fail"`); flood(time.Second, 100) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("the samples don't show that clients fail")
 		}

@@ -10,17 +10,18 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 var lossMinutes = flag.Float64("loss.minutes", 0.25, "TestLoss…: how long packets are lost, by the lab's clock")
 
 func TestLossStandard(t *testing.T) {
-	sufferLoss(t, 2, witnessed, core.PacketLoss)
+	sufferLoss(t, 2, farm.Witnessed, core.PacketLoss)
 }
 
 func TestLossFast(t *testing.T) {
-	sufferLoss(t, 2, witnessed+"\nprofile = \"fast\"", core.PacketLoss)
+	sufferLoss(t, 2, farm.Witnessed+"\nprofile = \"fast\"", core.PacketLoss)
 }
 
 func TestLossMajority(t *testing.T) {
@@ -31,41 +32,41 @@ func TestLossMajority(t *testing.T) {
 // 100 ms again and again. The address must stay, and the directors must report what they
 // notice. At the end the active machine dies. `make soak-loss` runs it for an hour.
 func sufferLoss(t *testing.T, directors int, settings string, note core.Code) {
-	tr := newTrial(newCluster(t, directors))
-	tr.startWith(func(i int) string { // with frequent checks, the loss would fill the log
-		return strings.ReplaceAll(tr.file(i, settings), `"500ms"`, `"30s"`)
+	tr := newTrial(farm.NewCluster(t, directors))
+	tr.StartWith(func(i int) string { // with frequent checks, the loss would fill the log
+		return strings.ReplaceAll(tr.File(i, settings), `"500ms"`, `"30s"`)
 	})
-	active := tr.lbs[0]
-	before := active.group("default")
-	for _, l := range tr.lbs {
-		l.host.LossOut(20)
+	active := tr.Directors[0]
+	before := active.Group("default")
+	for _, l := range tr.Directors {
+		l.Host.LossOut(20)
 	}
 	pause := func() {
 		time.Sleep(time.Second + rand.N(100*time.Millisecond))
-		active.proc.Signal(syscall.SIGSTOP)
+		active.Proc.Signal(syscall.SIGSTOP)
 		time.Sleep(100 * time.Millisecond)
-		active.proc.Signal(syscall.SIGCONT)
+		active.Proc.Signal(syscall.SIGCONT)
 	}
 	for began := time.Now(); time.Since(began).Minutes() < *lossMinutes; {
 		pause()
 	}
 	tr.await("the active director reports "+string(note), func() bool {
 		pause()
-		return strings.Contains(active.proc.Output(), "code="+string(note))
+		return strings.Contains(active.Proc.Output(), "code="+string(note))
 	})
-	if after := active.group("default"); after.Term != before.Term || !after.Since.Equal(before.Since) {
+	if after := active.Group("default"); after.Term != before.Term || !after.Since.Equal(before.Since) {
 		t.Fatalf("the address moved: %+v, before: %+v", after, before)
 	}
 
 	died := time.Now()
-	active.die()
-	lab.Within(t, 5*time.Second, "a takeover", func() bool { return slices.ContainsFunc(tr.lbs[1:], (*lb).hasVIP) })
+	active.PowerOff()
+	lab.Within(t, 5*time.Second, "a takeover", func() bool { return slices.ContainsFunc(tr.Directors[1:], (*farm.Director).HoldsVIP) })
 	t.Logf("no false takeover in %v minutes; a real one after %v", *lossMinutes, time.Since(died))
-	for _, l := range tr.lbs[1:] {
-		l.host.LossOut(0)
+	for _, l := range tr.Directors[1:] {
+		l.Host.LossOut(0)
 	}
 	tr.await("clients are served", func() bool {
-		_, err := tr.client.Get("http://"+vip4+"/", time.Second)
+		_, err := tr.Client.Get("http://"+farm.VIP4+"/", time.Second)
 		return err == nil
 	})
 }

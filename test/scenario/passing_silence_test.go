@@ -5,15 +5,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // expectWeighted wants so many real servers to have weight all the time.
-func expectWeighted(f *farm, want int, during time.Duration) {
-	f.t.Helper()
+func expectWeighted(f *farm.Farm, want int, during time.Duration) {
+	f.T.Helper()
 	for began := time.Now(); time.Since(began) < during; time.Sleep(50 * time.Millisecond) {
-		if got := strings.Count(readTable(f.t, f.director), " -w 1"); got != want {
-			f.t.Fatalf("%d real servers have weight after %v, want %d", got, time.Since(began), want)
+		if got := strings.Count(farm.ReadTable(f.T, f.Host), " -w 1"); got != want {
+			f.T.Fatalf("%d real servers have weight after %v, want %d", got, time.Since(began), want)
 		}
 	}
 }
@@ -21,12 +22,12 @@ func expectWeighted(f *farm, want int, during time.Duration) {
 // TestPassingSilence has servers with `ufw limit`, and long connections that leave the watch only its last SYN.
 func TestPassingSilence(t *testing.T) {
 	f := newLimitedFarm(t, "dr")
-	f.start(pairFile("scheduler = \"rr\"\ncheck = { fall = 3 }", false))
-	first, second := f.nodes[0], f.nodes[1]
+	f.StartReady(pairFile("scheduler = \"rr\"\ncheck = { fall = 3 }", false))
+	first, second := f.Nodes[0], f.Nodes[1]
 	silence := func(hosts ...*lab.Host) {
 		time.Sleep(32 * time.Second)
-		openSessions(f.farm, 4, 300*time.Millisecond)
-		load := f.client.Load("http://"+vip4, lab.Every(50*time.Millisecond))
+		openSessions(f.Farm, 4, 300*time.Millisecond)
+		load := f.Client.Load("http://"+farm.VIP4, lab.Every(50*time.Millisecond))
 		time.Sleep(time.Second)
 		for _, h := range hosts {
 			h.LossIn(100)
@@ -37,29 +38,29 @@ func TestPassingSilence(t *testing.T) {
 
 	for range 3 {
 		silence(first)
-		expectWeighted(f.farm, 1, 100*time.Millisecond)
+		expectWeighted(f.Farm, 1, 100*time.Millisecond)
 		first.LossIn(0)
-		lab.Within(t, time.Second, "the server has its weight after a pause", func() bool { return allServe(f.farm) })
+		lab.Within(t, time.Second, "the server has its weight after a pause", func() bool { return allServe(f.Farm) })
 	}
 
 	t.Log("all are silent, and come back one after the other")
 	silence(first, second)
 	first.LossIn(0)
-	expectWeighted(f.farm, 2, time.Second)
+	expectWeighted(f.Farm, 2, time.Second)
 	second.LossIn(0)
-	expectWeighted(f.farm, 2, 11*time.Second)
+	expectWeighted(f.Farm, 2, 11*time.Second)
 
 	t.Log("all are silent, and one stays so")
 	silence(first, second)
 	first.LossIn(0)
-	lab.Within(t, 2500*time.Millisecond, "the dead server has weight 0", func() bool { return !allServe(f.farm) })
+	lab.Within(t, 2500*time.Millisecond, "the dead server has weight 0", func() bool { return !allServe(f.Farm) })
 	second.LossIn(0)
 
 	t.Log("a machine reboots, and answers pings before its program listens")
 	silence(first)
 	f.webs[0].Close()
 	first.LossIn(0)
-	expectWeighted(f.farm, 1, 11*time.Second)
+	expectWeighted(f.Farm, 1, 11*time.Second)
 	f.neverRejected("at the end")
 }
 
@@ -67,11 +68,11 @@ func TestPassingSilence(t *testing.T) {
 func TestDeathIsLeftToChecks(t *testing.T) {
 	for _, keys := range []string{`persistence = "5m"`, `scheduler = "sh"`} {
 		t.Run(keys, func(t *testing.T) {
-			f, _ := drFarm(t, 2)
-			f.start(pairFile(keys, false))
-			load := f.client.Load("http://"+vip4, lab.Every(100*time.Millisecond))
+			f, _ := farm.NewDR(t, 2)
+			f.StartReady(pairFile(keys, false))
+			load := f.Client.Load("http://"+farm.VIP4, lab.Every(100*time.Millisecond))
 			time.Sleep(time.Second)
-			for _, h := range f.nodes {
+			for _, h := range f.Nodes {
 				if load.Report().Servers[h.Name].Count > 0 {
 					h.Cut()
 				}

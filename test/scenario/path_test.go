@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -16,7 +17,7 @@ const pathLimit = 10 * time.Second
 
 // pathFile is quick's file with another forwarding method and path.
 func pathFile(method, path string, ipv6 bool) string {
-	text := quick(fmt.Sprintf("scheduler = \"rr\"\nforward = %q", method), rs1, rs2)
+	text := farm.WebFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q", method), farm.Real1, farm.Real2)
 	text = strings.Replace(text, `type = "http"`, fmt.Sprintf("type = \"http\"\npath = %q", path), 1)
 	if ipv6 {
 		return inIPv6(text)
@@ -25,9 +26,9 @@ func pathFile(method, path string, ipv6 bool) string {
 }
 
 // checkLines are the lines of the table that are for checks.
-func (f *farm) checkLines() string {
+func checkLines(f *farm.Farm) string {
 	var lines []string
-	for line := range strings.Lines(f.table()) {
+	for line := range strings.Lines(f.Table()) {
 		if strings.Contains(line, " -f ") {
 			lines = append(lines, strings.TrimSpace(line))
 		}
@@ -45,37 +46,37 @@ func TestPathVIPOtherFamily(t *testing.T) {
 }
 
 func pathLife(t *testing.T, method string, ipv6 bool) {
-	f := newFarm(t, 2)
-	vip, width, iptables, device := vip4, 32, "iptables", "lo"
+	f := farm.New(t, 2)
+	vip, width, iptables, device := farm.VIP4, 32, "iptables", "lo"
 	if ipv6 {
-		vip, width, iptables = vip6, 128, "ip6tables"
+		vip, width, iptables = farm.VIP6, 128, "ip6tables"
 	}
-	webs := f.webs()
+	webs := f.StartWebs()
 	switch {
 	case method == "nat":
-		f.behind()
+		f.RouteForNAT()
 	case method == "tun":
 		device = map[bool]string{false: "tunl0", true: "ip6tnl0"}[ipv6]
-		f.setup(method, vip)
+		f.SetUpNodes(method, vip)
 	default:
-		f.setup(method, vip)
+		f.SetUpNodes(method, vip)
 	}
-	one, two := f.node(0, ipv6), f.node(1, ipv6)
+	one, two := f.Node(0, ipv6), f.Node(1, ipv6)
 	through := pathFile(method, "vip", ipv6)
 	state := func(addr, state string) {
 		t.Helper()
-		f.awaitState("web", addr, state)
+		f.AwaitState("web", addr, state)
 	}
 
-	f.start(through)
+	f.StartReady(through)
 	state(one, status.StateUp)
 	state(two, status.StateUp)
-	lines := f.checkLines()
+	lines := checkLines(f)
 	if n := strings.Count(lines, "-A -f "); n != 2 || strings.Count(lines, "\n") != 3 {
 		t.Errorf("want two services of one real server for the checks:\n%s", lines)
 	}
-	load := f.client.Load("http://" + target(vip, 80) + "/")
-	f.pathTold(two, lines)
+	load := f.Client.Load("http://" + target(vip, 80) + "/")
+	pathTold(f, two, lines)
 	if !load.WaitFor(func(r lab.Report) bool { return r.Servers["web1"].Count > 0 && r.Servers["web2"].Count > 0 }, pathLimit) {
 		t.Errorf("clients: %v", load.Report())
 	}
@@ -89,48 +90,48 @@ func pathLife(t *testing.T, method string, ipv6 bool) {
 
 	if method != "nat" { // there the node's own address is what clients reach
 		address := fmt.Sprintf("%s/%d", vip, width)
-		f.nodes[0].DelAddr(device, address)
+		f.Nodes[0].DelAddr(device, address)
 		state(one, status.StateDown)
-		f.nodes[1].Run(iptables, "-I", "INPUT", "-d", vip, "-p", "tcp", "--dport", "80", "-j", "DROP")
+		f.Nodes[1].Run(iptables, "-I", "INPUT", "-d", vip, "-p", "tcp", "--dport", "80", "-j", "DROP")
 		state(two, status.StateDown)
 
-		f.reload(pathFile(method, "direct", ipv6))
+		f.Reload(pathFile(method, "direct", ipv6))
 		state(one, status.StateUp)
 		state(two, status.StateUp)
-		if left := f.checkLines(); left != "" {
+		if left := checkLines(f); left != "" {
 			t.Errorf("with path direct the kernel still has\n%s", left)
 		}
-		f.write(through)
-		f.says("apply", 1, "would lose all real servers")
-		f.says("apply --force", 0)
+		f.Write(through)
+		commandSays(f, "apply", 1, "would lose all real servers")
+		commandSays(f, "apply --force", 0)
 		state(one, status.StateDown)
 		state(two, status.StateDown)
-		f.nodes[0].AddAddr(device, address)
-		f.nodes[1].Run(iptables, "-F", "INPUT")
+		f.Nodes[0].AddAddr(device, address)
+		f.Nodes[1].Run(iptables, "-F", "INPUT")
 		state(one, status.StateUp)
 		state(two, status.StateUp)
-		if again := f.checkLines(); again != lines {
+		if again := checkLines(f); again != lines {
 			t.Errorf("other services for the same checks:\n%s\nbefore\n%s", again, lines)
 		}
 	}
 
 	// A crash and a restart adopt them; without the key they go, also if it left
 	// the file meanwhile.
-	f.proc.Kill()
-	f.restart()
-	if out := f.proc.Output(); strings.Contains(out, " -f ") || f.checkLines() != lines {
-		t.Errorf("the restart changed what the checks go by:\n%s\n%s", out, f.checkLines())
+	f.Proc.Kill()
+	f.LaunchReady()
+	if out := f.Proc.Output(); strings.Contains(out, " -f ") || checkLines(f) != lines {
+		t.Errorf("the restart changed what the checks go by:\n%s\n%s", out, checkLines(f))
 	}
-	f.proc.Kill()
-	f.start(pathFile(method, "direct", ipv6))
-	lab.Eventually(t, "nothing of the checks is left", func() bool { return f.checkLines() == "" })
+	f.Proc.Kill()
+	f.StartReady(pathFile(method, "direct", ipv6))
+	lab.Eventually(t, "nothing of the checks is left", func() bool { return checkLines(f) == "" })
 }
 
 // pathTold is what the commands say of checks that go to the VIP.
-func (f *farm) pathTold(addr, lines string) {
-	t := f.t
+func pathTold(f *farm.Farm, addr, lines string) {
+	t := f.T
 	t.Helper()
-	s := f.status()
+	s := f.Status()
 	if len(s.Virtuals) != 1 || s.Kernel.Foreign != 0 || s.Kernel.Error != "" {
 		t.Errorf("status: %d virtual services, %d foreign, %q", len(s.Virtuals), s.Kernel.Foreign, s.Kernel.Error)
 	}
@@ -139,10 +140,8 @@ func (f *farm) pathTold(addr, lines string) {
 			t.Errorf("drift: %d %s", n, kind)
 		}
 	}
-	if out, code := f.try("plan", "-c", f.file(), "--socket", f.socket()); code != 0 {
-		t.Errorf("plan: exit %d\n%s", code, out)
-	}
-	out, code := f.try("probe", "web", addr, "-c", f.file())
+	f.WantExit(0, "plan", "-c", f.Config())
+	out, code := farm.TryOn(f.T, f.Host, "probe", "web", addr, "-c", f.Config())
 	mark := regexp.MustCompile(`path vip: mark (0x[0-9a-f]+) forwards it to`).FindStringSubmatch(out)
 	if code != 0 || mark == nil || !strings.Contains(out, "Test Page") {
 		t.Errorf("probe: exit %d\n%s", code, out)
@@ -151,7 +150,7 @@ func (f *farm) pathTold(addr, lines string) {
 			t.Errorf("probe's mark %s isn't in\n%s", mark[1], lines)
 		}
 	}
-	if metrics := f.director.Run("curl", "-sf", "http://127.0.0.1:9117/metrics"); strings.Contains(metrics, "fwmark") {
+	if metrics := f.Host.Run("curl", "-sf", "http://127.0.0.1:9117/metrics"); strings.Contains(metrics, "fwmark") {
 		t.Error("metrics tell of the checks' virtual services")
 	}
 }
@@ -161,13 +160,13 @@ func (f *farm) pathTold(addr, lines string) {
 // server is behind another interface than the clients, one that comes later than
 // the director and drops what comes from the wrong side.
 func TestPathVIPKinds(t *testing.T) {
-	f := newFarm(t, 0)
-	f.director.SetSysctl("net.ipv4.conf.default.rp_filter", "1")
-	inner := f.net.Bare("inner").Attach("inside", "eth0", "10.0.0.11/24")
+	f := farm.New(t, 0)
+	f.Host.SetSysctl("net.ipv4.conf.default.rp_filter", "1")
+	inner := f.Net.Bare("inner").Attach("inside", "eth0", "10.0.0.11/24")
 	inner.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
 	inner.SetSysctl("net.ipv4.conf.all.arp_announce", "2")
 	inner.AddAddr("lo", "192.168.0.105/32")
-	inner.Web(":80", "inner").Page(testPage, 200, testBody)
+	inner.Web(":80", "inner").Page(farm.TestPage, 200, farm.TestBody)
 	inner.Echo("udp", "192.168.0.105:7", "inner")
 	inner.Echo("sctp", ":3868", "inner")
 	virtuals := map[string]string{
@@ -182,17 +181,17 @@ func TestPathVIPKinds(t *testing.T) {
 	all := func(state string) {
 		t.Helper()
 		for port := range virtuals {
-			f.awaitState(port, "10.0.0.11:"+port, state)
+			f.AwaitState(port, "10.0.0.11:"+port, state)
 		}
 	}
-	f.start(file)
+	f.StartReady(file)
 	all(status.StateDown)
-	f.director.Attach("inside", "eth1", "10.0.0.103/24")
+	f.Host.Attach("inside", "eth1", "10.0.0.103/24")
 	all(status.StateUp)
 	for key, want := range map[string]string{
 		"eth1.accept_local": "1", "eth1.rp_filter": "2", "eth0.accept_local": "0", "all.accept_local": "0",
 	} {
-		if got := f.director.Sysctl("net.ipv4.conf." + key); got != want {
+		if got := f.Host.Sysctl("net.ipv4.conf." + key); got != want {
 			t.Errorf("%s is %s, want %s", key, got, want)
 		}
 	}
@@ -203,14 +202,14 @@ func TestPathVIPKinds(t *testing.T) {
 
 	// Somebody empties the table: a check that finds no service for it says
 	// nothing of the server, so nobody is taken for dead.
-	downs := strings.Count(f.proc.Output(), "real server is down")
-	f.director.Run("ipvsadm", "-C")
-	f.awaitTable("-A -t 192.168.0.105:80 -s wlc")
-	before := real(f.status(), "80", "10.0.0.11:80").Check.Good
-	f.eventually("checks go on", func(s status.Status) bool {
-		return real(s, "80", "10.0.0.11:80").Check.Good > before+3
+	downs := strings.Count(f.Proc.Output(), "real server is down")
+	f.Host.Run("ipvsadm", "-C")
+	f.AwaitTable("-A -t 192.168.0.105:80 -s wlc")
+	before := farm.FindReal(f.Status(), "80", "10.0.0.11:80").Check.Good
+	f.Await("checks go on", func(s status.Status) bool {
+		return farm.FindReal(s, "80", "10.0.0.11:80").Check.Good > before+3
 	})
-	if strings.Count(f.proc.Output(), "real server is down") != downs {
+	if strings.Count(f.Proc.Output(), "real server is down") != downs {
 		t.Error("a wiped table was taken for dead servers")
 	}
 }
@@ -219,46 +218,46 @@ func TestPathVIPKinds(t *testing.T) {
 // check through the forwarding method: both see a node with the VIP as alive and
 // one without it as dead, before and after each change of roles.
 func TestPathVIPCluster(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startWith(func(i int) string {
-		return strings.Replace(c.file(i, relaxed), `type = "http"`, "type = \"http\"\npath = \"vip\"", 1)
+	c := farm.NewCluster(t, 2)
+	c.StartWith(func(i int) string {
+		return strings.Replace(c.File(i, relaxed), `type = "http"`, "type = \"http\"\npath = \"vip\"", 1)
 	})
 	both := func(state string) {
 		t.Helper()
-		for _, l := range c.lbs {
+		for _, l := range c.Directors {
 			for name, addr := range map[string]string{"web": "192.168.0.101:80", "echo": "192.168.0.101:7"} {
-				lab.Eventually(t, l.name+" sees "+name+" "+state, func() bool {
-					return real(l.status(), name, addr).State == state
+				lab.Eventually(t, l.Name+" sees "+name+" "+state, func() bool {
+					return farm.FindReal(l.Status(), name, addr).State == state
 				})
 			}
 		}
 	}
 	both(status.StateUp)
 	for i, holder := range []string{"loadb2", "loadb1"} {
-		next := c.lbs[1-i]
-		c.nodes[0].DelAddr("lo", "192.168.0.105/32")
+		next := c.Directors[1-i]
+		c.Nodes[0].DelAddr("lo", "192.168.0.105/32")
 		both(status.StateDown)
 		lab.Eventually(t, holder+" is active", func() bool {
-			if !next.status().Active {
-				tryOn(t, next.host, "failover", "--to", holder, "--socket", next.socket())
+			if !next.Status().Active {
+				next.Try("failover", "--to", holder)
 			}
-			return next.status().Active
+			return next.Status().Active
 		})
-		c.oneHolder(holder)
+		c.AwaitHolder(holder)
 		// Nothing happens then, which takes a few checks to see.
-		before := c.checked()
-		lab.Eventually(t, "each has checked again", func() bool { return c.checked() >= before+3 })
+		before := leastChecks(c)
+		lab.Eventually(t, "each has checked again", func() bool { return leastChecks(c) >= before+3 })
 		both(status.StateDown)
-		c.nodes[0].AddAddr("lo", "192.168.0.105/32")
+		c.Nodes[0].AddAddr("lo", "192.168.0.105/32")
 		both(status.StateUp)
 	}
 }
 
-// checked is how many checks the least busy director has made of web1's page.
-func (c *cluster) checked() uint64 {
+// leastChecks is how many checks the least busy director has made of web1's page.
+func leastChecks(c *farm.Cluster) uint64 {
 	least := ^uint64(0)
-	for _, l := range c.lbs {
-		check := real(l.status(), "web", "192.168.0.101:80").Check
+	for _, l := range c.Directors {
+		check := farm.FindReal(l.Status(), "web", "192.168.0.101:80").Check
 		least = min(least, check.Good+check.Bad)
 	}
 	return least

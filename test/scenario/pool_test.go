@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // poolFarm is a farm with three web servers behind direct routing, and the
 // director itself as the fallback.
-func poolFarm(t *testing.T) (*farm, []*lab.Web) {
+func poolFarm(t *testing.T) (*farm.Farm, []*lab.Web) {
 	t.Helper()
-	f, webs := drFarm(t, 3)
-	f.nodes[2].DelAddr("eth0", "192.168.0.103/24") // the director's own
-	f.nodes[2].AddAddr("eth0", "192.168.0.104/24")
-	f.director.Web(":80", "sorry")
+	f, webs := farm.NewDR(t, 3)
+	f.Nodes[2].DelAddr("eth0", "192.168.0.103/24") // the director's own
+	f.Nodes[2].AddAddr("eth0", "192.168.0.104/24")
+	f.Host.Web(":80", "sorry")
 	return f, webs
 }
 
@@ -28,39 +29,39 @@ const sorryKey = "fallback = { address = \"127.0.0.1\" }\n"
 
 // good and bad are what the check sees; clients are served all the same, so that
 // each of their failures is the director's.
-func good(webs ...*lab.Web) { pages(200, testBody, webs) }
+func good(webs ...*lab.Web) { pages(200, farm.TestBody, webs) }
 func bad(webs ...*lab.Web)  { pages(503, "overloaded", webs) }
 
 func pages(status int, body string, webs []*lab.Web) {
 	for _, w := range webs {
-		w.Page(testPage, status, body)
+		w.Page(farm.TestPage, status, body)
 	}
 }
 
 // TestFallbackIsARealServer: as with keepalived's sorry_server, it serves although its check fails.
 func TestFallbackIsARealServer(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(quick("scheduler = \"rr\"\nfallback = { "+rs2+" }", rs1, rs2))
-	load := f.client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(farm.WebFile("scheduler = \"rr\"\nfallback = { "+farm.Real2+" }", farm.Real1, farm.Real2))
+	load := f.Client.Load("http://192.168.0.105/", lab.Every(100*time.Millisecond))
 	only := func(server string, fallback bool) {
 		t.Helper()
 		time.Sleep(5 * time.Second)
 		from := time.Now()
 		time.Sleep(2 * time.Second)
-		r, v := load.Between(from, time.Now()), f.status().Virtuals[0]
+		r, v := load.Between(from, time.Now()), f.Status().Virtuals[0]
 		if len(r.Servers) != 1 || r.Servers[server].Count == 0 || v.Fallback != fallback || v.Up == fallback || len(v.Reals) != 2 {
 			t.Fatalf("want only %s, and fallback %v: %v%+v", server, fallback, r, v)
 		}
 	}
 	bad(webs...)
 	only("web2", true)
-	f.says("status", 2, "fallback")
+	commandSays(f, "status", 2, "fallback")
 	good(webs[0])
 	only("web1", false)
 	bad(webs[0])
 	only("web2", true)
 	noneFailed(t, load.Stop())
-	f.says("disable 192.168.0.102", 0, "new clients are refused")
+	commandSays(f, "disable 192.168.0.102", 0, "new clients are refused")
 }
 
 // at is the line of a real server in the table.
@@ -95,8 +96,8 @@ func only(t *testing.T, l *lab.Load, servers ...string) {
 // nobody else is left, and leaves when one is back.
 func TestPoolTiers(t *testing.T) {
 	f, webs := poolFarm(t)
-	f.start(quick("scheduler = \"wrr\"\n"+sorryKey, rs1, rs2, rs3+"\ntier = 2"))
-	load := f.client.Load("http://192.168.0.105/")
+	f.StartReady(farm.WebFile("scheduler = \"wrr\"\n"+sorryKey, farm.Real1, farm.Real2, rs3+"\ntier = 2"))
+	load := f.Client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2")
 	bad(webs[0])
 	only(t, load, "web2")
@@ -104,8 +105,8 @@ func TestPoolTiers(t *testing.T) {
 	only(t, load, "web3")
 	good(webs[0])
 	only(t, load, "web1")
-	f.awaitTable(at(web3, 0))
-	if why := real(f.status(), "web", web3+":80").WeightReason; why != "backup: 1 of the earlier tiers are up" {
+	f.AwaitTable(at(web3, 0))
+	if why := farm.FindReal(f.Status(), "web", web3+":80").WeightReason; why != "backup: 1 of the earlier tiers are up" {
 		t.Errorf("why: %q", why)
 	}
 	noneFailed(t, load.Stop())
@@ -115,17 +116,17 @@ func TestPoolTiers(t *testing.T) {
 // from them, and gives the traffic back.
 func TestPoolMinUp(t *testing.T) {
 	f, webs := poolFarm(t)
-	f.start(quick("scheduler = \"wrr\"\nmin_up = 2\n"+sorryKey, rs1, rs2, rs3))
-	load := f.client.Load("http://192.168.0.105/")
+	f.StartReady(farm.WebFile("scheduler = \"wrr\"\nmin_up = 2\n"+sorryKey, farm.Real1, farm.Real2, rs3))
+	load := f.Client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2", "web3")
 	bad(webs[0])
 	only(t, load, "web2", "web3")
 	bad(webs[1])
 	only(t, load, "sorry")
-	f.awaitTable(sorryLine, at(web3, 0))
+	f.AwaitTable(sorryLine, at(web3, 0))
 	good(webs[0])
 	only(t, load, "web1", "web3")
-	f.awaitTable("!" + sorryLine)
+	f.AwaitTable("!" + sorryLine)
 	noneFailed(t, load.Stop())
 }
 
@@ -133,31 +134,31 @@ func TestPoolMinUp(t *testing.T) {
 // nobody is taken out, until one refuses connections and until hold is over.
 func TestPoolFailOpen(t *testing.T) {
 	f, webs := poolFarm(t)
-	f.start(quick("scheduler = \"wrr\"\nfail_open = { percent = 50, within = \"5s\", hold = \"12s\" }\n"+sorryKey, rs1, rs2, rs3))
-	load := f.client.Load("http://192.168.0.105/")
+	f.StartReady(farm.WebFile("scheduler = \"wrr\"\nfail_open = { percent = 50, within = \"5s\", hold = \"12s\" }\n"+sorryKey, farm.Real1, farm.Real2, rs3))
+	load := f.Client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2", "web3")
 	bad(webs...)
-	f.eventually("fail-open", func(s status.Status) bool { return strings.Contains(s.Virtuals[0].FailOpen, "3 of 3") })
+	f.Await("fail-open", func(s status.Status) bool { return strings.Contains(s.Virtuals[0].FailOpen, "3 of 3") })
 	only(t, load, "web1", "web2", "web3")
-	f.awaitTable(at(web1, 1), at(web2, 1), at(web3, 1), "!"+sorryLine)
-	if m := f.director.Run("curl", "-s", "http://127.0.0.1:9117/metrics"); !strings.Contains(m, "ipvsd_virtual_fail_open{virtual=\"web\"} 1") {
+	f.AwaitTable(at(web1, 1), at(web2, 1), at(web3, 1), "!"+sorryLine)
+	if m := f.Host.Run("curl", "-s", "http://127.0.0.1:9117/metrics"); !strings.Contains(m, "ipvsd_virtual_fail_open{virtual=\"web\"} 1") {
 		t.Error("no metric says so")
 	}
 	good(webs[:2]...)
-	f.eventually("fail-open is over", func(s status.Status) bool { return s.Virtuals[0].FailOpen == "" })
-	f.awaitTable(at(web1, 1), at(web2, 1), at(web3, 0))
+	f.Await("fail-open is over", func(s status.Status) bool { return s.Virtuals[0].FailOpen == "" })
+	f.AwaitTable(at(web1, 1), at(web2, 1), at(web3, 0))
 	noneFailed(t, load.Report())
 
 	// Again, and for good: at last the fallback has the traffic.
 	good(webs...)
-	f.awaitTable(at(web3, 1))
+	f.AwaitTable(at(web3, 1))
 	bad(webs...)
-	f.eventually("fail-open again", func(s status.Status) bool { return s.Virtuals[0].FailOpen != "" })
+	f.Await("fail-open again", func(s status.Status) bool { return s.Virtuals[0].FailOpen != "" })
 	before := load.Report()
 	webs[2].Close()
-	f.awaitTable(at(web1, 1), at(web2, 1), at(web3, 0))
+	f.AwaitTable(at(web1, 1), at(web2, 1), at(web3, 0))
 	webs[2].Reopen()
-	f.awaitTable(at(web1, 0), at(web2, 0), at(web3, 0), sorryLine)
+	f.AwaitTable(at(web1, 0), at(web2, 0), at(web3, 0), sorryLine)
 	only(t, load, "sorry")
 	r := load.Stop()
 	if len(r.Failed) > 0 {
@@ -172,25 +173,25 @@ func TestPoolFailOpen(t *testing.T) {
 
 // TestPoolSlowStart brings a web server back: its part of the traffic grows.
 func TestPoolSlowStart(t *testing.T) {
-	f, webs := drFarm(t, 2)
-	f.start(quick("scheduler = \"wrr\"\nslow_start = \"10s\"\n", rs1, rs2))
-	f.awaitTable(at(web1, 100), at(web2, 100))
-	load := f.client.Load("http://192.168.0.105/")
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(farm.WebFile("scheduler = \"wrr\"\nslow_start = \"10s\"\n", farm.Real1, farm.Real2))
+	f.AwaitTable(at(web1, 100), at(web2, 100))
+	load := f.Client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2")
 	bad(webs[1])
 	only(t, load, "web1")
 	good(webs[1])
-	f.awaitTable(at(web1, 100), at(web2, 20))
+	f.AwaitTable(at(web1, 100), at(web2, 20))
 	begun := time.Now()
-	f.eventually("the status says so", func(s status.Status) bool {
-		return strings.HasPrefix(real(s, "web", web2+":80").WeightReason, "slow start: ")
+	f.Await("the status says so", func(s status.Status) bool {
+		return strings.HasPrefix(farm.FindReal(s, "web", web2+":80").WeightReason, "slow start: ")
 	})
-	f.reload(quick("scheduler = \"wrr\"\nslow_start = \"10s\"\nfallback = { address = \"127.0.0.1\" }\n", rs1, rs2))
-	f.awaitTable(at(web1, 100), at(web2, 60))
+	f.Reload(farm.WebFile("scheduler = \"wrr\"\nslow_start = \"10s\"\nfallback = { address = \"127.0.0.1\" }\n", farm.Real1, farm.Real2))
+	f.AwaitTable(at(web1, 100), at(web2, 60))
 	if s := share(load, begun, "web2"); s < 0.05 || s > 0.4 {
 		t.Errorf("while it began web2 had %.0f %% of the traffic", 100*s)
 	}
-	f.awaitTable(at(web1, 100), at(web2, 100))
+	f.AwaitTable(at(web1, 100), at(web2, 100))
 	if took := time.Since(begun); took < 5*time.Second {
 		t.Errorf("it took %s only, the reload has cut it short", took)
 	}
@@ -204,10 +205,10 @@ func TestPoolSlowStart(t *testing.T) {
 
 // TestPoolPercent shares the traffic as the file says in percent.
 func TestPoolPercent(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	f.start(quick("scheduler = \"wrr\"\n", rs1+"\nweight = \"75%\"", rs2+"\nweight = \"25%\""))
-	f.awaitTable(at(web1, 75), at(web2, 25))
-	load := f.client.Load("http://192.168.0.105/")
+	f, _ := farm.NewDR(t, 2)
+	f.StartReady(farm.WebFile("scheduler = \"wrr\"\n", farm.Real1+"\nweight = \"75%\"", farm.Real2+"\nweight = \"25%\""))
+	f.AwaitTable(at(web1, 75), at(web2, 25))
+	load := f.Client.Load("http://192.168.0.105/")
 	begun := time.Now()
 	time.Sleep(6 * time.Second)
 	if s := share(load, begun, "web1"); s < 0.68 || s > 0.82 {
@@ -218,12 +219,12 @@ func TestPoolPercent(t *testing.T) {
 
 // TestPoolAgent lets an agent on a web server set its part of the traffic.
 func TestPoolAgent(t *testing.T) {
-	f, _ := drFarm(t, 2)
+	f, _ := farm.NewDR(t, 2)
 	var says atomic.Value
 	says.Store("ready")
-	agent(t, f.nodes[0], func() string { return says.Load().(string) })
-	agent(t, f.nodes[1], func() string { return "up" })
-	f.start(`
+	agent(t, f.Nodes[0], func() string { return says.Load().(string) })
+	agent(t, f.Nodes[1], func() string { return "up" })
+	f.StartReady(`
 [[virtual]]
 name = "web"
 address = "192.168.0.105:80"
@@ -234,11 +235,11 @@ port = 9000
 interval = "500ms"
 timeout = "2s"
 [[virtual.real]]
-` + rs1 + "\n[[virtual.real]]\n" + rs2 + "\n")
-	load := f.client.Load("http://192.168.0.105/")
-	f.awaitTable(at(web1, 100), at(web2, 100))
+` + farm.Real1 + "\n[[virtual.real]]\n" + farm.Real2 + "\n")
+	load := f.Client.Load("http://192.168.0.105/")
+	f.AwaitTable(at(web1, 100), at(web2, 100))
 	says.Store("up 25%")
-	f.awaitTable(at(web1, 25), at(web2, 100))
+	f.AwaitTable(at(web1, 25), at(web2, 100))
 	begun := time.Now()
 	time.Sleep(5 * time.Second)
 	if s := share(load, begun, "web1"); s < 0.13 || s > 0.27 {
@@ -246,7 +247,7 @@ timeout = "2s"
 	}
 	says.Store("drain")
 	only(t, load, "web2")
-	if r := real(f.status(), "web", web1+":80"); r.State != status.StateUp || r.WeightReason != "from the check: 0 %, of weight 100" {
+	if r := farm.FindReal(f.Status(), "web", web1+":80"); r.State != status.StateUp || r.WeightReason != "from the check: 0 %, of weight 100" {
 		t.Errorf("status: %s, %q", r.State, r.WeightReason)
 	}
 	says.Store("100%")
@@ -277,25 +278,25 @@ func agent(t *testing.T, h *lab.Host, says func() string) {
 // TestPoolDamping lets a web server flap: it stays out while its check is good,
 // over a reload, too, until it is calm.
 func TestPoolDamping(t *testing.T) {
-	f, webs := drFarm(t, 2)
+	f, webs := farm.NewDR(t, 2)
 	file := "scheduler = \"wrr\"\ndamping = { falls = 2, within = \"60s\", calm = \"8s\" }\n"
-	f.start(quick(file, rs1, rs2))
-	load := f.client.Load("http://192.168.0.105/")
+	f.StartReady(farm.WebFile(file, farm.Real1, farm.Real2))
+	load := f.Client.Load("http://192.168.0.105/")
 	only(t, load, "web1", "web2")
 	for range 3 {
 		bad(webs[0])
-		f.awaitState("web", web1+":80", status.StateDown)
+		f.AwaitState("web", web1+":80", status.StateDown)
 		good(webs[0])
-		f.awaitState("web", web1+":80", status.StateUp)
+		f.AwaitState("web", web1+":80", status.StateUp)
 	}
 	calm := time.Now()
 	only(t, load, "web2")
-	f.reload(quick(file+sorryKey, rs1, rs2))
-	if r := real(f.status(), "web", web1+":80"); !r.Damped || r.State != status.StateUp || r.Weight != 0 {
+	f.Reload(farm.WebFile(file+sorryKey, farm.Real1, farm.Real2))
+	if r := farm.FindReal(f.Status(), "web", web1+":80"); !r.Damped || r.State != status.StateUp || r.Weight != 0 {
 		t.Errorf("after the reload: %+v", r)
 	}
 	only(t, load, "web2")
-	f.awaitTable(at(web1, 1))
+	f.AwaitTable(at(web1, 1))
 	if took := time.Since(calm); took < 7*time.Second {
 		t.Errorf("back in after %s", took)
 	}

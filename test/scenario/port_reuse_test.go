@@ -5,14 +5,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // reusePorts makes the client a proxy that has only 100 ports, and returns its load. A repeated SYN counts as a failure.
-func (f *farm) reusePorts() *lab.Load {
-	f.client.SetSysctl("net.ipv4.ip_local_port_range", "40000 40099")
-	f.client.SetSysctl("net.ipv4.tcp_tw_reuse", "1")
-	return f.client.Load("http://192.168.0.105/", lab.Every(40*time.Millisecond), lab.Deadline(900*time.Millisecond))
+func reusePorts(f *farm.Network) *lab.Load {
+	f.Client.SetSysctl("net.ipv4.ip_local_port_range", "40000 40099")
+	f.Client.SetSysctl("net.ipv4.tcp_tw_reuse", "1")
+	return f.Client.Load("http://192.168.0.105/", lab.Every(40*time.Millisecond), lab.Deadline(900*time.Millisecond))
 }
 
 // trackConnections makes the host track connections.
@@ -21,12 +22,10 @@ func trackConnections(h *lab.Host) {
 }
 
 // returnsToItsShare drains web1 until all ports belong to web2, and enables it again.
-func returnsToItsShare(t *testing.T, load *lab.Load, director *lab.Host, socket string) {
+func returnsToItsShare(t *testing.T, load *lab.Load, d *farm.Director) {
 	t.Helper()
 	for _, command := range []string{"drain", "enable"} {
-		if out, code := tryOn(t, director, command, "192.168.0.101", "--socket", socket); code != 0 {
-			t.Fatalf("%s: exit %d: %s", command, code, out)
-		}
+		d.Must(command, "192.168.0.101")
 		time.Sleep(8 * time.Second)
 	}
 	if r := load.Between(time.Now().Add(-4*time.Second), time.Now()); r.Servers["web1"].Count < r.OK/3 {
@@ -40,17 +39,17 @@ const reusedService = "address = \"192.168.0.105:80\"\nscheduler = \"rr\"\n"
 func TestReusedPorts(t *testing.T) {
 	for _, method := range []string{"dr", "tun", "nat"} {
 		t.Run(method, func(t *testing.T) {
-			f := newFarm(t, 2)
-			f.webs()
+			f := farm.New(t, 2)
+			f.StartWebs()
 			if method == "nat" {
-				f.behind()
+				f.RouteForNAT()
 			} else {
-				f.setup(method, vip4)
+				f.SetUpNodes(method, farm.VIP4)
 			}
-			trackConnections(f.director)
-			f.start(onBothNodes("web", reusedService+fmt.Sprintf("forward = %q", method)))
-			load := f.reusePorts()
-			returnsToItsShare(t, load, f.director, f.socket())
+			trackConnections(f.Host)
+			f.StartReady(onBothNodes("web", reusedService+fmt.Sprintf("forward = %q", method)))
+			load := reusePorts(f.Network)
+			returnsToItsShare(t, load, f.Director)
 			noneFailed(t, load.Stop())
 		})
 	}
@@ -59,41 +58,41 @@ func TestReusedPorts(t *testing.T) {
 // TestReusedPortsWithConntrack: another program, such as kube-proxy, turns net.ipv4.vs.conntrack on. Reused ports must not
 // wait. They get to a returning real server only with the cure in docs/connection-table.md.
 func TestReusedPortsWithConntrack(t *testing.T) {
-	f, _ := drFarm(t, 2)
-	trackConnections(f.director)
-	f.start(onBothNodes("web", reusedService))
-	f.director.SetSysctl("net.ipv4.vs.conntrack", "1")
+	f, _ := farm.NewDR(t, 2)
+	trackConnections(f.Host)
+	f.StartReady(onBothNodes("web", reusedService))
+	f.Host.SetSysctl("net.ipv4.vs.conntrack", "1")
 	time.Sleep(3 * time.Second)
-	load := f.reusePorts()
+	load := reusePorts(f.Network)
 	time.Sleep(10 * time.Second)
 
-	f.director.Run("iptables", "-t", "raw", "-A", "PREROUTING", "-d", vip4, "-p", "tcp", "--dport", "80", "-j", "CT", "--notrack")
-	f.director.SetSysctl("net.ipv4.vs.conn_reuse_mode", "2")
-	returnsToItsShare(t, load, f.director, f.socket())
+	f.Host.Run("iptables", "-t", "raw", "-A", "PREROUTING", "-d", farm.VIP4, "-p", "tcp", "--dport", "80", "-j", "CT", "--notrack")
+	f.Host.SetSysctl("net.ipv4.vs.conn_reuse_mode", "2")
+	returnsToItsShare(t, load, f.Director)
 	noneFailed(t, load.Stop())
 }
 
 // TestReusedPortsInCluster: the standby has old entries for all ports, many with the other real server. New connections
 // on these ports survive planned failovers, and synchronized ones the death of the active director.
 func TestReusedPortsInCluster(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, l := range c.lbs {
-		trackConnections(l.host)
+	c := farm.NewCluster(t, 2)
+	for _, l := range c.Directors {
+		trackConnections(l.Host)
 	}
-	c.startServices(onBothNodes("web", reusedService) + onBothNodes("echo", echoService+"\nscheduler = \"rr\""))
-	load := c.reusePorts()
-	returnsToItsShare(t, load, c.lbs[0].host, c.lbs[0].socket())
+	c.StartServices(onBothNodes("web", reusedService) + onBothNodes("echo", echoService+"\nscheduler = \"rr\""))
+	load := reusePorts(c.Network)
+	returnsToItsShare(t, load, c.Directors[0])
 	reuseAll := func() []*lab.Hold {
 		for range 101 { // an odd number, so that ports change their real server
-			c.client.Hold("tcp", vip4+":7").Stop()
+			c.Client.Hold("tcp", farm.VIP4+":7").Stop()
 			time.Sleep(30 * time.Millisecond)
 		}
 		time.Sleep(4 * time.Second)
-		return c.holdMany(20, vip4+":7")
+		return holdMany(c, 20, farm.VIP4+":7")
 	}
 	for _, to := range []string{"loadb2", "loadb1", "loadb2"} {
 		held := reuseAll()
-		c.failoverAndWait(to)
+		c.Directors[0].WantExit(0, "failover", "--to", to)
 		time.Sleep(5 * time.Second)
 		noneBroken(t, "failover to "+to, held)
 	}
@@ -101,7 +100,7 @@ func TestReusedPortsInCluster(t *testing.T) {
 
 	held := reuseAll()
 	time.Sleep(4 * time.Second)
-	c.lbs[1].die()
+	c.Directors[1].PowerOff()
 	time.Sleep(5 * time.Second)
 	noneBroken(t, "death", held)
 }
@@ -118,19 +117,19 @@ func TestNATWithSameClientPort(t *testing.T) {
 		{"a port for each service", 8, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := newFarm(t, 1)
-			f.behind()
-			f.director.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
-			f.nodes[0].Echo("tcp", ":7", "web1")
-			f.nodes[0].Echo("tcp", ":8", "web1")
+			f := farm.New(t, 1)
+			f.RouteForNAT()
+			f.Host.SetSysctl("net.ipv4.conf.all.send_redirects", "0")
+			f.Nodes[0].Echo("tcp", ":7", "web1")
+			f.Nodes[0].Echo("tcp", ":8", "web1")
 			const service = "[[virtual]]\naddress = \"192.168.0.105:%d\"\nforward = \"nat\"\nreal = [\"192.168.0.101:%d\"]\n"
-			f.start(fmt.Sprintf(service, 7, 7) + fmt.Sprintf(service, 8, c.secondPort))
+			f.StartReady(fmt.Sprintf(service, 7, 7) + fmt.Sprintf(service, 8, c.secondPort))
 			const serving = "-a -t 192.168.0.105:%d -r 192.168.0.101:%d -m -w 1"
-			f.awaitTable(fmt.Sprintf(serving, 7, 7), fmt.Sprintf(serving, 8, c.secondPort))
+			f.AwaitTable(fmt.Sprintf(serving, 7, 7), fmt.Sprintf(serving, 8, c.secondPort))
 
-			f.client.SetSysctl("net.ipv4.ip_local_port_range", "40000 40000")
-			held := f.client.Hold("tcp", vip4+":7")
-			if _, err := f.client.Get("tcp://"+vip4+":8", 5*time.Second); err != nil {
+			f.Client.SetSysctl("net.ipv4.ip_local_port_range", "40000 40000")
+			held := f.Client.Hold("tcp", farm.VIP4+":7")
+			if _, err := f.Client.Get("tcp://"+farm.VIP4+":8", 5*time.Second); err != nil {
 				t.Fatalf("the second connection: %v", err)
 			}
 			time.Sleep(time.Minute)

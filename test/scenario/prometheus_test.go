@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -34,7 +35,7 @@ type series struct {
 }
 
 func (tr *trial) prometheus() *prometheus {
-	t := tr.t
+	t := tr.T
 	dir := t.TempDir()
 	rules, err := filepath.Abs("../../deploy/prometheus/alerts.yml")
 	if err != nil {
@@ -50,20 +51,14 @@ scrape_configs:
     relabel_configs:
       - {source_labels: [__address__], regex: "192.168.0.11(.):9117", target_label: instance, replacement: "loadb$1"}
 `, rules)
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	proc := tr.client.Start("/usr/bin/prometheus", "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "data"),
+	farm.WriteFile(t, config, text, 0o600)
+	proc := tr.Client.Start("/usr/bin/prometheus", "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address="+prometheusPort, "--log.level=warn")
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("prometheus:\n%s", proc.Output())
-		}
-	})
+	farm.LogOnFailure(t, "prometheus", proc)
 	p := &prometheus{trial: tr, began: time.Now(), http: http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return tr.client.DialContext(ctx, network, addr)
+			return tr.Client.DialContext(ctx, network, addr)
 		},
 	}}}
 	lab.Within(t, time.Minute, "prometheus has scraped both directors", func() bool {
@@ -100,9 +95,9 @@ func (p *prometheus) ask(path string, q url.Values, data any) error {
 }
 
 func (p *prometheus) mustAsk(path string, q url.Values, data any) {
-	p.t.Helper()
+	p.T.Helper()
 	if err := p.ask(path, q, data); err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 }
 
@@ -119,7 +114,7 @@ var grafanaVariables = strings.NewReplacer("$__rate_interval", "10s", "$job", "i
 func (p *prometheus) dashboard() []shown {
 	text, err := os.ReadFile("../../deploy/grafana/ipvsd.json")
 	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	var file struct {
 		Panels []struct {
@@ -128,7 +123,7 @@ func (p *prometheus) dashboard() []shown {
 		}
 	}
 	if err := json.Unmarshal(text, &file); err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	var out []shown
 	for _, panel := range file.Panels {
@@ -147,37 +142,37 @@ func (p *prometheus) dashboard() []shown {
 // happens that the dashboard shows: each metric of docs/metrics.md is there, each
 // query of the dashboard has an answer, each alert can be evaluated.
 func TestPrometheus(t *testing.T) {
-	c := newCluster(t, 2)
+	c := farm.NewCluster(t, 2)
 	tr := newTrial(c)
-	file := func(i int) string { return "[http]\nlisten = \":9117\"\n" + c.file(i, relaxed) }
-	c.startWith(file)
+	file := func(i int) string { return "[http]\nlisten = \":9117\"\n" + c.File(i, relaxed) }
+	c.StartWith(file)
 	p := tr.prometheus()
 	tr.tutorialTraffic()
-	one, two := tr.lbs[0], tr.lbs[1]
+	one, two := tr.Directors[0], tr.Directors[1]
 	pause := func() { time.Sleep(4 * time.Second) }
 
 	pause()
-	c.nodes[1].Cut()
+	c.Nodes[1].Cut()
 	tr.await("web2 is down", func() bool {
-		return strings.Contains(one.metrics(), `ipvsd_real_server_up{virtual="web",real="192.168.0.102:80"} 0`)
+		return strings.Contains(scrapeMetrics(one), `ipvsd_real_server_up{virtual="web",real="192.168.0.102:80"} 0`)
 	})
 	pause()
-	c.nodes[1].Heal()
-	one.host.Run("ipvsadm", "-e", "-t", vip4+":80", "-r", "192.168.0.101:80", "-g", "-w", "7")
-	tr.await("the drift is repaired", func() bool { return !strings.Contains(one.host.Run("ipvsadm", "-Sn"), "-w 7") })
-	one.hangUp("not TOML")
-	tr.await("the reload is refused", func() bool { return one.status().Config.Error != "" })
-	one.reload(file(0))
-	one.host.Run(os.Getenv(binaryVar), "drain", "192.168.0.101:7", "--deadline", "1h", "--socket", one.socket())
+	c.Nodes[1].Heal()
+	one.Host.Run("ipvsadm", "-e", "-t", farm.VIP4+":80", "-r", "192.168.0.101:80", "-g", "-w", "7")
+	tr.await("the drift is repaired", func() bool { return !strings.Contains(one.Host.Run("ipvsadm", "-Sn"), "-w 7") })
+	one.HangUp("not TOML")
+	tr.await("the reload is refused", func() bool { return one.Status().Config.Error != "" })
+	one.Reload(file(0))
+	one.Must("drain", "192.168.0.101:7", "--deadline", "1h")
 	pause()
-	one.host.Run(os.Getenv(binaryVar), "failover", "--to", "loadb2", "--socket", one.socket())
+	one.Must("failover", "--to", "loadb2")
 	pause()
-	two.die()
+	two.PowerOff()
 	tr.awaitMove("loadb1")
 	pause()
-	two.host.Heal()
-	two.start(file(1))
-	tr.await("loadb2 is back", func() bool { return strings.Contains(two.metrics(), "ipvsd_ready 1") })
+	two.Host.Heal()
+	two.Start(file(1))
+	tr.await("loadb2 is back", func() bool { return strings.Contains(scrapeMetrics(two), "ipvsd_ready 1") })
 	pause()
 
 	p.names()
@@ -193,9 +188,9 @@ func TestPrometheus(t *testing.T) {
 	tr.end()
 }
 
-// metrics is a scrape as a person makes it; "" while nothing answers.
-func (l *lb) metrics() string {
-	text, _ := l.host.Try("curl", "-sf", "http://127.0.0.1:9117/metrics")
+// scrapeMetrics is a scrape as a person makes it; "" while nothing answers.
+func scrapeMetrics(l *farm.Director) string {
+	text, _ := l.Host.Try("curl", "-sf", "http://127.0.0.1:9117/metrics")
 	return text
 }
 
@@ -205,23 +200,20 @@ var notHere = regexp.MustCompile("^ipvsd_(certificate|discovery|real_server_down
 
 // names compares what was scraped with docs/metrics.md.
 func (p *prometheus) names() {
-	page, err := os.ReadFile("../../docs/metrics.md")
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	page := farm.ReadFile(p.T, "../../docs/metrics.md")
 	var list []string
 	p.mustAsk("label/__name__/values", nil, &list)
 	have := map[string]bool{}
 	for _, name := range list {
 		have[strings.TrimSuffix(name, "_bucket")] = true
 	}
-	rows := regexp.MustCompile("(?m)^\\| `(ipvsd_[a-z_]+)").FindAllStringSubmatch(string(page), -1)
+	rows := regexp.MustCompile("(?m)^\\| `(ipvsd_[a-z_]+)").FindAllStringSubmatch(page, -1)
 	if len(rows) < 30 {
-		p.t.Fatalf("docs/metrics.md: %d metrics", len(rows))
+		p.T.Fatalf("docs/metrics.md: %d metrics", len(rows))
 	}
 	for _, row := range rows {
 		if name := row[1]; !have[name] && !notHere.MatchString(name) {
-			p.t.Errorf("Prometheus has no %s", name)
+			p.T.Errorf("Prometheus has no %s", name)
 		}
 	}
 }
@@ -238,11 +230,11 @@ func (p *prometheus) rules() {
 	for _, g := range data.Groups {
 		for _, r := range g.Rules {
 			if n++; r.Health != "ok" {
-				p.t.Errorf("alert %s: %s %s", r.Name, r.Health, r.LastError)
+				p.T.Errorf("alert %s: %s %s", r.Name, r.Health, r.LastError)
 			}
 		}
 	}
 	if n == 0 {
-		p.t.Error("Prometheus has no rules")
+		p.T.Error("Prometheus has no rules")
 	}
 }

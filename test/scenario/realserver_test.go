@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -37,13 +37,13 @@ func nodeFarm(t *testing.T) (client, director *lab.Host, nodes []*lab.Host) {
 }
 
 func realserver(h *lab.Host, args ...string) string {
-	return h.Run(append([]string{os.Getenv(binaryVar), "realserver"}, args...)...)
+	return h.Run(append([]string{farm.Binary(), "realserver"}, args...)...)
 }
 
 // nodeStatus runs `realserver status` and returns what is missing.
 func nodeStatus(t *testing.T, h *lab.Host, args ...string) (missing []string, text string) {
 	t.Helper()
-	out, err := h.Try(append([]string{os.Getenv(binaryVar), "realserver", "status", "--json"}, args...)...)
+	out, err := h.Try(append([]string{farm.Binary(), "realserver", "status", "--json"}, args...)...)
 	var report struct {
 		Missing []struct{ What string }
 	}
@@ -154,7 +154,7 @@ func TestRealserverNDP(t *testing.T) {
 	lab.Eventually(t, "with the VIP on eth0 all three machines answer", func() bool {
 		return len(client.NDP(nodeVIP6, 3)) == 3
 	})
-	if out, err := nodes[0].Try(os.Getenv(binaryVar), "realserver", "setup", "--vip", nodeVIP6.String()); err == nil ||
+	if out, err := nodes[0].Try(farm.Binary(), "realserver", "setup", "--vip", nodeVIP6.String()); err == nil ||
 		!strings.Contains(out, "ip addr del "+nodeVIP6.String()+"/128 dev eth0") {
 		t.Errorf("setup with the VIP on eth0: %v, %s; want a refusal with the cure", err, out)
 	}
@@ -404,7 +404,7 @@ func TestRealserverOnDirector(t *testing.T) {
 	_, _, nodes := nodeFarm(t)
 	h := nodes[0]
 	h.Run("ipvsadm", "-A", "-t", "192.168.0.105:80", "-s", "rr")
-	out, err := h.Try(os.Getenv(binaryVar), "realserver", "setup", "--vip", nodeVIP4.String())
+	out, err := h.Try(farm.Binary(), "realserver", "setup", "--vip", nodeVIP4.String())
 	if err == nil || !strings.Contains(out, "tcp 192.168.0.105:80") || !strings.Contains(out, "so it is a director") {
 		t.Errorf("setup on a director: %v\n%s", err, out)
 	}

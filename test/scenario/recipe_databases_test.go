@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -63,7 +63,7 @@ func TestRecipePostgreSQL(t *testing.T) {
 	readFrom("db1", "db2")
 
 	t.Log("a switchover is called off, and a cut session frees its lock")
-	locker, observer := mustConnectPg(t, client, vip4), mustConnectPg(t, client, "192.168.0.101")
+	locker, observer := mustConnectPg(t, client, farm.VIP4), mustConnectPg(t, client, "192.168.0.101")
 	mustQueryPg(t, locker, "SELECT pg_advisory_lock(1)")
 	isFree := func() bool {
 		time.Sleep(time.Second)
@@ -146,7 +146,7 @@ func startPgLoad(t *testing.T, client *lab.Host) *pgLoad {
 
 func (l *pgLoad) write(ctx context.Context, client *lab.Host, name string, pause time.Duration) {
 	for n := 0; ctx.Err() == nil; time.Sleep(pause) {
-		conn, err := connectPg(ctx, client, vip4)
+		conn, err := connectPg(ctx, client, farm.VIP4)
 		if err != nil {
 			continue
 		}
@@ -258,7 +258,7 @@ ipvsd realserver setup --vip 192.168.0.105`)
 
 	t.Log("a cut session frees its lock")
 	const isFree = login + `192.168.0.101 -NBe "SELECT IS_FREE_LOCK('row')" | grep -x `
-	r.serve("client", `sh -c "(echo \"SELECT GET_LOCK('row', 0);\"; sleep 100) | `+login+vip4+`"`)
+	r.serve("client", `sh -c "(echo \"SELECT GET_LOCK('row', 0);\"; sleep 100) | `+login+farm.VIP4+`"`)
 	r.await("client", isFree+"0")
 	time.Sleep(time.Second) // keepalives begin only when the client has acknowledged the answer
 	r.sh("lb1", "ipvsd disable 192.168.0.101; ipvsd enable 192.168.0.101")
@@ -279,11 +279,8 @@ ipvsd realserver setup --vip 192.168.0.105`)
 // databaseSettings returns the pieces of code in the text of docs/databases.md that have one of the prefixes.
 func databaseSettings(t *testing.T, prefixes ...string) (found []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/databases.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for code := range strings.SplitSeq(string(page), "`") {
+	page := farm.ReadFile(t, "../../docs/databases.md")
+	for code := range strings.SplitSeq(page, "`") {
 		if slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(code, p) }) {
 			found = append(found, code)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -23,7 +24,7 @@ func TestRecipeDNS(t *testing.T) {
 	r.runRest()
 	answerFrom := func(when, network string, want ...string) {
 		t.Helper()
-		for _, vip := range []string{vip4, vip6} {
+		for _, vip := range []string{farm.VIP4, farm.VIP6} {
 			var got []string
 			for range 4 {
 				got = append(got, dnsServerName(r.hosts["client"], network, vip))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -19,7 +20,7 @@ func TestRecipeKubernetes(t *testing.T) {
 	r := newRecipe(t, "docs/kubernetes.md", map[string]string{"cp1": "web1", "cp2": "web2", "cp3": "lb1", "lb": "lb2"})
 	r.env = append(r.env, "KUBECONFIG="+filepath.Join(r.dir, "super-admin.conf"), "HOME="+r.dir)
 	holds := func(name string) bool {
-		return slices.Contains(r.hosts[name].Addrs("eth0"), netip.MustParsePrefix(vip4+"/32"))
+		return slices.Contains(r.hosts[name].Addrs("eth0"), netip.MustParsePrefix(farm.VIP4+"/32"))
 	}
 	r.runUntil("kubectl")
 	lab.Eventually(t, "a node holds the VIP before an API server runs", func() bool { return holds("cp1") || holds("cp2") || holds("cp3") })

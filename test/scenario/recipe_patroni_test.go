@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -72,7 +73,7 @@ CREATE TABLE writes (id text, server text DEFAULT current_setting('lab.name')); 
 	r.await("db2", "psql -h 127.0.0.1 -U postgres -c 'SELECT state FROM pg_stat_replication' | grep streaming")
 
 	t.Log("the primary dies during a query")
-	waiting := mustConnectPg(t, client, vip4)
+	waiting := mustConnectPg(t, client, farm.VIP4)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	query := waiting.Exec(ctx, "SELECT pg_sleep(3600)")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -79,10 +80,6 @@ func (r *recipe) await(host, text string) {
 func (r *recipe) serve(host, command string) *lab.Proc {
 	h := r.hosts[host]
 	p := h.StartCmd(r.command(r.t.Context(), h, "exec "+command))
-	r.t.Cleanup(func() {
-		if r.t.Failed() {
-			r.t.Logf("%s# %s\n%s", host, command, p.Output())
-		}
-	})
+	farm.LogOnFailure(r.t, host+"# "+command, p)
 	return p
 }

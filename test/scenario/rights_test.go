@@ -2,13 +2,13 @@ package scenario
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -23,7 +23,7 @@ func TestLdirectordStalePIDFile(t *testing.T) {
 		`exec setpriv --ruid=65534 perl -e 'sleep 999' ldirectord start`,
 		`exec -a ldirectord sleep 999`, // as a set-user-ID program that a user has started
 	} {
-		other := f.director.Start("bash", "-c", script)
+		other := f.Host.Start("bash", "-c", script)
 		lab.Eventually(t, "it has its command line", func() bool {
 			return !strings.Contains(f.read(fmt.Sprintf("/proc/%d/cmdline", other.PID())), "exec")
 		})
@@ -33,7 +33,7 @@ func TestLdirectordStalePIDFile(t *testing.T) {
 			f.want(1, "ldirectord status", "stale pid file")
 			f.want(0, "ldirectord "+action)
 		}
-		if _, err := f.client.Get("http://"+vip4+"/", time.Second); err != nil || !other.Running() {
+		if _, err := f.Client.Get("http://"+farm.VIP4+"/", time.Second); err != nil || !other.Running() {
 			t.Fatalf("%s: a client: %v; the process runs: %t", script, err, other.Running())
 		}
 		pid := f.pid("ldirectord")
@@ -43,60 +43,60 @@ func TestLdirectordStalePIDFile(t *testing.T) {
 		if files := f.pidFiles(); len(files) > 0 {
 			t.Fatalf("stop has left the pid files %v", files)
 		}
-		f.director.Run("ipvsadm", "-C")
+		f.Host.Run("ipvsadm", "-C")
 	}
 
 	// Other users still find the daemon, and root does so if its lock file was removed.
 	f.want(0, "ldirectord start")
-	f.director.Run("sh", "-ec", `install "$0" /run/ldirectord; rm /run/ipvsd-ldirectord/*.lock
-		`+asNobody+"/run/ldirectord status", os.Getenv(binaryVar))
+	f.Host.Run("sh", "-ec", `install "$0" /run/ldirectord; rm /run/ipvsd-ldirectord/*.lock
+		`+asNobody+"/run/ldirectord status", farm.Binary())
 	f.want(0, "ldirectord status", "is running")
 }
 
 // shadowUsers is a farm that serves clients without ipvsd. Its director has the users ipvsd, mon and bob. /run/check is
 // a program of root, and /run/mon/check one of mon; both write their user ID and capabilities to /run/out/ran.
-type shadowUsers struct{ *farm }
+type shadowUsers struct{ *farm.Farm }
 
 func newShadowUsers(t *testing.T) shadowUsers {
-	farm, _ := drFarm(t, 2)
-	f := shadowUsers{farm}
-	f.director.Own("/etc")
-	f.director.Private("/run")
-	f.director.AddAddr("eth0", vip4+"/32")
+	base, _ := farm.NewDR(t, 2)
+	f := shadowUsers{base}
+	f.Host.Own("/etc")
+	f.Host.Private("/run")
+	f.Host.AddAddr("eth0", farm.VIP4+"/32")
 	f.sh(`sed -i '/^\(ipvsd\|mon\|bob\|keepalived_script\):/d' /etc/passwd /etc/group
 		id=4000; for name in ipvsd mon bob; do id=$((id+1)); echo $name:x:$id:$id::/:/bin/false >>/etc/passwd; echo $name:x:$id: >>/etc/group; done
 		install -d -m 777 /run/out; install -d -o mon /run/mon; install -d -o ipvsd /run/ipvsd
 		printf '#!/bin/sh\numask 0; echo $(id -u) $(grep ^CapPrm /proc/self/status | tr -dc 1-9) >>/run/out/ran\n' >/run/check
 		chmod 755 /run/check; install -o mon /run/check /run/mon/check; install -o bob /run/check /run/bob
-		ipvsadm -A -t ` + vip4 + `:80 -s rr; ipvsadm -a -t ` + vip4 + `:80 -r 192.168.0.101 -g`)
+		ipvsadm -A -t ` + farm.VIP4 + `:80 -s rr; ipvsadm -a -t ` + farm.VIP4 + `:80 -r 192.168.0.101 -g`)
 	return f
 }
 
 func (f shadowUsers) sh(script string) string {
-	f.t.Helper()
-	return strings.TrimSpace(f.director.Run("sh", "-ec", "umask 022; "+script))
+	f.T.Helper()
+	return strings.TrimSpace(f.Host.Run("sh", "-ec", "umask 022; "+script))
 }
 
 func (f shadowUsers) put(path, text string) {
-	f.t.Helper()
-	f.director.Run("sh", "-c", `umask 022; printf %s "$1" >"$0"`, path, text)
+	f.T.Helper()
+	f.Host.Run("sh", "-c", `umask 022; printf %s "$1" >"$0"`, path, text)
 }
 
 // users returns who has run a check since the last call. Only root may have had capabilities.
 func (f shadowUsers) users() string {
-	f.t.Helper()
+	f.T.Helper()
 	time.Sleep(5 * time.Second)
 	return f.sh("touch /run/out/ran; sed 's/^0 .*/0/' /run/out/ran | sort -u; rm /run/out/ran")
 }
 
 func checkTOML(command string) string {
-	return "[director]\nautoreload = true\n[[virtual]]\naddress = \"" + vip4 + ":80\"\nscheduler = \"rr\"\n" +
+	return "[director]\nautoreload = true\n[[virtual]]\naddress = \"" + farm.VIP4 + ":80\"\nscheduler = \"rr\"\n" +
 		"check = { type = \"external\", interval = \"2s\", timeout = \"2s\", command = [" + command + "] }\n" +
 		"real = [{ address = \"192.168.0.101\" }]\n"
 }
 
 func checkKeepalived(global, check string) string {
-	return "global_defs {\n" + global + "\n}\nvirtual_server " + vip4 + " 80 {\ndelay_loop 2\nlb_algo rr\nlb_kind DR\nprotocol TCP\n" +
+	return "global_defs {\n" + global + "\n}\nvirtual_server " + farm.VIP4 + " 80 {\ndelay_loop 2\nlb_algo rr\nlb_kind DR\nprotocol TCP\n" +
 		"real_server 192.168.0.101 80 {\nMISC_CHECK {\n" + check + "\n}\n}\n}\n"
 }
 
@@ -104,7 +104,7 @@ func checkKeepalived(global, check string) string {
 // another user. The shadow still reads the kernel's table.
 func TestShadowGivesUpRoot(t *testing.T) {
 	f := newShadowUsers(t)
-	load := f.client.Load("http://"+vip4+"/", lab.Every(time.Second))
+	load := f.Client.Load("http://"+farm.VIP4+"/", lab.Every(time.Second))
 	const root, ipvsd, mon, nobody = "0", "4001", "4002", "65534"
 	const own = "misc_path /run/check"
 	f.put("/run/list.json", `[{"targets": ["192.168.0.101:80"]}]`)
@@ -117,7 +117,7 @@ func TestShadowGivesUpRoot(t *testing.T) {
 		{"program.toml", checkTOML(`"/run/mon/check"`), "", mon},
 		{"two.toml", checkTOML(`"/bin/sh", "-c", "/run/mon/check && /run/bob"`), "", nobody},
 		{"discovered.toml", discovered, "", mon},
-		{"program.cf", "checkinterval=2\nvirtual=" + vip4 + ":80\n\treal=192.168.0.101:80 gate\n\tscheduler=rr\n\tchecktype=external\n" +
+		{"program.cf", "checkinterval=2\nvirtual=" + farm.VIP4 + ":80\n\treal=192.168.0.101:80 gate\n\tscheduler=rr\n\tchecktype=external\n" +
 			"\tcheckcommand=/run/mon/check\n", "", mon},
 		{"roots.conf", checkKeepalived("", own), "", root},
 		{"user.conf", checkKeepalived("script_user bob", own+"\nuser mon"), "chmod 600 /run/user.conf", mon},
@@ -128,20 +128,18 @@ func TestShadowGivesUpRoot(t *testing.T) {
 	} {
 		f.put("/run/"+c.name, c.text)
 		f.sh(c.script)
-		f.shadow("/run/" + c.name)
-		got, s := f.users(), f.status().Shadow
+		startShadow(f.Farm, "/run/"+c.name)
+		got, s := f.users(), f.Status().Shadow
 		if got != c.want || s.Error != "" || s.Differing != 0 {
 			t.Errorf("%s: the checks ran as %q, want %s; %+v", c.name, got, c.want, s)
 		}
-		f.end(syscall.SIGTERM)
+		endDirector(f.Farm, syscall.SIGTERM)
 		f.sh("rm -f /run/out/ran")
 	}
 	noneFailed(t, load.Stop())
 
 	f.put("/run/unknown.conf", checkKeepalived("script_user eve", own))
-	if out, code := f.try("director", "--shadow", "-c", "/run/unknown.conf", "--socket", f.socket()); code != 1 || !strings.Contains(out, `"eve"`) {
-		t.Errorf("an unknown user: exit %d\n%s", code, out)
-	}
+	says(t, f.WantExit(1, "director", "--shadow", "-c", "/run/unknown.conf"), `"eve"`)
 }
 
 // TestShadowReloadGivesNoRights: a reload brings no program of a user whose rights the shadow doesn't have.
@@ -158,15 +156,15 @@ func TestShadowReloadGivesNoRights(t *testing.T) {
 	} {
 		f.put(file, checkTOML(c.first))
 		f.sh(c.before)
-		f.shadow(file)
+		startShadow(f.Farm, file)
 		f.sh(c.between)
 		f.put(file, checkTOML(c.second))
-		f.eventually("the shadow has read the file", func(s status.Status) bool { return s.Config.Reloads["ok"]+s.Config.Reloads["refused"] > 0 })
-		got, refusal := f.users(), f.status().Config.Error
+		f.Await("the shadow has read the file", func(s status.Status) bool { return s.Config.Reloads["ok"]+s.Config.Reloads["refused"] > 0 })
+		got, refusal := f.users(), f.Status().Config.Error
 		if got != c.want || !strings.Contains(refusal, c.refusal) {
 			t.Errorf("%+v: the checks ran as %q; error %q", c, got, refusal)
 		}
-		f.end(syscall.SIGTERM)
+		endDirector(f.Farm, syscall.SIGTERM)
 		f.sh("rm -f /run/out/ran " + file)
 	}
 }
@@ -178,15 +176,18 @@ func TestSocketInDirectoryOfAnother(t *testing.T) {
 	f.sh("mkdir /etc/closed; cd /run/ipvsd; ln -s /etc/closed/file a.sock.lock; ln -s /etc/closed link; chown -h ipvsd *")
 	for _, command := range [][]string{{"director"}, {"director", "--shadow"}} {
 		for socket, want := range map[string]string{"a.sock": "is a symbolic link", "link/a.sock": "can replace", "link/new/a.sock": "can replace"} {
-			argv := append([]string{"timeout", "10", os.Getenv(binaryVar)}, append(command, "-c", "/run/own.toml", "--socket", "/run/ipvsd/"+socket)...)
-			out, _ := f.director.Try(argv...)
+			argv := append([]string{"timeout", "10", farm.Binary()}, append(command, "-c", "/run/own.toml", "--socket", "/run/ipvsd/"+socket)...)
+			out, _ := f.Host.Try(argv...)
 			if made := f.sh("ls /etc/closed"); made != "" || !strings.Contains(out, want) {
 				t.Fatalf("%v with %s has made %q:\n%s", command, socket, made, out)
 			}
 		}
 	}
-	f.director.Start(os.Getenv(binaryVar), "director", "--shadow", "-c", "/run/own.toml", "--socket", "/run/ipvsd/b.sock")
-	lab.Eventually(t, "the shadow answers", func() bool { _, code := f.try("status", "--socket", "/run/ipvsd/b.sock"); return code != 1 })
+	f.Host.Start(farm.Binary(), "director", "--shadow", "-c", "/run/own.toml", "--socket", "/run/ipvsd/b.sock")
+	lab.Eventually(t, "the shadow answers", func() bool {
+		_, code := farm.TryOn(t, f.Host, "status", "--socket", "/run/ipvsd/b.sock")
+		return code != 1
+	})
 	if got := f.sh("stat -c '%U:%G %a' /run/ipvsd/b.sock"); got != "root:ipvsd 660" {
 		t.Errorf("the socket: %s", got)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -51,11 +52,7 @@ var routingSection = regexp.MustCompile(`(?m)^[#!] ---- (.*) ----$`)
 // lines tell users to do.
 func (r *routed) example(h *lab.Host, name, protocol string) string {
 	r.t.Helper()
-	b, err := os.ReadFile(filepath.Join("../../deploy/routing", name))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	text := string(b)
+	text := farm.ReadFile(r.t, filepath.Join("../../deploy/routing", name))
 	sections := routingSection.FindAllStringSubmatchIndex(text, -1)
 	if len(sections) != 2 {
 		r.t.Fatalf("%s has %d sections, want 2", name, len(sections))
@@ -71,9 +68,7 @@ func (r *routed) example(h *lab.Host, name, protocol string) string {
 		text = r.edit.Replace(text)
 	}
 	file := filepath.Join(r.t.TempDir(), h.Name+".conf")
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		r.t.Fatal(err)
-	}
+	farm.WriteFile(r.t, file, text, 0o644)
 	return file
 }
 
@@ -167,9 +162,7 @@ interface = "lo"
 address = %[2]q
 interface = "lo"
 `, sharedVIP4, sharedVIP6)
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		r.t.Fatal(err)
-	}
+	farm.WriteFile(r.t, file, text, 0o644)
 	got := ""
 	for _, f := range examine(r.t, h, "-c", file).Findings {
 		if f.Check == "routing" || f.Check == "file" {
@@ -243,12 +236,9 @@ func TestRoutingDaemons(t *testing.T) {
 // TestTwoSites has a director in each of two sites. The router uses the second one,
 // set up as docs/many-directors.md says, only while the first one is cut off.
 func TestTwoSites(t *testing.T) {
-	page, err := os.ReadFile("../../docs/many-directors.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := farm.ReadFile(t, "../../docs/many-directors.md")
 	block := func(daemon string) string {
-		_, text, _ := strings.Cut(string(page), "```text site="+daemon+"\n")
+		_, text, _ := strings.Cut(page, "```text site="+daemon+"\n")
 		text, _, _ = strings.Cut(text, "\n```")
 		return text
 	}

@@ -5,55 +5,54 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // restartTogether restarts directors as systemctl does. between runs while none of them has a process.
-func restartTogether(between func(), lbs ...*lb) {
+func restartTogether(between func(), lbs ...*farm.Director) {
 	for _, l := range lbs {
-		l.proc.Signal(syscall.SIGUSR2)
+		l.Proc.Signal(syscall.SIGUSR2)
 	}
 	for _, l := range lbs {
-		if err := l.proc.Wait(15 * time.Second); err != nil {
-			l.t.Fatalf("%s: restart: %v", l.name, err)
-		}
+		l.AwaitExit(15 * time.Second)
 	}
 	if between != nil {
 		between()
 	}
 	for _, l := range lbs {
-		l.start(mustRead(l.t, l.config()))
+		l.Launch()
 	}
 }
 
 // The new process of the standby receives no advert from the holder, so it reads the length of its wait from the state file.
 func TestDeathWhileStandbyRestarts(t *testing.T) {
-	c := newCluster(t, 3)
-	c.startAll("")
+	c := farm.NewCluster(t, 3)
+	c.StartAll("")
 	time.Sleep(5 * time.Second)
-	restartTogether(c.lbs[0].die, c.lbs[2])
+	restartTogether(c.Directors[0].PowerOff, c.Directors[2])
 	began := time.Now()
-	lab.Eventually(t, "another director has the VIP", func() bool { return c.lbs[1].hasVIP() || c.lbs[2].hasVIP() })
+	lab.Eventually(t, "another director has the VIP", func() bool { return c.Directors[1].HoldsVIP() || c.Directors[2].HoldsVIP() })
 	if got, want := time.Since(began), 1500*time.Millisecond; got > want {
 		t.Errorf("no holder for %v after the start, want at most %v", got, want)
 	}
 }
 
 // duringFailover runs "ipvsd failover" under traffic, and event when lb2 has the VIP. The command must fail and leave it on lb1.
-func (s *site) duringFailover(on *lb, event func()) {
-	s.t.Helper()
-	load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
+func (s *site) duringFailover(on *farm.Director, event func()) {
+	s.T.Helper()
+	load := s.Client.Load(siteURL, lab.Every(50*time.Millisecond))
 	defer load.Stop()
 	exit := make(chan int, 1)
 	go func() {
-		out, code := tryOn(s.t, on.host, "failover", "--socket", on.socket())
-		s.t.Log(out)
+		out, code := on.Try("failover")
+		s.T.Log(out)
 		exit <- code
 	}()
-	lab.Eventually(s.t, "lb2 has the VIP", func() bool { return s.has(s.two) })
+	lab.Eventually(s.T, "lb2 has the VIP", func() bool { return s.has(s.two) })
 	event()
 	if got := <-exit; got != 1 {
-		s.t.Errorf("exit status: got %d, want 1", got)
+		s.T.Errorf("exit status: got %d, want 1", got)
 	}
 	time.Sleep(10 * time.Second)
 	s.expectHolder("after the command", s.one)
@@ -62,15 +61,15 @@ func (s *site) duringFailover(on *lb, event func()) {
 func TestSecondEventDuringFailover(t *testing.T) {
 	s := newSite(t, "dr")
 	s.pair("", "")
-	undo := filterInSwitch(s.two.host, siteVIP)
+	undo := filterInSwitch(s.two.Host, siteVIP)
 	t.Log("the source restarts")
 	s.duringFailover(s.two, func() { restartTogether(nil, s.one) })
 	t.Log("the target restarts")
 	s.duringFailover(s.one, func() { restartTogether(nil, s.two) })
 	t.Log("the source restarts, and a hook delays the verdict")
-	s.one.reload(s.file(s.one, "hooks.active = [\"/bin/true\"]"))
+	s.one.Reload(s.file(s.one, "hooks.active = [\"/bin/true\"]"))
 	s.duringFailover(s.one, func() { restartTogether(nil, s.one) })
 	undo()
 	t.Log("the target stops")
-	s.duringFailover(s.one, s.two.stop)
+	s.duringFailover(s.one, s.two.Stop)
 }

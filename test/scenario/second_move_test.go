@@ -5,25 +5,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestMovesWithoutPause: a script begins each move as soon as the one before has returned.
 func TestMovesWithoutPause(t *testing.T) {
-	for directors, more := range map[int]string{2: witnessed, 3: ""} {
+	for directors, more := range map[int]string{2: farm.Witnessed, 3: ""} {
 		t.Run(fmt.Sprint(directors), func(t *testing.T) {
-			c := newCluster(t, directors)
-			c.startAll(more)
+			c := farm.NewCluster(t, directors)
+			c.StartAll(more)
 			time.Sleep(syncDelay)
-			load := c.client.Load("http://192.168.0.105/", lab.Every(5*time.Millisecond))
+			load := c.Client.Load("http://192.168.0.105/", lab.Every(5*time.Millisecond))
 			for range 3 {
-				c.failover("loadb2")
-				c.failover("loadb1")
+				forceFailover(c, "loadb2")
+				forceFailover(c, "loadb1")
 			}
-			c.oneHolder("loadb1")
-			c.failover("loadb2")
-			c.lbs[1].stop()
-			c.oneHolder("loadb1")
+			c.AwaitHolder("loadb1")
+			forceFailover(c, "loadb2")
+			c.Directors[1].Stop()
+			c.AwaitHolder("loadb1")
 			time.Sleep(time.Second)
 			r := load.Stop()
 			t.Log(r)

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -20,7 +20,7 @@ const noticeWithin = 15 * time.Second
 
 // servedFarm is a farm with one virtual service "web" and two real servers, whose checks ask their own addresses.
 type servedFarm struct {
-	*farm
+	*farm.Farm
 	ipv6 bool
 	vip  string
 }
@@ -28,21 +28,21 @@ type servedFarm struct {
 // newServedFarm starts the director. selector has the keys that select the packets; "": the VIP and port 80.
 func newServedFarm(t *testing.T, method string, ipv6 bool, selector string) *servedFarm {
 	t.Helper()
-	f := &servedFarm{farm: newFarm(t, 2), ipv6: ipv6, vip: vip4}
+	f := &servedFarm{Farm: farm.New(t, 2), ipv6: ipv6, vip: farm.VIP4}
 	if ipv6 {
-		f.vip = vip6
+		f.vip = farm.VIP6
 	}
-	f.webs()
+	f.StartWebs()
 	if method == "nat" {
-		f.behind()
+		f.RouteForNAT()
 	} else {
-		f.setup(method, f.vip)
+		f.SetUpNodes(method, f.vip)
 	}
 	if selector == "" {
 		selector = fmt.Sprintf("[[virtual]]\naddress = %q", target(f.vip, 80))
 	}
-	address := func(i int) string { return netip.MustParseAddrPort(f.node(i, ipv6)).Addr().String() }
-	f.start(fmt.Sprintf("%s\nname = \"web\"\nscheduler = \"rr\"\nforward = %q\nreal = [{ address = %q }, { address = %q }]\n"+
+	address := func(i int) string { return netip.MustParseAddrPort(f.Node(i, ipv6)).Addr().String() }
+	f.StartReady(fmt.Sprintf("%s\nname = \"web\"\nscheduler = \"rr\"\nforward = %q\nreal = [{ address = %q }, { address = %q }]\n"+
 		"check = { type = \"connect\", port = 80, interval = \"5s\" }\n", selector, method, address(0), address(1)))
 	return f
 }
@@ -50,7 +50,7 @@ func newServedFarm(t *testing.T, method string, ipv6 bool, selector string) *ser
 func (f *servedFarm) url() string { return "http://" + target(f.vip, 80) + "/" }
 
 func (f *servedFarm) iptables(h *lab.Host, rule string) {
-	f.t.Helper()
+	f.T.Helper()
 	program := "iptables"
 	if f.ipv6 {
 		program = "ip6tables"
@@ -59,38 +59,36 @@ func (f *servedFarm) iptables(h *lab.Host, rule string) {
 }
 
 // awaitClientFailure waits until the clients of the first virtual service fail on exactly these real servers.
-func (f *farm) awaitClientFailure(reason string, reals ...string) {
-	f.t.Helper()
+func awaitClientFailure(f *farm.Farm, reason string, reals ...string) {
+	f.T.Helper()
 	began := time.Now()
 	var got *status.ClientFailure
 	if !poll(noticeWithin, func() bool {
-		got = f.status().Virtuals[0].ClientsFail
+		got = f.Status().Virtuals[0].ClientsFail
 		return got != nil && slices.Equal(got.Reals, reals) && strings.Contains(got.Reason, reason)
 	}) {
-		f.t.Fatalf("want clients to fail on %v because %q, got %+v", reals, reason, got)
+		f.T.Fatalf("want clients to fail on %v because %q, got %+v", reals, reason, got)
 	}
-	f.t.Logf("noticed after %v: %s", time.Since(began).Round(100*time.Millisecond), got.Reason)
+	f.T.Logf("noticed after %v: %s", time.Since(began).Round(100*time.Millisecond), got.Reason)
 }
 
 // awaitGreen waits until clients no longer fail, and checks that the status has no other problem.
-func (f *farm) awaitGreen() {
-	f.t.Helper()
-	if !poll(noticeWithin, func() bool { s := f.status(); return s.Virtuals[0].ClientsFail == nil && !hasDoctorError(s) }) {
-		f.t.Fatalf("the clients are served again, but: %+v, %+v", f.status().Virtuals[0].ClientsFail, f.status().Doctor)
+func awaitGreen(f *farm.Farm) {
+	f.T.Helper()
+	if !poll(noticeWithin, func() bool { s := f.Status(); return s.Virtuals[0].ClientsFail == nil && !hasDoctorError(s) }) {
+		f.T.Fatalf("the clients are served again, but: %+v, %+v", f.Status().Virtuals[0].ClientsFail, f.Status().Doctor)
 	}
-	if out, code := f.try("status", "--socket", f.socket()); code != 0 {
-		f.t.Errorf("status: exit %d\n%s", code, out)
-	}
+	f.WantExit(0, "status")
 }
 
 // TestClientsFailByNAT has real servers whose answers bypass the director. Everything that an operator looks at says so.
 func TestClientsFailByNAT(t *testing.T) {
 	f := newServedFarm(t, "nat", false, "")
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		h.Run("ip", "route", "flush", "table", "100")
 	}
-	load := f.client.Load(f.url(), lab.Every(200*time.Millisecond))
-	f.awaitClientFailure("no answers come back", f.node(0, false), f.node(1, false))
+	load := f.Client.Load(f.url(), lab.Every(200*time.Millisecond))
+	awaitClientFailure(f.Farm, "no answers come back", f.Node(0, false), f.Node(1, false))
 	if r := load.Report(); r.OK > 0 {
 		t.Errorf("clients are served: %v", r)
 	}
@@ -104,19 +102,17 @@ func TestClientsFailByNAT(t *testing.T) {
 		{"explain", "Clients of web have failed since", 0},
 		{"explain 192.168.0.101", "set snat", 0},
 	} {
-		if out, code := f.try(append(strings.Fields(tt.args), "--socket", f.socket())...); code != tt.code || !strings.Contains(out, tt.want) {
-			t.Errorf("%s: exit %d, want %d and %q:\n%s", tt.args, code, tt.code, tt.want, out)
-		}
+		says(t, f.WantExit(tt.code, strings.Fields(tt.args)...), tt.want)
 	}
-	page, err := f.director.Get("http://127.0.0.1:9117/metrics", time.Second)
+	page, err := f.Host.Get("http://127.0.0.1:9117/metrics", time.Second)
 	if !strings.Contains(page, `ipvsd_virtual_clients_failing{virtual="web"} 1`) {
 		t.Errorf("the metric is not 1: %v\n%s", err, page)
 	}
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		h.Run("ip", "route", "add", "192.168.0.1/32", "via", "192.168.0.103", "table", "100")
 	}
-	f.awaitGreen()
-	if log := f.proc.Output(); strings.Count(log, `msg="clients fail"`) != 1 || strings.Count(log, `msg="clients no longer fail"`) != 1 {
+	awaitGreen(f.Farm)
+	if log := f.Proc.Output(); strings.Count(log, `msg="clients fail"`) != 1 || strings.Count(log, `msg="clients no longer fail"`) != 1 {
 		t.Error("want one log line for the start and one for the end")
 	}
 }
@@ -128,9 +124,9 @@ func TestClientsFail(t *testing.T) {
 	// firewall adds a rule on the director (-1) or on a real server.
 	firewall := func(node int, rule string) fault {
 		return func(f *servedFarm) func() {
-			h := f.director
+			h := f.Host
 			if node >= 0 {
-				h = f.nodes[node]
+				h = f.Nodes[node]
 			}
 			rule := strings.ReplaceAll(rule, "VIP", f.vip)
 			f.iptables(h, "-I "+rule)
@@ -138,17 +134,17 @@ func TestClientsFail(t *testing.T) {
 		}
 	}
 	noVIP := func(f *servedFarm) func() {
-		f.nodes[0].Run("ip", "address", "flush", "to", f.vip)
-		return func() { f.nodes[0].Run(os.Getenv(binaryVar), "realserver", "setup", "--vip", f.vip) }
+		f.Nodes[0].Run("ip", "address", "flush", "to", f.vip)
+		return func() { f.Nodes[0].Run(farm.Binary(), "realserver", "setup", "--vip", f.vip) }
 	}
 	frozen := func(f *servedFarm) func() {
-		f.director.SetSysctl("net.ipv4.vs.run_estimation", "0")
+		f.Host.SetSysctl("net.ipv4.vs.run_estimation", "0")
 		return noVIP(f)
 	}
 	noWayBack := func(f *servedFarm) func() {
-		client := f.client.Addr(map[bool]string{false: "4", true: "6"}[f.ipv6]).String()
-		f.nodes[1].Run("ip", "route", "add", "blackhole", client)
-		return func() { f.nodes[1].Run("ip", "route", "del", "blackhole", client) }
+		client := f.Client.Addr(map[bool]string{false: "4", true: "6"}[f.ipv6]).String()
+		f.Nodes[1].Run("ip", "route", "add", "blackhole", client)
+		return func() { f.Nodes[1].Run("ip", "route", "del", "blackhole", client) }
 	}
 	const mark = "[[vip]]\naddress = \"192.168.0.105\"\ninterface = \"eth0\"\n[[virtual]]\nfwmark = 7\nfamily = \"ipv4\""
 	for _, tt := range []struct {
@@ -188,22 +184,22 @@ func TestClientsFail(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newServedFarm(t, tt.method, tt.ipv6, tt.selector)
 			if tt.selector == mark {
-				f.iptables(f.director, "-t mangle -A PREROUTING -d "+vip4+" -j MARK --set-mark 7")
+				f.iptables(f.Host, "-t mangle -A PREROUTING -d "+farm.VIP4+" -j MARK --set-mark 7")
 			}
-			load := f.client.Load(f.url(), lab.Every(tt.every), lab.Deadline(tt.patience))
+			load := f.Client.Load(f.url(), lab.Every(tt.every), lab.Deadline(tt.patience))
 			time.Sleep(3 * time.Second)
 			noneFailed(t, load.Report())
 			repair := tt.hurt(f)
 			var reals []string
 			for _, i := range tt.reals {
-				reals = append(reals, f.status().Virtuals[0].Reals[i].Address)
+				reals = append(reals, f.Status().Virtuals[0].Reals[i].Address)
 			}
-			f.awaitClientFailure(tt.reason, reals...)
+			awaitClientFailure(f.Farm, tt.reason, reals...)
 			if r := load.Report(); len(r.Failed) == 0 {
 				t.Errorf("no client has failed: %v", r)
 			}
 			repair()
-			f.awaitGreen()
+			awaitGreen(f.Farm)
 		})
 	}
 }
@@ -211,40 +207,40 @@ func TestClientsFail(t *testing.T) {
 // TestClientsFailInLargeTable has more connections than the director reads.
 func TestClientsFailInLargeTable(t *testing.T) {
 	f := newServedFarm(t, "dr", false, "")
-	f.director.Run("ipvsadm", "--start-daemon", "backup", "--syncid", "1", "--mcast-interface", "eth0")
-	f.client.FillTables(netip.MustParseAddrPort(vip4+":80"), netip.MustParseAddrPort(f.node(0, false)), func() bool {
-		return real(f.status(), "web", f.node(0, false)).Active > 100_000
+	f.Host.Run("ipvsadm", "--start-daemon", "backup", "--syncid", "1", "--mcast-interface", "eth0")
+	f.Client.FillTables(netip.MustParseAddrPort(farm.VIP4+":80"), netip.MustParseAddrPort(f.Node(0, false)), func() bool {
+		return farm.FindReal(f.Status(), "web", f.Node(0, false)).Active > 100_000
 	})
-	f.client.Load(f.url(), lab.Every(100*time.Millisecond))
+	f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
 	time.Sleep(3 * time.Second)
-	f.iptables(f.nodes[0], "-I INPUT -d "+vip4+" -j DROP")
-	f.awaitClientFailure("handshake", f.node(0, false))
-	f.iptables(f.nodes[0], "-F")
-	f.awaitGreen()
+	f.iptables(f.Nodes[0], "-I INPUT -d "+farm.VIP4+" -j DROP")
+	awaitClientFailure(f.Farm, "handshake", f.Node(0, false))
+	f.iptables(f.Nodes[0], "-F")
+	awaitGreen(f.Farm)
 }
 
 // TestUDPClientsFail has a service that has answered, and one that never does.
 func TestUDPClientsFail(t *testing.T) {
-	f := newFarm(t, 1)
-	f.behind()
-	f.nodes[0].Echo("udp", "192.168.0.101:7", "web1")
-	syslog, err := f.nodes[0].ListenPacket("udp", ":514")
+	f := farm.New(t, 1)
+	f.RouteForNAT()
+	f.Nodes[0].Echo("udp", "192.168.0.101:7", "web1")
+	syslog, err := f.Nodes[0].ListenPacket("udp", ":514")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer syslog.Close()
 	const service = "[[virtual]]\naddress = \"192.168.0.105:%d\"\nprotocol = \"udp\"\nforward = \"nat\"\n" +
 		"real = [{ address = \"192.168.0.101\" }]\n"
-	f.start(fmt.Sprintf(service, 7) + fmt.Sprintf(service, 514))
-	load := f.client.Load("udp://192.168.0.105:7", lab.Every(200*time.Millisecond))
-	f.client.Load("udp://192.168.0.105:514", lab.Every(200*time.Millisecond))
+	f.StartReady(fmt.Sprintf(service, 7) + fmt.Sprintf(service, 514))
+	load := f.Client.Load("udp://192.168.0.105:7", lab.Every(200*time.Millisecond))
+	f.Client.Load("udp://192.168.0.105:514", lab.Every(200*time.Millisecond))
 	time.Sleep(6 * time.Second)
 	noneFailed(t, load.Report())
-	f.director.Run("iptables", "-I", "FORWARD", "-j", "DROP")
-	f.awaitClientFailure("no answers", "192.168.0.101:7")
-	f.director.Run("iptables", "-F")
-	f.awaitGreen()
-	if strings.Count(f.proc.Output(), `msg="clients fail"`) != 1 {
+	f.Host.Run("iptables", "-I", "FORWARD", "-j", "DROP")
+	awaitClientFailure(f, "no answers", "192.168.0.101:7")
+	f.Host.Run("iptables", "-F")
+	awaitGreen(f)
+	if strings.Count(f.Proc.Output(), `msg="clients fail"`) != 1 {
 		t.Error("want only the service that answers in the log")
 	}
 }
@@ -257,7 +253,7 @@ func sendSYNs(t *testing.T, from *lab.Host, port uint16, every time.Duration, op
 	if err != nil {
 		t.Fatal(err)
 	}
-	be, to := binary.BigEndian, net.ParseIP(vip4).To4()
+	be, to := binary.BigEndian, net.ParseIP(farm.VIP4).To4()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -286,13 +282,13 @@ func sendSYNs(t *testing.T, from *lab.Host, port uint16, every time.Duration, op
 // TestNoiseIsNoFailure sends what looks like failing clients in the kernel's counters. The log never says that they fail.
 func TestNoiseIsNoFailure(t *testing.T) {
 	f := newServedFarm(t, "dr", false, "")
-	noise := f.net.Host("noise", "192.168.0.2/24")
+	noise := f.Net.Host("noise", "192.168.0.2/24")
 	during := func(what string, stop func()) {
 		t.Helper()
-		before := f.status().Virtuals[0].Counters.Connections
+		before := f.Status().Virtuals[0].Counters.Connections
 		time.Sleep(noticeWithin)
 		stop()
-		if n := f.status().Virtuals[0].Counters.Connections - before; n < 10 || strings.Contains(f.proc.Output(), "clients fail") {
+		if n := f.Status().Virtuals[0].Counters.Connections - before; n < 10 || strings.Contains(f.Proc.Output(), "clients fail") {
 			t.Fatalf("%s, %d connections: want 10 or more, and no failure in the log", what, n)
 		}
 	}
@@ -301,7 +297,7 @@ func TestNoiseIsNoFailure(t *testing.T) {
 		end := make(chan struct{})
 		go func() {
 			for {
-				if c, err := noise.Dial("tcp", vip4+":80", time.Second); err == nil && keep {
+				if c, err := noise.Dial("tcp", farm.VIP4+":80", time.Second); err == nil && keep {
 					defer c.Close()
 				} else if err == nil {
 					c.Close()
@@ -320,7 +316,7 @@ func TestNoiseIsNoFailure(t *testing.T) {
 	during("SYN scan", sendSYNs(t, noise, 1000, 200*time.Millisecond, false))
 	during("SYN scan with options", sendSYNs(t, noise, 2000, 200*time.Millisecond, true))
 	noise.Run("iptables", "-I", "INPUT", "-p", "tcp", "-j", "DROP")
-	load := f.client.Load(f.url(), lab.Every(time.Second))
+	load := f.Client.Load(f.url(), lab.Every(time.Second))
 	during("SYN flood", sendSYNs(t, noise, 3000, 50*time.Millisecond, false))
 	during("SYN flood with options", sendSYNs(t, noise, 4000, 50*time.Millisecond, true))
 	during("SYN flood beyond the socket's buffer", sendSYNs(t, noise, 5000, 2*time.Millisecond, true))
@@ -328,16 +324,17 @@ func TestNoiseIsNoFailure(t *testing.T) {
 }
 
 // awaitProblem waits until `ipvsd status` lists a problem with all these words; without words, until it lists none.
-func awaitProblem(t *testing.T, h *lab.Host, socket string, isRed func(status.Status) bool, words ...string) {
+func awaitProblem(d *farm.Director, isRed func(status.Status) bool, words ...string) {
+	t := d.T
 	t.Helper()
 	began := time.Now()
-	poll(noticeWithin, func() bool { return isRed(statusOf(t, socket)) == (len(words) > 0) })
-	out, code := tryOn(t, h, "status", "--socket", socket)
+	poll(noticeWithin, func() bool { return isRed(d.Status()) == (len(words) > 0) })
+	out, code := d.Try("status")
 	_, problems, _ := strings.Cut(out, "Problems:")
 	if (code == 2) != (len(words) > 0) || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(problems, w) }) {
-		t.Fatalf("%s: exit %d, want problems with %q:\n%s", h.Name, code, words, out)
+		t.Fatalf("%s: exit %d, want problems with %q:\n%s", d.Name, code, words, out)
 	}
-	t.Logf("%s after %v: %q", h.Name, time.Since(began).Round(100*time.Millisecond), problems)
+	t.Logf("%s after %v: %q", d.Name, time.Since(began).Round(100*time.Millisecond), problems)
 }
 
 func hasDoctorError(s status.Status) bool { return s.Doctor != nil && s.Doctor.Error != "" }
@@ -350,69 +347,69 @@ func hasConflict(s status.Status) bool {
 // loses its ARP settings, and a foreign machine gets the IPv6 VIP.
 func TestSecondMachineAnswers(t *testing.T) {
 	f := newServedFarm(t, "dr", false, "[[vip]]\naddress = \"fd00::105\"\ninterface = \"eth0\"\n[[virtual]]\naddress = \"192.168.0.105:80\"")
-	f.director.Attach("lan", "eth1", "192.168.7.1/24")
+	f.Host.Attach("lan", "eth1", "192.168.7.1/24")
 	time.Sleep(noticeWithin)
-	if strings.Contains(f.proc.Output(), "another machine") {
+	if strings.Contains(f.Proc.Output(), "another machine") {
 		t.Error("the director's second interface counts as another machine")
 	}
 	for _, key := range []string{"all", "eth0"} {
-		f.nodes[0].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
+		f.Nodes[0].SetSysctl("net.ipv4.conf."+key+".arp_ignore", "0")
 	}
-	awaitProblem(t, f.director, f.socket(), hasConflict, "address 192.168.0.105/32: another machine",
-		"192.168.0.101 ("+f.nodes[0].MAC().String())
-	f.nodes[0].SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-	awaitProblem(t, f.director, f.socket(), hasConflict)
+	awaitProblem(f.Director, hasConflict, "address 192.168.0.105/32: another machine",
+		"192.168.0.101 ("+f.Nodes[0].MAC().String())
+	f.Nodes[0].SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
+	awaitProblem(f.Director, hasConflict)
 
-	foreign := f.net.Host("foreign", vip6+"/64")
-	misled := f.client.Capture(func(frame []byte) bool {
-		return lab.UnsolicitedNA(netip.MustParseAddr(vip6))(frame) && slices.Equal(frame[6:12], foreign.MAC())
+	foreign := f.Net.Host("foreign", farm.VIP6+"/64")
+	misled := f.Client.Capture(func(frame []byte) bool {
+		return lab.UnsolicitedNA(netip.MustParseAddr(farm.VIP6))(frame) && slices.Equal(frame[6:12], foreign.MAC())
 	})
-	awaitProblem(t, f.director, f.socket(), hasConflict, "address fd00::105/128: another machine", foreign.MAC().String())
+	awaitProblem(f.Director, hasConflict, "address fd00::105/128: another machine", foreign.MAC().String())
 	if n := len(misled.Stop()); n > 0 {
 		t.Errorf("the director's questions made the foreign machine announce the VIP %d times", n)
 	}
 	foreign.Cut()
-	awaitProblem(t, f.director, f.socket(), hasConflict)
+	awaitProblem(f.Director, hasConflict)
 }
 
 // TestClusterProblems has a failover and a SYN flood, which are no problems, and then a foreign machine with the VIP and a
 // standby whose firewall drops the connection sync.
 func TestClusterProblems(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(witnessed)
-	failover := func(to *lb, flags ...string) string {
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed)
+	failover := func(to *farm.Director, flags ...string) string {
 		t.Helper()
-		out, code := tryOn(t, to.host, append([]string{"failover", "--to", to.name, "--socket", to.socket()}, flags...)...)
+		out, code := to.Try(append([]string{"failover", "--to", to.Name}, flags...)...)
 		if code != 0 {
 			t.Fatalf("failover: exit %d\n%s", code, out)
 		}
 		return out
 	}
-	one, two := c.lbs[0], c.lbs[1]
+	one, two := c.Directors[0], c.Directors[1]
 	unsynced := func(s status.Status) bool { return len(s.Problems) > 0 }
 
-	noise := c.net.Host("noise", "192.168.0.2/24")
+	noise := c.Net.Host("noise", "192.168.0.2/24")
 	noise.Run("iptables", "-I", "INPUT", "-p", "tcp", "-j", "DROP")
 	stop := sendSYNs(t, noise, 1000, 100*time.Millisecond, false)
 	time.Sleep(11 * time.Second)
 	stop()
-	if unsynced(one.status()) {
-		t.Errorf("half-open connections count as not synchronized: %v", one.status().Problems)
+	if unsynced(one.Status()) {
+		t.Errorf("half-open connections count as not synchronized: %v", one.Status().Problems)
 	}
 
-	noise.AddAddr("eth0", vip4+"/32")
-	awaitProblem(t, one.host, one.socket(), hasConflict, "another machine", noise.MAC().String())
+	noise.AddAddr("eth0", farm.VIP4+"/32")
+	awaitProblem(one, hasConflict, "another machine", noise.MAC().String())
 	noise.Cut()
-	awaitProblem(t, one.host, one.socket(), hasConflict)
+	awaitProblem(one, hasConflict)
 
-	undo := two.dropStream()
-	for _, l := range c.lbs {
-		awaitProblem(t, l.host, l.socket(), unsynced, "loadb2 lacks connections", "TCP port")
+	undo := dropStream(two)
+	for _, l := range c.Directors {
+		awaitProblem(l, unsynced, "loadb2 lacks connections", "TCP port")
 	}
-	for _, l := range c.lbs {
-		out, code := tryOn(t, l.host, "failover", "--lossless", "--force", "--socket", l.socket())
-		if code != 1 || !strings.Contains(out, "loadb2 lacks connections") || !one.status().Cluster.Groups[0].Active() {
-			t.Errorf("failover --lossless on %s doesn't refuse: exit %d\n%s", l.name, code, out)
+	for _, l := range c.Directors {
+		out, code := l.Try("failover", "--lossless", "--force")
+		if code != 1 || !strings.Contains(out, "loadb2 lacks connections") || !one.Status().Cluster.Groups[0].Active() {
+			t.Errorf("failover --lossless on %s doesn't refuse: exit %d\n%s", l.Name, code, out)
 		}
 	}
 	out := failover(two)
@@ -420,16 +417,16 @@ func TestClusterProblems(t *testing.T) {
 		t.Errorf("failover doesn't warn before it moves: %s", out)
 	}
 	undo()
-	lab.Eventually(t, "loadb1 has all connections", one.hasAll)
+	lab.Eventually(t, "loadb1 has all connections", one.HasAllConnections)
 
-	load := c.client.Load("http://"+vip4+"/", lab.Every(500*time.Millisecond))
+	load := c.Client.Load("http://"+farm.VIP4+"/", lab.Every(500*time.Millisecond))
 	time.Sleep(time.Second)
 	if out := failover(one, "--lossless"); strings.Contains(out, "warning") {
 		t.Errorf("failover warns although nothing is missing: %s", out)
 	}
 	time.Sleep(6 * time.Second)
-	for _, l := range c.lbs {
-		awaitProblem(t, l.host, l.socket(), unsynced)
+	for _, l := range c.Directors {
+		awaitProblem(l, unsynced)
 	}
 	noneFailed(t, load.Stop())
 }
@@ -437,7 +434,7 @@ func TestClusterProblems(t *testing.T) {
 // TestDoctorErrorIsProblem has a director that may not turn forwarding on. No client has come yet.
 func TestDoctorErrorIsProblem(t *testing.T) {
 	f := newServedFarm(t, "nat", false, "[sysctl]\nmanage = false\n[[virtual]]\naddress = \"192.168.0.105:80\"")
-	awaitProblem(t, f.director, f.socket(), hasDoctorError, "doctor: net.ipv4.ip_forward", "sysctl -w")
-	f.director.SetSysctl("net.ipv4.ip_forward", "1")
-	awaitProblem(t, f.director, f.socket(), hasDoctorError)
+	awaitProblem(f.Director, hasDoctorError, "doctor: net.ipv4.ip_forward", "sysctl -w")
+	f.Host.SetSysctl("net.ipv4.ip_forward", "1")
+	awaitProblem(f.Director, hasDoctorError)
 }

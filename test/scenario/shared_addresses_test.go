@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -20,10 +21,10 @@ const (
 	edgeVIP6 = "2001:db8:ed9e::10"
 )
 
-// sharedFile is the file of director i: edgeVIP is on all directors, and vip4, as in
+// sharedFile is the file of director i: edgeVIP is on all directors, and farm.VIP4, as in
 // the other scenarios, on one.
-func (c *cluster) sharedFile(i int) string {
-	file := strings.Replace(c.file(i, ""), `address = "192.168.0.105:80"`, `address = "`+edgeVIP+`:80"`, 1)
+func sharedFile(c *farm.Cluster, i int) string {
+	file := strings.Replace(c.File(i, ""), `address = "192.168.0.105:80"`, `address = "`+edgeVIP+`:80"`, 1)
 	file = strings.ReplaceAll(file, `scheduler = "rr"`, "scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]\nquiescent = true")
 	return file + `
 [[virtual]]
@@ -35,7 +36,7 @@ quiescent = true
 [virtual.check]
 type = "connect"
 [[virtual.real]]
-` + rs1 + "\n[[virtual.real]]\n" + rs2 + `
+` + farm.Real1 + "\n[[virtual.real]]\n" + farm.Real2 + `
 
 [[vip]]
 address = "` + edgeVIP6 + `"
@@ -48,192 +49,192 @@ holders = "all"
 }
 
 // edgeHolders returns the directors whose kernel has both addresses of the group.
-func (c *cluster) edgeHolders() string {
+func edgeHolders(c *farm.Cluster) string {
 	var out []string
-	for _, l := range c.lbs {
-		on := l.host.Addrs("lo")
+	for _, l := range c.Directors {
+		on := l.Host.Addrs("lo")
 		v4, v6 := slices.Contains(on, netip.MustParsePrefix(edgeVIP+"/32")), slices.Contains(on, netip.MustParsePrefix(edgeVIP6+"/128"))
 		if v4 && v6 {
-			out = append(out, l.name)
+			out = append(out, l.Name)
 		} else if v4 || v6 {
-			out = append(out, l.name+" (one address)")
+			out = append(out, l.Name+" (one address)")
 		}
 	}
 	return strings.Join(out, " ")
 }
 
-func (c *cluster) awaitEdge(limit time.Duration, why, holders string) {
-	c.t.Helper()
-	lab.Within(c.t, limit, why+": "+holders+" have the address", func() bool { return c.edgeHolders() == holders })
+func awaitEdge(c *farm.Cluster, limit time.Duration, why, holders string) {
+	c.T.Helper()
+	lab.Within(c.T, limit, why+": "+holders+" have the address", func() bool { return edgeHolders(c) == holders })
 }
 
 // routeEdge lets the client reach edgeVIP through one director.
-func (c *cluster) routeEdge(l *lb) {
-	c.t.Helper()
-	c.client.Route(edgeVIP+"/32", l.host.Addr("4").String())
+func routeEdge(c *farm.Cluster, l *farm.Director) {
+	c.T.Helper()
+	c.Client.Route(edgeVIP+"/32", l.Host.Addr("4").String())
 }
 
 // TestSharedAddresses has three directors with the same address, as routers use
 // them. The client's route stands for the routers': it changes seconds after a
 // director has removed the address, and no request fails.
 func TestSharedAddresses(t *testing.T) {
-	c := newCluster(t, 3)
-	c.setup("dr", vip4, edgeVIP)
-	one, two, three := c.lbs[0], c.lbs[1], c.lbs[2]
-	for i, l := range c.lbs {
-		l.start(c.sharedFile(i))
+	c := farm.NewCluster(t, 3)
+	c.SetUpNodes("dr", farm.VIP4, edgeVIP)
+	one, two, three := c.Directors[0], c.Directors[1], c.Directors[2]
+	for i, l := range c.Directors {
+		l.Start(sharedFile(c, i))
 	}
-	c.awaitEdge(15*time.Second, "start", "loadb1 loadb2 loadb3")
-	for _, l := range c.lbs {
-		c.routeEdge(l)
-		c.answers(l)
+	awaitEdge(c, 15*time.Second, "start", "loadb1 loadb2 loadb3")
+	for _, l := range c.Directors {
+		routeEdge(c, l)
+		edgeAnswers(c, l)
 	}
 
 	// A routing daemon announces what changes here, so renewing the addresses must not
 	// change a route, and FRR ignores addresses with noprefixroute.
-	if changes, _ := one.host.Try("timeout", "7", "ip", "monitor", "route"); strings.Contains(changes, edgeVIP) || strings.Contains(changes, edgeVIP6) {
+	if changes, _ := one.Host.Try("timeout", "7", "ip", "monitor", "route"); strings.Contains(changes, edgeVIP) || strings.Contains(changes, edgeVIP6) {
 		t.Errorf("the routes change without a reason:\n%s", changes)
 	}
-	if addrs := one.host.Run("ip", "addr", "show", "dev", "lo"); strings.Contains(addrs, "noprefixroute") {
+	if addrs := one.Host.Run("ip", "addr", "show", "dev", "lo"); strings.Contains(addrs, "noprefixroute") {
 		t.Errorf("on lo:\n%s", addrs)
 	}
 
 	// Maintenance.
-	c.routeEdge(one)
-	load := c.client.Load("http://" + edgeVIP + "/")
+	routeEdge(c, one)
+	load := c.Client.Load("http://" + edgeVIP + "/")
 	time.Sleep(500 * time.Millisecond)
-	t.Logf("withdraw:\n%s", two.must("withdraw", "loadb1", "--reason", "new kernel"))
-	if got := c.edgeHolders(); got != "loadb2 loadb3" {
+	t.Logf("withdraw:\n%s", two.WantExit(0, "withdraw", "loadb1", "--reason", "new kernel"))
+	if got := edgeHolders(c); got != "loadb2 loadb3" {
 		t.Errorf("after withdraw, %s have the address", got)
 	}
 	time.Sleep(2 * time.Second)
-	c.routeEdge(two)
+	routeEdge(c, two)
 	time.Sleep(500 * time.Millisecond)
 	noneFailed(t, load.Stop())
-	says(t, three.must("status"), "withdrawn by root on loadb2: new kernel", "loadb2, loadb3")
-	says(t, one.must("explain", "failover", "-c", one.config()), "loadb2, loadb3 hold group edge", "loadb1 is standby for it", "withdrawn by root on loadb2: new kernel")
-	one.stop()
-	one.start(c.sharedFile(0))
-	lab.Eventually(t, "loadb1 is ready", func() bool { return one.status().Ready })
+	says(t, three.WantExit(0, "status"), "withdrawn by root on loadb2: new kernel", "loadb2, loadb3")
+	says(t, one.WantExit(0, "explain", "failover", "-c", one.Config()), "loadb2, loadb3 hold group edge", "loadb1 is standby for it", "withdrawn by root on loadb2: new kernel")
+	one.Stop()
+	one.Start(sharedFile(c, 0))
+	lab.Eventually(t, "loadb1 is ready", func() bool { return one.Status().Ready })
 	time.Sleep(3 * time.Second)
-	if got := c.edgeHolders(); got != "loadb2 loadb3" {
+	if got := edgeHolders(c); got != "loadb2 loadb3" {
 		t.Errorf("after a restart of the withdrawn director, %s have the address", got)
 	}
-	two.must("withdraw")
-	out, code := tryOn(t, three.host, "withdraw", "--socket", three.socket())
+	two.WantExit(0, "withdraw")
+	out, code := three.Try("withdraw")
 	t.Logf("withdraw the last:\n%s", out)
-	if code == 0 || c.edgeHolders() != "loadb3" {
+	if code == 0 || edgeHolders(c) != "loadb3" {
 		t.Errorf("withdraw the last director: exit %d", code)
 	}
-	t.Logf("withdraw --last:\n%s", three.must("withdraw", "--last"))
-	c.awaitEdge(200*time.Millisecond, "withdraw --last", "")
-	for _, l := range c.lbs {
-		t.Logf("announce:\n%s", l.must("announce"))
+	t.Logf("withdraw --last:\n%s", three.WantExit(0, "withdraw", "--last"))
+	awaitEdge(c, 200*time.Millisecond, "withdraw --last", "")
+	for _, l := range c.Directors {
+		t.Logf("announce:\n%s", l.WantExit(0, "announce"))
 	}
-	c.awaitEdge(200*time.Millisecond, "announce", "loadb1 loadb2 loadb3")
-	out, code = tryOn(t, one.host, "failover", "--group", "edge", "--socket", one.socket())
+	awaitEdge(c, 200*time.Millisecond, "announce", "loadb1 loadb2 loadb3")
+	out, code = one.Try("failover", "--group", "edge")
 	if code == 0 || !strings.Contains(out, "ipvsd withdraw") {
 		t.Errorf("failover of the group: exit %d\n%s", code, out)
 	}
 	t.Logf("failover:\n%s", out)
-	one.must("failover", "--to", "loadb2", "--group", "default")
+	one.WantExit(0, "failover", "--to", "loadb2", "--group", "default")
 
 	// Stop, restart and kill the process.
-	c.routeEdge(one)
-	load = c.client.Load("http://" + edgeVIP + "/")
+	routeEdge(c, one)
+	load = c.Client.Load("http://" + edgeVIP + "/")
 	time.Sleep(500 * time.Millisecond)
-	one.proc.Signal(syscall.SIGTERM)
-	c.awaitEdge(500*time.Millisecond, "stop", "loadb2 loadb3")
+	one.Proc.Signal(syscall.SIGTERM)
+	awaitEdge(c, 500*time.Millisecond, "stop", "loadb2 loadb3")
 	time.Sleep(3 * time.Second)
-	c.routeEdge(two)
-	if err := one.proc.Wait(5 * time.Second); err != nil {
+	routeEdge(c, two)
+	if err := one.Proc.Wait(5 * time.Second); err != nil {
 		t.Errorf("stop: %v", err)
 	}
-	two.proc.Signal(syscall.SIGUSR2)
-	if err := two.proc.Wait(5 * time.Second); err != nil {
+	two.Proc.Signal(syscall.SIGUSR2)
+	if err := two.Proc.Wait(5 * time.Second); err != nil {
 		t.Errorf("restart: %v", err)
 	}
-	two.start(c.sharedFile(1))
+	two.Start(sharedFile(c, 1))
 	for range 50 {
-		if got := c.edgeHolders(); got != "loadb2 loadb3" {
+		if got := edgeHolders(c); got != "loadb2 loadb3" {
 			t.Fatalf("during a restart, %q have the address", got)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 	noneFailed(t, load.Stop())
-	one.start(c.sharedFile(0))
-	c.awaitEdge(10*time.Second, "start again", "loadb1 loadb2 loadb3")
-	three.proc.Kill()
-	c.awaitEdge(12*time.Second, "kill", "loadb1 loadb2")
-	three.start(c.sharedFile(2))
-	c.awaitEdge(10*time.Second, "start after the kill", "loadb1 loadb2 loadb3")
+	one.Start(sharedFile(c, 0))
+	awaitEdge(c, 10*time.Second, "start again", "loadb1 loadb2 loadb3")
+	three.Proc.Kill()
+	awaitEdge(c, 12*time.Second, "kill", "loadb1 loadb2")
+	three.Start(sharedFile(c, 2))
+	awaitEdge(c, 10*time.Second, "start after the kill", "loadb1 loadb2 loadb3")
 
 	// The real servers can't be reached from one director, then from none.
-	cut := func(l *lb, action string) {
+	cut := func(l *farm.Director, action string) {
 		for _, port := range []string{"80", "7"} {
-			l.host.Run("iptables", action, "OUTPUT", "-p", "tcp", "--dport", port, "-d", "192.168.0.96/28", "-j", "DROP")
+			l.Host.Run("iptables", action, "OUTPUT", "-p", "tcp", "--dport", port, "-d", "192.168.0.96/28", "-j", "DROP")
 		}
 	}
 	cut(two, "-I")
-	c.awaitEdge(15*time.Second, "no real server for loadb2", "loadb1 loadb3")
+	awaitEdge(c, 15*time.Second, "no real server for loadb2", "loadb1 loadb3")
 	cut(one, "-I")
 	cut(three, "-I")
-	lab.Eventually(t, "all are down for loadb1", func() bool { return real(one.status(), "web", "192.168.0.101:80").State == status.StateDown })
+	lab.Eventually(t, "all are down for loadb1", func() bool { return farm.FindReal(one.Status(), "web", "192.168.0.101:80").State == status.StateDown })
 	time.Sleep(15 * time.Second)
-	if got := c.edgeHolders(); got == "" {
+	if got := edgeHolders(c); got == "" {
 		t.Error("no director has the address while all checks fail")
 	} else {
 		t.Logf("while all checks fail, %s have the address", got)
 	}
-	for _, l := range c.lbs {
+	for _, l := range c.Directors {
 		cut(l, "-D")
 	}
-	c.awaitEdge(time.Minute, "all is well again", "loadb1 loadb2 loadb3")
+	awaitEdge(c, time.Minute, "all is well again", "loadb1 loadb2 loadb3")
 }
 
-// answers checks that the client reaches edgeVIP by its route.
-func (c *cluster) answers(l *lb) {
-	c.t.Helper()
-	if _, err := c.client.Get("http://"+edgeVIP+"/", time.Second); err != nil {
-		c.t.Errorf("through %s: %v", l.name, err)
+// edgeAnswers checks that the client reaches edgeVIP by its route.
+func edgeAnswers(c *farm.Cluster, l *farm.Director) {
+	c.T.Helper()
+	if _, err := c.Client.Get("http://"+edgeVIP+"/", time.Second); err != nil {
+		c.T.Errorf("through %s: %v", l.Name, err)
 	}
 }
 
 // TestSharedDrain drains a real server that has connections through two directors:
 // the drain has ended when the last of them has.
 func TestSharedDrain(t *testing.T) {
-	c := newCluster(t, 2)
-	c.setup("dr", vip4, edgeVIP)
-	for i, l := range c.lbs {
-		l.start(c.sharedFile(i))
+	c := farm.NewCluster(t, 2)
+	c.SetUpNodes("dr", farm.VIP4, edgeVIP)
+	for i, l := range c.Directors {
+		l.Start(sharedFile(c, i))
 	}
-	c.awaitEdge(15*time.Second, "start", "loadb1 loadb2")
-	one, two := c.lbs[0], c.lbs[1]
+	awaitEdge(c, 15*time.Second, "start", "loadb1 loadb2")
+	one, two := c.Directors[0], c.Directors[1]
 
 	// With one real server disabled, the other one gets the connections.
-	one.must("disable", "192.168.0.102:7", "--virtual", "edge-echo")
+	one.WantExit(0, "disable", "192.168.0.102:7", "--virtual", "edge-echo")
 	var holds []*lab.Hold
-	for i, l := range c.lbs {
-		client := c.net.Host("client-of-"+l.name, fmt.Sprintf("192.168.0.%d/24", 2+i))
-		client.Route(edgeVIP+"/32", l.host.Addr("4").String())
+	for i, l := range c.Directors {
+		client := c.Net.Host("client-of-"+l.Name, fmt.Sprintf("192.168.0.%d/24", 2+i))
+		client.Route(edgeVIP+"/32", l.Host.Addr("4").String())
 		holds = append(holds, client.Hold("tcp", edgeVIP+":7"))
 	}
-	one.must("enable", "192.168.0.102:7", "--virtual", "edge-echo")
-	two.must("drain", "192.168.0.101:7", "--virtual", "edge-echo")
+	one.WantExit(0, "enable", "192.168.0.102:7", "--virtual", "edge-echo")
+	two.WantExit(0, "drain", "192.168.0.101:7", "--virtual", "edge-echo")
 
-	state := func(l *lb) string { return real(l.status(), "edge-echo", "192.168.0.101:7").State }
+	state := func(l *farm.Director) string { return farm.FindReal(l.Status(), "edge-echo", "192.168.0.101:7").State }
 	for i, hold := range holds {
 		time.Sleep(10 * time.Second)
-		for _, l := range c.lbs {
+		for _, l := range c.Directors {
 			if got := state(l); got != status.StateDraining {
-				t.Errorf("%s says %s, but a connection is left", l.name, got)
+				t.Errorf("%s says %s, but a connection is left", l.Name, got)
 			}
 		}
 		if r := hold.Stop(); r.Broken != nil {
-			t.Errorf("connection through %s: %v", c.lbs[i].name, r)
+			t.Errorf("connection through %s: %v", c.Directors[i].Name, r)
 		}
 	}
-	for _, l := range c.lbs {
-		lab.Eventually(t, "the drain has ended for "+l.name, func() bool { return state(l) == status.StateDrained })
+	for _, l := range c.Directors {
+		lab.Eventually(t, "the drain has ended for "+l.Name, func() bool { return state(l) == status.StateDrained })
 	}
 }

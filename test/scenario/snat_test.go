@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -19,8 +20,8 @@ import (
 // The lab's usual kernel has no nftables for IPv4. There, the director must say
 // so and go on. `make test-nftables` runs the test on Debian's own kernel.
 func TestSNAT(t *testing.T) {
-	f := newFarm(t, 2)
-	f.webs()
+	f := farm.New(t, 2)
+	f.StartWebs()
 	file := func(snat bool) string {
 		return fmt.Sprintf(`
 [check]
@@ -40,34 +41,34 @@ forward = "nat"
 scheduler = "rr"
 snat = %[2]t
 real = [{ address = "fd00::101" }, { address = "fd00::102" }]
-`, target(vip4, 80), snat, target(vip6, 80))
+`, target(farm.VIP4, 80), snat, target(farm.VIP6, 80))
 	}
 	answers := func(want bool) {
 		t.Helper()
-		for _, vip := range []string{vip4, vip6} {
+		for _, vip := range []string{farm.VIP4, farm.VIP6} {
 			for range 2 { // each real server once
-				if answer, err := f.client.Get("http://"+target(vip, 80)+"/", time.Second); (err == nil) != want {
+				if answer, err := f.Client.Get("http://"+target(vip, 80)+"/", time.Second); (err == nil) != want {
 					t.Errorf("%s answers %q, %v", vip, answer, err)
 				}
 			}
 		}
 	}
-	f.start(file(false))
+	f.StartReady(file(false))
 	answers(false)
-	f.reload(file(true))
-	if _, err := f.director.Try("modprobe", "nft_chain_nat"); err != nil {
-		f.eventually("the status says that nftables is missing", func(s status.Status) bool {
+	f.Reload(file(true))
+	if _, err := f.Host.Try("modprobe", "nft_chain_nat"); err != nil {
+		f.Await("the status says that nftables is missing", func(s status.Status) bool {
 			return strings.HasPrefix(s.Kernel.Error, "snat: write the nftables table ipvsd of ipv4: ") && s.Virtuals[0].Up
 		})
-		f.reload(file(false))
-		f.eventually("nothing is missing without snat", func(s status.Status) bool { return s.Kernel.Error == "" })
+		f.Reload(file(false))
+		f.Await("nothing is missing without snat", func(s status.Status) bool { return s.Kernel.Error == "" })
 		return
 	}
 	answers(true)
 
 	// With a firewall mark, each real server has its own rule. `ipvsd plan` must know which ones
 	// `ipvsd real` has removed.
-	f.reload(file(true) + `
+	f.Reload(file(true) + `
 [[virtual]]
 name = "marked"
 fwmark = 1
@@ -77,16 +78,14 @@ scheduler = "rr"
 snat = true
 real = [{ address = "192.168.0.101:80" }, { address = "192.168.0.102:80" }]
 `)
-	if out, code := f.try("real", "remove", "marked", "192.168.0.102:80", "--socket", f.socket()); code != 0 {
-		t.Errorf("real remove: exit %d\n%s", code, out)
-	}
+	f.WantExit(0, "real", "remove", "marked", "192.168.0.102:80")
 	lab.Eventually(t, "ipvsd plan has nothing to do", func() bool {
-		_, code := f.try("plan", "-c", f.file(), "--socket", f.socket())
+		_, code := f.Try("plan", "-c", f.Config())
 		return code == 0
 	})
 
 	// The setting of port 80 counts there, not that of all other ports of the address.
-	f.reload(file(false) + fmt.Sprintf(`
+	f.Reload(file(false) + fmt.Sprintf(`
 [[virtual]]
 address = "%s:0"
 forward = "nat"
@@ -94,9 +93,9 @@ persistence = "1m"
 snat = true
 check = { type = "ping" }
 real = [{ address = "192.168.0.101" }]
-`, vip4))
+`, farm.VIP4))
 	answers(false)
-	f.reload(file(false))
+	f.Reload(file(false))
 	answers(false)
 	snatFailover(f)
 }
@@ -133,13 +132,13 @@ func pushes(from, to net.Conn) error {
 
 // snatFailover shows which connections survive a failover: the translation of the
 // source is in the old director's conntrack table, and only a client's packet makes a new one.
-func snatFailover(f *farm) {
-	t := f.t
-	f.proc.Signal(syscall.SIGTERM)
-	_ = f.proc.Wait(10 * time.Second)
-	c := clusterOf(f, 2)
-	c.startWith(func(i int) string {
-		return c.file(i, witnessed) + `
+func snatFailover(f *farm.Farm) {
+	t := f.T
+	f.Proc.Signal(syscall.SIGTERM)
+	_ = f.Proc.Wait(10 * time.Second)
+	c := farm.ClusterOf(f, 2)
+	c.StartWith(func(i int) string {
+		return c.File(i, farm.Witnessed) + `
 [[virtual]]
 address = "192.168.0.105:9"
 forward = "nat"
@@ -148,13 +147,11 @@ check = { type = "on" }
 real = [{ address = "192.168.0.101" }]
 `
 	})
-	upServer, upClient := connectedPair(t, f.nodes[0], ":9", f.client, target(vip4, 9))
-	downServer, downClient := connectedPair(t, f.nodes[0], ":9", f.client, target(vip4, 9))
+	upServer, upClient := connectedPair(t, f.Nodes[0], ":9", f.Client, target(farm.VIP4, 9))
+	downServer, downClient := connectedPair(t, f.Nodes[0], ":9", f.Client, target(farm.VIP4, 9))
 	time.Sleep(syncDelay)
-	if out, code := tryOn(t, c.lbs[0].host, "failover", "--socket", c.lbs[0].socket()); code != 0 {
-		t.Fatalf("failover: exit %d\n%s", code, out)
-	}
-	c.oneHolder("loadb2")
+	c.Directors[0].Must("failover")
+	c.AwaitHolder("loadb2")
 	if err := errors.Join(pushes(upClient, upServer), pushes(upServer, upClient)); err != nil {
 		t.Errorf("the connection on which the client sends first: %v", err)
 	}

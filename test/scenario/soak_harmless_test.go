@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -42,75 +43,73 @@ check = { type = "on" }
 
 // rebootInTurn spares the last director, which must show leaks.
 func (s *soak) rebootInTurn(*rand.Rand) {
-	resting := s.client.Rest(20, vip4+":9")
+	resting := s.Client.Rest(20, farm.VIP4+":9")
 	time.Sleep(12 * time.Second) // the kernel no longer repeats them
-	for _, l := range s.lbs[:len(s.lbs)-1] {
-		l.reboot()
-		s.failoverWhenReady(l)
+	for _, l := range s.Directors[:len(s.Directors)-1] {
+		l.Reboot()
+		failoverWhenReady(s.Cluster, l)
 	}
-	atMostBroken(s.t, "reboots", resting, 0)
+	atMostBroken(s.T, "reboots", resting, 0)
 }
 
 // breakStandbys gives all standbys a fault that can be known before a move, or one that shows only after it.
 func (s *soak) breakStandbys(r *rand.Rand) {
-	active := s.lbs[slices.IndexFunc(s.lbs, (*lb).hasVIP)]
+	active := s.Directors[slices.IndexFunc(s.Directors, (*farm.Director).HoldsVIP)]
 	hidden := r.IntN(2) == 0
 	var undos []func()
-	for _, l := range s.lbs {
+	for _, l := range s.Directors {
 		if l != active && hidden {
-			undos = append(undos, filterInSwitch(l.host, vip4))
+			undos = append(undos, filterInSwitch(l.Host, farm.VIP4))
 		} else if l != active {
-			undos = append(undos, dropInput(l.host, "-p", "tcp", "--dport", "80", "-d", vip4))
+			undos = append(undos, dropInput(l.Host, "-p", "tcp", "--dport", "80", "-d", farm.VIP4))
 		}
 	}
 	began := time.Now()
-	asked := s.lbs[r.IntN(len(s.lbs))]
-	out, code := tryOn(s.t, asked.host, "failover", "--socket", asked.socket())
+	asked := s.Directors[r.IntN(len(s.Directors))]
+	out, code := asked.Try("failover")
 	time.Sleep(3 * time.Second)
 	report := s.load.Between(began, time.Now())
-	if code != 1 || !active.hasVIP() || report.Outage.Duration() > map[bool]time.Duration{true: 2 * time.Second}[hidden] {
-		s.t.Errorf("ipvsd failover: exit status %d; %v\n%s", code, report, out)
+	if code != 1 || !active.HoldsVIP() || report.Outage.Duration() > map[bool]time.Duration{true: 2 * time.Second}[hidden] {
+		s.T.Errorf("ipvsd failover: exit status %d; %v\n%s", code, report, out)
 	}
 	for _, undo := range undos {
 		undo()
 	}
-	for _, l := range s.lbs { // each is tried again
-		if out, code := tryOn(s.t, l.host, "failover", "--to", l.name, "--socket", l.socket()); code != 0 {
-			s.t.Errorf("after the repair, ipvsd failover --to %s: exit status %d\n%s", l.name, code, out)
-		}
+	for _, l := range s.Directors { // each is tried again
+		l.WantExit(0, "failover", "--to", l.Name)
 	}
 }
 
 func (s *soak) limitSources(r *rand.Rand) {
 	var counters []func() int
-	for _, h := range s.nodes {
-		h.Run("iptables", "-A", "INPUT", "-s", s.client.Addr("4").String(), "-j", "ACCEPT") // it stands for many clients
-		counters = append(counters, ufwLimit(s.t, h, 22))
+	for _, h := range s.Nodes {
+		h.Run("iptables", "-A", "INPUT", "-s", s.Client.Addr("4").String(), "-j", "ACCEPT") // it stands for many clients
+		counters = append(counters, ufwLimit(s.T, h, 22))
 		defer h.Run("sh", "-ec", "for c in iptables ip6tables; do $c -F; $c -X; done")
 	}
 	var sessions []net.Conn
 	for range 16 {
-		c, err := s.client.Dial("tcp", vip4+":22", 900*time.Millisecond)
+		c, err := s.Client.Dial("tcp", farm.VIP4+":22", 900*time.Millisecond)
 		if err != nil {
-			s.t.Errorf("a new session: %v", err)
+			s.T.Errorf("a new session: %v", err)
 			continue
 		}
 		defer c.Close()
 		sessions = append(sessions, c)
 		time.Sleep(time.Duration(1000+r.IntN(2000)) * time.Millisecond)
 	}
-	stillThere(s.t, sessions...)
+	stillThere(s.T, sessions...)
 	for i, rejected := range counters {
 		if n := rejected(); n > 0 {
-			s.t.Errorf("%s has rejected %d packets of the directors", s.nodes[i].Name, n)
+			s.T.Errorf("%s has rejected %d packets of the directors", s.Nodes[i].Name, n)
 		}
 	}
 }
 
 // takeMemory hits all directors, because the lab has one kernel.
 func (s *soak) takeMemory(*rand.Rand) {
-	reserveMemory(s.t, 66*megabyte) // as with transparent huge pages on a machine with a few GB
-	defer leaveMemory(s.t, 0)()
+	reserveMemory(s.T, 66*megabyte) // as with transparent huge pages on a machine with a few GB
+	defer leaveMemory(s.T, 0)()
 	s.noneFailsFor(12 * time.Second)
 }
 
@@ -125,13 +124,13 @@ func (s *soak) freezeDisk(r *rand.Rand) {
 		s.operate(began, l, s.drained) // enables it
 	}
 	s.operate(began, l, soakReals[order[1]])
-	failing.Page(testPage, 500, "")
-	defer failing.Page(testPage, 200, testBody+"\n")
+	failing.Page(farm.TestPage, 500, "")
+	defer failing.Page(farm.TestPage, 200, farm.TestBody+"\n")
 	time.Sleep(3 * time.Second)
 	report := s.noneFailsFor(15 * time.Second)
 	for _, i := range order[:2] {
 		if name := s.webs[i].Name; report.Servers[name].Count > 0 {
-			s.t.Errorf("%s is drained or has failed, but serves: %v", name, report)
+			s.T.Errorf("%s is drained or has failed, but serves: %v", name, report)
 		}
 	}
 }
@@ -140,6 +139,6 @@ func (s *soak) noneFailsFor(d time.Duration) lab.Report {
 	from := time.Now()
 	time.Sleep(d + 2*time.Second) // for the last requests to end
 	report := s.load.Between(from, from.Add(d))
-	noneFailed(s.t, report)
+	noneFailed(s.T, report)
 	return report
 }

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -42,11 +42,11 @@ type soak struct {
 	cut     atomic.Bool // a director may be unreachable for the others
 	usage   map[string]float64
 	history []string
-	disks   map[*lb]disk // under the state directories
+	disks   map[*farm.Director]disk // under the state directories
 
-	dhclients map[*lb]*lab.Proc
+	dhclients map[*farm.Director]*lab.Proc
 	mu        sync.Mutex
-	unplugged *lb // has no interface
+	unplugged *farm.Director // has no interface
 }
 
 // soakReals are the addresses of the web nodes. 192.168.0.103 and .105 are taken.
@@ -55,66 +55,65 @@ var soakReals = []string{"192.168.0.101", "192.168.0.102", "192.168.0.106", "192
 // fault is one thing that goes wrong. hurt returns how to end it.
 type fault struct {
 	name string
-	hurt func(s *soak, r *rand.Rand, l *lb) (heal func())
+	hurt func(s *soak, r *rand.Rand, l *farm.Director) (heal func())
 }
 
 // directorFaults may take a director out of service. At most one suffers one at a time.
 var directorFaults = []fault{
-	{"killed", func(s *soak, _ *rand.Rand, l *lb) func() {
-		l.proc.Kill()
-		return func() { l.start(s.file(l)) }
+	{"killed", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Proc.Kill()
+		return func() { l.Start(s.file(l)) }
 	}},
-	{"machine dead", func(s *soak, _ *rand.Rand, l *lb) func() {
+	{"machine dead", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		s.cut.Store(true)
-		l.die()
-		return func() { l.host.Heal(); l.start(s.file(l)) }
+		l.PowerOff()
+		return func() { l.Host.Heal(); l.Start(s.file(l)) }
 	}},
-	{"stopped", func(s *soak, _ *rand.Rand, l *lb) func() {
-		l.stop()
-		return func() { l.start(s.file(l)) }
+	{"stopped", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Stop()
+		return func() { l.Start(s.file(l)) }
 	}},
-	{"killed, state files truncated", func(s *soak, _ *rand.Rand, l *lb) func() {
-		l.proc.Kill()
-		l.host.Run("sh", "-c", `for f in "$0"/*.json; do truncate -s $(($(stat -c %s "$f") / 2)) "$f"; done`, l.state())
-		return func() { l.start(s.file(l)) }
+	{"killed, state files truncated", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Proc.Kill()
+		l.Host.Run("sh", "-c", `for f in "$0"/*.json; do truncate -s $(($(stat -c %s "$f") / 2)) "$f"; done`, l.StateDir())
+		return func() { l.Start(s.file(l)) }
 	}},
-	{"killed, started with a read-only disk", func(s *soak, _ *rand.Rand, l *lb) func() {
-		l.proc.Kill()
-		l.host.Run("mount", "-o", "remount,ro", l.state())
-		l.start(s.file(l))
-		return func() { l.host.Run("mount", "-o", "remount,rw", l.state()) }
+	{"killed, started with a read-only disk", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Proc.Kill()
+		l.Host.Run("mount", "-o", "remount,ro", l.StateDir())
+		l.Start(s.file(l))
+		return func() { l.Host.Run("mount", "-o", "remount,rw", l.StateDir()) }
 	}},
-	{"restarted by an upgrade", func(s *soak, r *rand.Rand, l *lb) func() {
-		this := os.Getenv(binaryVar)
-		defer os.Setenv(binaryVar, this)
-		os.Setenv(binaryVar, this+[]string{"", laterSuffix}[r.IntN(2)])
-		l.proc.Signal(syscall.SIGUSR2)
-		s.await(l.name+" ends", func() bool { return !l.runs() })
-		l.start(s.file(l))
+	{"restarted by an upgrade", func(s *soak, r *rand.Rand, l *farm.Director) func() {
+		binary := farm.Binary() + []string{"", laterSuffix}[r.IntN(2)]
+		l.Proc.Signal(syscall.SIGUSR2)
+		s.await(l.Name+" ends", func() bool { return !l.Running() })
+		l.Write(s.file(l))
+		launchBinary(l, binary)
 		return func() {}
 	}},
 }
 
 // processFaults also hit the director whose process lives on.
 var processFaults = []fault{
-	{"frozen", func(_ *soak, _ *rand.Rand, l *lb) func() {
-		l.proc.Signal(syscall.SIGSTOP)
-		return func() { l.proc.Signal(syscall.SIGCONT) }
+	{"frozen", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Proc.Signal(syscall.SIGSTOP)
+		return func() { l.Proc.Signal(syscall.SIGCONT) }
 	}},
-	{"cable cut", func(s *soak, _ *rand.Rand, l *lb) func() {
+	{"cable cut", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		s.cut.Store(true)
-		l.host.Cut()
-		return func() { l.host.Heal() }
+		l.Host.Cut()
+		return func() { l.Host.Heal() }
 	}},
-	{"receives nothing", func(s *soak, _ *rand.Rand, l *lb) func() {
+	{"receives nothing", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		s.cut.Store(true)
-		l.host.LossIn(100)
-		return func() { l.host.LossIn(0) }
+		l.Host.LossIn(100)
+		return func() { l.Host.LossIn(0) }
 	}},
-	{"sends nothing", func(s *soak, _ *rand.Rand, l *lb) func() {
+	{"sends nothing", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		s.cut.Store(true)
-		l.host.LossOut(100)
-		return func() { l.host.LossOut(0) }
+		l.Host.LossOut(100)
+		return func() { l.Host.LossOut(0) }
 	}},
 }
 
@@ -122,49 +121,49 @@ const packetLoss = "loses 20 % of the packets"
 
 // smallFaults leave a director in service. They may hit all directors at once.
 var smallFaults = []fault{
-	{packetLoss, func(_ *soak, _ *rand.Rand, l *lb) func() {
-		l.host.LossIn(20)
-		l.host.LossOut(20)
-		return func() { l.host.LossIn(0); l.host.LossOut(0) }
+	{packetLoss, func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Host.LossIn(20)
+		l.Host.LossOut(20)
+		return func() { l.Host.LossIn(0); l.Host.LossOut(0) }
 	}},
-	{"sends 100 ms late", func(_ *soak, _ *rand.Rand, l *lb) func() {
-		l.host.Delay(100 * time.Millisecond)
-		return func() { l.host.Delay(0) }
+	{"sends 100 ms late", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Host.Delay(100 * time.Millisecond)
+		return func() { l.Host.Delay(0) }
 	}},
-	{"busy processor for 2 s", func(_ *soak, _ *rand.Rand, l *lb) func() { // each second takes ten of the real clock
-		return l.host.Start("sh", "-c", "ulimit -t 2; while :; do :; done").Kill
+	{"busy processor for 2 s", func(_ *soak, _ *rand.Rand, l *farm.Director) func() { // each second takes ten of the real clock
+		return l.Host.Start("sh", "-c", "ulimit -t 2; while :; do :; done").Kill
 	}},
-	{"full disk", func(_ *soak, _ *rand.Rand, l *lb) func() {
-		_, _ = l.host.Try("dd", "if=/dev/zero", "of="+l.state()+"/fill", "bs=4k")
-		return func() { l.host.Run("rm", l.state()+"/fill") }
+	{"full disk", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
+		_, _ = l.Host.Try("dd", "if=/dev/zero", "of="+l.StateDir()+"/fill", "bs=4k")
+		return func() { l.Host.Run("rm", l.StateDir()+"/fill") }
 	}},
-	{"frozen disk", func(s *soak, _ *rand.Rand, l *lb) func() {
+	{"frozen disk", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		s.disks[l].freeze()
 		return s.disks[l].thaw
 	}},
-	{"kernel table wiped", func(_ *soak, _ *rand.Rand, l *lb) func() {
-		l.host.Run("ipvsadm", "-C")
+	{"kernel table wiped", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Host.Run("ipvsadm", "-C")
 		return func() {}
 	}},
-	{"kernel table edited", func(_ *soak, r *rand.Rand, l *lb) func() {
-		_, _ = l.host.Try("ipvsadm", "-d", "-t", vip4+":80", "-r", soakReals[r.IntN(4)])
-		_, _ = l.host.Try("ipvsadm", "-e", "-t", vip4+":80", "-r", soakReals[r.IntN(4)], "-g", "-w", "7")
+	{"kernel table edited", func(_ *soak, r *rand.Rand, l *farm.Director) func() {
+		_, _ = l.Host.Try("ipvsadm", "-d", "-t", farm.VIP4+":80", "-r", soakReals[r.IntN(4)])
+		_, _ = l.Host.Try("ipvsadm", "-e", "-t", farm.VIP4+":80", "-r", soakReals[r.IntN(4)], "-g", "-w", "7")
 		return func() {}
 	}},
-	{"reload", func(s *soak, _ *rand.Rand, l *lb) func() {
-		if l.runs() {
-			l.hangUp(s.file(l) + "\n# changed\n")
+	{"reload", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+		if l.Running() {
+			l.HangUp(s.file(l) + "\n# changed\n")
 		}
 		return func() {}
 	}},
-	{"ipvsd failover", func(s *soak, _ *rand.Rand, l *lb) func() {
-		tryOn(s.t, l.host, "failover", "--socket", l.socket()) // other faults may make it fail
+	{"ipvsd failover", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+		l.Try("failover") // other faults may make it fail
 		return func() {}
 	}},
-	{"clocks step by an hour", func(s *soak, r *rand.Rand, _ *lb) func() {
+	{"clocks step by an hour", func(s *soak, r *rand.Rand, _ *farm.Director) func() {
 		step := []time.Duration{time.Hour, -time.Hour}[r.IntN(2)]
-		stepClock(s.t, step)
-		return func() { stepClock(s.t, -step) }
+		stepClock(s.T, step)
+		return func() { stepClock(s.T, -step) }
 	}},
 }
 
@@ -175,17 +174,17 @@ var realFaults = []struct {
 }{
 	{"refuses connections", func(_ *lab.Host, w *lab.Web) func() { w.Close(); return w.Reopen }},
 	{"accepts and hangs", func(_ *lab.Host, w *lab.Web) func() {
-		w.Hang(testPage)
+		w.Hang(farm.TestPage)
 		w.Hang("/")
-		return func() { w.Page(testPage, 200, testBody+"\n"); w.Page("/", 200, w.Name) }
+		return func() { w.Page(farm.TestPage, 200, farm.TestBody+"\n"); w.Page("/", 200, w.Name) }
 	}},
 	{"answers 500", func(_ *lab.Host, w *lab.Web) func() {
-		w.Page(testPage, 500, "")
-		return func() { w.Page(testPage, 200, testBody+"\n") }
+		w.Page(farm.TestPage, 500, "")
+		return func() { w.Page(farm.TestPage, 200, farm.TestBody+"\n") }
 	}},
 	{"answers 200 with a wrong page", func(_ *lab.Host, w *lab.Web) func() {
-		w.Page(testPage, 200, "It works!\n")
-		return func() { w.Page(testPage, 200, testBody+"\n") }
+		w.Page(farm.TestPage, 200, "It works!\n")
+		return func() { w.Page(farm.TestPage, 200, farm.TestBody+"\n") }
 	}},
 	{"passes the check, but fails its clients", func(_ *lab.Host, w *lab.Web) func() {
 		w.Page("/", 500, "")
@@ -195,15 +194,15 @@ var realFaults = []struct {
 }
 
 // file is a director's file.
-func (s *soak) file(l *lb) string {
-	i := slices.Index(s.lbs, l)
-	text, _, _ := strings.Cut(s.cluster.file(i, map[int]string{2: witnessed}[len(s.lbs)]), "[check]")
+func (s *soak) file(l *farm.Director) string {
+	i := slices.Index(s.Directors, l)
+	text, _, _ := strings.Cut(s.Cluster.File(i, map[int]string{2: farm.Witnessed}[len(s.Directors)]), "[check]")
 	var reals []string
 	for _, a := range soakReals {
 		reals = append(reals, fmt.Sprintf("address = %q", a))
 	}
 	all := "real = [{ " + strings.Join(reals, " }, { ") + " }]\n"
-	return text + "[[vip]]\naddress = \"" + vip4 + "/24\"\ninterface = \"eth0\"\n" + quick(`scheduler = "rr"`, reals...) +
+	return text + "[[vip]]\naddress = \"" + farm.VIP4 + "/24\"\ninterface = \"eth0\"\n" + farm.WebFile(`scheduler = "rr"`, reals...) +
 		sshService + all + restingService + all
 }
 
@@ -218,29 +217,29 @@ func TestSoak(t *testing.T) {
 		s.round(seed)
 		if t.Failed() {
 			t.Fatalf("round with seed %d failed; `make soak MINUTES=1 SEED=%d DIRECTORS=%d` begins with it. What happened:\n%s",
-				seed, seed, len(s.lbs), strings.Join(s.history, "\n"))
+				seed, seed, len(s.Directors), strings.Join(s.history, "\n"))
 		}
 	}
 }
 
 func newSoak(t *testing.T) *soak {
-	f, webs := drFarm(t, 4)
-	f.nodes[2].DelAddr("eth0", "192.168.0.103/24") // the address of the farm's own director
-	f.nodes[2].AddAddr("eth0", soakReals[2]+"/24")
-	s := &soak{trial: newTrial(clusterOf(f, *soakDirectors)), webs: webs, usage: map[string]float64{}, disks: map[*lb]disk{}}
-	for _, l := range s.lbs {
-		s.disks[l] = newDisk(t, l.host, l.state())
+	f, webs := farm.NewDR(t, 4)
+	f.Nodes[2].DelAddr("eth0", "192.168.0.103/24") // the address of the farm's own director
+	f.Nodes[2].AddAddr("eth0", soakReals[2]+"/24")
+	s := &soak{trial: newTrial(farm.ClusterOf(f, *soakDirectors)), webs: webs, usage: map[string]float64{}, disks: map[*farm.Director]disk{}}
+	for _, l := range s.Directors {
+		s.disks[l] = newDisk(t, l.Host, l.StateDir())
 	}
-	for _, h := range f.nodes {
+	for _, h := range f.Nodes {
 		h.Echo("tcp", ":22", h.Name)
 		h.QuietServer(":9")
 	}
 	s.startDHCP()
-	s.startWith(func(i int) string { return s.file(s.lbs[i]) })
-	for _, l := range s.lbs {
+	s.StartWith(func(i int) string { return s.file(s.Directors[i]) })
+	for _, l := range s.Directors {
 		s.startFirewall(l)
 	}
-	s.load = s.client.Load("http://"+vip4+"/", lab.Every(50*time.Millisecond))
+	s.load = s.Client.Load("http://"+farm.VIP4+"/", lab.Every(50*time.Millisecond))
 	s.loads = append(s.loads, s.load)
 	return s
 }
@@ -271,7 +270,7 @@ func (s *soak) round(seed uint64) {
 		time.Sleep(soakGreen + 3*time.Second)
 		close(healing) // an answer after the end of the fault may be green
 		if <-asked == 0 {
-			s.t.Errorf("clients didn't fail for %v, so the status was never asked", soakGreen)
+			s.T.Errorf("clients didn't fail for %v, so the status was never asked", soakGreen)
 		}
 		heal()
 		// Many clients now repeat old packets. Beside those, the next hidden fault would look like a SYN flood for some seconds.
@@ -285,12 +284,12 @@ func (s *soak) round(seed uint64) {
 	s.recovered()
 	close(stop)
 	if d := <-twoHolders; d > soakTwoHolders {
-		s.t.Errorf("two directors had the address for %v", d)
+		s.T.Errorf("two directors had the address for %v", d)
 	}
 	report := s.load.Between(began, time.Now())
-	s.t.Logf("%s\n%v", strings.Join(s.history, "\n"), report)
-	if d := report.Outage.Duration(); !hidden && (d > soakOutage && len(s.lbs) > 2 || d > soakOutageOfTwo) {
-		s.t.Errorf("no client was served for %v", d)
+	s.T.Logf("%s\n%v", strings.Join(s.history, "\n"), report)
+	if d := report.Outage.Duration(); !hidden && (d > soakOutage && len(s.Directors) > 2 || d > soakOutageOfTwo) {
+		s.T.Errorf("no client was served for %v", d)
 	}
 	s.watchProcessor(used, time.Since(began))
 	s.leaks()
@@ -308,19 +307,19 @@ func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 			heal()
 		})
 	}
-	order := r.Perm(len(s.lbs))
+	order := r.Perm(len(s.Directors))
 	if r.IntN(4) > 0 {
-		l, faults := s.lbs[order[0]], slices.Concat(processFaults, neighborFaults)
-		if l != s.lbs[len(s.lbs)-1] {
+		l, faults := s.Directors[order[0]], slices.Concat(processFaults, neighborFaults)
+		if l != s.Directors[len(s.Directors)-1] {
 			faults = slices.Concat(directorFaults, faults)
 		}
 		f := faults[r.IntN(len(faults))]
-		hurt(l.name+": "+f.name, func() func() { return f.hurt(s, r, l) })
+		hurt(l.Name+": "+f.name, func() func() { return f.hurt(s, r, l) })
 	}
-	healthy, brokenReals := s.lbs[order[1]], len(s.webs)-1
+	healthy, brokenReals := s.Directors[order[1]], len(s.webs)-1
 	if r.IntN(2) == 0 {
 		f := smallFaults[r.IntN(len(smallFaults))]
-		hurt(healthy.name+": "+f.name, func() func() { return f.hurt(s, r, healthy) })
+		hurt(healthy.Name+": "+f.name, func() func() { return f.hurt(s, r, healthy) })
 		if f.name == packetLoss {
 			brokenReals = 1 // half of its checks time out, so a single good real server may be down for seconds
 		}
@@ -331,7 +330,7 @@ func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 	}
 	for _, i := range reals[:min(r.IntN(len(s.webs)), brokenReals)] {
 		f := realFaults[r.IntN(len(realFaults))]
-		hurt(s.webs[i].Name+": "+f.name, func() func() { return f.hurt(s.nodes[i], s.webs[i]) })
+		hurt(s.webs[i].Name+": "+f.name, func() func() { return f.hurt(s.Nodes[i], s.webs[i]) })
 	}
 	if r.IntN(2) == 0 {
 		s.operate(began, healthy, soakReals[reals[0]])
@@ -344,15 +343,15 @@ func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 }
 
 // operate drains a real server, or enables it again if it is drained.
-func (s *soak) operate(began time.Time, l *lb, addr string) {
+func (s *soak) operate(began time.Time, l *farm.Director, addr string) {
 	command, drained := "drain", addr
 	if s.drained == addr {
 		command, drained = "enable", ""
 	}
-	out, code := tryOn(s.t, l.host, command, addr, "--socket", l.socket())
-	s.history = append(s.history, fmt.Sprintf("%8.3f s  on %s: ipvsd %s %s: exit status %d", time.Since(began).Seconds(), l.name, command, addr, code))
+	out, code := l.Try(command, addr)
+	s.history = append(s.history, fmt.Sprintf("%8.3f s  on %s: ipvsd %s %s: exit status %d", time.Since(began).Seconds(), l.Name, command, addr, code))
 	if code != 0 {
-		s.t.Errorf("ipvsd %s %s: exit status %d\n%s", command, addr, code, out)
+		s.T.Errorf("ipvsd %s %s: exit status %d\n%s", command, addr, code, out)
 		return
 	}
 	s.drained = drained
@@ -361,10 +360,10 @@ func (s *soak) operate(began time.Time, l *lb, addr string) {
 // recovered waits until one director has the address, all of them agree, and each
 // kernel's table is what the file, the checks and the operator ask for.
 func (s *soak) recovered() {
-	s.t.Helper()
-	s.table = []string{"-A -t " + vip4 + ":80 -s rr"}
+	s.T.Helper()
+	s.table = []string{"-A -t " + farm.VIP4 + ":80 -s rr"}
 	for _, a := range soakReals {
-		line := fmt.Sprintf("-a -t %s:80 -r %s:80 -g -w 1", vip4, a)
+		line := fmt.Sprintf("-a -t %s:80 -r %s:80 -g -w 1", farm.VIP4, a)
 		if s.drained == a {
 			line = "!" + line
 		}
@@ -372,11 +371,11 @@ func (s *soak) recovered() {
 	}
 	start := time.Now()
 	s.await("all is well again", func() bool {
-		for _, l := range s.lbs {
-			if l.holds(s.places[0]) {
-				where := map[string]string{"default": l.name}
-				return !slices.ContainsFunc(s.lbs, func(other *lb) bool {
-					return other != l && other.holds(s.places[0]) || !s.agrees(other, where)
+		for _, l := range s.Directors {
+			if s.places[0].isOn(l) {
+				where := map[string]string{"default": l.Name}
+				return !slices.ContainsFunc(s.Directors, func(other *farm.Director) bool {
+					return other != l && s.places[0].isOn(other) || !s.agrees(other, where)
 				})
 			}
 		}

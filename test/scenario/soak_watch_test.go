@@ -8,20 +8,21 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func (s *soak) setUnplugged(l *lb) {
+func (s *soak) setUnplugged(l *farm.Director) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unplugged = l
 }
 
 // holders returns the directors whose kernel has the address.
-func (s *soak) holders() []*lb {
+func (s *soak) holders() []*farm.Director {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.lbs), func(l *lb) bool { return l == s.unplugged || !l.holds(s.places[0]) })
+	return slices.DeleteFunc(slices.Clone(s.Directors), func(l *farm.Director) bool { return l == s.unplugged || !s.places[0].isOn(l) })
 }
 
 // watchStatus demands that `ipvsd status` isn't green once a tenth of the clients have got no answer for soakGreen. It
@@ -49,12 +50,12 @@ func (s *soak) watchStatus(stop chan struct{}) (asked int) {
 		}
 		directors := s.holders()
 		if len(directors) == 0 {
-			directors = s.lbs
+			directors = s.Directors
 		}
 		for _, l := range directors {
 			asked++
-			if out, err := l.host.Try(os.Getenv(binaryVar), "status", "--socket", l.socket()); err == nil {
-				s.t.Errorf("clients have failed for %v, and the status of %s is green:\n%s", now.Sub(since), l.name, out)
+			if out, err := l.Host.Try(l.Argv("status")...); err == nil {
+				s.T.Errorf("clients have failed for %v, and the status of %s is green:\n%s", now.Sub(since), l.Name, out)
 			}
 		}
 	}
@@ -63,16 +64,16 @@ func (s *soak) watchStatus(stop chan struct{}) (asked int) {
 // processorTimes returns how much time each running director has spent on the processor.
 func (s *soak) processorTimes() map[*lab.Proc]time.Duration {
 	times := map[*lab.Proc]time.Duration{}
-	for _, l := range s.lbs {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", l.proc.PID()))
+	for _, l := range s.Directors {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", l.Proc.PID()))
 		if err != nil {
-			s.t.Fatalf("%s: %v", l.name, err)
+			s.T.Fatalf("%s: %v", l.Name, err)
 		}
 		var user, system time.Duration // in hundredths of a second
 		if _, err := fmt.Sscan(strings.Join(strings.Fields(string(stat))[13:15], " "), &user, &system); err != nil {
-			s.t.Fatalf("%s: %v", l.name, err)
+			s.T.Fatalf("%s: %v", l.Name, err)
 		}
-		times[l.proc] = (user + system) * 10 * time.Millisecond
+		times[l.Proc] = (user + system) * 10 * time.Millisecond
 	}
 	return times
 }
@@ -80,11 +81,11 @@ func (s *soak) processorTimes() map[*lab.Proc]time.Duration {
 // watchProcessor compares the directors' processor times with those before a round.
 func (s *soak) watchProcessor(before map[*lab.Proc]time.Duration, round time.Duration) {
 	now := s.processorTimes()
-	for _, l := range s.lbs {
-		share := (now[l.proc] - before[l.proc]).Seconds() / round.Seconds()
-		s.t.Logf("%s used %.1f %% of the processor", l.name, 100*share)
+	for _, l := range s.Directors {
+		share := (now[l.Proc] - before[l.Proc]).Seconds() / round.Seconds()
+		s.T.Logf("%s used %.1f %% of the processor", l.Name, 100*share)
 		if share > soakProcessor {
-			s.t.Errorf("%s is too busy", l.name)
+			s.T.Errorf("%s is too busy", l.Name)
 		}
 	}
 }
@@ -112,8 +113,8 @@ func (s *soak) watchHolders(stop chan struct{}) (longest time.Duration) {
 
 // leaks compares what the last director's process uses with its use after the first round.
 func (s *soak) leaks() {
-	l := s.lbs[len(s.lbs)-1]
-	for line := range strings.Lines(l.host.Run("curl", "-sf", "http://127.0.0.1:9117/metrics")) {
+	l := s.Directors[len(s.Directors)-1]
+	for line := range strings.Lines(l.Host.Run("curl", "-sf", "http://127.0.0.1:9117/metrics")) {
 		name, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		allowed, known := map[string]float64{"go_goroutines": 20, "process_open_fds": 20, "go_memstats_heap_inuse_bytes": 20e6}[name]
 		if !known {
@@ -121,16 +122,16 @@ func (s *soak) leaks() {
 		}
 		value, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			s.t.Errorf("%s: %v", name, err)
+			s.T.Errorf("%s: %v", name, err)
 		}
 		first, ok := s.usage[name]
 		if !ok {
 			s.usage[name] = value
 		} else if value > first+allowed {
-			s.t.Errorf("%s: %s grew from %v to %v", l.name, name, first, value)
+			s.T.Errorf("%s: %s grew from %v to %v", l.Name, name, first, value)
 		}
 	}
 	if len(s.usage) != 3 {
-		s.t.Errorf("%s: metrics are missing, it has only %v", l.name, s.usage)
+		s.T.Errorf("%s: metrics are missing, it has only %v", l.Name, s.usage)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -22,50 +23,50 @@ func TestRouteOfAnotherMethod(t *testing.T) {
 func changeToDR(f *faultyFarm, from string) {
 	url := f.text("http://192.168.0.105:80/")
 	f.server.Run("iptables", "-A", "INPUT", "-p", "4", "-j", "DROP") // it would refuse the tunnel
-	f.start(f.text(webBy(from, web1, "")))
-	f.eventually("the real server has its weight", func(s status.Status) bool { return s.Virtuals[0].Reals[0].Weight > 0 })
+	f.StartReady(f.text(webBy(from, web1, "")))
+	f.Await("the real server has its weight", func(s status.Status) bool { return s.Virtuals[0].Reals[0].Weight > 0 })
 	halfOpen := make(chan error)
 	go func() {
-		_, err := f.client.Get(url, 4*time.Second)
+		_, err := f.Client.Get(url, 4*time.Second)
 		halfOpen <- err
 	}()
-	f.eventually("the kernel has the connection", func(s status.Status) bool {
+	f.Await("the kernel has the connection", func(s status.Status) bool {
 		r := s.Virtuals[0].Reals[0]
 		return r.Active+r.Inactive > 0
 	})
-	f.reload(f.text(webByDR))
+	f.Reload(f.text(webByDR))
 	if <-halfOpen == nil {
-		f.t.Fatalf("a request by %s was answered", from)
+		f.T.Fatalf("a request by %s was answered", from)
 	}
-	load := f.client.Load(url, lab.Every(100*time.Millisecond))
+	load := f.Client.Load(url, lab.Every(100*time.Millisecond))
 	if !load.WaitFor(func(r lab.Report) bool { return r.OK > 30 }, 20*time.Second) || len(load.Report().Failed) == 0 {
-		f.t.Errorf("want an outage that ends: %v", load.Stop())
+		f.T.Errorf("want an outage that ends: %v", load.Stop())
 	}
-	f.t.Log(load.Stop())
+	f.T.Log(load.Stop())
 }
 
 // TestFailingClientsLeaveWRRAlone: the clients fail for another reason than a route. An edit would make wrr begin again,
 // so that its last real servers get nobody.
 func TestFailingClientsLeaveWRRAlone(t *testing.T) {
 	const servers, each = 12, 6
-	f := newFarm(t, 1) // its node lacks the VIP
+	f := farm.New(t, 1) // its node lacks the VIP
 	file := "[[virtual]]\naddress = \"192.168.0.105:80\"\nscheduler = \"wrr\"\ncheck = { type = \"on\" }\n"
 	for i := range servers {
 		addr := fmt.Sprint("192.168.0.", 20+i)
-		f.nodes[0].AddAddr("eth0", addr+"/24")
+		f.Nodes[0].AddAddr("eth0", addr+"/24")
 		file += fmt.Sprintf("[[virtual.real]]\naddress = %q\n", addr)
 	}
-	f.start(file)
+	f.StartReady(file)
 	for range servers * each {
-		go func() { _, _ = f.client.Get("http://192.168.0.105/", 4*time.Second) }()
+		go func() { _, _ = f.Client.Get("http://192.168.0.105/", 4*time.Second) }()
 		time.Sleep(time.Second)
 	}
-	if !strings.Contains(f.proc.Output(), "clients fail") {
+	if !strings.Contains(f.Proc.Output(), "clients fail") {
 		t.Fatal("the director hasn't seen clients fail")
 	}
 	time.Sleep(5 * time.Second)
 	listed := 0
-	for line := range strings.Lines(f.director.Run("ipvsadm", "-Ln", "--stats")) {
+	for line := range strings.Lines(f.Host.Run("ipvsadm", "-Ln", "--stats")) {
 		var server string
 		var clients int
 		if n, _ := fmt.Sscanf(line, " -> %s %d", &server, &clients); n != 2 {

@@ -3,7 +3,6 @@ package scenario
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,16 +12,17 @@ import (
 
 	ipvsdcluster "github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // site has three segments: eth0 has the VIP, eth1 the real servers, and eth2 is for management and the cluster's messages.
 // A router is .254 in each, and the client is behind it. The directors are .2 and .3, the real servers .11 and .12.
 type site struct {
-	*cluster
+	*farm.Cluster
 	router   *lab.Host
 	webs     []*lab.Web
-	one, two *lb
+	one, two *farm.Director
 
 	forward, reals, more string // parts of the file
 }
@@ -38,14 +38,14 @@ const (
 )
 
 func newSite(t *testing.T, forward string) *site {
-	f := &farm{t: t, net: lab.New(t), dir: t.TempDir()}
-	s := &site{cluster: &cluster{farm: f, key: filepath.Join(f.dir, "key")}, forward: forward}
+	f := &farm.Network{T: t, Net: lab.New(t)}
+	s := &site{Cluster: &farm.Cluster{Network: f}, forward: forward}
 	s.reals = `[{ address = "10.8.0.11" }, { address = "10.8.0.12" }]`
 	for _, name := range []string{"vip", "servers", "manage", "outside"} {
-		f.net.Bridge(name)
+		f.Net.Bridge(name)
 	}
 	machine := func(name string, n int, segments ...int) *lab.Host {
-		h := f.net.Bare(name)
+		h := f.Net.Bare(name)
 		for _, i := range segments {
 			h.Attach([]string{"vip", "servers", "manage"}[i], fmt.Sprint("eth", i), fmt.Sprintf("10.%d.0.%d/24", 9-i, n))
 		}
@@ -53,36 +53,27 @@ func newSite(t *testing.T, forward string) *site {
 	}
 	s.router = machine("router", 254, 0, 1, 2).Attach("outside", "eth3", "192.0.2.1/24")
 	s.router.SetSysctl("net.ipv4.ip_forward", "1")
-	f.client = f.net.Bare("client").Attach("outside", "eth0", "192.0.2.10/24")
-	f.client.Route("default", "192.0.2.1")
+	f.Client = f.Net.Bare("client").Attach("outside", "eth0", "192.0.2.10/24")
+	f.Client.Route("default", "192.0.2.1")
 	for i := range 2 {
-		l := &lb{t: t, name: fmt.Sprint("lb", i+1), dir: t.TempDir()}
-		l.host = machine(l.name, 2+i, 0, 1, 2)
-		l.host.Route("default", "10.9.0.254")
-		s.lbs = append(s.lbs, l)
-		f.nodes = append(f.nodes, machine(fmt.Sprint("web", i+1), 11+i, 1, 2))
-		f.nodes[i].Route("default", map[string]string{"dr": "10.8.0.254", "nat": "10.8.0.100"}[forward])
+		l := s.Add(machine(fmt.Sprint("lb", i+1), 2+i, 0, 1, 2))
+		l.DirectorKeys = fmt.Sprintf("maintenance_dir = %q", maintenanceDir(l))
+		l.Host.Route("default", "10.9.0.254")
+		f.Nodes = append(f.Nodes, machine(fmt.Sprint("web", i+1), 11+i, 1, 2))
+		f.Nodes[i].Route("default", map[string]string{"dr": "10.8.0.254", "nat": "10.8.0.100"}[forward])
 	}
 	if forward == "dr" {
-		f.setup("dr", siteVIP)
+		f.SetUpNodes("dr", siteVIP)
 	} else {
 		s.more = "[[vip]]\naddress = \"10.8.0.100\"\n"
 	}
-	s.webs, s.one, s.two = f.webs(), s.lbs[0], s.lbs[1]
-	f.client.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", s.key)
+	s.webs, s.one, s.two = f.StartWebs(), s.Directors[0], s.Directors[1]
+	s.Key = farm.NewKey(t, f.Client)
 	return s
 }
 
-func (s *site) file(l *lb, cluster string) string {
-	return fmt.Sprintf(`
-[director]
-state_dir = %q
-maintenance_dir = %q
-[cluster]
-name = %q
-join = ["10.7.0.2", "10.7.0.3"]
-key_file = %q
-%s
+func (s *site) file(l *farm.Director, cluster string) string {
+	return farm.ClusterTable(l.Name, s.Key, "10.7.0.2", "10.7.0.3") + cluster + fmt.Sprintf(`
 [check]
 type = "http"
 request = %q
@@ -96,15 +87,15 @@ scheduler = "rr"
 forward = %q
 real = %s
 %s
-`, l.state(), l.maintenance(), l.name, s.key, cluster, testPage, siteVIP, s.forward, s.reals, s.more)
+`, farm.TestPage, siteVIP, s.forward, s.reals, s.more)
 }
 
-func (l *lb) maintenance() string { return filepath.Join(l.dir, "maintenance") }
+func maintenanceDir(l *farm.Director) string { return l.Path("maintenance") }
 
 // run starts a director with more lines of [cluster].
-func (s *site) run(l *lb, cluster string) {
-	l.host.Run("mkdir", "-p", l.maintenance())
-	l.start(s.file(l, cluster))
+func (s *site) run(l *farm.Director, cluster string) {
+	l.Host.Run("mkdir", "-p", maintenanceDir(l))
+	l.Start(s.file(l, cluster))
 }
 
 // pair makes the first director active, and the second a standby whose opinion has settled.
@@ -117,67 +108,67 @@ func (s *site) pair(first, second string) {
 }
 
 func (s *site) awaitServed() {
-	s.t.Helper()
-	lab.Eventually(s.t, "clients are served", func() bool { _, err := s.client.Get(siteURL, time.Second); return err == nil })
+	s.T.Helper()
+	lab.Eventually(s.T, "clients are served", func() bool { _, err := s.Client.Get(siteURL, time.Second); return err == nil })
 }
 
-func (s *site) has(l *lb) bool { return l.holds(place{addr: siteVIP, ifname: "eth0"}) }
+func (s *site) has(l *farm.Director) bool { return l.Holds(siteVIP) }
 
-func (s *site) expectHolder(when string, want *lb) {
-	s.t.Helper()
+func (s *site) expectHolder(when string, want *farm.Director) {
+	s.T.Helper()
 	time.Sleep(100 * time.Millisecond) // after a planned move, both directors have the VIP for 30 ms
-	for _, l := range s.lbs {
+	for _, l := range s.Directors {
 		if s.has(l) != (l == want) {
-			s.t.Fatalf("%s: %s has the VIP: %v; want it on %s", when, l.name, s.has(l), want.name)
+			s.T.Fatalf("%s: %s has the VIP: %v; want it on %s", when, l.Name, s.has(l), want.Name)
 		}
 	}
 }
 
 // stays fails if the VIP moves in that time, or while f runs.
-func (s *site) stays(when string, holder *lb, d time.Duration, f ...func()) {
-	s.t.Helper()
-	term := holder.group("default").Term
+func (s *site) stays(when string, holder *farm.Director, d time.Duration, f ...func()) {
+	s.T.Helper()
+	term := holder.Group("default").Term
 	for _, f := range f {
 		f()
 	}
 	time.Sleep(d)
 	s.expectHolder(when, holder)
-	if now := holder.group("default").Term; now != term {
-		s.t.Fatalf("%s: the VIP has moved %d times", when, now-term)
+	if now := holder.Group("default").Term; now != term {
+		s.T.Fatalf("%s: the VIP has moved %d times", when, now-term)
 	}
 }
 
 // command runs ipvsd under 20 requests a second, and returns what the clients got until 3 s after its end.
-func (s *site) command(l *lb, wantCode int, wantText string, args ...string) lab.Report {
-	s.t.Helper()
-	load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
+func (s *site) command(l *farm.Director, wantCode int, wantText string, args ...string) lab.Report {
+	s.T.Helper()
+	load := s.Client.Load(siteURL, lab.Every(50*time.Millisecond))
 	time.Sleep(time.Second)
 	s.say(l, wantCode, wantText, args...)
 	time.Sleep(3 * time.Second)
 	return load.Stop()
 }
 
-func (s *site) say(l *lb, wantCode int, wantText string, args ...string) {
-	s.t.Helper()
-	out, code := tryOn(s.t, l.host, append(args, "--socket", l.socket())...)
-	s.t.Logf("%s: ipvsd %s: exit status %d\n%s", l.name, strings.Join(args, " "), code, out)
+func (s *site) say(l *farm.Director, wantCode int, wantText string, args ...string) {
+	s.T.Helper()
+	out, code := l.Try(args...)
+	s.T.Logf("%s: ipvsd %s: exit status %d\n%s", l.Name, strings.Join(args, " "), code, out)
 	if code != wantCode || !strings.Contains(out, wantText) {
-		s.t.Fatalf("want exit status %d and %q", wantCode, wantText)
+		s.T.Fatalf("want exit status %d and %q", wantCode, wantText)
 	}
 }
 
 // expectVerdict checks what both directors say about one of them, and that they have the problem only with "no".
-func (s *site) expectVerdict(of *lb, value, reason string) {
-	s.t.Helper()
-	for _, l := range s.lbs {
-		st := l.status()
-		i := slices.IndexFunc(st.Cluster.Members, func(m ipvsdcluster.Member) bool { return m.Name == of.name })
+func (s *site) expectVerdict(of *farm.Director, value, reason string) {
+	s.T.Helper()
+	for _, l := range s.Directors {
+		st := l.Status()
+		i := slices.IndexFunc(st.Cluster.Members, func(m ipvsdcluster.Member) bool { return m.Name == of.Name })
 		if w := st.Cluster.Members[i].WouldServe[0]; w.Value != value || !strings.Contains(w.Reason, reason) {
-			s.t.Fatalf("%s says about %s: %+v; want %s, %q", l.name, of.name, w, value, reason)
+			s.T.Fatalf("%s says about %s: %+v; want %s, %q", l.Name, of.Name, w, value, reason)
 		}
-		alarm := slices.ContainsFunc(st.Problems, func(p status.Problem) bool { return p.Code == "would_not_serve" && p.Director == of.name })
+		alarm := slices.ContainsFunc(st.Problems, func(p status.Problem) bool { return p.Code == "would_not_serve" && p.Director == of.Name })
 		if alarm != (value == "no") {
-			s.t.Fatalf("problems on %s: %+v", l.name, st.Problems)
+			s.T.Fatalf("problems on %s: %+v", l.Name, st.Problems)
 		}
 	}
 }
@@ -189,9 +180,9 @@ func dropInput(h *lab.Host, rule ...string) (undo func()) {
 }
 
 // blind lets the real servers drop a director's checks.
-func (s *site) blind(l *lb) (undo func()) {
-	from := fmt.Sprint("10.8.0.", 2+slices.Index(s.lbs, l))
-	first, second := dropInput(s.nodes[0], "-s", from), dropInput(s.nodes[1], "-s", from)
+func (s *site) blind(l *farm.Director) (undo func()) {
+	from := fmt.Sprint("10.8.0.", 2+slices.Index(s.Directors, l))
+	first, second := dropInput(s.Nodes[0], "-s", from), dropInput(s.Nodes[1], "-s", from)
 	return func() { first(); second() }
 }
 
@@ -215,48 +206,48 @@ func (s *site) refuses(faults map[string]func() (undo func())) {
 		undo := faults[reason]()
 		time.Sleep(30 * time.Second)
 		s.expectVerdict(s.two, "no", reason)
-		noneFailed(s.t, s.command(s.lbs[len(reason)%2], 1, reason, "failover"))
+		noneFailed(s.T, s.command(s.Directors[len(reason)%2], 1, reason, "failover"))
 		s.expectHolder(reason, s.one)
 		undo()
 		time.Sleep(15 * time.Second)
 		s.expectVerdict(s.two, "yes", "")
 	}
-	noneFailed(s.t, s.command(s.one, 0, "new connections to lb2 got an answer", "failover"))
+	noneFailed(s.T, s.command(s.one, 0, "new connections to lb2 got an answer", "failover"))
 	s.expectHolder("after all repairs", s.two)
 }
 
 func TestBrokenStandbyIsRefused(t *testing.T) {
 	s := newSite(t, "dr")
-	s.two.host.Run("ip", "route", "replace", "default", "via", "10.7.0.254")
+	s.two.Host.Run("ip", "route", "replace", "default", "via", "10.7.0.254")
 	s.pair(slow, slow)
 	s.refuses(map[string]func() func(){
 		"no real server is up":     func() func() { return s.blind(s.two) },
-		"in the VLAN of the VIP":   func() func() { return leaveVLAN(s.two.host, "eth0") },
-		"drops new connections":    func() func() { return dropInput(s.two.host, "-p", "tcp", "--dport", "80") },
+		"in the VLAN of the VIP":   func() func() { return leaveVLAN(s.two.Host, "eth0") },
+		"drops new connections":    func() func() { return dropInput(s.two.Host, "-p", "tcp", "--dport", "80") },
 		"held back by an operator": func() func() { return s.maintain(s.two) },
 		"rp_filter is strict": func() func() {
-			s.two.host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
-			return func() { s.two.host.SetSysctl("net.ipv4.conf.all.rp_filter", "0") }
+			s.two.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
+			return func() { s.two.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "0") }
 		},
 	})
 }
 
-func (s *site) maintain(l *lb) (undo func()) {
-	files := []string{filepath.Join(l.maintenance(), "10.8.0.11"), filepath.Join(l.maintenance(), "10.8.0.12")}
-	l.host.Run("touch", files[0], files[1])
-	return func() { l.host.Run("rm", files[0], files[1]) }
+func (s *site) maintain(l *farm.Director) (undo func()) {
+	files := []string{filepath.Join(maintenanceDir(l), "10.8.0.11"), filepath.Join(maintenanceDir(l), "10.8.0.12")}
+	l.Host.Run("touch", files[0], files[1])
+	return func() { l.Host.Run("rm", files[0], files[1]) }
 }
 
 func TestBrokenStandbyWithNAT(t *testing.T) {
 	s := newSite(t, "nat")
 	s.reals = checkedElsewhere
-	s.two.host.Run("ip", "route", "del", "default")
+	s.two.Host.Run("ip", "route", "del", "default")
 	s.pair(slow, slow)
 	s.refuses(map[string]func() func(){
-		"no default route": func() func() { return func() { s.two.host.Route("default", "10.9.0.254") } },
+		"no default route": func() func() { return func() { s.two.Host.Route("default", "10.9.0.254") } },
 		"real servers can't be reached": func() func() {
-			s.two.host.Run("ip", "route", "add", "unreachable", "10.8.0.0/28")
-			return func() { s.two.host.Run("ip", "route", "del", "unreachable", "10.8.0.0/28") }
+			s.two.Host.Run("ip", "route", "add", "unreachable", "10.8.0.0/28")
+			return func() { s.two.Host.Run("ip", "route", "del", "unreachable", "10.8.0.0/28") }
 		},
 	})
 }
@@ -264,12 +255,12 @@ func TestBrokenStandbyWithNAT(t *testing.T) {
 // Things that look odd on a standby that would serve.
 func TestHealthyStandbyIsNotRefused(t *testing.T) {
 	s := newSite(t, "dr")
-	s.two.host.Run("ip", "route", "del", "default")
-	dropInput(s.two.host, "-p", "tcp", "--dport", "80", "!", "-s", "192.0.2.0/24")
+	s.two.Host.Run("ip", "route", "del", "default")
+	dropInput(s.two.Host, "-p", "tcp", "--dport", "80", "!", "-s", "192.0.2.0/24")
 	dropInput(s.router, "-p", "icmp")
-	dropInput(s.nodes[1], "-s", "10.8.0.3")
-	s.two.host.Run("ip", "addr", "add", "169.254.0.3/16", "dev", "eth0", "scope", "link") // the kernel lists it first
-	for _, h := range []*lab.Host{s.router, s.one.host} {
+	dropInput(s.Nodes[1], "-s", "10.8.0.3")
+	s.two.Host.Run("ip", "addr", "add", "169.254.0.3/16", "dev", "eth0", "scope", "link") // the kernel lists it first
+	for _, h := range []*lab.Host{s.router, s.one.Host} {
 		h.SetSysctl("net.ipv4.conf.eth0.arp_ignore", "2") // only requests from the same subnet get an answer
 	}
 	s.pair("", "")
@@ -284,7 +275,7 @@ func TestFailoverGoesBack(t *testing.T) {
 	s := newSite(t, "dr")
 	s.reals = checkedElsewhere
 	s.pair("", "")
-	goesBack := func(on *lb, text string) {
+	goesBack := func(on *farm.Director, text string) {
 		t.Helper()
 		r := s.command(on, 1, text, "failover")
 		if t.Logf("%v", r); r.Outage.Duration() > 2*time.Second {
@@ -293,22 +284,22 @@ func TestFailoverGoesBack(t *testing.T) {
 		s.expectHolder(text, s.one)
 		s.expectVerdict(s.two, "no", text)
 	}
-	undo := filterInSwitch(s.two.host, siteVIP)
+	undo := filterInSwitch(s.two.Host, siteVIP)
 	s.expectVerdict(s.two, "yes", "")
 	goesBack(s.one, "no client arrived")
-	s.two.stop()
+	s.two.Stop()
 	s.run(s.two, "preempt = true\npriority = 200")
 	s.stays("with preempt, after a restart", s.one, 30*time.Second)
 	s.expectVerdict(s.two, "no", "no client arrived")
 	undo()
 
-	undo = dropInput(s.nodes[1], "-d", siteVIP, "-m", "mac", "--mac-source", s.two.host.MAC("eth1").String())
+	undo = dropInput(s.Nodes[1], "-d", siteVIP, "-m", "mac", "--mac-source", s.two.Host.MAC("eth1").String())
 	goesBack(s.two, "new connections got an answer")
 	undo()
 	noneFailed(t, s.command(s.one, 0, "got an answer", "failover"))
 	s.expectVerdict(s.two, "yes", "")
 
-	undo = filterInSwitch(s.one.host, siteVIP)
+	undo = filterInSwitch(s.one.Host, siteVIP)
 	s.command(s.one, 0, "with --force, nothing checked", "failover", "--force")
 	s.expectHolder("with --force", s.one)
 	undo()
@@ -316,16 +307,13 @@ func TestFailoverGoesBack(t *testing.T) {
 
 // postinst runs the package's script on lb1, with stand-ins for systemd and the account tools.
 func (s *site) postinst() string {
-	t := s.t
-	script, err := os.ReadFile("../../deploy/postinst")
-	if err != nil {
-		t.Fatal(err)
-	}
+	t := s.T
+	script := farm.ReadFile(t, "../../deploy/postinst")
 	standIns := fmt.Sprintf("getent() { :; }; setpriv() { :; }; systemctl() { :; }; ipvsd() { %s \"$@\" --socket %s; }\n",
-		os.Getenv(binaryVar), s.one.socket())
+		farm.Binary(), s.one.Socket())
 	standIns += strings.NewReplacer("/usr/lib/ipvsd/secure-directories", ":", "deb-systemd-helper", ":", "deb-systemd-invoke", "echo",
-		"/run/systemd/system", "/").Replace(string(script))
-	return s.one.host.Run("sh", "-c", "exec 2>&1\n"+standIns, "postinst", "configure", "0.5")
+		"/run/systemd/system", "/").Replace(script)
+	return s.one.Host.Run("sh", "-c", "exec 2>&1\n"+standIns, "postinst", "configure", "0.5")
 }
 
 func TestChoiceButNoUpgradeStopsPreempt(t *testing.T) {
@@ -345,9 +333,9 @@ func TestChoiceButNoUpgradeStopsPreempt(t *testing.T) {
 func TestUpgradeLooksAtClients(t *testing.T) {
 	s := newSite(t, "dr")
 	s.pair("", "")
-	filterInSwitch(s.two.host, siteVIP)
+	filterInSwitch(s.two.Host, siteVIP)
 	for _, want := range []string{"went back to lb1", "clients failed after the last failover"} {
-		load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
+		load := s.Client.Load(siteURL, lab.Every(50*time.Millisecond))
 		out := s.postinst()
 		s.expectHolder(want, s.one)
 		if r := load.Stop(); !strings.Contains(out, want) || r.Outage.Duration() > 2*time.Second {
@@ -360,11 +348,11 @@ func TestPreemptLooksAtClients(t *testing.T) {
 	s := newSite(t, "dr")
 	s.run(s.one, "")
 	s.awaitServed()
-	load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
+	load := s.Client.Load(siteURL, lab.Every(50*time.Millisecond))
 	undo := s.blind(s.two)
 	s.stays("the preferred director reaches no server", s.one, 20*time.Second, func() { s.run(s.two, "preempt = true\npriority = 200") })
 	noneFailed(t, load.Report())
-	filterInSwitch(s.two.host, siteVIP)
+	filterInSwitch(s.two.Host, siteVIP)
 	undo()
 	time.Sleep(20 * time.Second)
 	s.stays("its clients have failed", s.one, 20*time.Second)
@@ -390,7 +378,7 @@ func TestBlindDirectorHandsOver(t *testing.T) {
 
 	s.blind(s.two)
 	time.Sleep(15 * time.Second)
-	s.one.die()
+	s.one.PowerOff()
 	lab.Within(t, time.Second, "a doubtful director is better than none", func() bool { return s.has(s.two) })
 }
 
@@ -399,7 +387,7 @@ func TestServicesCountMoreThanFewerReals(t *testing.T) {
 	s := newSite(t, "dr")
 	s.reals = `[{ address = "10.8.0.11" }, { address = "10.8.0.12" }, { address = "10.7.0.11" }]`
 	s.more = "[[virtual]]\naddress = \"" + siteVIP + ":81\"\nreal = [{ address = \"10.7.0.12\", check = { port = 80 } }]\n"
-	dropInput(s.nodes[1], "-s", "10.7.0.2")
+	dropInput(s.Nodes[1], "-s", "10.7.0.2")
 	s.blind(s.two)
 	const track = slow + "\npreempt = true\n[[cluster.track]]\nfewer_reals = 1\nfall = 1"
 	s.run(s.one, track)
@@ -414,10 +402,10 @@ func TestServicesCountMoreThanFewerReals(t *testing.T) {
 func TestCutOffDirectorHandsBack(t *testing.T) {
 	s := newSite(t, "dr")
 	const witness = `witnesses = ["10.7.0.254"]`
-	leaveVLAN(s.two.host, "eth0")
+	leaveVLAN(s.two.Host, "eth0")
 	s.pair(witness, witness)
 	s.expectVerdict(s.two, "no", "in the VLAN of the VIP")
-	s.one.stop()
+	s.one.Stop()
 	time.Sleep(25 * time.Second)
 	s.expectHolder("after a stop", s.two)
 	s.run(s.one, witness)
@@ -431,13 +419,13 @@ func TestVIPStaysIfNoDirectorIsBetter(t *testing.T) {
 	s.pair(slow, slow)
 	healthy := func(code int) {
 		for _, w := range s.webs {
-			w.Page(testPage, code, testBody+"\n")
+			w.Page(farm.TestPage, code, farm.TestBody+"\n")
 		}
 	}
 	quiet := func() {
-		for _, l := range s.lbs {
-			if slices.ContainsFunc(l.status().Problems, func(p status.Problem) bool { return p.Code == "would_not_serve" }) {
-				t.Errorf("%s blames a director: %+v", l.name, l.status().Problems)
+		for _, l := range s.Directors {
+			if slices.ContainsFunc(l.Status().Problems, func(p status.Problem) bool { return p.Code == "would_not_serve" }) {
+				t.Errorf("%s blames a director: %+v", l.Name, l.Status().Problems)
 			}
 		}
 	}
@@ -454,11 +442,11 @@ func TestVIPStaysIfNoDirectorIsBetter(t *testing.T) {
 	s.stays("an operator shows the maintenance page", s.one, 25*time.Second, func() { undo = s.maintain(s.one) })
 	undo()
 	s.stays("each director reaches another half", s.one, 25*time.Second, func() {
-		dropInput(s.nodes[0], "-s", "10.8.0.2")
-		dropInput(s.nodes[1], "-s", "10.8.0.3")
+		dropInput(s.Nodes[0], "-s", "10.8.0.2")
+		dropInput(s.Nodes[1], "-s", "10.8.0.3")
 	})
 	s.stays("the standby gets a new virtual service first", s.one, 25*time.Second, func() {
-		s.two.reload(s.file(s.two, slow) + "[[virtual]]\naddress = \"" + siteVIP + ":81\"\ncheck = { type = \"on\" }\nreal = " + s.reals + "\n")
+		s.two.Reload(s.file(s.two, slow) + "[[virtual]]\naddress = \"" + siteVIP + ":81\"\ncheck = { type = \"on\" }\nreal = " + s.reals + "\n")
 	})
 }
 
@@ -466,7 +454,7 @@ func TestWithdrawInPair(t *testing.T) {
 	s := newSite(t, "dr")
 	const preferred = "preempt = true\npriority = 150"
 	s.pair(preferred, "preempt = true")
-	undo := filterInSwitch(s.two.host, siteVIP)
+	undo := filterInSwitch(s.two.Host, siteVIP)
 	s.command(s.one, 1, "lb1 is not withdrawn: clients failed on lb2", "withdraw")
 	s.expectHolder("the standby is broken", s.one)
 	undo()
@@ -476,16 +464,16 @@ func TestWithdrawInPair(t *testing.T) {
 	s.say(s.one, 1, "lb1 is withdrawn", "failover", "--force")
 	s.say(s.two, 1, "lb1 is withdrawn", "withdraw")
 	s.stays("after its restart", s.two, 15*time.Second, func() {
-		s.one.proc.Signal(syscall.SIGUSR2)
-		_ = s.one.proc.Wait(10 * time.Second)
+		s.one.Proc.Signal(syscall.SIGUSR2)
+		_ = s.one.Proc.Wait(10 * time.Second)
 		s.run(s.one, preferred)
 	})
 
-	s.two.die()
+	s.two.PowerOff()
 	lab.Within(t, time.Second, "the withdrawn director serves rather than nobody", func() bool { return s.has(s.one) })
 	time.Sleep(5 * time.Second)
-	load := s.client.Load(siteURL, lab.Every(50*time.Millisecond))
-	s.two.host.Heal()
+	load := s.Client.Load(siteURL, lab.Every(50*time.Millisecond))
+	s.two.Host.Heal()
 	s.run(s.two, "")
 	lab.Eventually(t, "the VIP leaves it again", func() bool { return s.has(s.two) && !s.has(s.one) })
 	time.Sleep(5 * time.Second)
@@ -504,7 +492,7 @@ func TestMaintenanceWithAllHolders(t *testing.T) {
 	s.pair(slow, slow)
 	holders := func(want ...string) {
 		t.Helper()
-		lab.Eventually(t, fmt.Sprint(want, " have the shared address"), func() bool { return slices.Equal(s.two.group("edge").Holders, want) })
+		lab.Eventually(t, fmt.Sprint(want, " have the shared address"), func() bool { return slices.Equal(s.two.Group("edge").Holders, want) })
 	}
 	holders("lb1", "lb2")
 	undoOne := s.maintain(s.one)
@@ -531,31 +519,31 @@ func TestMaintenanceWithAllHolders(t *testing.T) {
 
 // Without virtual services: TCP over IPv6 to a program on the directors, and UDP.
 func TestFailoverOfAddressesGoesBack(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, l := range c.lbs {
-		l.host.Web(":80", l.name)
+	c := farm.NewCluster(t, 2)
+	for _, l := range c.Directors {
+		l.Host.Web(":80", l.Name)
 	}
 	file := func(i int) string {
-		mustWrite(t, c.lbs[i].hookFile(), "")
-		text, _, _ := strings.Cut(c.file(i, ""), "[check]")
+		farm.WriteFile(t, hookFile(c.Directors[i]), "", 0o644)
+		text := c.Head(i, "")
 		return text + fmt.Sprintf("[cluster.hooks]\nactive = [\"/bin/sh\", %q]\n[[vip]]\naddress = %q\n[[vip]]\naddress = %q\n",
-			c.lbs[i].hookFile(), vip4, vip6)
+			hookFile(c.Directors[i]), farm.VIP4, farm.VIP6)
 	}
-	c.startWith(file)
+	c.StartWith(file)
 	say := func(wantCode int, want string) {
 		t.Helper()
-		if out, code := tryOn(t, c.lbs[0].host, "failover", "--socket", c.lbs[0].socket()); code != wantCode || !strings.Contains(out, want) {
+		if out, code := c.Directors[0].Try("failover"); code != wantCode || !strings.Contains(out, want) {
 			t.Fatalf("exit status %d, want %d and %q\n%s", code, wantCode, want, out)
 		}
 	}
-	load := c.client.Load("http://["+vip6+"]/", lab.Every(50*time.Millisecond))
-	c.lbs[1].host.Run("ip6tables", "-I", "INPUT", "-p", "tcp", "-d", vip6, "-j", "REJECT", "--reject-with", "tcp-reset")
-	say(1, "["+vip6+"]:80: 0 of")
-	mustWrite(t, c.lbs[1].hookFile(), "sleep 3; /usr/sbin/ip6tables -F INPUT") // as a hook that starts the service
+	load := c.Client.Load("http://["+farm.VIP6+"]/", lab.Every(50*time.Millisecond))
+	c.Directors[1].Host.Run("ip6tables", "-I", "INPUT", "-p", "tcp", "-d", farm.VIP6, "-j", "REJECT", "--reject-with", "tcp-reset")
+	say(1, "["+farm.VIP6+"]:80: 0 of")
+	farm.WriteFile(t, hookFile(c.Directors[1]), "sleep 3; /usr/sbin/ip6tables -F INPUT", 0o644) // as a hook that starts the service
 	say(0, "new connections to loadb2 got an answer")
-	c.lbs[1].stop()
-	c.lbs[1].start(file(1))
-	c.oneHolder("loadb1")
+	c.Directors[1].Stop()
+	c.Directors[1].Start(file(1))
+	c.AwaitHolder("loadb1")
 	time.Sleep(5 * time.Second)
 	load.Stop()
 
@@ -563,7 +551,7 @@ func TestFailoverOfAddressesGoesBack(t *testing.T) {
 	defer close(done)
 	go func() {
 		for {
-			if conn, err := c.client.Dial("udp", vip4+":53", time.Second); err == nil {
+			if conn, err := c.Client.Dial("udp", farm.VIP4+":53", time.Second); err == nil {
 				_, _ = conn.Write([]byte("?"))
 				conn.Close()
 			}
@@ -575,6 +563,6 @@ func TestFailoverOfAddressesGoesBack(t *testing.T) {
 		}
 	}()
 	say(0, "clients arrived at loadb2, whose answers can't be seen")
-	filterInSwitch(c.lbs[0].host, vip4)
+	filterInSwitch(c.Directors[0].Host, farm.VIP4)
 	say(0, "too few clients came to judge whether loadb1 serves") // silence counts only for forwarded services
 }

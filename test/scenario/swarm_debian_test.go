@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -23,9 +24,9 @@ import (
 func TestSwarm(t *testing.T) {
 	s := newSwarm(t)
 	s.outside = s.prepareDirector(s.net.Host("director", "192.0.2.2/24"), s.m3)
-	s.outside.start(s.virtuals(swarmVIP))
+	s.outside.StartReady(s.virtuals(swarmVIP))
 	s.inside = s.prepareDirector(s.m2.Host, s.m2)
-	s.inside.start(s.virtuals(managerVIP))
+	s.inside.StartReady(s.virtuals(managerVIP))
 	s.awaitServing(s.m1, s.m2, s.m3)
 	s.openFirewall()
 	s.startClients()
@@ -73,7 +74,7 @@ type swarm struct {
 	client          *lab.Host
 	m1, m2, m3, w4  *dockerNode
 	tokens          struct{ Manager, Worker string }
-	outside, inside *farm
+	outside, inside *farm.Director
 	loads           map[string]*lab.Load // by URL
 	judged          time.Time            // up to when the loads were looked at
 }
@@ -119,11 +120,8 @@ func newSwarm(t *testing.T) *swarm {
 // block returns the block of the page's section on Swarm that begins with a text.
 func (s *swarm) block(begin string) string {
 	s.t.Helper()
-	page, err := os.ReadFile("../../docs/discovery.md")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## Balance a Docker Swarm\n")
+	page := farm.ReadFile(s.t, "../../docs/discovery.md")
+	_, section, _ := strings.Cut(page, "\n## Balance a Docker Swarm\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for part := range strings.SplitSeq(section, "```") {
 		if _, text, _ := strings.Cut(part, "\n"); strings.HasPrefix(text, begin) {
@@ -135,7 +133,7 @@ func (s *swarm) block(begin string) string {
 }
 
 // prepareDirector lists the nodes on a host, as the unit ipvsd-discover@ does.
-func (s *swarm) prepareDirector(h *lab.Host, manager *dockerNode) *farm {
+func (s *swarm) prepareDirector(h *lab.Host, manager *dockerNode) *farm.Director {
 	h.Private("/etc/ipvsd/discover", "/run/ipvsd-discover/web", "/run/ipvsd-discover/direct")
 	for name := range swarmPorts {
 		settings := strings.ReplaceAll(s.block("source=swarm"), "web", name)
@@ -146,10 +144,10 @@ func (s *swarm) prepareDirector(h *lab.Host, manager *dockerNode) *farm {
 		if err := h.Do(func() error { return os.WriteFile(file, []byte(settings), 0o600) }); err != nil {
 			s.t.Fatal(err)
 		}
-		p := h.Start(os.Getenv(binaryVar), "discover", file, list)
+		p := h.Start(farm.Binary(), "discover", file, list)
 		s.t.Cleanup(func() { s.t.Logf("ipvsd discover for %s on %s:\n%s", name, h.Name, p.Output()) })
 	}
-	return &farm{t: s.t, director: h, dir: s.t.TempDir()}
+	return farm.NewDirector(s.t, h)
 }
 
 // virtuals returns the page's virtual service, and the same for "direct" on port 81. With round robin, a few requests
@@ -160,9 +158,9 @@ func (s *swarm) virtuals(vip string) string {
 }
 
 // serving returns the real servers that have a weight, as "SERVICE ADDRESS", with the number of their connections.
-func serving(f *farm) map[string]uint64 {
+func serving(f *farm.Director) map[string]uint64 {
 	reals := map[string]uint64{}
-	for _, v := range f.status().Virtuals {
+	for _, v := range f.Status().Virtuals {
 		for _, r := range v.Reals {
 			if r.Weight > 0 {
 				reals[v.Name+" "+r.Address] = r.Counters.Connections
@@ -173,12 +171,12 @@ func serving(f *farm) map[string]uint64 {
 }
 
 // servesWith reports whether a director has exactly these nodes in service.
-func servesWith(f *farm, nodes ...*dockerNode) bool {
+func servesWith(f *farm.Director, nodes ...*dockerNode) bool {
 	reals := serving(f)
 	for _, d := range nodes {
 		for name, port := range swarmPorts {
 			addr := d.addr
-			if name == "web" && d.Host == f.director {
+			if name == "web" && d.Host == f.Host {
 				addr = "172.18.0.2"
 			}
 			if _, ok := reals[fmt.Sprintf("%s %s:%d", name, addr, port)]; !ok {
@@ -199,7 +197,7 @@ func (s *swarm) awaitServing(nodes ...*dockerNode) {
 func (s *swarm) awaitSources(what string, ok func(*status.Discovery) bool) {
 	s.t.Helper()
 	slowly(s.t, "the sources of both directors "+what, func() bool {
-		all := slices.Concat(s.outside.status().Virtuals, s.inside.status().Virtuals)
+		all := slices.Concat(s.outside.Status().Virtuals, s.inside.Status().Virtuals)
 		return len(all) > 0 && !slices.ContainsFunc(all, func(v status.Virtual) bool { return !ok(v.Discovery) })
 	})
 }
@@ -209,15 +207,15 @@ func (s *swarm) openFirewall() {
 	web, direct := s.client.Load("http://"+managerVIP, swarmLoad...), s.client.Load("http://"+managerVIP+":81", swarmLoad...)
 	time.Sleep(2 * time.Second)
 	noneFailed(s.t, web.Stop())
-	out, _ := s.inside.try("doctor", "--socket", s.inside.socket())
+	out, _ := s.inside.Try("doctor")
 	if r := direct.Stop(); len(r.Failed) == 0 || !strings.Contains(out, "iptables -I DOCKER-USER") {
 		s.t.Errorf("want that Docker's firewall drops answers with mode=host, and that the doctor says so: %v\n%s", r, out)
 	}
 	s.allow(s.inside)
 }
 
-func (s *swarm) allow(f *farm) {
-	f.director.Run("sh", "-ec", strings.Replace(s.block("ipvsd firewall"), "firewall", "firewall -c "+f.file(), 1))
+func (s *swarm) allow(f *farm.Director) {
+	f.Host.Run("sh", "-ec", strings.Replace(s.block("ipvsd firewall"), "firewall", "firewall -c "+f.Config(), 1))
 }
 
 // swarmLoad is light, because all machines share one processor.
@@ -241,13 +239,13 @@ func (s *swarm) stopClients() {
 func (s *swarm) noneFails(step string, nodes ...*dockerNode) {
 	s.t.Helper()
 	s.awaitServing(nodes...)
-	before := map[*farm]map[string]uint64{s.outside: serving(s.outside), s.inside: serving(s.inside)}
+	before := map[*farm.Director]map[string]uint64{s.outside: serving(s.outside), s.inside: serving(s.inside)}
 	time.Sleep(5 * time.Second)
 	for f, reals := range before {
 		after := serving(f)
 		for name, connections := range reals {
 			if after[name] <= connections {
-				s.t.Errorf("%s: %s gives %s no connections", step, f.director.Name, name)
+				s.t.Errorf("%s: %s gives %s no connections", step, f.Host.Name, name)
 			}
 		}
 	}
@@ -265,21 +263,18 @@ func (s *swarm) noneFails(step string, nodes ...*dockerNode) {
 // secondDirector makes a cluster of the managers m2 and m3, first on Swarm's port and then on the page's.
 // Then it stops the active director.
 func (s *swarm) secondDirector() {
-	start := func(f *farm, addr, port string) {
-		if f.proc != nil {
-			f.proc.Signal(syscall.SIGTERM)
-			if err := f.proc.Wait(time.Minute); err != nil {
-				s.t.Fatal(err)
-			}
+	start := func(f *farm.Director, addr, port string) {
+		if f.Proc != nil {
+			f.StopWith(syscall.SIGTERM, time.Minute)
 		}
 		keys := strings.Replace(s.block("[cluster]"), `listen = "`+s.m2.addr, `listen = "`+addr, 1)
-		keys += fmt.Sprintf("name = %q\ninsecure = true\n", f.director.Name)
-		f.start(strings.ReplaceAll(keys, "7947", port) + s.virtuals(managerVIP))
+		keys += fmt.Sprintf("name = %q\ninsecure = true\n", f.Host.Name)
+		f.StartReady(strings.ReplaceAll(keys, "7947", port) + s.virtuals(managerVIP))
 	}
 	start(s.inside, s.m2.addr, "7946")
 	slowly(s.t, "the log and the status say that Swarm has the port", func() bool {
-		out, _ := s.inside.try("status", "--socket", s.inside.socket())
-		return strings.Contains(s.inside.proc.Output(), "Docker Swarm") && strings.Contains(out, "Docker Swarm")
+		out, _ := s.inside.Try("status")
+		return strings.Contains(s.inside.Proc.Output(), "Docker Swarm") && strings.Contains(out, "Docker Swarm")
 	})
 
 	first, second := s.inside, s.prepareDirector(s.m3.Host, s.m3)
@@ -288,7 +283,7 @@ func (s *swarm) secondDirector() {
 	s.allow(first)
 	s.allow(second)
 	slowly(s.t, "the directors see each other, and one is active", func() bool {
-		a, b := first.status(), second.status()
+		a, b := first.Status(), second.Status()
 		for _, m := range slices.Concat(a.Cluster.Members, b.Cluster.Members) {
 			if m.State != "alive" {
 				return false
@@ -296,11 +291,11 @@ func (s *swarm) secondDirector() {
 		}
 		return a.Active != b.Active && servesWith(first, s.m2, s.m3, s.w4) && servesWith(second, s.m2, s.m3, s.w4)
 	})
-	if second.status().Active {
+	if second.Status().Active {
 		first, second = second, first
 	}
-	first.proc.Signal(syscall.SIGTERM)
-	slowly(s.t, "the other director is active", func() bool { return second.status().Active })
+	first.Proc.Signal(syscall.SIGTERM)
+	slowly(s.t, "the other director is active", func() bool { return second.Status().Active })
 	s.inside = second
 	time.Sleep(time.Second) // for its announcement of the address
 }

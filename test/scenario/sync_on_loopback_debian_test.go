@@ -3,11 +3,10 @@
 package scenario
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -15,25 +14,25 @@ import (
 func TestDebianSyncUnderNAT(t *testing.T) {
 	rules := "iptables -A " + snatRule + "; iptables -A " + masqueradeRule
 	c, active, standby := startQuietPair(t, rules)
-	exempts := func(l *lb) bool { return strings.Contains(l.shell("nft list tables"), "ipvsd_sync") }
-	resting := c.client.Rest(3, vip4+":9")
-	standby.awaitQuiet("at first", 3)
+	exempts := func(l *farm.Director) bool { return strings.Contains(shell(l, "nft list tables"), "ipvsd_sync") }
+	resting := c.Client.Rest(3, farm.VIP4+":9")
+	awaitQuiet(standby, "at first", 3)
 
-	for _, l := range c.lbs {
-		l.shell("nft flush ruleset; " + rules)
+	for _, l := range c.Directors {
+		shell(l, "nft flush ruleset; "+rules)
 	}
-	young := c.client.Rest(3, vip4+":9")
-	standby.awaitQuiet("after a flush", 6)
+	young := c.Client.Rest(3, farm.VIP4+":9")
+	awaitQuiet(standby, "after a flush", 6)
 
-	active.proc.Kill()
+	active.Proc.Kill()
 	if !exempts(active) {
 		t.Error("nothing is left to clean")
 	}
-	active.host.Run(os.Getenv(binaryVar), "clean", "--state-dir", filepath.Join(active.dir, "state"), "--socket", active.socket())
-	lab.Eventually(t, "the standby takes over", standby.hasVIP)
+	active.Must("clean", "--state-dir", active.StateDir())
+	lab.Eventually(t, "the standby takes over", standby.HoldsVIP)
 	atMostBroken(t, "old connections", resting, 0)
 	atMostBroken(t, "young connections", young, 0)
-	standby.stop()
+	standby.Stop()
 	if exempts(active) || exempts(standby) {
 		t.Error("the table is left after ipvsd clean or a stop")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -17,40 +18,40 @@ const (
 	masqueradeRule = "POSTROUTING -t nat -p udp ! -d 192.168.0.0/24 -j MASQUERADE"
 )
 
-func (l *lb) shell(command string) string { return l.host.Run("sh", "-ec", command) }
+func shell(l *farm.Director, command string) string { return l.Host.Run("sh", "-ec", command) }
 
 // startQuietPair starts two directors with a virtual service on port 9, after a command on each.
-func startQuietPair(t *testing.T, command string) (c *cluster, active, standby *lb) {
-	c = newCluster(t, 2)
-	for i, l := range c.lbs {
-		l.shell(command)
-		c.nodes[i].QuietServer(":9")
+func startQuietPair(t *testing.T, command string) (c *farm.Cluster, active, standby *farm.Director) {
+	c = farm.NewCluster(t, 2)
+	for i, l := range c.Directors {
+		shell(l, command)
+		c.Nodes[i].QuietServer(":9")
 	}
-	c.startServices(onBothNodes("quiet", quietService))
-	return c, c.lbs[0], c.lbs[1]
+	c.StartServices(onBothNodes("quiet", quietService))
+	return c, c.Directors[0], c.Directors[1]
 }
 
-func (l *lb) awaitQuiet(when string, want uint32) {
-	l.t.Helper()
-	lab.Within(l.t, 15*time.Second, "the standby has all connections "+when, func() bool {
-		n, _ := l.counts("quiet")
-		return n == want && l.hasAll()
+func awaitQuiet(l *farm.Director, when string, want uint32) {
+	l.T.Helper()
+	lab.Within(l.T, 15*time.Second, "the standby has all connections "+when, func() bool {
+		n, _ := l.Connections("quiet")
+		return n == want && l.HasAllConnections()
 	})
 }
 
 // forgeMasterMessages sends one message a second to the master's group, as any local user can.
-func (l *lb) forgeMasterMessages(n int) {
-	l.t.Helper()
-	port := regexp.MustCompile(`group=239\.255\.81\.1, port=(\d+)`).FindStringSubmatch(l.shell("ipvsadm -L --daemon"))[1]
+func forgeMasterMessages(l *farm.Director, n int) {
+	l.T.Helper()
+	port := regexp.MustCompile(`group=239\.255\.81\.1, port=(\d+)`).FindStringSubmatch(shell(l, "ipvsadm -L --daemon"))[1]
 	group, _ := net.ResolveUDPAddr("udp4", "239.255.81.1:"+port)
-	socket, err := l.host.ListenPacket("udp4", "127.0.0.1:"+port)
+	socket, err := l.Host.ListenPacket("udp4", "127.0.0.1:"+port)
 	if err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
 	defer socket.Close()
 	for range n {
 		if _, err := socket.WriteTo(lab.SyncMessage(0, 1, "192.168.0.105:9", "192.168.0.101:9"), group); err != nil {
-			l.t.Fatal(err)
+			l.T.Fatal(err)
 		}
 		time.Sleep(time.Second)
 	}
@@ -60,43 +61,43 @@ func (l *lb) forgeMasterMessages(n int) {
 // so the status must name the rule, and both of its cures must work.
 func TestSyncOnOddLoopback(t *testing.T) {
 	c, active, standby := startQuietPair(t, "ip link set lo mtu 1500; iptables -A "+snatRule)
-	if _, err := active.host.Try("modprobe", "nft_chain_nat"); err == nil {
+	if _, err := active.Host.Try("modprobe", "nft_chain_nat"); err == nil {
 		t.Skip("this kernel has nftables: see TestDebianSyncUnderNAT")
 	}
-	problems := func() string { return fmt.Sprint(active.status().Problems) }
+	problems := func() string { return fmt.Sprint(active.Status().Problems) }
 	lacks := func(cause string) {
 		t.Helper()
-		lab.Within(t, 15*time.Second, "the status says: "+cause, func() bool { return strings.Contains(problems(), cause) && !standby.hasAll() })
+		lab.Within(t, 15*time.Second, "the status says: "+cause, func() bool { return strings.Contains(problems(), cause) && !standby.HasAllConnections() })
 	}
-	resting := c.client.Rest(60, vip4+":9") // their table is longer than the MTU
+	resting := c.Client.Rest(60, farm.VIP4+":9") // their table is longer than the MTU
 	lacks("give that rule an -o")
-	for _, l := range c.lbs {
-		l.shell("iptables -D " + snatRule + "; iptables -A " + snatRule + " -o eth1")
+	for _, l := range c.Directors {
+		shell(l, "iptables -D "+snatRule+"; iptables -A "+snatRule+" -o eth1")
 	}
-	standby.awaitQuiet("with -o", 60)
+	awaitQuiet(standby, "with -o", 60)
 
-	standby.shell("iptables -A " + masqueradeRule)
-	standby.reboot()
+	shell(standby, "iptables -A "+masqueradeRule)
+	standby.Reboot()
 	const notrack = "iptables -t raw -I OUTPUT -o lo -d 239.255.81.0/30 -j CT --notrack"
 	lacks(notrack)
-	standby.shell(notrack)
-	standby.awaitQuiet("with notrack", 60)
+	shell(standby, notrack)
+	awaitQuiet(standby, "with notrack", 60)
 
-	tables := func() int { return strings.Count(active.proc.Output(), "connection table sent") }
+	tables := func() int { return strings.Count(active.Proc.Output(), "connection table sent") }
 	before := tables()
-	active.forgeMasterMessages(5)
-	if n := tables() - before; n > 0 || !standby.hasAll() {
+	forgeMasterMessages(active, 5)
+	if n := tables() - before; n > 0 || !standby.HasAllConnections() {
 		t.Errorf("forged messages caused %d more tables, and the problems %s", n, problems())
 	}
 
-	active.shell("iptables -A INPUT -d 239.255.81.1 -j DROP") // only the master's messages
-	young := c.client.Rest(5, vip4+":9")
+	shell(active, "iptables -A INPUT -d 239.255.81.1 -j DROP") // only the master's messages
+	young := c.Client.Rest(5, farm.VIP4+":9")
 	lacks("can't send them: the messages of the kernel's master daemon")
-	active.shell("iptables -F INPUT")
-	standby.awaitQuiet("without the firewall", 65)
+	shell(active, "iptables -F INPUT")
+	awaitQuiet(standby, "without the firewall", 65)
 
-	active.die()
-	lab.Eventually(t, "the standby takes over", standby.hasVIP)
+	active.PowerOff()
+	lab.Eventually(t, "the standby takes over", standby.HoldsVIP)
 	atMostBroken(t, "old connections", resting, 0)
 	atMostBroken(t, "young connections", young, 0)
 }

@@ -2,11 +2,12 @@ package scenario
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 // block is one fenced block of a page that is to be run.
@@ -62,12 +63,9 @@ var (
 //	untested     leave it out: a picture, or commands for another system
 func readPage(t *testing.T, name string) []*block {
 	t.Helper()
-	data, err := os.ReadFile("../../" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := farm.ReadFile(t, "../../"+name)
 	var blocks []*block
-	lines := strings.Split(string(data), "\n")
+	lines := strings.Split(data, "\n")
 	for i := 0; i < len(lines); i++ {
 		if m := counted.FindStringSubmatch(lines[i]); m != nil && len(blocks) > 0 {
 			blocks[len(blocks)-1].count, _ = strconv.Atoi(m[1])

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -99,7 +100,7 @@ func newWalk(t *testing.T, more ...walkHost) *walk {
 		// The page leaves daemons behind, and a broken test does, too.
 		t.Cleanup(func() { _ = w.command(context.Background(), h, "systemctl poweroff -ff").Run() })
 	}
-	mustWrite(t, list, text.String())
+	farm.WriteFile(t, list, text.String(), 0o644)
 	return w
 }
 
@@ -164,7 +165,7 @@ func (w *walk) once(b *block, h *lab.Host) string {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
 	out, err := w.command(ctx, h, b.text).CombinedOutput()
-	code := exitStatus(w.t, err)
+	code := farm.ExitStatus(w.t, err)
 	if warned := b.warns && code == 2; code != b.exit && !warned {
 		return fmt.Sprintf("exit status %d, want %d\n%s", code, b.exit, out)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -47,12 +48,12 @@ func (f flow) ask() string {
 // TestUDPClients has clients that never stop sending. Those of a real server
 // that dies move to another one; those of one that is drained stay.
 func TestUDPClients(t *testing.T) {
-	f := newFarm(t, 2)
-	f.setup("dr", vip4)
-	for _, h := range f.nodes {
-		h.Echo("udp", vip4+":53", h.Name)
+	f := farm.New(t, 2)
+	f.SetUpNodes("dr", farm.VIP4)
+	for _, h := range f.Nodes {
+		h.Echo("udp", farm.VIP4+":53", h.Name)
 	}
-	f.start(`
+	f.StartReady(`
 [[virtual]]
 name = "dns"
 address = "192.168.0.105:53"
@@ -62,32 +63,28 @@ scheduler = "rr"
 type = "ping"
 ` + kindCheck)
 	for _, node := range []string{"192.168.0.101:53", "192.168.0.102:53"} {
-		f.awaitState("dns", node, status.StateUp)
+		f.AwaitState("dns", node, status.StateUp)
 	}
 	flows := map[string]flow{}
-	for range f.nodes {
-		c := newFlow(t, f.client, "192.168.0.105:53")
+	for range f.Nodes {
+		c := newFlow(t, f.Client, "192.168.0.105:53")
 		flows[c.ask()] = c
 	}
 	if flows["web1"].conn == nil || flows["web2"].conn == nil {
 		t.Fatalf("the clients are not on both real servers: %v", flows)
 	}
 
-	if out, code := f.try("drain", "192.168.0.101", "--socket", f.socket()); code != 0 {
-		t.Fatalf("drain: exit %d\n%s", code, out)
-	}
+	f.Must("drain", "192.168.0.101")
 	for range 50 {
 		if got := flows["web1"].ask(); got != "web1" {
 			t.Fatalf("during the drain of web1 its client was answered by %q", got)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	if out, code := f.try("enable", "192.168.0.101", "--socket", f.socket()); code != 0 {
-		t.Fatalf("enable: exit %d\n%s", code, out)
-	}
-	f.awaitTable("-a -u 192.168.0.105:53 -r 192.168.0.101:53 -g -w 1")
+	f.Must("enable", "192.168.0.101")
+	f.AwaitTable("-a -u 192.168.0.105:53 -r 192.168.0.101:53 -g -w 1")
 
-	f.nodes[0].Cut()
+	f.Nodes[0].Cut()
 	died := time.Now()
 	lab.Eventually(t, "the client of web1 is answered by web2", func() bool { return flows["web1"].ask() == "web2" })
 	t.Logf("the client of web1 moved to web2 after %v", time.Since(died))

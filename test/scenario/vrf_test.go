@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -31,102 +32,100 @@ func addDecoy(h *lab.Host, inRed bool, addrs ...string) {
 }
 
 // addDoctorsRules runs the commands that the doctor prints for real servers in VRFs.
-func addDoctorsRules(t *testing.T, h *lab.Host, file, socket string) {
+func addDoctorsRules(t *testing.T, d *farm.Director) {
 	t.Helper()
-	out, _ := tryOn(t, h, "doctor", "-c", file, "--socket", socket)
+	out, _ := d.Try("doctor", "-c", d.Config())
 	rules := regexp.MustCompile(`ip (-6 )?rule add .*`).FindAllString(out, -1)
 	if len(rules) == 0 {
 		t.Fatalf("the doctor names no rule:\n%s", out)
 	}
 	for _, rule := range rules {
-		h.Run(strings.Fields(rule)...)
+		d.Host.Run(strings.Fields(rule)...)
 	}
 }
 
 // TestVRFCluster runs a cluster in a VRF, beside another VRF that has the addresses of both
 // directors and of a real server. The file has no key for the VRF, and not even listen.
 func TestVRFCluster(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, l := range c.lbs {
-		addDecoy(l.host, true, "192.168.0.111/24", "192.168.0.112/24", "192.168.0.101/24")
-		intoVRF(l.host)
+	c := farm.NewCluster(t, 2)
+	for _, l := range c.Directors {
+		addDecoy(l.Host, true, "192.168.0.111/24", "192.168.0.112/24", "192.168.0.101/24")
+		intoVRF(l.Host)
 	}
 	file := func(i int) string {
 		track := "\n[[cluster.track]]\ngateway = \"192.168.0.1\"\nweight = 0\n"
-		return regexp.MustCompile(`(?m)^listen = .*`).ReplaceAllString(c.file(i, witnessed+track), "")
+		return regexp.MustCompile(`(?m)^listen = .*`).ReplaceAllString(c.File(i, farm.Witnessed+track), "")
 	}
-	c.startWith(file)
+	c.StartWith(file)
 	lab.Eventually(t, "the status says why IPVS can't reach the real server", func() bool {
-		r := real(c.lbs[0].status(), "web", "192.168.0.101:80")
+		r := farm.FindReal(c.Directors[0].Status(), "web", "192.168.0.101:80")
 		return r.State == status.StateDown && strings.Contains(r.Reason, "VRF")
 	})
-	for _, l := range c.lbs {
-		addDoctorsRules(t, l.host, l.config(), l.socket())
+	for _, l := range c.Directors {
+		addDoctorsRules(t, l)
 	}
 	tr := newTrial(c)
 	tr.whole("with the rule", "loadb1")
-	if out, code := tryOn(t, c.lbs[1].host, "doctor", "-c", c.lbs[1].config(), "--socket", c.lbs[1].socket()); strings.Contains(out, "error") {
+	if out, code := c.Directors[1].Try("doctor", "-c", c.Directors[1].Config()); strings.Contains(out, "error") {
 		t.Errorf("doctor: exit %d\n%s", code, out)
 	}
 	tr.begin("http://192.168.0.105/", "192.168.0.105:7")
 
-	handOver := func(to *lb) {
+	handOver := func(to *farm.Director) {
 		t.Helper()
-		load := c.client.Load("http://192.168.0.105/")
-		tr.holds = append(tr.holds, c.client.Hold("tcp", "192.168.0.105:7")) // too young for the kernel's sync
-		if out, code := tryOn(t, to.host, "failover", "--to", to.name, "--socket", to.socket()); code != 0 {
-			t.Fatalf("failover: exit %d\n%s", code, out)
-		}
-		tr.whole("failover", to.name)
+		load := c.Client.Load("http://192.168.0.105/")
+		tr.holds = append(tr.holds, c.Client.Hold("tcp", "192.168.0.105:7")) // too young for the kernel's sync
+		to.Must("failover", "--to", to.Name)
+		tr.whole("failover", to.Name)
 		noneFailed(t, load.Stop())
 	}
-	handOver(c.lbs[1])
+	handOver(c.Directors[1])
 
-	standby := c.lbs[0]
-	standby.host.Run("ip", "link", "del", "blue")
-	intoVRF(standby.host)
+	standby := c.Directors[0]
+	standby.Host.Run("ip", "link", "del", "blue")
+	intoVRF(standby.Host)
 	time.Sleep(syncDelay)
 	tr.whole("the standby's VRF was created again", "loadb2")
 	handOver(standby)
 
-	tr.holds = append(tr.holds, c.client.Hold("tcp", "192.168.0.105:7")) // only the kernel's sync knows it
+	tr.holds = append(tr.holds, c.Client.Hold("tcp", "192.168.0.105:7")) // only the kernel's sync knows it
 	time.Sleep(syncDelay)
-	for _, l := range c.lbs {
-		if p := l.status().Cluster.Problems; len(p) > 0 {
-			t.Errorf("%s: %q", l.name, p)
+	for _, l := range c.Directors {
+		if p := l.Status().Cluster.Problems; len(p) > 0 {
+			t.Errorf("%s: %q", l.Name, p)
 		}
-		if got := l.host.Sysctl("net.ipv4.ip_nonlocal_bind"); got != "0" {
-			t.Errorf("%s: ip_nonlocal_bind stayed %s", l.name, got)
+		if got := l.Host.Sysctl("net.ipv4.ip_nonlocal_bind"); got != "0" {
+			t.Errorf("%s: ip_nonlocal_bind stayed %s", l.Name, got)
 		}
 	}
-	c.lbs[0].die()
-	lab.Within(t, 3*time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
+	c.Directors[0].PowerOff()
+	lab.Within(t, 3*time.Second, "loadb2 holds the address", c.Directors[1].HoldsVIP)
 	tr.served("after the death of loadb1")
 	tr.end()
 }
 
 // TestVRFOfActiveDirector deletes the VRF of the active director under traffic, and creates it again.
 func TestVRFOfActiveDirector(t *testing.T) {
-	c := newCluster(t, 2)
-	for _, l := range c.lbs {
-		intoVRF(l.host)
-		l.host.Run("ip", "rule", "add", "pref", "2000", "iif", "lo", "to", "192.168.0.0/24", "lookup", "10")
+	c := farm.NewCluster(t, 2)
+	for _, l := range c.Directors {
+		intoVRF(l.Host)
+		l.Host.Run("ip", "rule", "add", "pref", "2000", "iif", "lo", "to", "192.168.0.0/24", "lookup", "10")
 	}
-	c.startAll(witnessed)
+	c.StartAll(farm.Witnessed)
 	tr := newTrial(c)
 	tr.tutorialTraffic()
-	c.lbs[0].host.Run("ip", "link", "del", "blue")
+	c.Directors[0].Host.Run("ip", "link", "del", "blue")
 	time.Sleep(2 * time.Second)
-	intoVRF(c.lbs[0].host)
+	intoVRF(c.Directors[0].Host)
 	time.Sleep(syncDelay)
 	if r := tr.loads[0].Report(); r.Outage.Open || r.Outage.Duration() > 1500*time.Millisecond {
 		t.Errorf("%v", r)
 	}
-	holder := c.lbs[0].group("default").Holder
+	holder := c.Directors[0].Group("default").Holder
 	tr.whole("the VRF is back", holder)
-	tr.lb(holder).die()
-	other := c.lbs[slices.IndexFunc(c.lbs, func(l *lb) bool { return l.name != holder })]
-	lab.Within(t, 3*time.Second, other.name+" holds the address", other.hasVIP)
+	tr.lb(holder).PowerOff()
+	other := c.Directors[slices.IndexFunc(c.Directors, func(l *farm.Director) bool { return l.Name != holder })]
+	lab.Within(t, 3*time.Second, other.Name+" holds the address", other.HoldsVIP)
 	tr.served("after the death of " + holder)
 	tr.end()
 }
@@ -139,19 +138,13 @@ func TestVRFLate(t *testing.T) {
 		"gateway": "", "on the link": `"fd00::1"`, "behind a router": `"fd01::1"`, "link-local": `"fe80::1%eth0"`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := clusterOf(newFarm(t, 0), 2)
-			c.client.AddAddr("lo", "fd01::1/128")
-			c.client.AddAddr("eth0", "fe80::1/64")
-			for i, l := range c.lbs {
-				addDecoy(l.host, false, "fd00::77/64")
-				l.host.DelAddr("eth0", fmt.Sprintf("fd00::%d/64", 111+i))
-				l.start(fmt.Sprintf(`[director]
-state_dir = %q
-[cluster]
-name = %q
-listen = "[fd00::%d]"
-join = ["[fd00::111]", "[fd00::112]"]
-key_file = %q
+			c := farm.ClusterOf(farm.New(t, 0), 2)
+			c.Client.AddAddr("lo", "fd01::1/128")
+			c.Client.AddAddr("eth0", "fe80::1/64")
+			for i, l := range c.Directors {
+				addDecoy(l.Host, false, "fd00::77/64")
+				l.Host.DelAddr("eth0", fmt.Sprintf("fd00::%d/64", 111+i))
+				l.Start(farm.ClusterTable(l.Name, c.Key, "[fd00::111]", "[fd00::112]") + fmt.Sprintf(`listen = "[fd00::%d]"
 isolated = "drop"
 witnesses = [%s]
 [[cluster.track]]
@@ -164,28 +157,28 @@ address = "[fd00::105]:80"
 type = "connect"
 [[virtual.real]]
 address = "fd00::1"
-`, l.dir, l.name, 111+i, c.key, witness))
+`, 111+i, witness))
 			}
-			one := c.lbs[0]
-			one.awaitProblem("no interface of this machine has the address fd00::111")
-			if out, _ := tryOn(t, one.host, "status", "--socket", one.socket()); strings.Contains(out, "invalid") {
+			one := c.Directors[0]
+			awaitClusterProblem(one, "no interface of this machine has the address fd00::111")
+			if out, _ := one.Try("status"); strings.Contains(out, "invalid") {
 				t.Errorf("status:\n%s", out)
 			}
-			for i, l := range c.lbs {
-				intoVRF(l.host)
-				l.host.AddAddr("eth0", fmt.Sprintf("fd00::%d/64", 111+i))
-				l.host.Run("ip", "-6", "route", "add", "default", "via", "fe80::1", "dev", "eth0", "vrf", "blue")
+			for i, l := range c.Directors {
+				intoVRF(l.Host)
+				l.Host.AddAddr("eth0", fmt.Sprintf("fd00::%d/64", 111+i))
+				l.Host.Run("ip", "-6", "route", "add", "default", "via", "fe80::1", "dev", "eth0", "vrf", "blue")
 			}
-			holds := func(l *lb) bool { return l.holds(place{addr: vip6, ifname: "eth0"}) }
-			lab.Eventually(t, "one director has the address on eth0", func() bool { return holds(c.lbs[0]) != holds(c.lbs[1]) })
+			holds := func(l *farm.Director) bool { return l.Holds(farm.VIP6) }
+			lab.Eventually(t, "one director has the address on eth0", func() bool { return holds(c.Directors[0]) != holds(c.Directors[1]) })
 			time.Sleep(3 * time.Second)
-			i := slices.IndexFunc(c.lbs, holds)
+			i := slices.IndexFunc(c.Directors, holds)
 			if i < 0 {
 				t.Fatal("no director has the address")
 			}
-			active, standby := c.lbs[i], c.lbs[1-i]
-			active.host.LossIn(100)
-			active.host.LossOut(100)
+			active, standby := c.Directors[i], c.Directors[1-i]
+			active.Host.LossIn(100)
+			active.Host.LossOut(100)
 			lab.Eventually(t, "only the standby has the address", func() bool { return holds(standby) && !holds(active) })
 		})
 	}
@@ -195,27 +188,27 @@ address = "fd00::1"
 // One real server is checked by ping, the other one through the virtual address.
 func TestVRFForwarding(t *testing.T) {
 	serve := func(t *testing.T, method string, ipv6 bool) {
-		f := newFarm(t, 2)
-		vip := map[bool]string{false: vip4, true: vip6}[ipv6]
-		f.webs()
+		f := farm.New(t, 2)
+		vip := map[bool]string{false: farm.VIP4, true: farm.VIP6}[ipv6]
+		f.StartWebs()
 		if method == "nat" {
-			f.behind()
+			f.RouteForNAT()
 		} else {
-			f.setup(method, vip)
+			f.SetUpNodes(method, vip)
 		}
-		intoVRF(f.director)
-		f.director.SetSysctl("net.ipv4.raw_l3mdev_accept", "0")
+		intoVRF(f.Host)
+		f.Host.SetSysctl("net.ipv4.raw_l3mdev_accept", "0")
 		file := tutorialFile(method, ipv6)
 		reals := regexp.MustCompile(`(?m)^  address = .*`).FindAllString(file, -1)
 		file = strings.Replace(file, reals[0], reals[0]+"\n[virtual.real.check]\ntype = \"ping\"", 1)
 		file = strings.Replace(file, reals[1], reals[1]+"\n[virtual.real.check]\npath = \"vip\"", 1)
-		f.start(file)
-		addDoctorsRules(t, f.director, f.file(), f.socket())
-		for i := range f.nodes {
-			f.awaitState("web", f.node(i, ipv6), status.StateUp)
+		f.StartReady(file)
+		addDoctorsRules(t, f.Director)
+		for i := range f.Nodes {
+			f.AwaitState("web", f.Node(i, ipv6), status.StateUp)
 		}
 		time.Sleep(time.Second)
-		load := f.client.Load("http://" + target(vip, 80) + "/")
+		load := f.Client.Load("http://" + target(vip, 80) + "/")
 		both := load.WaitFor(func(r lab.Report) bool { return r.Servers["web1"].Count > 5 && r.Servers["web2"].Count > 5 }, 5*time.Second)
 		if r := load.Stop(); !both {
 			t.Errorf("%v", r)
@@ -223,23 +216,23 @@ func TestVRFForwarding(t *testing.T) {
 			noneFailed(t, r)
 		}
 		// After dr with IPv6, Linux 6.1 never frees an interface whose VRF is deleted first, and then loads no more modules.
-		f.director.Run("ip", "link", "del", "eth0")
+		f.Host.Run("ip", "link", "del", "eth0")
 	}
 	eachMode(t, false, serve)
 	eachMode(t, true, serve)
 }
 
-// awaitProblem waits for a problem of the cluster, and fails if one advises to open a port.
-func (l *lb) awaitProblem(text string) {
-	l.t.Helper()
-	lab.Within(l.t, 45*time.Second, l.name+" reports: "+text, func() bool {
-		s := l.status()
+// awaitClusterProblem waits for a problem of the cluster, and fails if one advises to open a port.
+func awaitClusterProblem(l *farm.Director, text string) {
+	l.T.Helper()
+	lab.Within(l.T, 45*time.Second, l.Name+" reports: "+text, func() bool {
+		s := l.Status()
 		if s.Cluster == nil {
 			return false
 		}
 		all := strings.Join(s.Cluster.Problems, "\n")
 		if strings.Contains(all, "open port") {
-			l.t.Fatalf("wrong advice: %s", all)
+			l.T.Fatalf("wrong advice: %s", all)
 		}
 		return strings.Contains(all, text)
 	})
@@ -247,15 +240,15 @@ func (l *lb) awaitProblem(text string) {
 
 // TestClusterCannotSend: a director that still receives but can't send names the cause on its own machine.
 func TestClusterCannotSend(t *testing.T) {
-	c := newCluster(t, 2)
-	c.startAll(relaxed)
-	l := c.lbs[1]
-	l.host.Run("ip", "route", "del", "192.168.0.0/24")
-	l.awaitProblem("this machine has no route to 192.168.0.111")
-	l.host.DelAddr("eth0", "192.168.0.112/24")
-	l.awaitProblem("no interface of this machine has the address 192.168.0.112")
-	l.host.AddAddr("eth0", "192.168.0.112/24")
+	c := farm.NewCluster(t, 2)
+	c.StartAll(relaxed)
+	l := c.Directors[1]
+	l.Host.Run("ip", "route", "del", "192.168.0.0/24")
+	awaitClusterProblem(l, "this machine has no route to 192.168.0.111")
+	l.Host.DelAddr("eth0", "192.168.0.112/24")
+	awaitClusterProblem(l, "no interface of this machine has the address 192.168.0.112")
+	l.Host.AddAddr("eth0", "192.168.0.112/24")
 	lab.Eventually(t, "the problem is gone", func() bool {
-		return !strings.Contains(strings.Join(l.status().Cluster.Problems, "\n"), "cannot send")
+		return !strings.Contains(strings.Join(l.Status().Cluster.Problems, "\n"), "cannot send")
 	})
 }

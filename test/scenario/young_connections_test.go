@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -20,20 +21,19 @@ func TestYoungConnections(t *testing.T) {
 		"wlc": `scheduler = "wlc"`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, 2)
-			c.startWith(func(i int) string {
-				file := strings.ReplaceAll(c.file(i, witnessed), `scheduler = "rr"`, scheduler)
-				return file + "[[virtual.real]]\n" + rs2 + "\n"
+			c := farm.NewCluster(t, 2)
+			c.StartWith(func(i int) string {
+				file := strings.ReplaceAll(c.File(i, farm.Witnessed), `scheduler = "rr"`, scheduler)
+				return file + "[[virtual.real]]\n" + farm.Real2 + "\n"
 			})
 			var held []*lab.Hold
 			start := time.Now()
 			for range connections {
-				held = append(held, c.client.Hold("tcp", "192.168.0.105:7"))
+				held = append(held, c.Client.Hold("tcp", "192.168.0.105:7"))
 			}
 			age := time.Since(start)
-			c.lbs[0].host.Cut()
-			c.lbs[0].proc.Kill()
-			lab.Within(t, time.Second, "loadb2 holds the address", c.lbs[1].hasVIP)
+			c.Directors[0].PowerOff()
+			lab.Within(t, time.Second, "loadb2 holds the address", c.Directors[1].HoldsVIP)
 			time.Sleep(5 * time.Second)
 
 			broken, servers := 0, map[string]int{}
@@ -52,11 +52,11 @@ func TestYoungConnections(t *testing.T) {
 			}
 
 			// The clients of a real server that is down go to the other one.
-			c.nodes[0].Cut()
+			c.Nodes[0].Cut()
 			lab.Eventually(t, "web1 is down", func() bool {
-				return real(c.lbs[1].status(), "web", "192.168.0.101:80").State == status.StateDown
+				return farm.FindReal(c.Directors[1].Status(), "web", "192.168.0.101:80").State == status.StateDown
 			})
-			load := c.client.Load("http://192.168.0.105/")
+			load := c.Client.Load("http://192.168.0.105/")
 			time.Sleep(time.Second)
 			noneFailed(t, load.Stop())
 		})

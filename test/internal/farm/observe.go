@@ -1,7 +1,9 @@
-package scenario
+package farm
 
 import (
 	"errors"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,9 +17,9 @@ import (
 // What the tests ask again and again while they wait, they ask from their own
 // process: starting a program costs the lab as much as a hundred requests do.
 
-// statusOf asks the director behind a control socket for its status; it is
+// StatusAt asks the director behind a control socket for its status; it is
 // empty while no director runs there.
-func statusOf(t *testing.T, socket string) status.Status {
+func StatusAt(t *testing.T, socket string) status.Status {
 	t.Helper()
 	client := api.NewClient(socket)
 	defer client.Close()
@@ -28,8 +30,8 @@ func statusOf(t *testing.T, socket string) status.Status {
 	return s
 }
 
-// readTable is the IPVS table of a host, in the form of ipvsadm -Sn.
-func readTable(t *testing.T, h *lab.Host) string {
+// ReadTable is the IPVS table of a host, in the form of ipvsadm -Sn.
+func ReadTable(t *testing.T, h *lab.Host) string {
 	t.Helper()
 	var state table.State
 	err := h.Do(func() error {
@@ -51,9 +53,9 @@ func readTable(t *testing.T, h *lab.Host) string {
 	return text.String()
 }
 
-// hasLines is whether a table has each of the lines; "!line" is one that it
+// HasLines is whether a table has each of the lines; "!line" is one that it
 // must not have.
-func hasLines(text string, lines ...string) bool {
+func HasLines(text string, lines ...string) bool {
 	text = "\n" + text + "\n"
 	for _, l := range lines {
 		line, not := strings.CutPrefix(l, "!")
@@ -64,8 +66,8 @@ func hasLines(text string, lines ...string) bool {
 	return true
 }
 
-// printTable is what ipvsadm -Sn prints, without the blanks at the ends of lines.
-func printTable(h *lab.Host) string {
+// PrintTable is what ipvsadm -Sn prints, without the blanks at the ends of lines.
+func PrintTable(h *lab.Host) string {
 	var lines []string
 	for line := range strings.Lines(h.Run("ipvsadm", "-Sn")) {
 		lines = append(lines, strings.TrimSpace(line))
@@ -73,8 +75,8 @@ func printTable(h *lab.Host) string {
 	return strings.Join(lines, "\n")
 }
 
-// real finds a real server in a status by virtual service and address.
-func real(s status.Status, virtual, addr string) status.Real {
+// FindReal finds a real server in a status by virtual service and address.
+func FindReal(s status.Status, virtual, addr string) status.Real {
 	for _, v := range s.Virtuals {
 		if v.Name != virtual {
 			continue
@@ -86,4 +88,11 @@ func real(s status.Status, virtual, addr string) status.Real {
 		}
 	}
 	return status.Real{}
+}
+
+// HasAddress reports whether a host has an address on an interface. If addr has a prefix length, that must match, too.
+func HasAddress(h *lab.Host, ifname, addr string) bool {
+	return slices.ContainsFunc(h.Addrs(ifname), func(p netip.Prefix) bool {
+		return p.Addr().String() == addr || p.String() == addr
+	})
 }
