@@ -16,29 +16,29 @@ import (
 type chore struct {
 	name    string
 	needs   trait
-	prepare func(*farm) // before the directors start
-	do      func(*farm)
+	prepare func(*testFarm) // before the directors start
+	do      func(*testFarm)
 }
 
 // noticeTime is how long the checks need to take a server out: fall times the interval, and a timeout.
 const noticeTime = 5 * time.Second
 
 var chores = []chore{
-	{name: "idle-hour", prepare: beCalm, do: func(*farm) { time.Sleep(time.Hour) }},
-	{name: "failover", needs: standby, do: func(f *farm) {
-		f.directors[0].ipvsd("failover")
+	{name: "idle-hour", prepare: beCalm, do: func(*testFarm) { time.Sleep(time.Hour) }},
+	{name: "failover", needs: standby, do: func(f *testFarm) {
+		f.directors[0].Must("failover")
 		f.expectMove()
 	}},
 	{name: "restart", do: restartInTurn},
 	{name: "restart-together", do: restartTogether},
 	{name: "reboot", needs: standby | ownMachines, do: reboot},
-	{name: "add-server", needs: realServers | otherServer, do: func(f *farm) { f.useServers(0, 1, 2) }},
-	{name: "replace-server", needs: realServers | otherServer, do: func(f *farm) {
+	{name: "add-server", needs: realServers | otherServer, do: func(f *testFarm) { f.useServers(0, 1, 2) }},
+	{name: "replace-server", needs: realServers | otherServer, do: func(f *testFarm) {
 		f.takesOut(f.servers[0], time.Second)
 		f.useServers(1, 2)
 	}},
-	{name: "add-vip", do: func(f *farm) { f.useSecondVIP(f.nextVIP) }},
-	{name: "replace-vip", prepare: func(f *farm) { f.vips = append(f.vips, f.nextVIP) }, do: func(f *farm) {
+	{name: "add-vip", do: func(f *testFarm) { f.useSecondVIP(f.nextVIP) }},
+	{name: "replace-vip", prepare: func(f *testFarm) { f.vips = append(f.vips, f.nextVIP) }, do: func(f *testFarm) {
 		f.useSecondVIP(f.addr(f.vipSegment, 102))
 		lab.Eventually(f.t, "the former VIP is gone", func() bool { return len(f.holders(f.nextVIP)) == 0 })
 	}},
@@ -47,7 +47,7 @@ var chores = []chore{
 	{name: "maintenance-page", needs: realServers | otherServer | standby | fallback, prepare: addFallback, do: showMaintenancePage},
 	{name: "flapping-check", needs: realServers | otherServer, do: flap},
 	{name: "dead-server", needs: realServers | otherServer | ownMachines, do: killServer},
-	{name: "failed-track", needs: standby, prepare: trackUplink, do: func(f *farm) {
+	{name: "failed-track", needs: standby, prepare: trackUplink, do: func(f *testFarm) {
 		sh(f.directors[0].Host, "ip link set uplink down")
 		f.expectMove()
 		sh(f.directors[0].Host, "ip link set uplink up")
@@ -57,41 +57,41 @@ var chores = []chore{
 }
 
 // beCalm saves the lab's time, and lets connections rest for an hour.
-func beCalm(f *farm) {
+func beCalm(f *testFarm) {
 	f.pace, f.check.interval = time.Minute, 10*time.Second
 	f.clusterKeys += "profile = \"relaxed\"\n"
 	f.tables += "[ipvs]\ntcp_timeout = \"2h\"\n"
 }
 
-func restartInTurn(f *farm) {
+func restartInTurn(f *testFarm) {
 	for _, d := range slices.Backward(f.directors) {
 		d.restart()
 	}
 	time.Sleep(4 * time.Second)
 }
 
-func restartTogether(f *farm) {
+func restartTogether(f *testFarm) {
 	for _, d := range f.directors {
-		d.proc.Signal(syscall.SIGUSR2)
+		d.Proc.Signal(syscall.SIGUSR2)
 	}
 	for _, d := range f.directors {
-		d.awaitEnd()
-		d.start()
+		d.AwaitExit(stopLimit)
+		d.Launch()
 	}
 	time.Sleep(4 * time.Second)
 }
 
-func reboot(f *farm) {
+func reboot(f *testFarm) {
 	d := f.directors[0]
-	d.stop(syscall.SIGTERM)
+	d.StopWith(syscall.SIGTERM, stopLimit)
 	f.expectMove()
-	d.ForgetIPVS()
-	d.start()
+	d.Host.ForgetIPVS()
+	d.Launch()
 	f.expectReturn()
 }
 
 // takesOut allows what it costs if a living server gets no new clients: nothing, unless it is the one writer.
-func (f *farm) takesOut(s *server, change time.Duration) {
+func (f *testFarm) takesOut(s *server, change time.Duration) {
 	if f.oneWriter {
 		f.resting.Forget(s.Name)
 		f.outage = change
@@ -99,7 +99,7 @@ func (f *farm) takesOut(s *server, change time.Duration) {
 }
 
 // expectUnused wants a server to get no new clients.
-func (f *farm) expectUnused(s *server) {
+func (f *testFarm) expectUnused(s *server) {
 	f.t.Helper()
 	for range 6 {
 		if name, err := f.client.Get(f.url(f.vip), time.Second); err != nil || name == s.Name {
@@ -109,14 +109,14 @@ func (f *farm) expectUnused(s *server) {
 }
 
 // expectUsed waits until a server gets new clients.
-func (f *farm) expectUsed(s *server) {
+func (f *testFarm) expectUsed(s *server) {
 	f.t.Helper()
 	if !f.sticky {
 		f.awaitAnswer(f.vip, s.Name)
 	}
 }
 
-func (f *farm) useServers(numbers ...int) {
+func (f *testFarm) useServers(numbers ...int) {
 	f.reals = nil
 	for _, n := range numbers {
 		f.reals = append(f.reals, f.servers[n].addr)
@@ -125,14 +125,14 @@ func (f *farm) useServers(numbers ...int) {
 	f.expectUsed(f.servers[2])
 }
 
-func (f *farm) useSecondVIP(vip string) {
+func (f *testFarm) useSecondVIP(vip string) {
 	f.vips = []string{f.vip, vip}
 	f.apply()
 	f.awaitAnswer(vip, "")
 }
 
 // takeOverVIP adds an address 3 s before its former machine drops it.
-func takeOverVIP(f *farm) {
+func takeOverVIP(f *testFarm) {
 	old := f.machine("old", 9, front)
 	old.Route("default", f.addr(front, 254))
 	old.AddAddr(eth(front), f.alone(f.nextVIP))
@@ -142,8 +142,8 @@ func takeOverVIP(f *farm) {
 	load := f.client.Load(f.url(f.nextVIP), lab.Every(f.pace))
 	f.vips = append(f.vips, f.nextVIP)
 	for _, d := range f.directors {
-		d.write()
-		d.proc.Signal(syscall.SIGHUP)
+		d.configure()
+		d.Proc.Signal(syscall.SIGHUP)
 	}
 	time.Sleep(3 * time.Second)
 	old.DelAddr(eth(front), f.alone(f.nextVIP))
@@ -151,19 +151,19 @@ func takeOverVIP(f *farm) {
 	f.expectLoss(load.Stop(), 2500*time.Millisecond)
 }
 
-func drain(f *farm) {
+func drain(f *testFarm) {
 	d, s := f.directors[len(f.directors)-1], f.servers[0]
 	deadline := map[bool]string{false: "10m", true: "1s"}[f.oneWriter] // until then, new clients wait for the writer
 	f.takesOut(s, 2*time.Second)
-	d.ipvsd("drain", s.addr, "--deadline", deadline)
+	d.Must("drain", s.addr, "--deadline", deadline)
 	time.Sleep(noticeTime)
 	f.expectUnused(s)
-	d.ipvsd("enable", s.addr)
+	d.Must("enable", s.addr)
 	f.expectUsed(s)
 }
 
 // addFallback uses the spare server.
-func addFallback(f *farm) {
+func addFallback(f *testFarm) {
 	keys := f.serverKeys
 	f.serverKeys = func() string {
 		return fmt.Sprintf("%s\nfallback = { address = %q, forward = %q }", keys(), f.servers[2].addr, f.forward)
@@ -171,11 +171,11 @@ func addFallback(f *farm) {
 }
 
 // showMaintenancePage removes the real servers on the active director alone, for longer than a move would need.
-func showMaintenancePage(f *farm) {
+func showMaintenancePage(f *testFarm) {
 	d, reals := f.directors[0], f.reals
 	f.reals = nil
-	d.write()
-	d.ipvsd("apply")
+	d.configure()
+	d.Must("apply")
 	time.Sleep(15 * time.Second)
 	f.expectUnused(f.servers[0])
 	f.expectUnused(f.servers[1])
@@ -185,7 +185,7 @@ func showMaintenancePage(f *farm) {
 }
 
 // flap lets the check of a living server fail for a while.
-func flap(f *farm) {
+func flap(f *testFarm) {
 	s := f.servers[0]
 	f.takesOut(s, nextCheck)
 	s.health.Close()
@@ -197,7 +197,7 @@ func flap(f *farm) {
 }
 
 // killServer lets a machine hang. It still answers ARP.
-func killServer(f *farm) {
+func killServer(f *testFarm) {
 	s, iptables := f.servers[0], map[bool]string{false: "iptables", true: "ip6tables"}[f.ipv6]
 	f.outage = noticeTime
 	f.takesOut(s, noticeTime+nextCheck)
@@ -216,18 +216,18 @@ func killServer(f *farm) {
 	f.expectUsed(s)
 }
 
-func trackUplink(f *farm) {
+func trackUplink(f *testFarm) {
 	f.tables += "[[cluster.track]]\ninterface = \"uplink\"\nweight = 50\n"
 	f.equip(func(d *director) { sh(d.Host, "ip link add uplink up type dummy") })
 }
 
 // pullCable cuts a standby off from the cluster's messages. Clients are served, so nothing is critical.
-func pullCable(f *farm) {
+func pullCable(f *testFarm) {
 	d := f.directors[len(f.directors)-1]
-	d.Cut(eth(cable))
+	d.Host.Cut(eth(cable))
 	time.Sleep(8 * time.Second)
 	for _, text := range f.problems(func(status.Problem) bool { return true }) {
 		f.t.Errorf("without the cable: %s", text)
 	}
-	d.Heal(eth(cable))
+	d.Host.Heal(eth(cable))
 }

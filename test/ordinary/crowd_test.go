@@ -29,7 +29,7 @@ type request struct {
 
 type crowd []*user
 
-func (f *farm) visitor(h *lab.Host) func() (string, error) {
+func (f *testFarm) visitor(h *lab.Host) func() (string, error) {
 	if !f.ftp {
 		return func() (string, error) { return h.Get(f.url(f.vip), patience) }
 	}
@@ -38,7 +38,7 @@ func (f *farm) visitor(h *lab.Host) func() (string, error) {
 	return u.fetch
 }
 
-func (f *farm) newCrowd() (c crowd) {
+func (f *testFarm) newCrowd() (c crowd) {
 	for i := range users {
 		h := f.machine(fmt.Sprint("user", i+1), 20+i, outside)
 		h.Route("default", f.addr(outside, 254))

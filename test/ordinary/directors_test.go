@@ -3,92 +3,53 @@ package ordinary
 import (
 	"encoding/json"
 	"fmt"
-	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
+const stopLimit = 20 * time.Second
+
+// director is asked by commands and not by the API, so that any release can be tested.
 type director struct {
-	*lab.Host
-	farm      *farm
-	addr, dir string
-	priority  int
-	proc      *lab.Proc
-	proxy     *lab.Web // the program that it tracks, if any
+	*farm.Director
+	farm     *testFarm
+	addr     string
+	priority int
+	proxy    *lab.Web // the program that it tracks, if any
 }
 
 func (d *director) String() string { return d.Name }
 
-func (d *director) path(name string) string { return filepath.Join(d.dir, name) }
-
-func (d *director) write() {
-	d.farm.save(d.path("ipvsd.toml"), d.farm.file(d))
+func (d *director) configure() {
+	d.DirectorKeys = "inherit_capabilities = true\n" + d.farm.directorKeys
+	d.Write(d.farm.file(d))
 	d.farm.afterWrite(d)
-}
-
-func (d *director) start() {
-	t, proc := d.farm.t, d.Start(os.Getenv(binaryVar), "director", "-c", d.path("ipvsd.toml"), "--socket", d.path("socket"))
-	d.proc = proc
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("%s:\n%s", d, proc.Output())
-		}
-	})
-}
-
-func (d *director) stop(signal os.Signal) {
-	d.proc.Signal(signal)
-	d.awaitEnd()
 }
 
 // restart returns when "systemctl restart" would.
 func (d *director) restart() {
-	d.stop(syscall.SIGUSR2)
-	d.start()
-	lab.Eventually(d.farm.t, d.Name+" is ready", func() bool { return strings.Contains(d.proc.Output(), `msg="ready`) })
-}
-
-func (d *director) powerOff() {
-	d.Cut()
-	d.proc.Kill()
-}
-
-func (d *director) awaitEnd() {
-	if err := d.proc.Wait(20 * time.Second); err != nil {
-		d.farm.t.Fatalf("%s ended with %v", d, err)
-	}
-}
-
-func (d *director) try(args ...string) (string, error) {
-	return d.Try(slices.Concat([]string{os.Getenv(binaryVar)}, args, []string{"--socket", d.path("socket")})...)
-}
-
-// ipvsd runs a command that must exit with 0.
-func (d *director) ipvsd(args ...string) {
-	d.farm.t.Helper()
-	if out, err := d.try(args...); err != nil {
-		d.farm.t.Fatalf("%s: ipvsd %s: %v\n%s", d, strings.Join(args, " "), err, out)
-	}
+	d.StopWith(syscall.SIGUSR2, stopLimit)
+	d.Launch()
+	lab.Eventually(d.T, d.Name+" is ready", func() bool { return strings.Contains(d.Proc.Output(), `msg="ready`) })
 }
 
 // startAll makes the first director the active one.
-func (f *farm) startAll() {
+func (f *testFarm) startAll() {
 	if f.reals == nil {
 		f.reals = []string{f.servers[0].addr, f.servers[1].addr}
 	}
-	f.client.Run(os.Getenv(binaryVar), "cluster", "keygen", "-o", filepath.Join(f.dir, "key"))
+	f.key = farm.NewKey(f.t, f.client)
 	for _, d := range f.directors {
-		d.write()
+		d.configure()
 	}
 	for _, d := range f.directors {
-		d.start()
+		d.Launch()
 	}
 	f.awaitHolders()
 	f.awaitAnswer(f.vip, "")
@@ -96,28 +57,28 @@ func (f *farm) startAll() {
 }
 
 // apply loads the farm's present file on each director, the first one last.
-func (f *farm) apply() {
+func (f *testFarm) apply() {
 	f.t.Helper()
 	for _, d := range slices.Backward(f.directors) {
-		d.write()
-		d.ipvsd("apply")
+		d.configure()
+		d.Must("apply")
 	}
 }
 
-func (f *farm) holders(vip string) []*director {
+func (f *testFarm) holders(vip string) []*director {
 	ifname := map[int]string{front: eth(front), routed: "lo"}[f.vipSegment]
 	return slices.DeleteFunc(slices.Clone(f.directors), func(d *director) bool {
-		return !slices.ContainsFunc(d.Addrs(ifname), func(p netip.Prefix) bool { return p.Addr().String() == vip })
+		return !farm.HasAddress(d.Host, ifname, vip)
 	})
 }
 
-func (f *farm) awaitHolders() {
+func (f *testFarm) awaitHolders() {
 	f.t.Helper()
 	lab.Within(f.t, 15*time.Second, fmt.Sprint("the VIP is on ", f.active), func() bool { return slices.Equal(f.holders(f.vip), f.active) })
 }
 
 // expectMove waits until the second director has the VIP, and allows what a move costs in this set-up.
-func (f *farm) expectMove() {
+func (f *testFarm) expectMove() {
 	f.t.Helper()
 	f.active, f.outage = f.directors[1:2], f.gap
 	if f.lacks&realServers != 0 { // connections to a program on the director never move
@@ -128,7 +89,7 @@ func (f *farm) expectMove() {
 }
 
 // expectReturn is for the time after the first director's repair.
-func (f *farm) expectReturn() {
+func (f *testFarm) expectReturn() {
 	f.t.Helper()
 	if f.preempts {
 		f.active = f.directors[:1]
@@ -137,12 +98,12 @@ func (f *farm) expectReturn() {
 }
 
 // problems returns those of all directors, without the warnings that are allowed.
-func (f *farm) problems(allowed func(status.Problem) bool) (list []string) {
+func (f *testFarm) problems(allowed func(status.Problem) bool) (list []string) {
 	for _, d := range f.directors {
 		var s struct{ Problems []status.Problem }
-		out, exit := d.try("status", "--json")
-		if err := json.Unmarshal([]byte(out), &s); err != nil || (exit == nil) != (len(s.Problems) == 0) {
-			list = append(list, fmt.Sprintf("%s: ipvsd status: %v: %.300s", d, exit, out))
+		out, exit := d.Try("status", "--json")
+		if err := json.Unmarshal([]byte(out), &s); err != nil || (exit == 0) != (len(s.Problems) == 0) {
+			list = append(list, fmt.Sprintf("%s: ipvsd status: exit status %d: %.300s", d, exit, out))
 		}
 		for _, p := range s.Problems {
 			if p.Severity != status.Warning || !allowed(p) {
@@ -155,10 +116,10 @@ func (f *farm) problems(allowed func(status.Problem) bool) (list []string) {
 
 // expectNoExcuse wants each check to have counted, and no problem to blame connection tracking.
 func (d *director) expectNoExcuse() {
-	t := d.farm.t
+	t := d.T
 	t.Helper()
 	var s status.Status
-	out, _ := d.try("status", "--json") // it may have problems
+	out, _ := d.Try("status", "--json") // it may have problems
 	if err := json.Unmarshal([]byte(out), &s); err != nil {
 		t.Fatalf("%s: ipvsd status: %v", d, err)
 	}
@@ -175,7 +136,7 @@ func (d *director) expectNoExcuse() {
 }
 
 // expectCleanStatus gives the directors half a minute to notice that all is well.
-func (f *farm) expectCleanStatus() {
+func (f *testFarm) expectCleanStatus() {
 	f.t.Helper()
 	allowed := func(p status.Problem) bool {
 		if f.manyStarts && strings.Contains(p.Text, "times within a minute") {
@@ -196,9 +157,9 @@ func (f *farm) expectCleanStatus() {
 }
 
 // megabytes returns the memory of the largest director.
-func (f *farm) megabytes() (most int) {
+func (f *testFarm) megabytes() (most int) {
 	for _, d := range f.directors {
-		most = max(most, d.proc.Megabytes(f.t))
+		most = max(most, d.Proc.Megabytes(f.t))
 	}
 	return most
 }

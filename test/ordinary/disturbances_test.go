@@ -12,18 +12,18 @@ import (
 // same farm under ldirectord, or without the watch between checks.
 type disturbance struct {
 	name    string
-	do      func(*farm)
+	do      func(*testFarm)
 	refuses bool // the manual lets a server that has refused connections wait for its next check
 }
 
 const pause = 2 * time.Second
 
 var disturbances = []disturbance{
-	{name: "pause-one", do: func(f *farm) { lose(100, pause, f.servers[0].Host) }},
-	{name: "pause-all", do: func(f *farm) { lose(100, pause, f.servers[0].Host, f.servers[1].Host) }},
-	{name: "pause-director", do: func(f *farm) { lose(100, pause, f.directors[0].Host) }},
-	{name: "packet-loss", do: func(f *farm) { lose(10, 15*time.Second, f.servers[0].Host, f.servers[1].Host) }},
-	{name: "rolling-restart", refuses: true, do: func(f *farm) {
+	{name: "pause-one", do: func(f *testFarm) { lose(100, pause, f.servers[0].Host) }},
+	{name: "pause-all", do: func(f *testFarm) { lose(100, pause, f.servers[0].Host, f.servers[1].Host) }},
+	{name: "pause-director", do: func(f *testFarm) { lose(100, pause, f.directors[0].Host) }},
+	{name: "packet-loss", do: func(f *testFarm) { lose(10, 15*time.Second, f.servers[0].Host, f.servers[1].Host) }},
+	{name: "rolling-restart", refuses: true, do: func(f *testFarm) {
 		for _, s := range f.servers[:2] {
 			s.stop()
 			time.Sleep(pause)
@@ -96,7 +96,7 @@ func (d disturbance) run(t *testing.T, s setup) {
 }
 
 // newDisturbedFarm has the default interval and timeout, which leave the watch two SYNs in 30 s.
-func newDisturbedFarm(t *testing.T, s setup) *farm {
+func newDisturbedFarm(t *testing.T, s setup) *testFarm {
 	f := newFarm(t, s, nil)
 	f.check = checkKeys{port: webPort, fall: 3, interval: 10 * time.Second, timeout: 5 * time.Second}
 	f.clusterKeys += "profile = \"relaxed\"\n"         // it saves the lab's time
@@ -106,7 +106,7 @@ func newDisturbedFarm(t *testing.T, s setup) *farm {
 	return f
 }
 
-func (d disturbance) measure(f *farm) (h harm) {
+func (d disturbance) measure(f *testFarm) (h harm) {
 	c := f.newCrowd()
 	time.Sleep(30 * time.Second) // a new director has a smaller budget
 	c.visitDuring(func() {})

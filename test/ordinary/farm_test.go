@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -34,11 +33,11 @@ const (
 	ftpPort   = 21
 )
 
-// farm has a client behind a router, directors, and three real servers of which the last is spare.
-type farm struct {
+// testFarm has a client behind a router, directors, and three real servers of which the last is spare.
+type testFarm struct {
 	setup
 	t              *testing.T
-	dir            string
+	dir, key       string
 	net            *lab.Net
 	client, router *lab.Host
 	directors      []*director
@@ -80,24 +79,24 @@ type server struct {
 	stop, start func() // the program that users visit
 }
 
-func (f *farm) addr(segment, n int) string {
+func (f *testFarm) addr(segment, n int) string {
 	if f.ipv6 {
 		return fmt.Sprintf("fd00:%d::%d", segment+1, n)
 	}
 	return fmt.Sprintf("10.%d.0.%d", segment+1, n)
 }
 
-func (f *farm) subnet(segment, n int) string {
+func (f *testFarm) subnet(segment, n int) string {
 	return f.addr(segment, n) + map[bool]string{false: "/24", true: "/64"}[f.ipv6]
 }
 
-func (f *farm) alone(addr string) string {
+func (f *testFarm) alone(addr string) string {
 	return addr + map[bool]string{false: "/32", true: "/128"}[f.ipv6]
 }
 
 func hostPort(addr string, port int) string { return net.JoinHostPort(addr, strconv.Itoa(port)) }
 
-func (f *farm) url(vip string) string {
+func (f *testFarm) url(vip string) string {
 	return map[bool]string{false: "http://", true: "udp://"}[f.udp] + hostPort(vip, webPort)
 }
 
@@ -105,7 +104,7 @@ func eth(segment int) string { return fmt.Sprint("eth", segment) }
 
 func sh(h *lab.Host, script string, args ...any) { h.Run("sh", "-ec", fmt.Sprintf(script, args...)) }
 
-func (f *farm) machine(name string, n int, segments ...int) *lab.Host {
+func (f *testFarm) machine(name string, n int, segments ...int) *lab.Host {
 	h := f.net.Bare(name)
 	for _, s := range segments {
 		f.net.Bridge(fmt.Sprint("segment", s))
@@ -114,8 +113,8 @@ func (f *farm) machine(name string, n int, segments ...int) *lab.Host {
 	return h
 }
 
-func newFarm(t *testing.T, s setup, prepare func(*farm)) *farm {
-	f := &farm{setup: s, t: t, dir: t.TempDir(), net: lab.New(t), pace: 100 * time.Millisecond}
+func newFarm(t *testing.T, s setup, prepare func(*testFarm)) *testFarm {
+	f := &testFarm{setup: s, t: t, dir: t.TempDir(), net: lab.New(t), pace: 100 * time.Millisecond}
 	f.check = checkKeys{port: checkPort, fall: 2, interval: 2 * time.Second, timeout: time.Second}
 	f.forward = cmp.Or(f.forward, "dr")
 	f.vip, f.nextVIP = f.addr(s.vipSegment, 100), f.addr(s.vipSegment, 101)
@@ -141,7 +140,7 @@ func newFarm(t *testing.T, s setup, prepare func(*farm)) *farm {
 		h.Route("default", gateway)
 		f.servers = append(f.servers, f.newServer(h, f.addr(back, 11+i)))
 	}
-	for _, change := range []func(*farm){prepare, s.build} {
+	for _, change := range []func(*testFarm){prepare, s.build} {
 		if change != nil {
 			change(f)
 		}
@@ -149,12 +148,12 @@ func newFarm(t *testing.T, s setup, prepare func(*farm)) *farm {
 	return f
 }
 
-func (f *farm) newDirector(priority int) *director {
+func (f *testFarm) newDirector(priority int) *director {
 	f.directorsMade++
 	n := f.directorsMade
 	h := f.machine(fmt.Sprint("lb", n), n+1, front, back, cable)
 	h.Route("default", f.addr(front, 254))
-	d := &director{Host: h, farm: f, dir: f.t.TempDir(), addr: f.addr(cable, n+1), priority: priority}
+	d := &director{Director: farm.NewDirector(f.t, h), farm: f, addr: f.addr(cable, n+1), priority: priority}
 	for _, equip := range f.equipment {
 		equip(d)
 	}
@@ -162,19 +161,18 @@ func (f *farm) newDirector(priority int) *director {
 }
 
 // equip prepares the machine of each director, also of a later one.
-func (f *farm) equip(step func(*director)) {
+func (f *testFarm) equip(step func(*director)) {
 	f.equipment = append(f.equipment, step)
 	for _, d := range f.directors {
 		step(d)
 	}
 }
 
-func (f *farm) newServer(h *lab.Host, addr string) *server {
+func (f *testFarm) newServer(h *lab.Host, addr string) *server {
 	answersFrom := []string{addr}
 	if f.forward != "nat" {
-		h.Private("/var/lib/ipvsd")
 		answersFrom = []string{f.vip, f.nextVIP, f.addr(f.vipSegment, 102)}
-		sh(h, "%s realserver setup --method %s --vip %s", os.Getenv(binaryVar), f.forward, strings.Join(answersFrom, " --vip "))
+		farm.SetUpNode(h, f.forward, answersFrom...)
 	}
 	for _, from := range answersFrom {
 		h.Echo("udp", hostPort(from, webPort), h.Name)
@@ -186,7 +184,7 @@ func (f *farm) newServer(h *lab.Host, addr string) *server {
 
 func list(texts []string) string { return strings.ReplaceAll(fmt.Sprintf("%q", texts), `" "`, `", "`) }
 
-func (f *farm) byAddress(vip string, port int) string {
+func (f *testFarm) byAddress(vip string, port int) string {
 	keys := fmt.Sprintf("address = %q", hostPort(vip, port))
 	if f.udp && port == webPort {
 		keys += "\nprotocol = \"udp\""
@@ -195,22 +193,20 @@ func (f *farm) byAddress(vip string, port int) string {
 }
 
 // ports returns those of a VIP. Users visit the first one.
-func (f *farm) ports() []int {
+func (f *testFarm) ports() []int {
 	if f.ftp {
 		return []int{ftpPort, webPort, restPort}
 	}
 	return []int{webPort, restPort}
 }
 
-func (f *farm) file(d *director) string {
-	text := fmt.Sprintf("[director]\nstate_dir = %q\ninherit_capabilities = true\n%s", d.path("state"), f.directorKeys)
+func (f *testFarm) file(d *director) (text string) {
 	if len(f.directors) > 1 {
 		var join []string
 		for _, other := range f.directors {
 			join = append(join, other.addr)
 		}
-		text += fmt.Sprintf("[cluster]\nname = %q\njoin = %s\nkey_file = %q\npriority = %d\n%s\n",
-			d.Name, list(join), filepath.Join(f.dir, "key"), d.priority, f.clusterKeys)
+		text += farm.ClusterTable(d.Name, f.key, join...) + fmt.Sprintf("priority = %d\n%s\n", d.priority, f.clusterKeys)
 	}
 	text += fmt.Sprintf("[check]\ntype = \"http\"\nport = %d\ninterval = %q\ntimeout = %q\nfall = %d\n",
 		f.check.port, f.check.interval, f.check.timeout, f.check.fall)
@@ -225,19 +221,13 @@ func (f *farm) file(d *director) string {
 	return text + f.gateway + strings.ReplaceAll(f.tables, "$VIPS", list(f.vips))
 }
 
-func (f *farm) save(file, text string) {
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		f.t.Fatal(err)
-	}
-}
-
 // hooks gives all directors shell commands for their two roles.
-func (f *farm) hooks(active, standby string) {
+func (f *testFarm) hooks(active, standby string) {
 	f.tables += fmt.Sprintf("[cluster.hooks]\nactive = [\"/bin/sh\", \"-c\", %q]\nstandby = [\"/bin/sh\", \"-c\", %q]\n", active, standby)
 }
 
 // repeat calls step in the background until the test's end.
-func (f *farm) repeat(pause time.Duration, step func()) {
+func (f *testFarm) repeat(pause time.Duration, step func()) {
 	var running sync.WaitGroup
 	f.t.Cleanup(running.Wait)
 	running.Go(func() {
@@ -248,7 +238,7 @@ func (f *farm) repeat(pause time.Duration, step func()) {
 }
 
 // follow stands for another program. It calls act followTime after each change of a state.
-func (f *farm) follow(state func() string, act func(string)) {
+func (f *testFarm) follow(state func() string, act func(string)) {
 	last := ""
 	f.repeat(min(f.pace, time.Second), func() {
 		if state() != last {
@@ -260,7 +250,7 @@ func (f *farm) follow(state func() string, act func(string)) {
 }
 
 // awaitAnswer waits until a client of a VIP is served, by the named server if there is one.
-func (f *farm) awaitAnswer(vip, name string) {
+func (f *testFarm) awaitAnswer(vip, name string) {
 	f.t.Helper()
 	lab.Eventually(f.t, vip+" is served by "+cmp.Or(name, "anybody"), func() bool {
 		got, err := f.client.Get(f.url(vip), time.Second)

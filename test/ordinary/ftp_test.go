@@ -11,17 +11,18 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // serveFTP is the farm of docs/forwarding.md#ftp for direct routing. Each server has its name in the file "name".
-func serveFTP(f *farm) {
+func serveFTP(f *testFarm) {
 	persist(f)
 	for _, s := range f.servers {
 		root := "/run/" + s.Name
 		sh(s.Host, "mkdir -p -m 755 %s; printf %s >%[1]s/name", root, s.Name)
-		f.save(root+".conf", fmt.Sprintf("listen=YES\nanonymous_enable=YES\nno_anon_password=YES\nanon_root=%s\nsecure_chroot_dir=%[1]s\n"+
-			"seccomp_sandbox=NO\nisolate=NO\nisolate_network=NO\n", root))
+		farm.WriteFile(f.t, root+".conf", fmt.Sprintf("listen=YES\nanonymous_enable=YES\nno_anon_password=YES\nanon_root=%s\nsecure_chroot_dir=%[1]s\n"+
+			"seccomp_sandbox=NO\nisolate=NO\nisolate_network=NO\n", root), 0o600)
 		var vsftpd *lab.Proc
 		s.start = func() { vsftpd = s.Start("/usr/sbin/vsftpd", root+".conf") }
 		s.stop = func() { killTree(vsftpd.PID()) }

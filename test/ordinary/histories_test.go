@@ -22,10 +22,10 @@ type history struct {
 
 // failures end a history.
 var failures = []chore{
-	{name: "holder-dies", do: func(f *farm) { f.holder().powerOff() }},
-	{name: "holder-stops", do: func(f *farm) { f.holder().stop(syscall.SIGTERM) }},
-	{name: "standby-dies", do: func(f *farm) { f.lastStandby().powerOff() }},
-	{name: "program-stops", do: func(f *farm) {
+	{name: "holder-dies", do: func(f *testFarm) { f.holder().PowerOff() }},
+	{name: "holder-stops", do: func(f *testFarm) { f.holder().StopWith(syscall.SIGTERM, stopLimit) }},
+	{name: "standby-dies", do: func(f *testFarm) { f.lastStandby().PowerOff() }},
+	{name: "program-stops", do: func(f *testFarm) {
 		if proxy := f.holder().proxy; proxy != nil {
 			proxy.Close()
 		} else {
@@ -77,7 +77,7 @@ const (
 
 func (h history) run(t *testing.T, s setup) {
 	t.Logf("%+v", h)
-	var old *farm
+	var old *testFarm
 	var holder int
 	var got time.Duration
 	var logs string
@@ -94,7 +94,7 @@ func (h history) run(t *testing.T, s setup) {
 		holder = slices.Index(old.directors, old.holder())
 		got = h.outage(old)
 		for _, d := range old.directors {
-			logs += fmt.Sprintf("%s:\n%s", d, d.proc.Output())
+			logs += fmt.Sprintf("%s:\n%s", d, d.Proc.Output())
 		}
 	})
 	if !ok {
@@ -114,7 +114,7 @@ func (h history) run(t *testing.T, s setup) {
 	}
 }
 
-func prepareHistory(f *farm) {
+func prepareHistory(f *testFarm) {
 	trackUplink(f)
 	f.manyStarts = true
 	if f.preempts {
@@ -123,7 +123,7 @@ func prepareHistory(f *farm) {
 }
 
 // startWithHolder lets the directors with a higher priority begin with a failed track.
-func (f *farm) startWithHolder(holder int) {
+func (f *testFarm) startWithHolder(holder int) {
 	for _, d := range f.directors[:holder] {
 		sh(d.Host, "ip link set uplink down")
 	}
@@ -136,7 +136,7 @@ func (f *farm) startWithHolder(holder int) {
 }
 
 // outage causes the failure, and returns the time from the first failed request to the last one.
-func (h history) outage(f *farm) time.Duration {
+func (h history) outage(f *testFarm) time.Duration {
 	load := f.client.Load(f.url(f.vip), lab.Every(50*time.Millisecond))
 	time.Sleep(time.Second)
 	choreNamed(failures, h.failure).do(f)

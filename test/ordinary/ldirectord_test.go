@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -14,13 +15,13 @@ const (
 )
 
 // startLdirectord gives the first director the addresses, as heartbeat would, and runs Debian's ldirectord there.
-func (f *farm) startLdirectord() {
+func (f *testFarm) startLdirectord() {
 	d, port := f.directors[0], f.ports()[0]
-	d.AddAddr(eth(front), f.alone(f.vip))
+	d.Host.AddAddr(eth(front), f.alone(f.vip))
 	if f.forward == "nat" {
-		d.AddAddr(eth(back), f.alone(f.addr(back, 100)))
-		d.SetSysctl("net.ipv4.ip_forward", "1")
-		d.SetSysctl("net.ipv6.conf.all.forwarding", "1")
+		d.Host.AddAddr(eth(back), f.alone(f.addr(back, 100)))
+		d.Host.SetSysctl("net.ipv4.ip_forward", "1")
+		d.Host.SetSysctl("net.ipv6.conf.all.forwarding", "1")
 	}
 	f.afterWrite(d)
 
@@ -38,13 +39,13 @@ func (f *farm) startLdirectord() {
 	for key := range strings.FieldsSeq(f.ldirectord + " checktype=connect protocol=" + protocol) {
 		text += "\t" + key + "\n"
 	}
-	f.save(d.path("farm.cf"), text)
+	farm.WriteFile(f.t, d.Path("farm.cf"), text, 0o600)
 
-	proc := d.Start("/usr/sbin/ldirectord", "-d", d.path("farm.cf"), "start")
+	proc := d.Host.Start("/usr/sbin/ldirectord", "-d", d.Path("farm.cf"), "start")
 	lab.Eventually(f.t, "ldirectord uses both servers", func() bool {
 		if !proc.Running() {
 			f.t.Fatalf("ldirectord has ended:\n%s", proc.Output())
 		}
-		return strings.Count(d.Run("ipvsadm", "-Sn"), "-w 1") == 2
+		return strings.Count(d.Host.Run("ipvsadm", "-Sn"), "-w 1") == 2
 	})
 }

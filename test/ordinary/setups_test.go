@@ -10,6 +10,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -37,7 +38,7 @@ type setup struct {
 	size       int    // of the cluster
 	vipSegment int
 	lacks      trait
-	build      func(*farm) // before the directors start
+	build      func(*testFarm) // before the directors start
 
 	// What the manual says about it:
 	gap          time.Duration // new clients fail for so long after a move
@@ -66,32 +67,32 @@ var setups = []setup{
 	{name: "udp", sample: "failover", udp: true, lacks: tcp},
 	{name: "one-director", sample: "idle-hour packet-loss", size: 1, lacks: standby, ldirectord: roundRobin},
 	{name: "three-directors", sample: "restart", size: 3},
-	{name: "preempt", sample: "failed-track", preempts: true, build: func(f *farm) { f.clusterKeys += "preempt = true\n" }},
+	{name: "preempt", sample: "failed-track", preempts: true, build: func(f *testFarm) { f.clusterKeys += "preempt = true\n" }},
 	{name: "tracked-proxy", sample: "failover", preempts: true, lacks: realServers, gap: 200 * time.Millisecond, build: trackedProxy},
 	{name: "persistence", sample: "replace-server rolling-restart", sticky: true, ldirectord: persistent, build: persist},
 	{name: "ftp", sample: "pause-one", ftp: true, sticky: true, ldirectord: persistent, build: serveFTP},
-	{name: "sh", sample: "pause-one", sticky: true, ldirectord: "scheduler=sh", build: func(f *farm) {
+	{name: "sh", sample: "pause-one", sticky: true, ldirectord: "scheduler=sh", build: func(f *testFarm) {
 		f.virtualKeys += "scheduler = \"sh\"\n"
 	}, lacks: otherServer},
-	{name: "sh-fallback", sample: "drain", sticky: true, fallsBack: true, build: func(f *farm) {
+	{name: "sh-fallback", sample: "drain", sticky: true, fallsBack: true, build: func(f *testFarm) {
 		f.virtualKeys += "scheduler = \"sh\"\nscheduler_flags = [\"sh-fallback\"]\n"
 	}},
-	{name: "one-writer", sample: "failover", sticky: true, oneWriter: true, lacks: fallback, build: func(f *farm) {
+	{name: "one-writer", sample: "failover", sticky: true, oneWriter: true, lacks: fallback, build: func(f *testFarm) {
 		f.virtualKeys += "exclusive = true\n"
 	}},
 	{name: "firewall-mark", sample: "replace-vip", ldirectord: roundRobin, build: byFirewallMark},
 	{name: "discovery", sample: "add-server", lacks: fallback, build: byDiscovery},
-	{name: "route-with-vip", sample: "failed-track", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *farm) {
+	{name: "route-with-vip", sample: "failed-track", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *testFarm) {
 		f.gateway += fmt.Sprintf("routes = [%q]\n", f.hideServers())
 	}},
 	{name: "prefix-with-vip", sample: "failover", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: prefixWithVIP},
-	{name: "hook-adds-route", sample: "failover", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *farm) {
+	{name: "hook-adds-route", sample: "failover", forward: "nat", gap: nextCheck, standbyWarns: unchecked, build: func(f *testFarm) {
 		route := f.hideServers()
 		f.hooks("ip route replace "+route, "ip route flush "+route)
 	}},
 	{name: "hook-opens-firewall", sample: "failover", gap: 500 * time.Millisecond, standbyWarns: []string{"doctor"}, build: hookOpensFirewall},
 	{name: "hook-starts-program", sample: "failover", lacks: realServers, gap: followTime + 600*time.Millisecond, build: hookStartsProgram},
-	{name: "routed-vip", sample: "failover", vipSegment: routed, lacks: sharedLAN, gap: followTime + 600*time.Millisecond, build: func(f *farm) {
+	{name: "routed-vip", sample: "failover", vipSegment: routed, lacks: sharedLAN, gap: followTime + 600*time.Millisecond, build: func(f *testFarm) {
 		f.vipKeys = `interface = "lo"`
 		f.clusterKeys += fmt.Sprintf("witnesses = [%q]\n", f.addr(front, 254))
 		f.routeToHolders()
@@ -104,9 +105,9 @@ var setups = []setup{
 	{name: "tracking-at-limit", sample: "dead-server", size: 1, lacks: standby, build: trackingAtLimit},
 }
 
-func persist(f *farm) { f.virtualKeys += "persistence = \"5m\"\n" }
+func persist(f *testFarm) { f.virtualKeys += "persistence = \"5m\"\n" }
 
-func byFirewallMark(f *farm) {
+func byFirewallMark(f *testFarm) {
 	mark := func(vip string, port int) int { return int(netip.MustParseAddr(vip).As4()[3])*100 + port }
 	f.match = func(vip string, port int) string { return fmt.Sprint("family = \"ipv4\"\nfwmark = ", mark(vip, port)) }
 	f.afterWrite = func(d *director) {
@@ -118,14 +119,14 @@ func byFirewallMark(f *farm) {
 	}
 }
 
-func byDiscovery(f *farm) {
+func byDiscovery(f *testFarm) {
 	source := filepath.Join(f.dir, "servers.json")
 	f.serverKeys = func() string { return fmt.Sprintf("discover = { file = %q }", source) }
-	f.afterWrite = func(*director) { f.save(source, `[{"targets": `+list(f.reals)+`}]`) }
+	f.afterWrite = func(*director) { farm.WriteFile(f.t, source, `[{"targets": `+list(f.reals)+`}]`, 0o600) }
 }
 
 // hideServers gives the real servers addresses in a subnet that no director has, and returns the route to it.
-func (f *farm) hideServers() string {
+func (f *testFarm) hideServers() string {
 	for i, s := range f.servers {
 		s.addr = f.addr(hidden, 11+i)
 		s.AddAddr(eth(back), f.subnet(hidden, 11+i))
@@ -133,15 +134,15 @@ func (f *farm) hideServers() string {
 	return f.subnet(hidden, 0) + " dev " + eth(back)
 }
 
-func prefixWithVIP(f *farm) {
+func prefixWithVIP(f *testFarm) {
 	f.gateway = fmt.Sprintf("[[vip]]\naddress = %q\ninterface = %q\n", f.subnet(back, 100), eth(back))
 	f.router.DelAddr(eth(back), f.subnet(back, 254))
 	for i, d := range f.directors {
-		d.DelAddr(eth(back), f.subnet(back, 2+i))
+		d.Host.DelAddr(eth(back), f.subnet(back, 2+i))
 	}
 }
 
-func hookOpensFirewall(f *farm) {
+func hookOpensFirewall(f *testFarm) {
 	const rule = "INPUT -p tcp --dport 80 -j "
 	f.hooks("iptables-legacy -w -I "+rule+"ACCEPT", "while iptables-legacy -w -D "+rule+"ACCEPT; do :; done")
 	for _, d := range f.directors {
@@ -150,11 +151,11 @@ func hookOpensFirewall(f *farm) {
 }
 
 // hookStartsProgram has a hook that returns at once, like "systemctl start", and a program that listens later.
-func hookStartsProgram(f *farm) {
+func hookStartsProgram(f *testFarm) {
 	f.hooks("echo start >"+f.dir+"/$IPVSD_NAME", ": >"+f.dir+"/$IPVSD_NAME")
 	for _, d := range f.directors {
-		d.QuietServer(hostPort("", restPort))
-		program := d.Web(hostPort("", webPort), d.Name)
+		d.Host.QuietServer(hostPort("", restPort))
+		program := d.Host.Web(hostPort("", webPort), d.Name)
 		program.Close()
 		wanted := func() string {
 			text, _ := os.ReadFile(filepath.Join(f.dir, d.Name))
@@ -169,7 +170,7 @@ func hookStartsProgram(f *farm) {
 }
 
 // trackedProxy has the priorities and the weight of docs/haproxy.md.
-func trackedProxy(f *farm) {
+func trackedProxy(f *testFarm) {
 	f.clusterKeys += "preempt = true\n"
 	f.tables += "[[cluster.track]]\ncheck = { type = \"connect\", address = \"127.0.0.1:80\" }\n" +
 		"weight = 2\ninterval = \"250ms\"\nfall = 1\n"
@@ -177,17 +178,17 @@ func trackedProxy(f *farm) {
 		d.priority = 101 - i
 	}
 	f.equip(func(d *director) {
-		d.QuietServer(hostPort("", restPort))
-		d.proxy = d.Web(hostPort("", webPort), d.Name)
+		d.Host.QuietServer(hostPort("", restPort))
+		d.proxy = d.Host.Web(hostPort("", webPort), d.Name)
 	})
 }
 
 // routeToHolders stands for a routing daemon.
-func (f *farm) routeToHolders() {
+func (f *testFarm) routeToHolders() {
 	f.router.SetSysctl("net.ipv4.fib_multipath_hash_policy", "1")
 	hops := func() (text string) {
 		for _, d := range f.holders(f.vip) {
-			text += " nexthop via " + d.Addr("4").String()
+			text += " nexthop via " + d.Host.Addr("4").String()
 		}
 		return text
 	}
@@ -198,14 +199,14 @@ func (f *farm) routeToHolders() {
 	})
 }
 
-func allHolders(f *farm) {
+func allHolders(f *testFarm) {
 	f.virtualKeys += "scheduler = \"mh\"\nscheduler_flags = [\"mh-port\", \"mh-fallback\"]\n"
 	f.tables += "[[group]]\nname = \"edge\"\nvips = $VIPS\nholders = \"all\"\n"
 	f.active = f.directors
 	f.routeToHolders()
 }
 
-func directorsAreServers(f *farm) {
+func directorsAreServers(f *testFarm) {
 	for i, d := range f.directors {
 		d.addr = f.addr(front, 2+i)
 		f.servers[i] = f.newServer(d.Host, d.addr)
@@ -213,18 +214,18 @@ func directorsAreServers(f *farm) {
 }
 
 // strictFirewall closes all but what "ipvsd firewall" opens.
-func strictFirewall(f *farm) {
+func strictFirewall(f *testFarm) {
 	for _, d := range f.directors {
 		sh(d.Host, `iptables -A INPUT -i lo -j ACCEPT; iptables -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
 			iptables -P INPUT DROP; iptables -P FORWARD DROP`)
 	}
 	f.afterWrite = func(d *director) {
-		sh(d.Host, "%s firewall --format iptables -c %s | sh -e", os.Getenv(binaryVar), d.path("ipvsd.toml"))
+		sh(d.Host, "%s firewall --format iptables -c %s | sh -e", farm.Binary(), d.Config())
 	}
 }
 
 // rejectsOwnPackets answers outgoing TCP that it doesn't know with a reset.
-func rejectsOwnPackets(f *farm) {
+func rejectsOwnPackets(f *testFarm) {
 	rules := []string{
 		"-o lo -j ACCEPT",
 		"-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
@@ -237,7 +238,7 @@ func rejectsOwnPackets(f *farm) {
 }
 
 // clientsBehindNAT has a router that has lost the entries of the resting connections, as after its reboot.
-func clientsBehindNAT(f *farm) {
+func clientsBehindNAT(f *testFarm) {
 	sh(f.router, "iptables -t nat -A POSTROUTING -s %s -j SNAT --to-source %s", f.addr(outside, 1), f.addr(outside, 254))
 	f.beforeChore = func() {
 		var resting netlink.ConntrackFilter
@@ -255,19 +256,19 @@ func clientsBehindNAT(f *farm) {
 }
 
 // trackingAtLimit fills the tracking table with unanswered flows, which the kernel evicts when it needs room.
-func trackingAtLimit(f *farm) {
+func trackingAtLimit(f *testFarm) {
 	d := f.directors[0]
 	sh(d.Host, "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; ip route add blackhole 198.18.0.0/15")
 	for _, key := range []string{"buckets", "max"} { // for the whole kernel
-		f.save("/proc/sys/net/netfilter/nf_conntrack_"+key, "1024")
+		farm.WriteFile(f.t, "/proc/sys/net/netfilter/nf_conntrack_"+key, "1024", 0o600)
 	}
-	d.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
-	d.SetSysctl("net.netfilter.nf_conntrack_tcp_timeout_syn_sent", "7200")
-	flows := lab.Flood{Via: d.MAC(), To: netip.AddrPortFrom(d.Addr("4"), 9), Flags: lab.SYN, N: 2000, Packets: 2000}
+	d.Host.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a flood has none
+	d.Host.SetSysctl("net.netfilter.nf_conntrack_tcp_timeout_syn_sent", "7200")
+	flows := lab.Flood{Via: d.Host.MAC(), To: netip.AddrPortFrom(d.Host.Addr("4"), 9), Flags: lab.SYN, N: 2000, Packets: 2000}
 	fill := func() bool {
 		f.router.Flood(flows)
 		flows.First += flows.N
-		n := d.Sysctl("net.netfilter.nf_conntrack_count")
+		n := d.Host.Sysctl("net.netfilter.nf_conntrack_count")
 		return n == "1024" || n == "1023"
 	}
 	f.beforeChore = func() {

@@ -6,18 +6,15 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
-
-const binaryVar = "IPVSD_BINARY"
 
 var (
 	pattern = flag.String("cells", "sample", `a regular expression for SET-UP/CHORE, or "sample" for the cells of CI`)
@@ -113,14 +110,7 @@ func TestMain(m *testing.M) {
 
 func buildBinary(dir string) error {
 	fmt.Println("cells:", len(cells))
-	if os.Getenv(binaryVar) != "" {
-		return nil
-	}
-	binary := filepath.Join(dir, "ipvsd")
-	if err := builds.Binary(binary, ""); err != nil {
-		return err
-	}
-	return os.Setenv(binaryVar, binary)
+	return farm.Build(dir)
 }
 
 func TestOrdinary(t *testing.T) {
@@ -166,7 +156,7 @@ func (c chore) run(t *testing.T, s setup) {
 }
 
 // expectLoss wants clients to be served, with all failures within so much time.
-func (f *farm) expectLoss(r lab.Report, outage time.Duration) {
+func (f *testFarm) expectLoss(r lab.Report, outage time.Duration) {
 	f.t.Helper()
 	f.t.Log(r)
 	n := len(r.Failed)
