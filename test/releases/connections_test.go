@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/internal/builds"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -21,46 +22,29 @@ func TestRollingUpgradeKeepsConnections(t *testing.T) {
 // rollingUpgrade goes from a release to this tree, with a planned failover in each direction between them. New
 // connections begin all the time, and rest from then on.
 func rollingUpgrade(t *testing.T, from string) {
-	net, key := lab.New(t), keyFile(t)
-	client := net.Host("client", "192.0.2.254/24")
+	c := newPair(t)
+	lbs := c.Directors
 	for i := range 2 {
-		h := net.Host(fmt.Sprint("web", i), fmt.Sprintf("192.0.2.2%d/24", i))
-		h.SetSysctl("net.ipv4.conf.all.arp_ignore", "1")
-		h.SetSysctl("net.ipv4.conf.all.arp_announce", "2")
-		h.AddAddr("lo", "192.0.2.10/32")
+		h := c.Net.Host(fmt.Sprint("web", i), fmt.Sprintf("192.0.2.2%d/24", i))
+		farm.SetUpNodeByHand(h, "192.0.2.10")
 		h.QuietServer(":9")
 	}
-	var lbs [2]*director
-	var processes [2]*lab.Proc
-	start := func(i int, release string) {
-		processes[i] = lbs[i].start(release, fmt.Sprintf(`[cluster]
-name = "lb%d"
-listen = "192.0.2.%[1]d:7946"
-join = ["192.0.2.1:7946", "192.0.2.2:7946"]
-key_file = %q
-interface = "eth0"
-witnesses = ["192.0.2.254"]
-`, i+1, key)+service("quiet", 9, `real = [{ address = "192.0.2.20" }, { address = "192.0.2.21" }]`))
-	}
-	for i := range lbs {
-		lbs[i] = &director{Host: net.Host(fmt.Sprint("lb", i+1), fmt.Sprintf("192.0.2.%d/24", i+1)), t: t, dir: t.TempDir()}
-		start(i, from)
-		lab.Eventually(t, "lb1 has the VIP", lbs[0].hasVIP)
+	quiet := service("quiet", 9, `real = [{ address = "192.0.2.20" }, { address = "192.0.2.21" }]`)
+	for i, d := range lbs {
+		start(d, from, witnessedTable(c, i)+quiet)
+		lab.Eventually(t, "lb1 has the VIP", lbs[0].HoldsVIP)
 	}
 	upgrade := func(i int) {
-		processes[i].Signal(syscall.SIGUSR2)
-		if err := processes[i].Wait(10 * time.Second); err != nil {
-			t.Fatal(err)
-		}
-		start(i, thisTree)
+		lbs[i].StopWith(syscall.SIGUSR2, stopLimit)
+		start(lbs[i], thisTree, witnessedTable(c, i)+quiet)
 	}
 	moveTo := func(i int) {
-		if out := lbs[i].Run(lbs[i].command("failover", "--to", fmt.Sprint("lb", i+1))...); strings.Contains(out, "warning") {
+		if out := lbs[i].Must("failover", "--to", fmt.Sprint("lb", i+1)); strings.Contains(out, "warning") {
 			t.Error(out)
 		}
 		time.Sleep(300 * time.Millisecond)
 	}
-	resting := client.RestSteadily(func() {
+	resting := c.Client.RestSteadily(func() {
 		upgrade(1)
 		moveTo(1)
 		moveTo(0)
@@ -72,7 +56,7 @@ witnesses = ["192.0.2.254"]
 		t.Errorf("%d of %d connections broke", broken, all)
 	}
 	for _, d := range lbs {
-		if list := d.Run("ss", "-uan"); strings.Contains(list, ":8848") {
+		if list := d.Host.Run("ss", "-uan"); strings.Contains(list, ":8848") {
 			t.Errorf("%s still has the multicast port:\n%s", d.Name, list)
 		}
 	}

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -10,16 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ipvsd/ipvsd/test/internal/builds"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
-
-func stop(t *testing.T, p *lab.Proc) {
-	t.Helper()
-	p.Signal(syscall.SIGTERM)
-	if err := p.Wait(10 * time.Second); err != nil {
-		t.Fatalf("stop: %v\n%s", err, p.Output())
-	}
-}
 
 // withGuards runs a test for each release that stores writers, failed moves and the accepted file.
 func withGuards(t *testing.T, test func(t *testing.T, release string)) {
@@ -32,22 +24,21 @@ func withGuards(t *testing.T, test func(t *testing.T, release string)) {
 func TestWriterAndAcceptedFileOfRelease(t *testing.T) { withGuards(t, writerAndAcceptedFile) }
 
 func writerAndAcceptedFile(t *testing.T, release string) {
-	d := &director{Host: lab.New(t).Host("director", "192.0.2.1/24"), t: t, dir: t.TempDir()}
-	old := d.start(release, service("db", 5432, "exclusive = true\nreal = [\"192.0.2.11\", \"192.0.2.12\"]"))
-	d.Run(d.command("disable", "192.0.2.11")...)
+	d := farm.NewDirector(t, lab.New(t).Host("director", "192.0.2.1/24"))
+	start(d, release, service("db", 5432, "exclusive = true\nreal = [\"192.0.2.11\", \"192.0.2.12\"]"))
+	d.Must("disable", "192.0.2.11")
 	time.Sleep(3 * time.Second)
-	d.Run(d.command("enable", "192.0.2.11")...)
+	d.Must("enable", "192.0.2.11")
 	const refused = "[[virtual]]\nadress = 1\n"
-	d.write("ipvsd.toml", fileHead+refused)
-	old.Signal(syscall.SIGHUP)
-	lab.Eventually(t, "the file is refused", func() bool { return strings.Contains(old.Output(), "reload refused") })
-	stop(t, old)
-	d.Run("ipvsadm", "-C")
+	d.HangUp(noHTTP + refused)
+	lab.Eventually(t, "the file is refused", func() bool { return strings.Contains(d.Proc.Output(), "reload refused") })
+	d.StopWith(syscall.SIGTERM, stopLimit)
+	d.Host.Run("ipvsadm", "-C")
 
-	ours := d.start(thisTree, refused)
+	start(d, thisTree, refused)
 	want := map[string]string{"db 192.0.2.11:5432": "weight 0", "db 192.0.2.12:5432": "weight 1"}
-	if diff := cmp.Diff(want, d.reals()); diff != "" {
-		t.Errorf("real servers (-want +got):\n%s\n%s", diff, ours.Output())
+	if diff := cmp.Diff(want, reals(d)); diff != "" {
+		t.Errorf("real servers (-want +got):\n%s\n%s", diff, d.Proc.Output())
 	}
 }
 
@@ -55,30 +46,27 @@ func writerAndAcceptedFile(t *testing.T, release string) {
 func TestFailedMoveOfRelease(t *testing.T) { withGuards(t, failedMove) }
 
 func failedMove(t *testing.T, release string) {
-	net, key := lab.New(t), keyFile(t)
-	client := net.Host("client", "192.0.2.254/24")
-	one := &director{Host: net.Host("lb1", "192.0.2.1/24"), t: t, dir: t.TempDir()}
-	two := &director{Host: net.Host("lb2", "192.0.2.2/24"), t: t, dir: t.TempDir()}
-	start := func(d *director, release string) *lab.Proc {
-		const file = "[cluster]\nname = %q\njoin = [\"192.0.2.1\", \"192.0.2.2\"]\nkey_file = %q\n[[vip]]\naddress = \"192.0.2.10\"\n"
-		return d.start(release, fmt.Sprintf(file, d.Name, key))
+	c := newPair(t)
+	one, two := c.Directors[0], c.Directors[1]
+	file := func(d *farm.Director) string {
+		return farm.ClusterTable(d.Name, c.Key, "192.0.2.1", "192.0.2.2") + vipTable
 	}
 	bothKnow := func() bool {
-		a, _ := one.Try(one.command("status", "--json")...)
-		b, _ := two.Try(two.command("status", "--json")...)
+		a, _ := one.Try("status", "--json")
+		b, _ := two.Try("status", "--json")
 		return strings.Contains(a, "last_failover_failed") && strings.Contains(b, "last_failover_failed")
 	}
-	one.Web(":80", one.Name)
-	start(one, thisTree)
-	lab.Eventually(t, "lb1 has the VIP", one.hasVIP)
-	old := start(two, release)
-	load := client.Load("http://192.0.2.10/", lab.Every(50*time.Millisecond))
-	if out, err := one.Try(one.command("failover")...); err == nil {
+	one.Host.Web(":80", one.Name)
+	start(one, thisTree, file(one))
+	lab.Eventually(t, "lb1 has the VIP", one.HoldsVIP)
+	start(two, release, file(two))
+	load := c.Client.Load("http://192.0.2.10/", lab.Every(50*time.Millisecond))
+	if out, code := one.Try("failover"); code == 0 {
 		t.Fatalf("a failover to a director without a web server: %s", out)
 	}
 	load.Stop()
 	lab.Eventually(t, "both know of the failed move", bothKnow)
-	stop(t, old)
-	start(two, thisTree)
+	two.StopWith(syscall.SIGTERM, stopLimit)
+	start(two, thisTree, file(two))
 	lab.Eventually(t, "both know of it after the upgrade", bothKnow)
 }

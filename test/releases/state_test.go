@@ -2,12 +2,14 @@ package releases
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/internal/builds"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -23,6 +26,8 @@ const (
 	folderVar = "IPVSD_RELEASES"
 	thisTree  = "ipvsd"
 )
+
+const stopLimit = 10 * time.Second
 
 func TestMain(m *testing.M) {
 	lab.MaybeInit()
@@ -49,45 +54,26 @@ func build(dir string) error {
 			return fmt.Errorf("unpack %s: %v\n%s", name, err, out)
 		}
 	}
-	return os.Setenv(folderVar, dir)
+	return errors.Join(os.Setenv(folderVar, dir), os.Setenv(farm.BinaryVar, filepath.Join(dir, thisTree)))
 }
 
-// director is a machine on which one release after the other runs.
-type director struct {
-	*lab.Host
-	t           *testing.T
-	dir, binary string
-}
+const noHTTP = "[http]\nlisten = \"\"\n"
 
-func (d *director) write(name, text string) {
-	d.t.Helper()
-	if err := os.WriteFile(filepath.Join(d.dir, name), []byte(strings.ReplaceAll(text, "DIR", d.dir)), 0o644); err != nil {
-		d.t.Fatal(err)
-	}
-}
-
-func (d *director) command(args ...string) []string {
-	return append(append([]string{d.binary}, args...), "--socket", filepath.Join(d.dir, "socket"))
-}
-
-const fileHead = "[director]\nstate_dir = \"DIR/state\"\n[http]\nlisten = \"\"\n"
-
-func (d *director) start(release, file string) *lab.Proc {
-	d.binary = filepath.Join(os.Getenv(folderVar), release)
-	d.write("ipvsd.toml", fileHead+file)
-	p := d.Start(d.command("director", "-c", filepath.Join(d.dir, "ipvsd.toml"))...)
-	lab.Eventually(d.t, release+" is ready", func() bool { return strings.Contains(p.Output(), "ready") })
+// start starts the daemon of a release. Commands use that release from now on, too.
+func start(d *farm.Director, release, file string) {
+	d.Binary = filepath.Join(os.Getenv(folderVar), release)
+	d.Start(noHTTP + file)
+	lab.Eventually(d.T, release+" is ready", func() bool { return strings.Contains(d.Proc.Output(), "ready") })
 	time.Sleep(3 * time.Second) // for the first checks and lists
-	return p
 }
 
 // reals describes what the state directory adds to each real server of the file.
-func (d *director) reals() map[string]string {
-	d.t.Helper()
-	out, _ := d.Command(d.t.Context(), d.command("status", "--json")...).Output() // it exits with 2 if something is wrong
+func reals(d *farm.Director) map[string]string {
+	d.T.Helper()
+	out, _ := d.Host.Command(d.T.Context(), d.Argv("status", "--json")...).Output() // it exits with 2 if something is wrong
 	var st status.Status
 	if err := json.Unmarshal(out, &st); err != nil {
-		d.t.Fatalf("status: %v\n%s", err, out)
+		d.T.Fatalf("status: %v\n%s", err, out)
 	}
 	reals := map[string]string{}
 	for _, v := range st.Virtuals {
@@ -112,39 +98,39 @@ func TestStateOfEachRelease(t *testing.T) {
 		// Discovery, and real servers that are added at run time, came with 0.2.
 		hasLists := release != builds.Commit("0.1")
 		t.Run(release, func(t *testing.T) {
-			d := &director{Host: lab.New(t).Host("director", "192.0.2.1/24"), t: t, dir: t.TempDir()}
+			d := farm.NewDirector(t, lab.New(t).Host("director", "192.0.2.1/24"))
 			file := service("web", 80, `real = [{ address = "192.0.2.11" }, { address = "192.0.2.12" }, { address = "192.0.2.13" }]`)
 			want := map[string]string{
 				"web 192.0.2.11:80": "weight 0, drain for new kernel", "web 192.0.2.12:80": "weight 0, disable for bad disk", "web 192.0.2.13:80": "weight 1",
 			}
 			if hasLists {
-				d.write("list.json", `[{"targets": ["192.0.2.21:81"], "labels": {"weight": "3"}}]`)
-				file += service("listed", 81, `discover = { file = "DIR/list.json" }`)
+				farm.WriteFile(t, d.Path("list.json"), `[{"targets": ["192.0.2.21:81"], "labels": {"weight": "3"}}]`, 0o644)
+				file += service("listed", 81, fmt.Sprintf("discover = { file = %q }", d.Path("list.json")))
 				want["listed 192.0.2.21:81"], want["web 192.0.2.14:80"] = "weight 3", "weight 2"
 			}
-			old := d.start(release, file+service("gone", 82, `real = [{ address = "192.0.2.31" }]`))
-			d.Run(d.command("drain", "192.0.2.11", "--reason", "new kernel")...)
-			d.Run(d.command("disable", "192.0.2.12", "--reason", "bad disk")...)
-			d.Run(d.command("drain", "192.0.2.13", "--reason", "by mistake")...)
-			d.Run(d.command("enable", "192.0.2.13")...)
+			start(d, release, file+service("gone", 82, `real = [{ address = "192.0.2.31" }]`))
+			d.Must("drain", "192.0.2.11", "--reason", "new kernel")
+			d.Must("disable", "192.0.2.12", "--reason", "bad disk")
+			d.Must("drain", "192.0.2.13", "--reason", "by mistake")
+			d.Must("enable", "192.0.2.13")
 			if hasLists {
-				d.Run(d.command("real", "add", "web", "192.0.2.14", "--weight", "2")...)
+				d.Must("real", "add", "web", "192.0.2.14", "--weight", "2")
 			}
-			stop(t, old)
+			d.StopWith(syscall.SIGTERM, stopLimit)
 
 			// From now on, only the state directory knows all this, and that port 82 is ours and port 83 is not.
-			_ = os.Remove(filepath.Join(d.dir, "list.json"))
-			d.Run("ipvsadm", "-C")
-			d.Run("ipvsadm", "-A", "-t", "192.0.2.10:82")
-			d.Run("ipvsadm", "-A", "-t", "192.0.2.10:83")
-			ours := d.start(thisTree, file)
-			if diff := cmp.Diff(want, d.reals()); diff != "" {
-				t.Errorf("real servers (-want +got):\n%s\n%s", diff, ours.Output())
+			_ = os.Remove(d.Path("list.json"))
+			d.Host.Run("ipvsadm", "-C")
+			d.Host.Run("ipvsadm", "-A", "-t", "192.0.2.10:82")
+			d.Host.Run("ipvsadm", "-A", "-t", "192.0.2.10:83")
+			start(d, thisTree, file)
+			if diff := cmp.Diff(want, reals(d)); diff != "" {
+				t.Errorf("real servers (-want +got):\n%s\n%s", diff, d.Proc.Output())
 			}
-			if table := d.Run("ipvsadm", "-Sn"); strings.Contains(table, ":82 ") || !strings.Contains(table, ":83 ") {
+			if table := d.Host.Run("ipvsadm", "-Sn"); strings.Contains(table, ":82 ") || !strings.Contains(table, ":83 ") {
 				t.Errorf("want port 82 removed and port 83 left alone:\n%s", table)
 			}
-			if story := d.Run(d.command("explain", "192.0.2.13")...); !strings.Contains(story, "by mistake") {
+			if story := d.Must("explain", "192.0.2.13"); !strings.Contains(story, "by mistake") {
 				t.Errorf("the journal has lost the drain:\n%s", story)
 			}
 		})
