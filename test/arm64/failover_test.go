@@ -4,12 +4,10 @@ package arm64
 
 import (
 	"fmt"
-	"net/netip"
-	"os"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -26,22 +24,21 @@ virtual = [
 
 // TestFailover moves the VIP with ipvsd failover, and back by cutting the cable of the active director.
 func TestFailover(t *testing.T) {
+	t.Setenv(farm.BinaryVar, "ipvsd") // the package's, from PATH
 	n := lab.New(t)
 	client := n.Host("client", "192.0.2.1/24")
 	t.Log(client.Run("ipvsd", "version"))
 	for i, name := range []string{"web1", "web2"} {
 		web := n.Host(name, fmt.Sprintf("192.0.2.%d/24", 11+i))
 		web.Private("/run", "/var/lib")
-		web.Run("ipvsd", "realserver", "setup", "--vip", vip)
+		farm.SetUpNode(web, "dr", vip)
 		web.Web(":80", name)
 		web.Echo("tcp", ":7", name)
 	}
 	client.Run("ipvsd", "cluster", "keygen", "-o", "/etc/ipvsd/cluster.key")
-	if err := os.WriteFile("/etc/ipvsd/ipvsd.toml", []byte(configuration), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	farm.WriteFile(t, "/etc/ipvsd/ipvsd.toml", configuration, 0o644)
 	first := startDirector(t, n.Host("lb1", "192.0.2.3/24"))
-	lab.Eventually(t, "lb1 holds the VIP", func() bool { return holdsVIP(first) })
+	lab.Eventually(t, "lb1 holds the VIP", first.HoldsVIP)
 	second := startDirector(t, n.Host("lb2", "192.0.2.4/24"))
 	awaitNoProblem(t, first, second)
 
@@ -52,42 +49,36 @@ func TestFailover(t *testing.T) {
 	}
 	awaitTraffic(t, "at first", load, connections)
 
-	first.Run("ipvsd", "failover")
-	lab.Eventually(t, "only lb2 holds the VIP", func() bool { return holdsVIP(second) && !holdsVIP(first) })
+	first.Must("failover")
+	lab.Eventually(t, "only lb2 holds the VIP", func() bool { return second.HoldsVIP() && !first.HoldsVIP() })
 	awaitTraffic(t, "after the planned failover", load, connections)
 	awaitNoProblem(t, first, second)
 	if r := load.Report(); len(r.Failed) > 0 {
 		t.Errorf("requests failed in the planned failover: %v", r)
 	}
 
-	second.Cut()
-	lab.Eventually(t, "lb1 holds the VIP again", func() bool { return holdsVIP(first) })
+	second.Host.Cut()
+	lab.Eventually(t, "lb1 holds the VIP again", first.HoldsVIP)
 	awaitTraffic(t, "after the cut", load, connections)
 	t.Log(load.Stop())
 }
 
-func startDirector(t *testing.T, h *lab.Host) *lab.Host {
+func startDirector(t *testing.T, h *lab.Host) *farm.Director {
 	h.Private("/run/ipvsd", "/var/lib/ipvsd")
-	director := h.Start("ipvsd", "director")
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("log of %s:\n%s", h.Name, director.Output())
-		}
-	})
-	return h
+	d := farm.NewDirector(t, h)
+	d.DefaultPaths = true
+	d.VIP = vip + "/32"
+	d.Launch()
+	return d
 }
 
-func holdsVIP(h *lab.Host) bool {
-	return slices.Contains(h.Addrs("eth0"), netip.MustParsePrefix(vip+"/32"))
-}
-
-func awaitNoProblem(t *testing.T, directors ...*lab.Host) {
+func awaitNoProblem(t *testing.T, directors ...*farm.Director) {
 	t.Helper()
-	for _, h := range directors {
-		lab.Eventually(t, h.Name+" reports no problem", func() bool {
+	for _, d := range directors {
+		lab.Eventually(t, d.Name+" reports no problem", func() bool {
 			time.Sleep(time.Second) // each command costs much real time
-			_, err := h.Try("ipvsd", "status")
-			return err == nil
+			_, code := d.Try("status")
+			return code == 0
 		})
 	}
 }
