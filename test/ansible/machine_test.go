@@ -26,7 +26,7 @@ type machine struct {
 func boot(t *testing.T, h *lab.Host, sshKey string) *machine {
 	t.Helper()
 	init := h.Start("bash", "-ec", `mount -t cgroup2 cgroup2 /sys/fs/cgroup; mkdir /sys/fs/cgroup/$0; echo $$ >/sys/fs/cgroup/$0/cgroup.procs
-		container=lab exec unshare --mount --pid --cgroup --uts --fork --kill-child bash ../packages/install/testdata/machine.sh`, h.Name)
+		container=lab exec unshare --mount --pid --cgroup --uts --fork --kill-child bash ../internal/systemd/machine.sh`, h.Name)
 	m := &machine{Host: h}
 	lab.Within(t, patience, h.Name+" runs systemd", func() bool {
 		if !init.Running() {

@@ -36,7 +36,7 @@ func boot(t *testing.T, h *lab.Host, folder ...string) *machine {
 		mount -t cgroup2 cgroup2 /sys/fs/cgroup
 		mkdir /sys/fs/cgroup/`+h.Name+`
 		echo $$ >/sys/fs/cgroup/`+h.Name+`/cgroup.procs
-		container=lab exec unshare --mount --pid --cgroup --fork --kill-child bash testdata/machine.sh `+strings.Join(folder, " "))
+		container=lab exec unshare --mount --pid --cgroup --fork --kill-child bash ../../internal/systemd/machine.sh `+strings.Join(folder, " "))
 	m := &machine{Host: h, t: t, init: init}
 	lab.Within(t, patience, h.Name+" runs systemd", func() bool {
 		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", init.PID()))
