@@ -24,7 +24,7 @@ func TestCheckOnEmptyMachines(t *testing.T) {
 		f.Errorf("want changes on both machines, and the new file:\n%s", out)
 	}
 	for _, m := range []*machine{f.lb1, f.web1} {
-		if m.has("/usr/bin/ipvsd") || m.has("/etc/ipvsd") || m.has("/var/cache/ipvsd.deb") {
+		if m.Has("/usr/bin/ipvsd") || m.Has("/etc/ipvsd") || m.Has("/var/cache/ipvsd.deb") {
 			f.Errorf("--check has changed %s", m.Name)
 		}
 	}
@@ -55,7 +55,7 @@ func brokenFile(f *farm) {
 	f.lb2.sh("rm " + keyFile)
 	f.write("broken.j2", f.read("ipvsd.toml.j2")+"wieght = 2\n")
 	f.fails("ipvsd.toml.new:27:", "site.yml", "--limit", "lb2,web1", "--diff", "-vvv", "-e", "ipvsd_config=broken.j2 ipvsd_deb="+deb(newer))
-	if f.lb2.read(configFile) != before || f.lb2.status().Version != older || f.lb2.has(configFile+".new") {
+	if f.lb2.read(configFile) != before || f.lb2.status().Version != older || f.lb2.Has(configFile+".new") {
 		f.Error("lb2 was changed")
 	}
 	if !strings.Contains(f.web1.sh("ipvsd version"), older) {
@@ -93,7 +93,7 @@ func upgrade(f *farm) {
 		if strings.Count(log, "Started ipvsd") != 2 || !strings.Contains(log, "reload") {
 			f.Errorf("%s: want a reload for the file, and only one restart:\n%s", m.Name, log)
 		}
-		info, err := os.Stat(m.path(configFile))
+		info, err := os.Stat(m.Path(configFile))
 		if err != nil {
 			f.Fatal(err)
 		}

@@ -1,69 +1,34 @@
 package install
 
 import (
-	"encoding/json"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/systemd"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // machine is a host with a disk, dpkg and systemd of its own.
 type machine struct {
-	*lab.Host
-	t     *testing.T
-	init  *lab.Proc
-	enter []string // the command before one that runs on the machine
+	*systemd.Machine
+	t *testing.T
 
 	// Before anything was installed:
 	users   string   // /etc/passwd and /etc/group
 	written []string // what the boot itself wrote to the disk
 }
 
-// patience is how long a machine may take for a step, in the lab's virtual time.
-const patience = 60 * time.Second
+const patience = systemd.Patience
 
 // boot starts systemd on a host. With a folder, the disk is kept there.
 func boot(t *testing.T, h *lab.Host, folder ...string) *machine {
 	t.Helper()
-	// Its own cgroups; then as PID 1, which dies with who started it.
-	init := h.Start("bash", "-c", `set -eu
-		mount -t cgroup2 cgroup2 /sys/fs/cgroup
-		mkdir /sys/fs/cgroup/`+h.Name+`
-		echo $$ >/sys/fs/cgroup/`+h.Name+`/cgroup.procs
-		container=lab exec unshare --mount --pid --cgroup --fork --kill-child bash ../../internal/systemd/machine.sh `+strings.Join(folder, " "))
-	m := &machine{Host: h, t: t, init: init}
-	lab.Within(t, patience, h.Name+" runs systemd", func() bool {
-		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", init.PID()))
-		pid := strings.TrimSpace(string(children))
-		if err != nil || pid == "" {
-			if !init.Running() {
-				t.Fatalf("%s did not boot:\n%s", h.Name, init.Output())
-			}
-			return false
-		}
-		comm, _ := os.ReadFile("/proc/" + pid + "/comm")
-		m.enter = []string{"nsenter", "-t", pid, "-m", "-p", "-C", "--"}
-		_, err = os.Stat("/proc/" + pid + "/root/run/systemd/private")
-		return string(comm) == "systemd\n" && err == nil
-	})
-	lab.Within(t, patience, h.Name+"'s systemd answers", func() bool { // its socket exists before it listens
-		return m.is("systemctl", "list-jobs")
-	})
-	m.run("systemctl", "start", "machine.target")
+	m := &machine{Machine: systemd.Boot(t, h, folder...), t: t}
 	// Debian's protection of links and sticky directories, from procps or linux-sysctl-defaults. It is the whole lab kernel's.
 	m.run("sysctl", "fs.protected_regular=2", "fs.protected_fifos=1", "fs.protected_hardlinks=1", "fs.protected_symlinks=1")
-	t.Cleanup(func() {
-		if t.Failed() && init.Running() {
-			out, _ := m.try("journalctl", "--no-pager", "-o", "short-precise", "-u", "ipvsd", "-u", "ipvsd-realserver*", "-u", "*network*")
-			t.Logf("%s: journal\n%s", h.Name, out)
-		}
-	})
 	m.users, m.written = m.run("cat", "/etc/passwd", "/etc/group"), m.disk()
 	return m
 }
@@ -71,17 +36,17 @@ func boot(t *testing.T, h *lab.Host, folder ...string) *machine {
 // powerOff kills all processes of the machine.
 func (m *machine) powerOff() {
 	m.t.Helper()
-	m.init.Kill()
+	m.Init.Kill()
 	lab.Within(m.t, patience, m.Name+" is off", func() bool { return !m.is("true") })
 }
 
 func (m *machine) try(argv ...string) (string, error) {
-	return m.Try(append(slices.Clone(m.enter), argv...)...)
+	return m.Try(m.Enter(argv...)...)
 }
 
 func (m *machine) run(argv ...string) string {
 	m.t.Helper()
-	return m.Run(append(slices.Clone(m.enter), argv...)...)
+	return m.Run(m.Enter(argv...)...)
 }
 
 // is tells whether a command succeeds.
@@ -106,19 +71,7 @@ func (m *machine) pid() string {
 	return strings.TrimSpace(m.run("systemctl", "show", "-P", "MainPID", "ipvsd"))
 }
 
-// status is what the director says, empty while none runs. It costs the lab no
-// process.
-func (m *machine) status() (s status.Status) {
-	m.t.Helper()
-	answer, err := m.Get("http://127.0.0.1:9117/api/v1/status", time.Second)
-	if err != nil {
-		return s
-	}
-	if err := json.Unmarshal([]byte(answer), &s); err != nil {
-		m.t.Fatalf("%s: /api/v1/status: %v\n%s", m.Name, err, answer)
-	}
-	return s
-}
+func (m *machine) status() status.Status { return m.Status(time.Second) }
 
 // runs waits until the director of a version is ready and every real server up.
 func (m *machine) runs(version string) {
