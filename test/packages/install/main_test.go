@@ -14,14 +14,28 @@ import (
 
 // The versions of the packages, and the folder that holds them.
 const (
-	sticky     = builds.Released + "261810f"  // the last release whose /etc/ipvsd the group ipvsd could write to
-	credulous  = builds.Released + "146d8e9"  // the last whose ipvsd-ldirectord believed any process that a pid file named
-	ownEntries = builds.Released + "4a71842d" // the last that wrote the VIPs into a node's network configuration
-	lateVIPs   = builds.Released + "bc94802f" // it added a node's VIPs only after the routes and stanzas
-	older      = builds.Older
-	newer      = builds.Newer
-	folderVar  = "IPVSD_PACKAGES"
+	older     = builds.Older
+	newer     = builds.Newer
+	folderVar = "IPVSD_PACKAGES"
 )
+
+// The versions of the releases' packages.
+var (
+	sticky     = builds.Released + builds.Commit("0.2") // the last release whose /etc/ipvsd the group ipvsd could write to
+	credulous  = builds.Released + builds.Commit("0.3") // the last whose ipvsd-ldirectord believed any process that a pid file named
+	ownEntries = builds.Released + builds.Commit("0.5") // the last that wrote the VIPs into a node's network configuration
+	lateVIPs   = builds.Released + builds.Commit("0.6") // it added a node's VIPs only after the routes and stanzas
+	latest     = releases[len(releases)-1]
+	releases   = releasesSince("0.1")
+)
+
+// releasesSince returns the package versions of a release and of all later ones.
+func releasesSince(first string) (versions []string) {
+	for _, commit := range builds.Since(first) {
+		versions = append(versions, builds.Released+commit)
+	}
+	return versions
+}
 
 func TestMain(m *testing.M) {
 	lab.MaybeInit() // the lab kernel starts this binary with flags of its own

@@ -127,9 +127,9 @@ func TestPersistRoutesAndStanzas(t *testing.T) {
 
 // TestPersistRoutesUpgrade: any setup replaces the files of an earlier release. Until then, status has a note.
 func TestPersistRoutesUpgrade(t *testing.T) {
-	for _, release := range []string{ownEntries, lateVIPs} {
+	for _, release := range releasesSince("0.5") {
 		for _, e := range routeEntries {
-			runRow(t, e.name+","+release, []string{"netplan," + lateVIPs}, func(t *testing.T) {
+			runRow(t, e.name+","+release, []string{"netplan," + lateVIPs, "netplan," + latest}, func(t *testing.T) {
 				n := bootNode(t, e.software, nil)
 				expectNote := func(want bool) {
 					t.Helper()
@@ -141,7 +141,9 @@ func TestPersistRoutesUpgrade(t *testing.T) {
 				n.write(e.file, withVIPs(e.text))
 				n.change(e.software.apply)
 				n.install(newer)
-				expectNote(true)
+				if release == ownEntries || release == lateVIPs { // a later release may write the same files as this tree
+					expectNote(true)
+				}
 				n.run("ipvsd", "realserver", "setup")
 				expectNote(false)
 				n.change(e.software.apply)

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 )
 
 var allNodes = flag.Bool("all-nodes", false, "run the whole table of TestPersist…, not only a sample")
@@ -145,9 +143,9 @@ func TestPersistIfup(t *testing.T) {
 // persistReleases returns the releases whose files TestPersistUpgrade replaces.
 func persistReleases() []string {
 	if !*allNodes {
-		return []string{credulous, lateVIPs}
+		return slices.Compact([]string{credulous, lateVIPs, latest})
 	}
-	return []string{builds.Released + "c0e3c23", sticky, credulous, builds.Released + "d537bcdb", ownEntries, lateVIPs}
+	return releases
 }
 
 // TestPersistUpgrade: the files of an earlier release keep working, until setup --persist replaces them.
