@@ -19,11 +19,7 @@ type machine struct{ *systemd.Machine }
 func boot(t *testing.T, h *lab.Host, sshKey string) *machine {
 	t.Helper()
 	m := &machine{systemd.Boot(t, h)}
-	script, err := os.ReadFile("testdata/server.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.sh(string(script), h.Name, sshKey)
+	m.sh(h.Run("cat", "testdata/server.sh"), h.Name, sshKey)
 	return m
 }
 
