@@ -47,6 +47,9 @@ test-election: need-go
 	$(GOTEST) ./cluster/core -plant
 	$(TOOK)
 
+.PHONY: test-scenarios
+test-scenarios: $(SCENARIO_PARTS)
+
 # All scenarios, dealt out to the parts in turn.
 $(SCENARIO_PARTS): test-scenarios-%: deps-long
 	$(GO) test -vet=off -c -o bin/test/scenario.test ./test/scenario

@@ -1,7 +1,6 @@
 package ansible
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,13 +19,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	lab.MaybeInit() // the lab kernel starts this binary with flags of its own
-	flag.Parse()
-	if testing.Short() {
-		fmt.Println("skipped: make test-long runs the playbooks")
-		return
-	}
-	lab.Suite{Prepare: prepare, Separate: true, Long: []string{"TestRoles", "TestRollingUpdate"}}.Main(m)
+	lab.Suite{Prepare: prepare, Separate: true, Long: []string{"TestRoles", "TestRollingUpdate"}, Rest: "make test-ansible"}.Main(m)
 }
 
 // prepare builds the packages outside of the lab, where the Go tool is quick.
@@ -40,8 +33,7 @@ func prepare(dir string) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("deploy/repository: %v\n%s", err, out)
 	}
-	// apt must not write to the disk of the machine that runs the tests, so namespaces of this kernel won't do.
-	return os.Setenv("IPVSD_LAB_WAY", "uml")
+	return nil
 }
 
 func deb(version string) string { return builds.Deb(os.Getenv(folderVar), version) }

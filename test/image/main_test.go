@@ -46,9 +46,8 @@ func TestMain(m *testing.M) {
 
 // buildImages builds them outside of the lab, where the Go tool is quick, unless the environment names their folder.
 func buildImages(dir string) error {
-	// The tests make cgroups and unload ip_vs, so namespaces of this kernel won't do.
-	if err := os.Setenv("IPVSD_LAB_WAY", "uml"); err != nil || os.Getenv(folderVar) != "" {
-		return err
+	if os.Getenv(folderVar) != "" {
+		return nil
 	}
 	cmd := exec.Command("bash", "-euc", buildScript, "bash", dir, builds.Commit("0.5"))
 	cmd.Dir = root

@@ -254,7 +254,7 @@ func (h *Host) Private(dirs ...string) {
 	h.t.Helper()
 	err := h.space.quick(func() error {
 		for _, d := range dirs {
-			if err := os.MkdirAll(d, 0o755); err != nil {
+			if err := makeMountPoint(d); err != nil {
 				return err
 			}
 			if err := unix.Mount("tmpfs", d, "tmpfs", 0, "mode=755"); err != nil {
@@ -277,6 +277,17 @@ func (h *Host) Own(dirs ...string) {
 			h.t.Fatalf("lab: %s: own %s: %v", h.Name, d, err)
 		}
 	}
+}
+
+// makeMountPoint makes a folder. If the machine's files are read-only, only this host gets it.
+func makeMountPoint(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); !errors.Is(err, unix.EROFS) {
+		return err
+	}
+	if err := own(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	return os.Mkdir(dir, 0o755)
 }
 
 // own puts an overlay over a folder. What is written goes to a tmpfs, which the overlay keeps alive: an overlay, as the

@@ -3,6 +3,7 @@
 package ordinary
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -17,7 +18,7 @@ import (
 )
 
 var (
-	pattern = flag.String("cells", "sample", `a regular expression for SET-UP/CHORE, or "sample" for the cells of CI`)
+	pattern = flag.String("cells", "", `a regular expression for SET-UP/CHORE, or "sample" for the cells of CI`)
 	part    = flag.String("part", "1/1", "2/3 runs the second of each three cells")
 )
 
@@ -91,11 +92,16 @@ func selectCells() (cells []cell, _ error) {
 	return cells, nil
 }
 
+// quickCells run if no flag selects others. They need only the packages of make test.
+const quickCells = "^(dr/failover|nat/drain|three-directors/restart)$"
+
 var cells []cell
 
 func TestMain(m *testing.M) {
 	lab.MaybeInit()
 	flag.Parse()
+	_, requested, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	*pattern = cmp.Or(*pattern, strings.ReplaceAll(requested, "$/^", "/"), quickCells)
 	var err error
 	if cells, err = selectCells(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -110,6 +116,9 @@ func TestMain(m *testing.M) {
 
 func buildBinary(dir string) error {
 	fmt.Println("cells:", len(cells))
+	if *pattern == quickCells {
+		fmt.Printf("%v are a sample. -cells selects others, and this runs all: make test-ordinary\n", cells)
+	}
 	return farm.Build(dir)
 }
 

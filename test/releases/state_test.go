@@ -3,7 +3,6 @@ package releases
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,13 +29,7 @@ const (
 const stopLimit = 10 * time.Second
 
 func TestMain(m *testing.M) {
-	lab.MaybeInit()
-	flag.Parse()
-	if testing.Short() {
-		fmt.Println("skipped: make test-long builds the releases")
-		return
-	}
-	lab.Suite{Prepare: build, Separate: true}.Main(m)
+	lab.Suite{Prepare: build, Separate: true, Rest: "make test-releases"}.Main(m)
 }
 
 // build takes the binaries out of their packages.

@@ -19,12 +19,17 @@ ln -s ../init.d/some-daemon /etc/rc2.d/S01some-daemon
 systemctl --root=/ is-enabled some-daemon.service
 `
 
+// dpkgQuery knows no installed package. Each package has a unit and an init script with its own name.
+const dpkgQuery = `#!/bin/sh
+[ "$1" = -L ] && printf '%s\n' /lib/systemd/system/$2.service /etc/init.d/$2
+`
+
 // TestDeps: make demo and make test install nothing without Go, and leave no daemon enabled for the next boot.
 func TestDeps(t *testing.T) {
 	h := lab.New(t).Bare("laptop")
 	h.Own("/etc", "/usr/lib/systemd", "/usr/sbin", "/var/lib/systemd")
 	dir := t.TempDir()
-	for name, text := range map[string]string{"apt-get": aptGet, "dpkg-query": "#!/bin/sh\nexit 1\n", "old-go": "#!/bin/sh\necho go1.19.8\n"} {
+	for name, text := range map[string]string{"apt-get": aptGet, "dpkg-query": dpkgQuery, "old-go": "#!/bin/sh\necho go1.19.8\n"} {
 		farm.WriteFile(t, filepath.Join(dir, name), text, 0o755)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
@@ -46,5 +51,49 @@ func TestDeps(t *testing.T) {
 	}
 	if after := links(); after != before {
 		t.Errorf("enabled before:\n%s\nafterwards:\n%s", before, after)
+	}
+}
+
+// busyAptGet installs "web" with its dependency "common". While it waited, another apt-get installed "raced" and "foreign".
+const busyAptGet = `#!/bin/sh -e
+case $* in
+*user-mode-linux*) exit 100 ;;
+indextargets) echo some; exit ;;
+esac
+[ "$LC_ALL" = C ]
+echo 'raced is already the newest version (1).'
+printf 'Selecting previously unselected package %s.\r\n' web common
+for name in web common raced foreign; do ln -s /lib/systemd/system/$name.service /etc/systemd/system/; done
+/usr/sbin/policy-rc.d web start || echo web does not start
+env -i /usr/sbin/policy-rc.d foreign start && echo foreign starts
+[ -z "$INTERRUPT" ] || { sleep 1; kill -INT 0; }
+`
+
+// TestDepsBesideOthers: the services of other installers start and stay enabled, also after Ctrl-C.
+func TestDepsBesideOthers(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"apt-get": busyAptGet, "dpkg-query": dpkgQuery, "dpkg": "#!/bin/sh\necho dpkg $*\n"} {
+		farm.WriteFile(t, filepath.Join(dir, name), text, 0o755)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for interrupt, want := range map[string]int{"": 0, "yes": 130} {
+		h := lab.New(t).Bare("laptop")
+		h.Own("/usr/sbin")
+		h.Private("/etc/systemd/system")
+		h.Run("rm", "-f", "/usr/sbin/policy-rc.d")
+		shows(t, h.Run("../../deploy/deps", "--optional", "user-mode-linux"), "continuing without it")
+
+		out, err := h.Try("env", "--default-signal=INT", "INTERRUPT="+interrupt, "setsid", "-w", "../../deploy/deps", "web", "raced")
+		if got := farm.ExitStatus(t, err); got != want {
+			t.Errorf("exit status %d, want %d\n%s", got, want, out)
+		}
+		shows(t, out, "web does not start", "foreign starts")
+		if interrupt != "" {
+			shows(t, out, "dpkg --configure")
+		}
+		if got, want := h.Run("ls", "/etc/systemd/system"), "foreign.service\nraced.service\n"; got != want {
+			t.Errorf("enabled: %q, want %q", got, want)
+		}
+		h.Run("test", "!", "-e", "/usr/sbin/policy-rc.d")
 	}
 }

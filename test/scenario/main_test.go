@@ -16,13 +16,21 @@ import (
 // kinds of messages and records that this version doesn't know.
 const laterSuffix = "-later"
 
+// sample is what make test runs. These scenarios may run on the machine's own kernel, so they must be contained: see lab.Job.
+var sample = []string{
+	"TestExample", "TestReload", "TestKill", "TestDeathBetweenChecks", "TestRealserverARP", "TestClusterThree", "TestClusterPartition",
+}
+
 func TestMain(m *testing.M) {
 	long := []string{"TestSoak", "TestRoutingDaemons", "TestDoctorCures", "TestPacemaker", "TestLdirectordComparison", "TestGuide", "TestImport"}
 	var alone []string
 	for name := range cureRuns(true) {
 		alone = append(alone, "TestDoctorCuresFTP/"+name)
 	}
-	lab.Suite{Prepare: buildBinary, Separate: true, Subtests: alone, Mem: smallMachines, Long: long}.Main(m)
+	lab.Suite{
+		Prepare: buildBinary, Separate: true, Subtests: alone, Mem: smallMachines, Long: long,
+		Sample: sample, Contained: true, Rest: "make test-scenarios",
+	}.Main(m)
 }
 
 // buildBinary builds ipvsd outside of the lab, where the Go tool is quick,

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -38,21 +37,14 @@ func releasesSince(first string) (versions []string) {
 }
 
 func TestMain(m *testing.M) {
-	lab.MaybeInit() // the lab kernel starts this binary with flags of its own
-	flag.Parse()
-	if testing.Short() {
-		fmt.Println("skipped: make test-long installs the packages")
-		return
-	}
 	long := []string{"TestOverLdirectord", "TestStalePIDFile", "TestRights", "TestRepository", "TestNeedrestart"}
-	lab.Suite{Prepare: buildPackages, Separate: true, Long: long}.Main(m)
+	lab.Suite{Prepare: buildPackages, Separate: true, Long: long, Rest: "make test-install"}.Main(m)
 }
 
 // buildPackages builds them outside of the lab, where the Go tool is quick, unless the environment names their folder.
 func buildPackages(dir string) error {
-	// dpkg must not write to the disk of the machine that runs the tests, so namespaces of this kernel won't do.
-	if err := os.Setenv("IPVSD_LAB_WAY", "uml"); err != nil || os.Getenv(folderVar) != "" {
-		return err
+	if os.Getenv(folderVar) != "" {
+		return nil
 	}
 	if err := builds.Packages(dir, append(persistReleases(), sticky, credulous, older, newer)...); err != nil {
 		return err

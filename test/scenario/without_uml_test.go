@@ -1,0 +1,43 @@
+package scenario
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// TestWithoutUML takes the lab's kernel for that of a machine without user-mode-linux, where a user with sudo runs scenarios.
+// make test-without-uml has a whole such machine.
+func TestWithoutUML(t *testing.T) {
+	h := lab.New(t).Bare("localhost")
+	h.Private("/usr/local/bin", "/etc/sudoers.d")
+	h.Run("install", os.Args[0], "/usr/local/bin/scenarios")
+	h.Run("install", farm.Binary(), "/usr/local/bin/ipvsd")
+	h.Run("sh", "-ec", `rm -rf /usr/bin/linux /usr/bin/linux.uml /var/lib/ipvsd; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs`)
+	h.Private("/srv")
+	h.Run("install", "-d", "-o", "nobody", "/srv/tmp")
+	run := func(want int, pattern string) string {
+		t.Helper()
+		out, err := h.Try("setpriv", "--reuid=nobody", "--clear-groups", "--reset-env",
+			"env", "-C", "/", "TMPDIR=/srv/tmp", "IPVSD_BINARY=/usr/local/bin/ipvsd", "scenarios", "-test.v", "-test.run", pattern)
+		if got := farm.ExitStatus(t, err); got != want {
+			t.Fatalf("%s: exit status %d, want %d\n%s", pattern, got, want, out)
+		}
+		return out
+	}
+
+	out := run(2, "TestExample|TestKill$") // sudo doesn't know the user yet
+	if n := strings.Count(out, "apt-get install user-mode-linux"); n != 1 {
+		t.Errorf("the advice is printed %d times, want once:\n%s", n, out)
+	}
+
+	h.Run("sh", "-ec", `umask 337; echo 'nobody ALL=NOPASSWD: ALL' >/etc/sudoers.d/nobody`)
+	shows(t, run(2, "TestDoctorCures$"), `left out \[TestDoctorCures\]`)
+	shows(t, run(0, "TestExample|TestDoctorCures$"), "this machine's kernel", "--- PASS: TestExample", `left out \[TestDoctorCures\]`)
+	shows(t, h.Run("cat", "/proc/net/ip_vs"), "size=1048576")
+	h.Run("test", "!", "-e", "/var/lib/ipvsd")
+	h.Run("rmdir", "/srv/tmp")
+}
