@@ -229,8 +229,13 @@ var arrows = map[string][]string{
 	"test/demo": {
 		"cluster", "cmd/ipvsd/terminal", "deploy/routing", "director/api", "director/status", "director/table", "test/lab",
 	},
-	"test/lab/labexec": {"test/lab"},
-	"test/statustest":  {"cluster", "director/status"},
+	"test/internal/farm": {
+		"cluster", "director/api", "director/ipvs", "director/status", "director/table", "test/internal/builds", "test/lab",
+	},
+	"test/internal/systemd": {"director/status", "test/lab"},
+	"test/lab":              {"realserver/host"},
+	"test/lab/labexec":      {"test/lab"},
+	"test/statustest":       {"cluster", "director/status"},
 }
 
 // TestArrows checks which packages of ours each package imports.

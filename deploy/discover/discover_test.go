@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -64,6 +65,7 @@ esac
 
 // TestMain builds ipvsd, unless the environment names a binary, and puts it into PATH.
 func TestMain(m *testing.M) {
+	syscall.Umask(0o022) // with the 002 of many users, the files in t.TempDir would not be trusted
 	dir, err := os.MkdirTemp("", "ipvsd-")
 	if err != nil {
 		log.Fatal(err)
