@@ -10,9 +10,9 @@ import (
 type peer struct {
 	name       string
 	boot       uint64
-	old        [4]uint64 // boot IDs of its earlier processes, to detect replays
-	maxSeq     uint64    // highest sequence number of any message
-	advSeq     uint64    // sequence number of the newest advert
+	old        [4]process // its earlier processes, to detect replays
+	maxSeq     uint64     // highest sequence number of any message
+	advSeq     uint64     // sequence number of the newest advert
 	since      time.Duration
 	heard      time.Duration // when any message of this process was last received, plus our stalls since then
 	credit     time.Duration // stalls added to heard since the last message
@@ -29,6 +29,15 @@ type peer struct {
 	released   map[GroupID]uint64 // sequence number of the message by which it dropped the group
 	verified   map[GroupID]verification
 }
+
+// process is a process of a peer that another one has replaced.
+type process struct {
+	boot, maxSeq uint64
+	left         bool
+}
+
+// stillRuns reports whether m is a new advert of the process. Then it was probably a replay that replaced it.
+func (p process) stillRuns(m *Message) bool { return !p.left && m.Kind.state() && m.Seq > p.maxSeq }
 
 func (c *Core) peer(name string) *peer {
 	for _, p := range c.peers {

@@ -98,15 +98,16 @@ func TestWhichMessagesAreFresh(t *testing.T) {
 	// from is an advert of lb2's process with this boot ID. The known process has 1, and the one before it had 9.
 	from := func(boot, seq uint64, heard ...Heard) func(*situation) any {
 		return func(s *situation) any {
-			s.p.old[0] = 9
-			return s.c.fresh(s.p, &Message{Boot: boot, Seq: seq, Advert: &Advert{Heard: heard}})
+			s.p.old[0] = process{boot: 9, maxSeq: 1000}
+			return s.c.fresh(s.p, &Message{Kind: KindAdvert, Boot: boot, Seq: seq, Advert: &Advert{Heard: heard}})
 		}
 	}
 	expect(t, "", from(1, 37), []rule{{"", true}, {"lb2 left", false}})
 	expect(t, "", from(1, 36), []rule{{"", false}})
 	expect(t, "", from(0, 1), []rule{{"lb2 silent 340", false}})
 	expect(t, "", from(2, 1), []rule{{"lb2 silent 339", false}, {"lb2 silent 340", true}})
-	expect(t, "", from(9, 1), []rule{{"lb2 silent 340", false}})
+	expect(t, "", from(9, 1000), []rule{{"lb2 silent 340", false}})
+	expect(t, "", from(9, 1001), []rule{{"lb2 silent 339", false}, {"lb2 silent 340", true}})
 
 	// A process counts at once if it has received our last advert, which has the number 2.
 	expect(t, "", from(2, 1, Heard{"lb1", 1, 2, 0}), []rule{{"", true}, {"lb2 has ours of 341", false}})

@@ -38,7 +38,7 @@ var (
 	ByOperator      = newCode("operator", "requested by an operator")
 	AddressesUp     = newCode("addresses-up", "addresses up")
 	HigherTerm      = newCode("higher-term", "%s has the higher term")
-	HigherPrio      = newCode("higher-priority", "higher priority than %s")
+	HigherPrio      = newCode("higher-priority", "%s has the higher priority")
 	LowerName       = newCode("lower-name", "%s comes first by name")
 	OtherHealthy    = newCode("other-healthier", "%s is healthier")
 	SeenElsewhere   = newCode("seen-elsewhere", "other directors report that %s is active with a higher term")

@@ -28,6 +28,10 @@ func (c *Core) receive(m *Message) {
 		c.note("", Reason{Code: TooManyPeers, Node: m.From})
 		return
 	}
+	if m.Kind == KindYield && m.Boot != p.boot {
+		// A new process may not count yet, but neighbors may have its MAC address. After a replay, announcing does no harm.
+		c.withGroup(m.Group, func(g *group) { g.overlapped = true })
+	}
 	if !c.fresh(p, m) {
 		return
 	}
@@ -67,8 +71,10 @@ func (c *Core) fresh(p *peer, m *Message) bool {
 	case m.Boot == 0:
 		return false
 	}
-	known := slices.Contains(p.old[:], m.Boot)
-	if p.boot != 0 && (known || !c.dueOrWake(p.heard+c.dead(p))) && !c.proven(p, m) {
+	i := slices.IndexFunc(p.old[:], func(old process) bool { return old.boot == m.Boot })
+	known := i >= 0
+	ended := known && !p.old[i].stillRuns(m)
+	if p.boot != 0 && (ended || !c.dueOrWake(p.heard+c.dead(p))) && !c.proven(p, m) {
 		return false
 	}
 	if known && (p.dup == 0 || c.now-p.dup > time.Minute) {
@@ -77,7 +83,7 @@ func (c *Core) fresh(p *peer, m *Message) bool {
 	}
 	if p.boot != 0 {
 		copy(p.old[1:], p.old[:])
-		p.old[0] = p.boot
+		p.old[0] = process{p.boot, p.maxSeq, p.left}
 	}
 	*p = peer{
 		name: p.name, old: p.old, dup: p.dup, boot: m.Boot, since: c.now, heard: c.now,

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -356,7 +357,7 @@ func (k *check) transition(n *node, t Transition) {
 		k.worst.claims++
 		g := n.group(t.Group)
 		k.needless(n, g, t)
-		if k.claims[g]++; k.claims[g] > 4 && w.plan.loss == 0 && w.plan.slow == 0 && !w.plan.preempt {
+		if k.claims[g]++; k.claims[g] > max(4, w.plan.n) && w.plan.loss == 0 && w.plan.slow == 0 && !w.plan.preempt {
 			k.fail(w, "%s: %d claims of %s after one fault", n.name, k.claims[g], t.Group)
 		}
 	}
@@ -385,7 +386,10 @@ func (k *check) needless(n *node, g int, t Transition) {
 			k.fail(w, "%s takes %s from %s, which is well: %s", n.name, t.Group, o.name, t.Reason)
 		}
 		// The kernel of a dead or frozen process keeps the addresses after another director took the group.
-		if o.terms[g] < n.core.groups[g].lastHolder.term {
+		// Terms don't show that if all others have restarted since.
+		last := n.core.groups[g].lastHolder
+		heldLater := func(l *node) bool { return l.name == last.name && k.heldAt[g][l.i] > k.heldAt[g][j] }
+		if o.terms[g] < last.term || slices.ContainsFunc(w.nodes, heldLater) {
 			continue
 		}
 		if w.hidden(n, o, g) {

@@ -6,7 +6,7 @@ import "time"
 // which is the worst case.
 type client struct {
 	cache   *node // nil: it asks
-	guessed bool  // two machines answered its last question
+	guessed bool  // two machines answered its last question, or one of which no other director can learn
 	failing bool
 	seenAt  time.Duration
 	outage  time.Duration // in all, while the directors could have served
@@ -37,7 +37,7 @@ func (c *client) resolve(w *world, g int) {
 		if !n.answers(g) {
 			continue
 		}
-		c.guessed = c.cache != nil
+		c.guessed = c.cache != nil || w.check.divided && !n.runs()
 		if c.cache == nil || n.live(g) && (!c.cache.live(g) || w.seed%2 == 0) {
 			c.cache = n
 		}

@@ -179,3 +179,17 @@ func TestSchedules(t *testing.T) {
 		}
 	}
 }
+
+// TestRareSchedules has schedules that only one of many thousand seeds gives.
+func TestRareSchedules(t *testing.T) {
+	for seed, what := range map[uint64]string{
+		1798750405046844: "the holder restarts while its messages are lost",
+		1798750405055327: "the same behind a switch that answers",
+		1798750405012172: "in a partition, two directors take a replay for each other's process",
+		1798750405042694: "a frozen holder wakes beside one that has restarted",
+	} {
+		if failed, log := replay(seed); failed != "" {
+			t.Errorf("%s: %s\n%s", what, failed, log)
+		}
+	}
+}

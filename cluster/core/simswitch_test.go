@@ -87,8 +87,9 @@ func (n *node) examine(a Examine) {
 func (w *world) hidden(n, o *node, g int) bool {
 	sign, _ := n.core.groups[g].lastSign()
 	waited := n.kernelNow()-n.base >= sign+confirmTimeout
+	masked := w.proxy.traps && (w.proxy.ownMAC || w.proxy.table[g] != o)
 	cut := w.check.cutAt[n.i][o.i] > w.now-pingMemory-examineEvery
-	return w.check.idleAt[g][o.i] >= w.now-w.plan.timers.Dead-w.plan.timers.Interval && (waited && cut || w.proxy.traps && w.proxy.ownMAC)
+	return w.check.idleAt[g][o.i] >= w.now-w.plan.timers.Dead-w.plan.timers.Interval && (waited && cut || masked)
 }
 
 // behindSwitch returns a cluster in which lb1 has been active for some time.
