@@ -11,7 +11,7 @@ TOOL := $(GO) tool -modfile=test/tools/go.mod
 DEPS_RUN := iproute2 kmod nginx-light bird2 $(shell grep -sqw amx_tile /proc/cpuinfo && echo gcc libc6-dev)
 DEPS_REPOSITORY := apt-utils gpg gpg-agent
 # The lab's clock and the race detector need a C compiler.
-DEPS_TEST := iproute2 kmod procps iptables ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl curl jq shellcheck
+DEPS_TEST := iproute2 kmod procps iptables ipvsadm gcc libc6-dev groff-base strace libmonitoring-plugin-perl curl jq shellcheck nginx-light
 # prometheus has promtool.
 DEPS_PROGRAMS := user-mode-linux $(DEPS_TEST) $(DEPS_RUN) $(DEPS_REPOSITORY) adduser e2fsprogs lintian systemd dbus polkitd needrestart lksctp-tools \
 	ldirectord keepalived haproxy psmisc prometheus frr isc-dhcp-client dnsmasq-base vsftpd logrotate \
@@ -117,7 +117,7 @@ test-arm64: need-go
 .PHONY: test-without-uml
 test-without-uml: need-go
 	@deploy/deps qemu-system-x86 kmod debootstrap debian-archive-keyring apt-utils e2fsprogs
-	PROGRAM='$(PROGRAM)' test/without-uml/run $(DEPS_RUN) $(DEPS_TEST)
+	PROGRAM='$(PROGRAM)' test/without-uml/run $(sort $(DEPS_RUN) $(DEPS_TEST))
 	$(TOOK)
 
 # The demo and the package tests in a Debian 13 root, or other TARGETS. It needs root. For any command: deploy/in-debian13.
@@ -133,13 +133,13 @@ test-hashicorp: need-go
 
 # docs/databases.md and docs/dns.md with Debian's servers. It needs root, to read the empty databases of their packages.
 test-recipes: deps-test
-	@deploy/deps postgresql mariadb-server unbound dns-root-data bind9-dnsutils patroni etcd-server python3-etcd
+	@deploy/deps user-mode-linux postgresql mariadb-server unbound dns-root-data bind9-dnsutils patroni etcd-server python3-etcd
 	$(GOTEST) -tags recipes -run '^TestRecipe(PostgreSQL|Patroni|MariaDB|DNS)$$' ./test/scenario
 
 # docs/kubernetes.md with the real kubeadm, kube-apiserver, kubectl and etcd in PATH.
 # conda-forge has them in kubernetes-server, kubernetes-client and etcd.
 test-kubernetes: deps-test
-	@deploy/deps curl
+	@deploy/deps user-mode-linux curl
 	@hash kubeadm kube-apiserver kubectl etcd
 	$(GOTEST) -tags recipes -run '^TestRecipeKubernetes$$' ./test/scenario
 
@@ -219,7 +219,7 @@ image: need-go
 # The image under runc in the lab, with the settings of the Compose file and the static pod, and docs/container.md under
 # Debian's Docker daemon there. It needs the git history, and is no part of CI. Debian 13 has Docker's command in docker-cli.
 test-image: deps-test
-	@deploy/deps runc skopeo umoci jq docker.io docker-compose
+	@deploy/deps user-mode-linux runc skopeo umoci jq docker.io docker-compose
 	@[ -x /usr/bin/docker ] || deploy/deps docker-cli
 	$(GOTEST) -tags image -run . ./test/image
 	$(TOOK)

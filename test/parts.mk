@@ -21,7 +21,7 @@ IN_THE_LAB := ./director/ipvs ./director/internal/connsync/udpsockets
 test: deps-test
 	$(GO) test -vet=off -short -p 4 $(PROGRAM)
 	cd test/scenario && $(GOTEST)
-	$(GOTEST) $(IN_THE_LAB)
+	$(GOTEST) -p 1 $(IN_THE_LAB)
 	$(TOOK)
 
 # lint, and the exported Go names beside those of the releases.
@@ -32,6 +32,7 @@ check: lint
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
 NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/internal/round/decide ./director/pool ./docs) $(IN_THE_LAB)
 test-race: deps-programs
+	@hash promtool # its tests are skipped without it
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -p 3 $(call except,$(PROGRAM) ./test/demo,$(NO_RACE))
 	$(TOOK)
 

@@ -94,8 +94,8 @@ func layOutDirect(dir string, o order) error {
 // protectFiles makes all but some folders read-only for the lab.
 func protectFiles(writable []string) error {
 	err := unix.MountSetattr(unix.AT_FDCWD, "/", unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
-	if err == unix.ENOSYS { // before Linux 5.12; a contained job doesn't depend on this guard
-		return nil
+	if err == unix.ENOSYS { // before Linux 5.12: at least the mount with /etc
+		err = unix.Mount("", "/", "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
 	}
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func protectFiles(writable []string) error {
 		if err := unix.Mount(dir, dir, "", unix.MS_BIND, ""); err != nil {
 			return err
 		}
-		if err := unix.MountSetattr(unix.AT_FDCWD, dir, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY}); err != nil {
+		if err := unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_BIND, ""); err != nil {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ var (
 	amxSource string
 )
 
-// envNoFaults turns faults.c off, which makes the resident size of programs larger.
+// envNoFaults turns faults.c off. That patch makes the resident size of programs larger.
 const envNoFaults = "IPVSD_LAB_NO_FAULT_PATCH"
 
 // BuildClock compiles the virtual clock into dir and returns the path of the library, for [Job].Clock.

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// LeaveOut prints why a package runs no test, and exits. go test then marks the package with "no tests to run".
+// LeaveOut prints why a package runs no test, and exits.
 func LeaveOut(m interface{ Run() int }, why string) {
 	fmt.Println("lab:", why)
 	for _, name := range []string{"test.run", "test.bench"} {

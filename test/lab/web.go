@@ -61,7 +61,7 @@ func (w *Web) Page(path string, status int, body string) {
 	w.pages[path] = page{status: status, body: body}
 }
 
-// Hang makes a path accept requests and never answer, until Close or the client's end.
+// Hang makes a path accept requests and never answer, until Close or the client's end. Page makes it answer again.
 func (w *Web) Hang(path string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -100,8 +100,10 @@ var cells []cell
 func TestMain(m *testing.M) {
 	lab.MaybeInit()
 	flag.Parse()
-	_, requested, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
-	*pattern = cmp.Or(*pattern, strings.ReplaceAll(requested, "$/^", "/"), quickCells)
+	// The lab's own -run has each part of a name between ^ and $.
+	run := strings.ReplaceAll(flag.Lookup("test.run").Value.String(), "$/^", "/")
+	_, requested, _ := strings.Cut(run, "Ordinary/")
+	*pattern = cmp.Or(*pattern, requested, quickCells)
 	var err error
 	if cells, err = selectCells(); err != nil {
 		fmt.Fprintln(os.Stderr, err)

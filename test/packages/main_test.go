@@ -9,7 +9,7 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if !lab.Requested() {
+	if testing.Short() || !lab.Requested() {
 		lab.LeaveOut(m, "these tests need more packages. -run selects any test, and this runs all: make test-lintian")
 	}
 	m.Run()

@@ -21,7 +21,7 @@ func TestExample(t *testing.T) {
 	lab.Within(t, 3*time.Second, "the standby has the VIP", standby.HoldsVIP)
 	time.Sleep(time.Second) // for more requests; the lab's clock skips idle time
 
-	report := load.Stop()
+	report := load.Stop() // where no request may be lost, check len(report.Failed)
 	if report.Outage.Open {
 		t.Errorf("requests still fail, want answers: %v", report)
 	}

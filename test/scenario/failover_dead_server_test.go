@@ -12,11 +12,10 @@ import (
 // TestPlannedFailoverWithDeadServer moves the VIP while a web server is down. No request fails, and that server gets
 // clients only when it is back.
 func TestPlannedFailoverWithDeadServer(t *testing.T) {
-	f, webs := farm.NewDR(t, 2) // NewCluster doesn't return its web servers
-	c := farm.ClusterOf(f, 2)
+	c := farm.NewCluster(t, 2)
 	c.StartAll(farm.Witnessed)
 	active, standby := c.Directors[0], c.Directors[1]
-	alive, dead := webs[0], webs[1]
+	alive, dead := c.Webs[0], c.Webs[1]
 	awaitState := func(state string) {
 		t.Helper()
 		for _, d := range c.Directors {

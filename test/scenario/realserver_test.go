@@ -30,7 +30,7 @@ func nodeFarm(t *testing.T) (client, director *lab.Host, nodes []*lab.Host) {
 	director = n.Host("director", "192.168.0.103/24", "fd00::103/64", nodeVIP4.String()+"/32", nodeVIP6.String()+"/128")
 	for i := range 2 {
 		h := n.Host(fmt.Sprintf("web%d", i+1), fmt.Sprintf("192.168.0.%d/24", 101+i), fmt.Sprintf("fd00::%d/64", 101+i))
-		h.Private("/var/lib/ipvsd")
+		farm.IsolateRecord(h)
 		nodes = append(nodes, h)
 	}
 	return client, director, nodes

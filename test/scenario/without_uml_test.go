@@ -39,5 +39,11 @@ func TestWithoutUML(t *testing.T) {
 	shows(t, run(0, "TestExample|TestDoctorCures$"), "this machine's kernel", "--- PASS: TestExample", `left out \[TestDoctorCures\]`)
 	shows(t, h.Run("cat", "/proc/net/ip_vs"), "size=1048576")
 	h.Run("test", "!", "-e", "/var/lib/ipvsd")
+
+	// The machine is a real server with the package.
+	h.Run("mkdir", "-p", "/var/lib/ipvsd", "/var/lib/ipvsd-realserver")
+	h.Run("/usr/local/bin/ipvsd", "realserver", "setup", "--vip", "192.0.2.77", "--persist")
+	run(0, "TestKill$|TestRealserverARP$")
+	shows(t, h.Run("cat", "/var/lib/ipvsd-realserver/realserver.json", "/etc/sysctl.d/90-ipvsd-realserver.conf"), "192.0.2.77")
 	h.Run("rmdir", "/srv/tmp")
 }

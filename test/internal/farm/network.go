@@ -3,6 +3,7 @@ package farm
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -26,6 +27,7 @@ type Network struct {
 	Net    *lab.Net
 	Client *lab.Host
 	Nodes  []*lab.Host // the real servers
+	Webs   []*lab.Web  // their web servers, after StartWebs
 }
 
 func (n *Network) addHost(name string, number int) *lab.Host {
@@ -48,6 +50,7 @@ func (n *Network) StartWebs() (webs []*lab.Web) {
 		web.Page(TestPage, 200, TestBody+"\n")
 		webs = append(webs, web)
 	}
+	n.Webs = webs
 	return webs
 }
 
@@ -60,12 +63,21 @@ func (n *Network) SetUpNodes(method string, vips ...string) {
 
 // SetUpNode runs "ipvsd realserver setup" on a new real server. The method is "dr" or "tun".
 func SetUpNode(h *lab.Host, method string, vips ...string) {
-	h.Private("/var/lib/ipvsd")
+	IsolateRecord(h)
 	argv := []string{Binary(), "realserver", "setup", "--method", method}
 	for _, vip := range vips {
 		argv = append(argv, "--vip", vip)
 	}
 	h.Run(argv...)
+}
+
+// IsolateRecord gives a host its own folders for the record of "ipvsd realserver". The machine of the tests may have one, too.
+func IsolateRecord(h *lab.Host) {
+	h.Private("/var/lib/ipvsd")
+	const packaged = "/var/lib/ipvsd-realserver" // ipvsd prefers it if it exists
+	if _, err := os.Stat(packaged); err == nil {
+		h.Private(packaged)
+	}
 }
 
 // SetUpNodeByHand prepares a real server for direct routing without ipvsd.

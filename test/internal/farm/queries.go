@@ -1,6 +1,7 @@
 package farm
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/cluster"
@@ -25,7 +26,8 @@ func (d *Director) Try(args ...string) (string, int) {
 	return out, ExitStatus(d.T, err)
 }
 
-// Must is like Try, but ends the test if the command fails.
+// Must is like Try, but ends the test if the command fails. For example, Must("failover") is a planned failover.
+// docs/commands.md lists all commands.
 func (d *Director) Must(args ...string) string {
 	d.T.Helper()
 	return d.Host.Run(d.Argv(args...)...)
@@ -62,10 +64,11 @@ func (d *Director) Await(what string, ok func(status.Status) bool) {
 	lab.Eventually(d.T, what, func() bool { return ok(d.Status()) })
 }
 
-// AwaitState waits until a real server has a state.
+// AwaitState waits until a real server has a state, as in AwaitState("web", "192.168.0.101:80", status.StateDown).
 func (d *Director) AwaitState(virtual, addr, state string) {
 	d.T.Helper()
-	d.Await(addr+" is "+state, func(s status.Status) bool { return FindReal(s, virtual, addr).State == state })
+	what := fmt.Sprintf("on %s, the real server %q (address:port) of %q is %s", d.Name, addr, virtual, state)
+	d.Await(what, func(s status.Status) bool { return FindReal(s, virtual, addr).State == state })
 }
 
 // Group is what a director says of a group; nothing while it doesn't run.
