@@ -34,6 +34,7 @@ func (Unpin) apply(c *Core) {
 // pin records whether an operator moved the group here.
 func (g *group) pin(operator bool) {
 	g.pinned, g.choice = operator, new(Choice)
+	g.awaitedFaults = nil
 	if !operator {
 		return
 	}
@@ -54,12 +55,17 @@ func (g *group) softFaults() map[string]int {
 	return weights
 }
 
-// acceptedFaults returns the part of softFaults that the operator has accepted.
+// acceptedFaults returns the part of softFaults that the operator has accepted. After a restart, it includes the accepted
+// faults whose tracks may have no verdict yet.
 func (g *group) acceptedFaults() map[string]int {
 	weights := g.softFaults()
 	for name, weight := range weights {
 		weights[name] = min(weight, g.choice.Faults[name])
 	}
+	maps.DeleteFunc(g.awaitedFaults, func(name string, weight int) bool {
+		return weights[name] == weight || g.c.now >= g.c.startedAt+firstVerdicts
+	})
+	maps.Copy(weights, g.awaitedFaults)
 	return weights
 }
 
@@ -86,9 +92,7 @@ func (g *group) reviewChoice() {
 		g.pinned = false // the operator wanted the group away from there, and only for a time
 	}
 	next.Witnesses = max(next.Witnesses, c.witnessReplies.best())
-	if adopted := !g.planned; !adopted || c.now >= c.startedAt+firstVerdicts {
-		next.Faults = g.acceptedFaults()
-	}
+	next.Faults = g.acceptedFaults()
 	if next.Witnesses != g.choice.Witnesses || !maps.Equal(next.Faults, g.choice.Faults) {
 		g.choice = new(next)
 	}

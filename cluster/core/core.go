@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -77,6 +78,7 @@ func New(cfg Config) *Core {
 	for _, gc := range c.cfg.Groups {
 		g := newGroup(c, gc)
 		if choice := cfg.Earlier.Choices[g.name]; choice != nil { // it lasts only if the VIPs are adopted
+			g.awaitedFaults = maps.Clone(choice.Faults)
 			g.pinned, g.choice = true, choice
 		}
 		c.groups = append(c.groups, g)

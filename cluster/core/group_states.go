@@ -88,6 +88,8 @@ type group struct {
 	claimBackoff     claimBackoff
 
 	strangers strangers
+
+	awaitedFaults map[string]int // those of an earlier process's choice that this one has not seen yet
 }
 
 // condition records since when a condition has been true without interruption.
