@@ -11,6 +11,8 @@ import (
 // It has its own event heap and its own seeded chance; the same seed gives the
 // same run.
 type world struct {
+	backlog int // the most messages that have waited for a frozen process
+
 	seed    uint64
 	rng     *rand.Rand
 	frames  *rand.Rand // decides which holder queries are lost
@@ -115,7 +117,7 @@ func (w *world) runUntil(until time.Duration, done func() bool) bool {
 		e := w.pop()
 		if e.at/ms(100) != w.busyAt/ms(100) {
 			w.busy, w.busyAt = 0, e.at
-		} else if w.busy++; w.busy > 5_000 {
+		} else if w.busy++; w.busy > 5_000+2*w.backlog { // each waiting ping is read, and answered
 			w.check.fail(w, "5000 events in 100 ms")
 		}
 		w.now = e.at

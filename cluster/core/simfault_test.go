@@ -83,6 +83,7 @@ func (n *node) off() {
 
 // wake lets a frozen process or machine go on.
 func (n *node) wake() {
+	n.w.backlog = max(n.w.backlog, len(n.inbox)+len(n.unread))
 	n.w.check.touch(n.w)
 	inbox := n.inbox
 	n.inbox, n.unread = nil, nil
