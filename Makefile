@@ -117,7 +117,7 @@ test-arm64: need-go
 .PHONY: test-without-uml
 test-without-uml: need-go
 	@deploy/deps qemu-system-x86 kmod debootstrap debian-archive-keyring apt-utils e2fsprogs
-	PROGRAM='$(PROGRAM)' test/without-uml/run $(sort $(DEPS_RUN) $(DEPS_TEST))
+	test/without-uml/run $(sort $(DEPS_RUN) $(DEPS_TEST))
 	$(TOOK)
 
 # The demo and the package tests in a Debian 13 root, or other TARGETS. It needs root. For any command: deploy/in-debian13.

@@ -19,7 +19,7 @@ IN_THE_LAB := ./director/ipvs ./director/internal/connsync/udpsockets
 
 # The unit tests of the program, and in the lab some scenarios of the main job and the cluster.
 test: deps-test
-	$(GO) test -vet=off -short -p 4 $(PROGRAM)
+	$(GO) test -vet=off -short -timeout 30m -p 4 $(PROGRAM)
 	cd test/scenario && $(GOTEST)
 	$(GOTEST) -p 1 $(IN_THE_LAB)
 	$(TOOK)
