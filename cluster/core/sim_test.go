@@ -117,7 +117,7 @@ func (w *world) runUntil(until time.Duration, done func() bool) bool {
 		e := w.pop()
 		if e.at/ms(100) != w.busyAt/ms(100) {
 			w.busy, w.busyAt = 0, e.at
-		} else if w.busy++; w.busy > 5_000+2*w.backlog { // each waiting ping is read, and answered
+		} else if w.busy++; w.busy > 5_000+2*w.backlog { // the answers to waiting messages are no storm
 			w.check.fail(w, "5000 events in 100 ms")
 		}
 		w.now = e.at

@@ -199,7 +199,12 @@ func (k *check) handing(a, b *node, g int) bool {
 	got := func(heir, old *group) bool {
 		return heir.planned && (heir.from == old.c.cfg.Name || old.state == Releasing)
 	}
-	return got(ga, gb) || got(gb, ga)
+	// A frozen machine may wake to a request for a failover. It can't tell the new holder from a successor whose answer is lost.
+	offers := func(woken, holder *node) bool {
+		h := woken.core.groups[g].handover
+		return woken.vmLost > 0 && h != nil && h.to.name == holder.name
+	}
+	return got(ga, gb) || got(gb, ga) || offers(a, b) || offers(b, a)
 }
 
 // ready is whether n could hold the group.
