@@ -81,13 +81,24 @@ func (h *heldGroups) adopt(f vip.KernelState, groups []Group, shared []vip.Want)
 	for _, g := range groups {
 		if left := slices.DeleteFunc(addrsOf(g.Addresses), foreign); len(left) > 0 {
 			h.leftovers[g.Name] = left
-			h.push(core.AddressResult{Group: g.Name, Result: core.Leftover})
+			h.push(core.AddressResult{Group: g.Name, Result: core.Leftover, Lifetime: shortestLifetime(f, left)})
 		}
 	}
 	h.shared = shared
 	if slices.ContainsFunc(f.Held, func(held vip.Held) bool { return held.Managed }) {
 		_, _ = h.apply(h.order(), h.limit)
 	}
+}
+
+// shortestLifetime returns the time until the kernel removes the first of these addresses.
+func shortestLifetime(f vip.KernelState, addrs []netip.Addr) time.Duration {
+	seconds := uint32(vip.NoExpiry)
+	for _, held := range f.Held {
+		if slices.Contains(addrs, held.Addr.Addr()) {
+			seconds = min(seconds, held.Seconds)
+		}
+	}
+	return time.Duration(seconds) * time.Second
 }
 
 // removeAll removes the VIPs of all groups.

@@ -141,6 +141,7 @@ func (g *group) addressesChanged(in AddressResult) {
 	switch in.Result {
 	case Leftover:
 		g.adopt = g.state == Init
+		g.leftoversEnd = c.now + in.Lifetime
 	case Up:
 		if !g.state.Holds() || g.up {
 			return

@@ -40,6 +40,7 @@ type group struct {
 	holdTo           time.Duration // no claim before that time
 	silent           bool          // no witness answered even before the holder became silent
 	adopt            bool          // an earlier process left the VIPs in the kernel
+	leftoversEnd     time.Duration // when these expire
 	force            bool          // an operator requested the claim
 	betterThanHolder condition     // this director is better than the holder and wants to preempt
 	requestAt        time.Duration

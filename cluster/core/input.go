@@ -96,6 +96,8 @@ type AddressResult struct {
 	AddressUp time.Duration // Up: when the last VIP was in the kernel; 0: now
 	Announced time.Duration // Up: when the first announcement was sent; 0: now
 	Text      string        // Failed: the error
+
+	Lifetime time.Duration // with Leftover: until the first of the VIPs expires
 }
 
 // ConnectionsSynced reports that the synced connections have arrived: this director

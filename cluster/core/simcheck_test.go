@@ -202,7 +202,10 @@ func (k *check) handing(a, b *node, g int) bool {
 	// A frozen machine may wake to a request for a failover. It can't tell the new holder from a successor whose answer is lost.
 	offers := func(woken, holder *node) bool {
 		h := woken.core.groups[g].handover
-		return woken.vmLost > 0 && h != nil && h.to.name == holder.name
+		if woken.vmLost == 0 || h == nil || h.to.name != holder.name {
+			return false
+		}
+		return h.at+woken.base+woken.vmLost < woken.woke+woken.w.plan.timers.Dead
 	}
 	return got(ga, gb) || got(gb, ga) || offers(a, b) || offers(b, a)
 }

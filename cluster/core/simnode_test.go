@@ -93,6 +93,7 @@ func (n *node) start() {
 		for g := range n.addrs {
 			n.expire(g)
 			n.core.groups[g].adopt = n.addrs[g].present
+			n.core.groups[g].leftoversEnd = n.addrs[g].until - n.kernelNow()
 		}
 	} else {
 		n.core.cfg.MACs = nil
@@ -109,7 +110,7 @@ func (n *node) start() {
 	for g := range n.addrs {
 		n.expire(g)
 		if n.addrs[g].present && !early {
-			n.step(AddressResult{Group: w.groups[g], Result: Leftover})
+			n.step(AddressResult{Group: w.groups[g], Result: Leftover, Lifetime: n.addrs[g].until - n.kernelNow()})
 		}
 	}
 	n.later(w.between(ms(20), ms(300)), func() {

@@ -88,7 +88,7 @@ func (w *world) hidden(n, o *node, g int) bool {
 	sign, _ := n.core.groups[g].lastSign()
 	waited := n.kernelNow()-n.base >= sign+confirmTimeout
 	p := n.core.peer(o.name)
-	missedReload := p != nil && ms(int(p.adv.Fence)) < o.timers.Lifetime+fenceMargin // so it expects the VIPs to have expired
+	missedReload := p != nil && p.advSeq > 0 && ms(int(p.adv.Interval)) < o.timers.Interval // so it expects the VIPs to have expired
 	masked := w.proxy.traps && (w.proxy.ownMAC || w.proxy.table[g] != o)
 	cut := w.check.cutAt[n.i][o.i] > w.now-pingMemory-examineEvery
 	return w.check.idleAt[g][o.i] >= w.now-w.plan.timers.Dead-w.plan.timers.Interval && (waited && (cut || missedReload) || masked)

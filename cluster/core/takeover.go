@@ -58,7 +58,7 @@ func (g *group) assess() (State, Reason) {
 		return Standby, Reason{Code: HolderActive, Node: holder}
 	case silent && !c.dueOrWake(h.heard+g.claimBackoff.factor(c.now)*h.dead):
 		return Suspect, Reason{Code: HolderSilent, Node: h.name, Age: age}
-	case g.adopt && g.failedVotes > 0 && c.dueOrWake(c.startedAt+c.lifetime()):
+	case g.adopt && g.failedVotes > 0 && c.dueOrWake(max(g.leftoversEnd, c.startedAt+c.lifetime())):
 		return Standby, Reason{Code: AddressLost} // otherwise the others would wait for VIPs that have expired
 	case g.adopt:
 		return Candidate, Reason{Code: Adopted}

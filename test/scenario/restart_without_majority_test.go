@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // TestRestartWithoutMajority: the active one of three directors restarts behind a new firewall that drops its messages.
@@ -29,4 +30,23 @@ func TestRestartWithoutMajority(t *testing.T) {
 	if !c.Directors[1].HoldsVIP() {
 		t.Error("loadb2 has not taken over")
 	}
+}
+
+// TestRestartBeforeNewDirectors: a director that was alone restarts with a file for three, before the others run.
+// Its VIP has a long lifetime, and serves until they can vote.
+func TestRestartBeforeNewDirectors(t *testing.T) {
+	c := farm.NewCluster(t, 3)
+	first := c.Directors[0]
+	first.Start(c.File(0, `quorum = "none"`))
+	lab.Eventually(t, "loadb1 has the VIP", first.HoldsVIP)
+	load := c.Client.Load("http://" + farm.VIP4 + "/")
+
+	first.StopWith(syscall.SIGUSR2, 10*time.Second)
+	first.Start(c.File(0, ""))
+	time.Sleep(10 * time.Second)
+	c.Directors[1].Start(c.File(1, ""))
+	c.Directors[2].Start(c.File(2, ""))
+	c.AwaitHolder(first.Name)
+
+	noneFailed(t, load.Stop())
 }
