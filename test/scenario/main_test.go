@@ -17,8 +17,9 @@ import (
 const laterSuffix = "-later"
 
 // sample is what make test runs. These scenarios may run on the machine's own kernel, so they must be contained: see lab.Job.
+// TestReload is not among them: a real kernel refuses connections for a moment while it changes a scheduler.
 var sample = []string{
-	"TestExample", "TestReload", "TestKill", "TestDeathBetweenChecks", "TestRealserverARP", "TestClusterThree", "TestClusterPartition",
+	"TestExample", "TestKill", "TestDeathBetweenChecks", "TestRealserverARP", "TestClusterThree", "TestClusterPartition",
 }
 
 func TestMain(m *testing.M) {
