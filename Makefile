@@ -221,7 +221,7 @@ image: need-go
 test-image: deps-test
 	@deploy/deps user-mode-linux runc skopeo umoci jq docker.io docker-compose
 	@[ -x /usr/bin/docker ] || deploy/deps docker-cli
-	$(GOTEST) -tags image -run . ./test/image
+	$(GOTEST) -tags image ./test/image
 	$(TOOK)
 
 # The packages and checksums of a release, from a commit with a tag such as v0.1.0.

@@ -20,7 +20,7 @@
 //
 // # Running
 //
-// "go test ./test/scenario" runs a sample; -run, -v, -count, -timeout, -coverprofile, -cpuprofile and GOCOVERDIR do, too.
+// "go test ./test/scenario" runs a sample. -run, -v, -count, -timeout, -coverprofile, -cpuprofile and GOCOVERDIR work as usual.
 // Any command, in real time:
 //
 //	go run ./test/lab/labexec bash -c 'uname -r; ipvsadm -Ln'
