@@ -123,7 +123,11 @@ func (s Suite) run(way way, tests selection) (int, error) {
 		job.Writable = outputFolders()
 		return Exec(ctx, job)
 	}
-	return s.runEach(ctx, job, args, names)
+	atOnce := runtime.NumCPU()
+	if way == direct {
+		atOnce = 1 // in real time, labs would delay each other
+	}
+	return s.runEach(ctx, job, args, names, atOnce)
 }
 
 // withSubtests replaces each test that has Subtests by them.
@@ -162,12 +166,11 @@ func outputFolders() (dirs []string) {
 	return dirs
 }
 
-// runEach runs each test in a lab of its own, as many at once as there are processors, and prints what it wrote when it has
-// ended.
-func (s Suite) runEach(ctx context.Context, job Job, args, names []string) (status int, err error) {
+// runEach runs each test in a lab of its own, and prints what it wrote when it has ended.
+func (s Suite) runEach(ctx context.Context, job Job, args, names []string, atOnce int) (status int, err error) {
 	var mu sync.Mutex // guards what follows, and the output
 	var wg sync.WaitGroup
-	free := make(chan struct{}, runtime.NumCPU())
+	free := make(chan struct{}, atOnce)
 	long := slices.DeleteFunc(slices.Clone(s.Long), func(name string) bool { return !slices.Contains(names, name) })
 	names = append(long, slices.DeleteFunc(names, func(name string) bool { return slices.Contains(long, name) })...)
 	for _, name := range names {
