@@ -55,17 +55,12 @@ func (g *group) softFaults() map[string]int {
 	return weights
 }
 
-// acceptedFaults returns the part of softFaults that the operator has accepted. After a restart, it includes the accepted
-// faults whose tracks may have no verdict yet.
+// acceptedFaults returns the part of softFaults that the operator has accepted.
 func (g *group) acceptedFaults() map[string]int {
 	weights := g.softFaults()
 	for name, weight := range weights {
 		weights[name] = min(weight, g.choice.Faults[name])
 	}
-	maps.DeleteFunc(g.awaitedFaults, func(name string, weight int) bool {
-		return weights[name] == weight || g.c.now >= g.c.startedAt+firstVerdicts
-	})
-	maps.Copy(weights, g.awaitedFaults)
 	return weights
 }
 
@@ -93,6 +88,11 @@ func (g *group) reviewChoice() {
 	}
 	next.Witnesses = max(next.Witnesses, c.witnessReplies.best())
 	next.Faults = g.acceptedFaults()
+	// After a restart, a fault stays accepted while its track may have no verdict yet.
+	maps.DeleteFunc(g.awaitedFaults, func(name string, weight int) bool {
+		return next.Faults[name] == weight || c.now >= c.startedAt+firstVerdicts
+	})
+	maps.Copy(next.Faults, g.awaitedFaults)
 	if next.Witnesses != g.choice.Witnesses || !maps.Equal(next.Faults, g.choice.Faults) {
 		g.choice = new(next)
 	}

@@ -199,7 +199,8 @@ func (k *check) handing(a, b *node, g int) bool {
 	got := func(heir, old *group) bool {
 		return heir.planned && (heir.from == old.c.cfg.Name || old.state == Releasing)
 	}
-	// A frozen machine may wake to a request for a failover. It can't tell the new holder from a successor whose answer is lost.
+	// After a pause, a machine may read an old failover request, and offer the group to a director that already holds it.
+	// If it can't reach that director, it keeps the VIPs until the handover times out.
 	offers := func(woken, holder *node) bool {
 		h := woken.core.groups[g].handover
 		if woken.vmLost == 0 || h == nil || h.to.name != holder.name {

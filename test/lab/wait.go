@@ -25,7 +25,7 @@ func await(t T, timeout time.Duration, what string, ok func() bool) time.Duratio
 	start := time.Now()
 	for !ok() {
 		if time.Since(start) > timeout {
-			t.Fatalf("waited %v in vain for: %s", timeout, what)
+			t.Fatalf("timed out after %v waiting for: %s", timeout, what)
 			return 0
 		}
 		time.Sleep(20 * time.Millisecond)

@@ -84,7 +84,7 @@ func (tr *trial) await(what string, ok func() bool) {
 					tr.T.Logf("%s: %v\n%s", l.Name, l.Host.Addrs("eth0"), s)
 				}
 			}
-			tr.T.Fatalf("waited %v in vain for: %s", settleLimit, what)
+			tr.T.Fatalf("timed out after %v waiting for: %s", settleLimit, what)
 		}
 	}
 }

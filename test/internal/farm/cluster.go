@@ -83,7 +83,7 @@ func (c *Cluster) StartWith(file func(i int) string) {
 			return alive == len(c.Directors)
 		})
 	}
-	// The director that heard the others first may be active.
+	// Any director can win the first election, depending on when it started.
 	holder := ""
 	lab.Eventually(c.T, "a director is active", func() bool {
 		holder = c.Directors[0].Status().Cluster.Groups[0].Holder
