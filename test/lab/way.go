@@ -50,11 +50,15 @@ func chooseWay() (way, error) {
 	return direct, nil
 }
 
-// PreferThisKernel chooses this machine's kernel if it has IPVS and this is root, unless the user has chosen a way.
+// PreferThisKernel chooses this machine's kernel if this is root and a lab works there, unless the user has chosen a way.
 // It is faster than user-mode-linux, and needs no compiler.
 func PreferThisKernel(ctx context.Context) {
-	if os.Getenv(envWay) == "" && os.Geteuid() == 0 && loadIPVS(ctx) == nil {
-		_ = os.Setenv(envWay, string(direct))
+	if os.Getenv(envWay) != "" || os.Geteuid() != 0 {
+		return
+	}
+	_ = os.Setenv(envWay, string(direct))
+	if CheckKernel(ctx, io.Discard) != nil {
+		_ = os.Unsetenv(envWay)
 	}
 }
 
