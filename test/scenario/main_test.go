@@ -18,8 +18,9 @@ const laterSuffix = "-later"
 
 // sample is what make test runs. These scenarios may run on the machine's own kernel, so they must be contained: see lab.Job.
 // TestReload is not among them: a real kernel refuses connections for a moment while it changes a scheduler.
+// Nor is TestClusterThree: an emulator is too slow for three directors in real time.
 var sample = []string{
-	"TestExample", "TestKill", "TestDeathBetweenChecks", "TestRealserverARP", "TestClusterThree", "TestClusterPartition",
+	"TestExample", "TestKill", "TestDeathBetweenChecks", "TestRealserverARP", "TestClusterPartition",
 }
 
 func TestMain(m *testing.M) {
