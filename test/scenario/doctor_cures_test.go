@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/doctor"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -348,13 +349,13 @@ var cureCases = []cureCase{
 	}},
 	{checks: "node", name: "gateway", hurts: true, cause: func(f *faultyFarm) {
 		f.asked = f.inside()
-		f.asked.Private("/var/lib/ipvsd")
+		farm.IsolateRecord(f.asked)
 		f.run(webByNAT)
 		f.sh(f.asked, "ipvsd realserver setup --method nat --gateway 10.0.0.1; ip route replace default via 10.0.0.77")
 	}},
 	{checks: "node", name: "link-local gateway", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
 		f.asked = f.inside()
-		f.asked.Private("/var/lib/ipvsd")
+		farm.IsolateRecord(f.asked)
 		f.Host.AddAddr("eth1", "fe80::1/64")
 		f.run(webByNAT)
 		f.sh(f.asked, "ipvsd realserver setup --method nat --gateway fe80::1%eth0; ip route replace default via 10.0.0.77")

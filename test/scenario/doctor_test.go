@@ -235,7 +235,8 @@ func TestDoctorCluster(t *testing.T) {
 func TestDoctorNode(t *testing.T) {
 	f := farm.New(t, 1)
 	h := f.Nodes[0]
-	h.Private("/etc/ipvsd", "/var/lib/ipvsd")
+	h.Private("/etc/ipvsd")
+	farm.IsolateRecord(h)
 	d := examine(t, h)
 	d.has("fresh")
 	if !strings.HasPrefix(d.Machine, "neither a director (there is no /etc/ipvsd/ipvsd.toml) nor a real server") {

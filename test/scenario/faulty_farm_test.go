@@ -46,7 +46,7 @@ func newFaultyFarm(t *testing.T, ipv6 bool) *faultyFarm {
 	f := &faultyFarm{Farm: farm.New(t, 1), ipv6: ipv6}
 	f.server, f.asked = f.Nodes[0], f.Host
 	f.server.Web(":80", "web1")
-	f.server.Private("/var/lib/ipvsd")
+	farm.IsolateRecord(f.server)
 	farm.SetUpNodeByHand(f.server, f.text(farm.VIP4))
 	f.served = func() error { return f.get(f.Client) }
 	return f
@@ -115,7 +115,7 @@ func (f *faultyFarm) inside() *lab.Host {
 // asGateway serves by dr or tun from the real server of inside, with a strict reverse path filter on the director.
 func (f *faultyFarm) asGateway(method string) {
 	server := f.inside()
-	server.Private("/var/lib/ipvsd")
+	farm.IsolateRecord(server)
 	f.sh(server, "ipvsd realserver setup --vip 192.168.0.105 --method "+method)
 	f.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
 	f.run(webBy(method, "10.0.0.11", ""))
