@@ -10,6 +10,9 @@ import (
 // thousand real servers, with the default interval.
 var thousand = plan{virtuals: 100, reals: 10, check: "http", interval: 10 * time.Second, timeout: 5 * time.Second}
 
+// cpuSpan covers many readings of the table and several garbage collections, so that one more of either changes little.
+const cpuSpan = 40 * time.Second
+
 // benchCPU compares the processor time and the memory of the whole daemons.
 func benchCPU(b *bench) {
 	s := b.site()
@@ -37,7 +40,7 @@ type effort struct {
 func (s *site) effortOf(p *lab.Proc) (e effort) {
 	time.Sleep(2 * thousand.interval)
 	before, start := s.requests(), time.Now()
-	e.share = shareOfCore(thousand.interval, p.PID())
+	e.share = shareOfCore(cpuSpan, p.PID())
 	e.rate = float64(s.requests()-before-1) / time.Since(start).Seconds()
 	if !p.Running() || e.rate <= 0 {
 		s.b.stage.Fatalf("the daemon has ended or checks nothing:\n%s", p.Output())
