@@ -28,11 +28,11 @@ func (c *Core) receive(m *Message) {
 		c.note("", Reason{Code: TooManyPeers, Node: m.From})
 		return
 	}
-	if m.Kind == KindYield && m.Boot != p.boot {
-		// A new process may not count yet, but neighbors may have its MAC address. After a replay, announcing does no harm.
-		c.withGroup(m.Group, func(g *group) { g.overlapped = true })
-	}
 	if !c.fresh(p, m) {
+		if m.Kind == KindYield {
+			// It may be overtaken, or from a process that doesn't count yet. After a replay, announcing does no harm.
+			c.withGroup(m.Group, func(g *group) { g.overlapped = true })
+		}
 		return
 	}
 	if m.Kind.state() && c.ignores(m.Advert) {
