@@ -12,6 +12,8 @@ import (
 const (
 	simNotice = 1500 * time.Millisecond // a director's checks see a change after up to this time
 	simWait   = simNotice + time.Second
+
+	simExchange = 250 * time.Millisecond // at most, between two reports
 )
 
 // farm adds two virtual services to a world, whose directors judge them and exchange their abilities.
@@ -20,6 +22,7 @@ type farm struct {
 	dead      [2]bool   // by service: its real servers are
 	blind     [][2]bool // by director and service: it can't reach them
 	seen      [][2]bool // by director and service: its checks fail
+	seenAt    [][2]time.Duration
 	withdrawn []bool
 	reports   []Abilities
 }
@@ -27,6 +30,7 @@ type farm struct {
 func newFarm(w *world) *farm {
 	n := len(w.nodes)
 	f := &farm{w: w, blind: make([][2]bool, n), seen: make([][2]bool, n), withdrawn: make([]bool, n), reports: make([]Abilities, n)}
+	f.seenAt = make([][2]time.Duration, n)
 	for _, n := range w.nodes {
 		f.check(n.i)
 		f.exchange(n)
@@ -36,16 +40,35 @@ func newFarm(w *world) *farm {
 
 func (f *farm) check(i int) {
 	for s := range f.dead {
-		f.seen[i][s] = f.dead[s] || f.blind[i][s]
+		if fails := f.dead[s] || f.blind[i][s]; fails != f.seen[i][s] {
+			f.seen[i][s], f.seenAt[i][s] = fails, f.w.now
+		}
 	}
 	f.w.after(f.w.between(simNotice/2, simNotice), func() { f.check(i) })
 }
 
+// misled reports whether only some directors' checks have hit a short change, and differ for about the whole wait.
+// To the directors, that is the same as a fault of one of them.
+func (f *farm) misled(i int) bool {
+	for j := range f.seen {
+		for s := range f.dead {
+			lasted := f.w.now - max(f.seenAt[i][s], f.seenAt[j][s])
+			if f.blind[i][s] == f.blind[j][s] && f.seen[i][s] != f.seen[j][s] && lasted > simWait-2*simExchange {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (f *farm) exchange(n *node) {
 	w := f.w
-	w.after(w.between(ms(50), ms(250)), func() { f.exchange(n) })
+	w.after(w.between(ms(50), simExchange), func() { f.exchange(n) })
 	if !n.runs() {
 		return
+	}
+	if f.misled(n.i) {
+		w.check.calm = false
 	}
 	a := abilityOf("AA")
 	for s := range a.Services {

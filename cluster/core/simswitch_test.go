@@ -90,7 +90,7 @@ func (w *world) hidden(n, o *node, g int) bool {
 	p := n.core.peer(o.name)
 	missedReload := p != nil && p.advSeq > 0 && ms(int(p.adv.Interval)) < o.timers.Interval // so it expects the VIPs to have expired
 	masked := w.proxy.traps && (w.proxy.ownMAC || w.proxy.table[g] != o)
-	cut := w.check.cutAt[n.i][o.i] > w.now-pingMemory-examineEvery
+	cut := w.check.cutAt[n.i][o.i] > w.now-max(pingMemory+examineEvery, o.timers.Lifetime) // so it missed the last renewal
 	return w.check.idleAt[g][o.i] >= w.now-w.plan.timers.Dead-w.plan.timers.Interval && (waited && (cut || missedReload) || masked)
 }
 
