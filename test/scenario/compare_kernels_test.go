@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -145,6 +146,7 @@ var streamFaults = []streamFault{
 		return func() {}
 	}},
 	{"a program replaces the standby's real servers", func(_, s *farm.Director) func() {
+		s.Await("the standby has its table after a reboot", func(now status.Status) bool { return now.Ready })
 		server := fmt.Sprintf("-t %s:9 -r %s:9", farm.VIP4, web1)
 		return commands(s, "ipvsadm -d "+server+"; sleep 0.1; ipvsadm -a "+server+" -g || true", "true")
 	}},
