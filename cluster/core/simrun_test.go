@@ -189,6 +189,7 @@ func TestRareSchedules(t *testing.T) {
 		1798750405042694: "a frozen holder wakes beside one that has restarted",
 		1798753499010897: "an accepted fault ends after a restart, and returns",
 		1798764256045959: "a frozen holder wakes, and its answers to old pings overtake its yield",
+		1798770195194377: "a relaxed director is cut off in a handover, and back just after it has dropped the VIPs",
 	} {
 		if failed, log := replay(seed); failed != "" {
 			t.Errorf("%s: %s\n%s", what, failed, log)
