@@ -48,13 +48,6 @@ func (t Timers) overdue() time.Duration { return t.Interval * 5 / 4 }
 // It neither takes nor announces VIPs meanwhile.
 func (t Timers) quiet() time.Duration { return 2 * t.Interval }
 
-// afterDrop returns for how long a director doesn't take back a group that it has dropped.
-func (t Timers) afterDrop() time.Duration { return 2 * t.Interval }
-
-// vacancy returns for how long a dropped group may be taken without probes. The director that dropped it must always probe:
-// it may have been cut off from its successor.
-func (t Timers) vacancy() time.Duration { return min(t.Suspect, t.afterDrop()) }
-
 func ms(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
 func Profile(name string) (Timers, bool) {

@@ -49,7 +49,7 @@ func (g *group) findHolder() {
 		g.lastHolder.credit, g.lastHolder.witnessesSilent = p.credit, p.adv.Flags&WitnessesSilent != 0
 		return
 	}
-	if g.lastHolder.gone != "" && c.dueOrWake(g.lastHolder.goneAt+c.cfg.Timers.vacancy()) {
+	if g.lastHolder.gone != "" && c.dueOrWake(g.lastHolder.goneAt+c.cfg.Timers.Suspect) {
 		g.lastHolder = holder{} // another director that we do not hear may have claimed it since
 	}
 	g.findRemoteHolder()

@@ -210,6 +210,9 @@ func (g *group) recover() bool {
 	if !g.c.dueOrWake(g.faultAt+wait) && !g.needed() {
 		return false
 	}
+	if g.lastHolder.name == g.c.cfg.Name {
+		g.lastHolder = holder{} // the fault may have hidden a successor, so a claim needs probes
+	}
 	g.healthy = true
 	return g.to(Standby, Reason{Code: Recovered, Age: g.c.now - g.faultAt})
 }

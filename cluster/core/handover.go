@@ -125,7 +125,7 @@ func (g *group) dropFor(target State, why Reason) {
 	if target == Faulty {
 		g.flapDamping.add(c.now)
 	}
-	g.holdTo = c.now + c.cfg.Timers.afterDrop()
+	g.holdTo = c.now + 2*c.cfg.Timers.Interval
 	g.lastHolder = holder{name: c.cfg.Name, boot: c.cfg.Boot, term: g.term, gone: HolderGone, goneAt: c.now}
 	g.to(target, why)
 	c.send("", KindYield, g, g.term)
