@@ -201,6 +201,11 @@ func (n *Node) Health(group string, faults []core.Fault) {
 	})
 }
 
+// Unchecked sets the names of the faults whose tracks have no verdict yet.
+func (n *Node) Unchecked(names []string) {
+	n.post(func(l *loop) { l.push(core.Unchecked{Names: names}); l.flush() })
+}
+
 // ConnectionsSynced reports that the synced connections have arrived. A
 // director waits for them before it preempts.
 func (n *Node) ConnectionsSynced() {

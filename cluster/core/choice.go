@@ -3,7 +3,6 @@ package core
 import (
 	"maps"
 	"slices"
-	"time"
 )
 
 // Choice is what an operator accepted by moving a group to this director. The group is then pinned: only a new fault
@@ -19,9 +18,6 @@ type Choice struct {
 // Status shows the result.
 type Unpin struct{}
 
-// firstVerdicts is how long after a restart a track may take to fail again.
-const firstVerdicts = 30 * time.Second
-
 func (Unpin) apply(c *Core) {
 	for _, g := range c.groups {
 		g.pin(false)
@@ -31,10 +27,14 @@ func (Unpin) apply(c *Core) {
 	}
 }
 
+// Unchecked has the names of the faults whose tracks have no verdict yet, as after a restart.
+type Unchecked struct{ Names []string }
+
+func (in Unchecked) apply(c *Core) { c.unchecked = in.Names }
+
 // pin records whether an operator moved the group here.
 func (g *group) pin(operator bool) {
 	g.pinned, g.choice = operator, new(Choice)
-	g.awaitedFaults = nil
 	if !operator {
 		return
 	}
@@ -88,11 +88,11 @@ func (g *group) reviewChoice() {
 	}
 	next.Witnesses = max(next.Witnesses, c.witnessReplies.best())
 	next.Faults = g.acceptedFaults()
-	// After a restart, a fault stays accepted while its track may have no verdict yet.
-	maps.DeleteFunc(g.awaitedFaults, func(name string, weight int) bool {
-		return next.Faults[name] == weight || c.now >= c.startedAt+firstVerdicts
-	})
-	maps.Copy(next.Faults, g.awaitedFaults)
+	for name, weight := range g.choice.Faults {
+		if slices.Contains(c.unchecked, name) {
+			next.Faults[name] = weight
+		}
+	}
 	if next.Witnesses != g.choice.Witnesses || !maps.Equal(next.Faults, g.choice.Faults) {
 		g.choice = new(next)
 	}

@@ -23,6 +23,8 @@ func init() {
 		report(s, s.p.name)
 	}
 	ownPhrases["well"] = func(s *situation) { s.c.faults, s.faults = nil, nil }
+	ownPhrases["unchecked"] = func(s *situation) { Unchecked{[]string{"process"}}.apply(s.c) }
+	ownPhrases["checked"] = func(s *situation) { Unchecked{}.apply(s.c) }
 	peerPhrases["unpins"] = func(s *situation) { s.receive(Message{Kind: KindRequest}) }
 }
 
@@ -41,6 +43,9 @@ func TestChoiceYieldsToNewFault(t *testing.T) {
 		{"tracks 20, pinned, fault 2", "releasing"},
 		{"tracks 20, pinned, well, fault 2", "releasing"},
 		{"tracks 20, pinned, well, turn, tracks 20", "releasing"},
+		{"tracks 20, pinned, well, unchecked, turn, tracks 20, checked", "active"},
+		{"tracks 20, pinned, well, unchecked, turn, checked, turn, tracks 20", "releasing"},
+		{"pinned, unchecked, turn, tracks 20", "releasing"},
 		{"pinned, lb2 unpins 5", "releasing"},
 		{"pinned, lb2 unpins 4", "active"},
 	})

@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -20,6 +19,7 @@ type Core struct {
 	removed   []string      // see Removed
 	groups    []*group      // in the order of the configuration
 	faults    []Fault       // of the director
+	unchecked []string      // see Unchecked
 
 	abilities   map[string]Abilities // by director
 	comparisons map[move]Comparison  // of these abilities, as far as they were needed
@@ -78,7 +78,6 @@ func New(cfg Config) *Core {
 	for _, gc := range c.cfg.Groups {
 		g := newGroup(c, gc)
 		if choice := cfg.Earlier.Choices[g.name]; choice != nil { // it lasts only if the VIPs are adopted
-			g.awaitedFaults = maps.Clone(choice.Faults)
 			g.pinned, g.choice = true, choice
 		}
 		c.groups = append(c.groups, g)

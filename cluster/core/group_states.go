@@ -89,8 +89,6 @@ type group struct {
 	claimBackoff     claimBackoff
 
 	strangers strangers
-
-	awaitedFaults map[string]int // those of an earlier process's choice that this one has not seen yet
 }
 
 // condition records since when a condition has been true without interruption.
@@ -304,6 +302,7 @@ func (g *group) to(s State, r Reason) bool {
 	if g.adopt && (s == Standby || s == Faulty) {
 		g.adopt = false
 		c.do(Drop{g.name})
+		c.send("", KindYield, g, g.term) // the holder may not know that they were here
 	}
 	keepsLease := from.Holds() && s.Holds()
 	if s != Candidate && s != Voting && !keepsLease {

@@ -316,6 +316,9 @@ func (k *check) seeNode(w *world, n *node, g int) {
 		k.fail(w, "%s has %s on the wire in state %s", n.name, w.groups[g], c.state)
 	}
 	limit := ms(400) + 2*w.plan.slow
+	if c.handover != nil && len(c.handover.refused) > 1 {
+		limit += time.Duration(len(c.handover.refused)-1) * unhealthyTimeout // each successor gets this time
+	}
 	if c.handover != nil && c.handover.taken {
 		limit += w.plan.timers.Suspect // until the successor is missed
 	}

@@ -190,6 +190,10 @@ func TestRareSchedules(t *testing.T) {
 		1798753499010897: "an accepted fault ends after a restart, and returns",
 		1798764256045959: "a frozen holder wakes, and its answers to old pings overtake its yield",
 		1798770195194377: "a relaxed director is cut off in a handover, and back just after it has dropped the VIPs",
+		1798772606074755: "an accepted fault ends during a restart, and returns",
+		1798772429093488: "an accepted fault ends just before the VIPs are adopted, and returns",
+		1798772429004479: "a frozen holder wakes, and has never heard of the successor that is restarting",
+		1798772606004782: "three successors in a row get too few votes",
 	} {
 		if failed, log := replay(seed); failed != "" {
 			t.Errorf("%s: %s\n%s", what, failed, log)

@@ -31,6 +31,7 @@ type Health struct {
 	own          HealthSummary
 	published    HealthSummary // as last published
 	faults       []core.Fault  // as last passed to the cluster
+	unchecked    []string      // likewise
 
 	cluster summaries    // nil: a single director
 	track   config.Track // the fewer_reals track; Kind "": there is none
@@ -126,6 +127,7 @@ func (p *Health) Publish(cfg *config.Config, states map[checker.ID]checker.State
 		p.faults, p.own.Faults = faults, faultText(faults)
 		p.cluster.Health(faults)
 	}
+	p.publishUnchecked(cfg, states) // after the faults, or the election would take a failed track for a good one
 	if p.published != p.own {
 		p.published = p.own
 		p.cluster.PublishSummary(p.own)
@@ -182,6 +184,7 @@ func (p *Health) CompareDirectors(states map[checker.ID]checker.State) (c Compar
 
 // fewerReals is the state of a [[cluster.track]] with fewer_reals.
 type fewerReals struct {
+	known   bool // it has had its first verdict
 	failing bool
 	streak  int // comparisons in a row that contradict failing
 	text    string
@@ -206,6 +209,7 @@ func (f *fewerReals) update(t config.Track, own HealthSummary, others []PeerSumm
 	}
 	if bad == f.failing {
 		f.streak = 0
+		f.known = f.known || !slices.ContainsFunc(others, func(o PeerSummary) bool { return !o.Complete })
 		return
 	}
 	limit := t.Rise
@@ -213,7 +217,7 @@ func (f *fewerReals) update(t config.Track, own HealthSummary, others []PeerSumm
 		limit = t.Fall
 	}
 	if f.streak++; f.streak >= limit {
-		f.failing, f.streak = bad, 0
+		f.known, f.failing, f.streak = true, bad, 0
 	}
 }
 
