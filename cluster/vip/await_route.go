@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// routeDelay is for how long after an IPv6 address was added its announcement waits for its route.
-const routeDelay = 20 * time.Millisecond
+// routeDelay is for how long the first announcement of an IPv6 address waits for its route.
+const routeDelay = 100 * time.Millisecond
 
 // noteStep remembers a new IPv6 address. Even with nodad, a work queue of the kernel adds its local route
 // (addrconf_dad_work), and until then its packets are lost.
@@ -19,19 +19,28 @@ func (k *linux) noteStep(s Step) {
 	case s.Op == Delete:
 		delete(k.added, addr)
 	case s.Op == Add && addr.Is6() && k.added == nil:
-		k.added = map[netip.Addr]time.Time{addr: time.Now()}
+		k.added = map[netip.Addr]bool{addr: true}
 	case s.Op == Add && addr.Is6():
-		k.added[addr] = time.Now()
+		k.added[addr] = true
 	}
 }
 
 // Announce announces an address. For a new IPv6 address, it first waits for the local route.
 func (k *linux) Announce(l Link, addr netip.Addr) error {
-	for end := k.added[addr].Add(cmp.Or(k.patience, routeDelay)); time.Now().Before(end) && !accepts(l, addr); {
+	k.awaitRoute(addr, func() bool { return accepts(l, addr) })
+	return k.packetSender.Announce(l, addr)
+}
+
+// awaitRoute counts from now: after many addresses, the kernel's queue may be far behind.
+func (k *linux) awaitRoute(addr netip.Addr, exists func() bool) {
+	end := time.Now().Add(cmp.Or(k.patience, routeDelay))
+	for k.added[addr] && !exists() {
+		if time.Now().After(end) {
+			clear(k.added) // whatever hides this route must not delay each of the other addresses, too
+		}
 		time.Sleep(50 * time.Microsecond)
 	}
 	delete(k.added, addr)
-	return k.packetSender.Announce(l, addr)
 }
 
 func accepts(l Link, addr netip.Addr) bool {

@@ -26,8 +26,8 @@ type linux struct {
 	router
 	route *nl.SocketHandle // for Do; nil: not open
 
-	added    map[netip.Addr]time.Time // the IPv6 addresses that were not announced yet
-	patience time.Duration            // replaces routeDelay in tests
+	added    map[netip.Addr]bool // the IPv6 addresses that were not announced yet
+	patience time.Duration       // replaces routeDelay in tests
 }
 
 // Close closes the sockets.
