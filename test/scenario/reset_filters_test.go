@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -54,6 +55,32 @@ func TestResetFiltersAreRepaired(t *testing.T) {
 	create(1, "other")
 	ready(one)
 	lateFailover(c, "the address is on a new interface", two)
+}
+
+// TestFiltersEndWithoutLoss has a new holder whose queue is never empty. Deleting the filters' qdisc would drop what waits there.
+func TestFiltersEndWithoutLoss(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	c.StartAll(farm.Witnessed)
+	one, two := c.Directors[0], c.Directors[1]
+	two.Host.Run("tc", "qdisc", "add", "dev", "eth0", "root", "netem", "delay", "30ms")
+	one.WantExit(0, "failover")
+
+	load := c.Client.Load("http://192.168.0.105/", lab.Every(10*time.Millisecond))
+	lab.Eventually(t, "the filters are gone", func() bool { return two.Host.Run("tc", "filter", "show", "dev", "eth0", "egress") == "" })
+	two.Proc.Signal(syscall.SIGUSR2)
+	if err := two.Proc.Wait(10 * time.Second); err != nil {
+		t.Fatalf("restart: %v", err)
+	}
+	two.Start(c.File(1, farm.Witnessed))
+	noneFailed(t, load.Stop())
+
+	c.AwaitHolder("loadb2")
+	one.WantExit(0, "failover", "--force", "--to", "loadb1")
+	time.Sleep(5 * time.Second)
+	one.Stop()
+	if out := one.Host.Run("tc", "qdisc", "show", "dev", "eth0"); strings.Contains(out, "clsact") {
+		t.Errorf("the qdisc has stayed after a stop:\n%s", out)
+	}
 }
 
 // TestStandbyAsRouter has a standby that is the gateway of the real servers. It blocks its own resets from the VIPs,

@@ -78,7 +78,7 @@ func watchNetwork(ctx context.Context, changed func()) {
 
 // silence gives one interface these filters; qdisc is the kind that it has
 // in the place of clsact. If there are none, it also deletes the qdisc clsact, if this
-// process created it and no other program uses it.
+// process created it, no other program uses it, and this director serves no clients.
 func (l *Linux) silence(link int, qdisc string, want []*netlink.U32) error {
 	switch {
 	case qdisc == "" && len(want) == 0:
@@ -103,7 +103,7 @@ func (l *Linux) silence(link int, qdisc string, want []*netlink.U32) error {
 	if err := setFilters(link, want); err != nil {
 		return err
 	}
-	if len(want) == 0 && l.made[link] && tc.Unused(link) {
+	if len(want) == 0 && l.made[link] && !l.serves && tc.Unused(link) {
 		_ = netlink.QdiscDel(tc.Clsact(link)) // the next director that needs it creates it again
 		delete(l.made, link)
 	}

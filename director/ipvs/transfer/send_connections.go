@@ -40,6 +40,9 @@ type Linux struct {
 	Publish func(records []byte)
 
 	made map[int]bool // interfaces on which this process created the qdisc clsact
+
+	// serves keeps these qdiscs: while the kernel deletes one, it drops all that the interface sends or has queued.
+	serves bool
 }
 
 // Send sends the selected connections to the other directors.

@@ -236,6 +236,9 @@ func (k *Keeper) turn() time.Duration {
 	if s.Sync == (syncd.Want{}) {
 		silent = nil
 	}
+	if l, ok := k.sys.(*Linux); ok {
+		l.serves = serves
+	}
 	// At every moment, a packet of an unknown connection must be either scheduled or ignored.
 	strict := len(silent) > 0 && (awaitsConnections || !serves)
 	if !strict {
