@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// routeDelay is for how long the first announcement of an IPv6 address waits for its route.
+// routeDelay is for how long the announcements of new IPv6 addresses wait for their routes, all together.
 const routeDelay = 100 * time.Millisecond
 
 // noteStep remembers a new IPv6 address. Even with nodad, a work queue of the kernel adds its local route
@@ -22,6 +22,7 @@ func (k *linux) noteStep(s Step) {
 		k.added = map[netip.Addr]bool{addr: true}
 	case s.Op == Add && addr.Is6():
 		k.added[addr] = true
+		k.waited = 0
 	}
 }
 
@@ -31,14 +32,12 @@ func (k *linux) Announce(l Link, addr netip.Addr) error {
 	return k.packetSender.Announce(l, addr)
 }
 
-// awaitRoute counts from now: after many addresses, the kernel's queue may be far behind.
+// awaitRoute counts only the time in which it sleeps: while this process adds and announces, the kernel's queue may not run.
 func (k *linux) awaitRoute(addr netip.Addr, exists func() bool) {
-	end := time.Now().Add(cmp.Or(k.patience, routeDelay))
-	for k.added[addr] && !exists() {
-		if time.Now().After(end) {
-			clear(k.added) // whatever hides this route must not delay each of the other addresses, too
-		}
+	for k.added[addr] && k.waited < cmp.Or(k.patience, routeDelay) && !exists() {
+		began := time.Now()
 		time.Sleep(50 * time.Microsecond)
+		k.waited += time.Since(began)
 	}
 	delete(k.added, addr)
 }

@@ -13,7 +13,7 @@ func TestAwaitRoutes(t *testing.T) {
 		each, want time.Duration // the kernel's time for one route, and the wait for ten
 	}{
 		{"they are there", 0, 0},
-		{"the kernel is behind", 30 * time.Millisecond, 300 * time.Millisecond},
+		{"the kernel is behind", 8 * time.Millisecond, 80 * time.Millisecond},
 		{"they never come", time.Hour, routeDelay},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -27,6 +27,7 @@ type linux struct {
 	route *nl.SocketHandle // for Do; nil: not open
 
 	added    map[netip.Addr]bool // the IPv6 addresses that were not announced yet
+	waited   time.Duration       // for their routes
 	patience time.Duration       // replaces routeDelay in tests
 }
 

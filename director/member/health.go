@@ -199,7 +199,7 @@ func (f *fewerReals) update(t config.Track, own HealthSummary, others []PeerSumm
 	}
 	var best PeerSummary
 	for _, o := range others {
-		if o.Complete && o.ConfigHash == own.ConfigHash && o.Up > best.Up {
+		if o.Complete && o.ConfigHash == own.ConfigHash && (best.Name == "" || o.Up > best.Up) {
 			best = o
 		}
 	}
@@ -209,7 +209,7 @@ func (f *fewerReals) update(t config.Track, own HealthSummary, others []PeerSumm
 	}
 	if bad == f.failing {
 		f.streak = 0
-		f.known = f.known || !slices.ContainsFunc(others, func(o PeerSummary) bool { return !o.Complete })
+		f.known = f.known || best.Name != ""
 		return
 	}
 	limit := t.Rise

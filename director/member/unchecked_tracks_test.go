@@ -18,6 +18,8 @@ func TestFirstVerdictOfFewerReals(t *testing.T) {
 		{"as many", up(2), up(2), 1, true},
 		{"own checks are under way", HealthSummary{}, up(2), 5, false},
 		{"the other's checks are under way", up(1), HealthSummary{}, 5, false},
+		{"the other has other real servers", up(1), HealthSummary{ConfigHash: 1, Complete: true}, 5, false},
+		{"the other has none up", up(1), up(0), 1, true},
 		{"fewer, once", up(1), up(2), 1, false},
 		{"fewer, twice", up(1), up(2), 2, true},
 	} {
