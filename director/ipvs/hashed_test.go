@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -19,11 +18,13 @@ const (
 )
 
 // chosen sends a packet of each client to a virtual service, and returns the real
-// server that the kernel has chosen for it.
-func chosen(t *testing.T, vip netip.AddrPort) (list [clients]string) {
+// server that the kernel has chosen for it. The clients' address ends with from.
+//
+// No connection may expire in these tests, because the kernel's list then skips others.
+func chosen(t *testing.T, from byte, vip netip.AddrPort) (list [clients]string) {
 	t.Helper()
 	for i := range list {
-		c, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: firstPort + i}, net.UDPAddrFromAddrPort(vip))
+		c, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, from), Port: firstPort + i}, net.UDPAddrFromAddrPort(vip))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +38,8 @@ func chosen(t *testing.T, vip netip.AddrPort) (list [clients]string) {
 	for line := range strings.Lines(string(connections)) {
 		var client, port, to, toPort int
 		var real string
-		if n, _ := fmt.Sscanf(line, "UDP %X %X %X %X %s", &client, &port, &to, &toPort, &real); n == 5 && byte(to) == vip.Addr().As4()[3] {
+		n, _ := fmt.Sscanf(line, "UDP %X %X %X %X %s", &client, &port, &to, &toPort, &real)
+		if n == 5 && byte(client) == from && byte(to) == vip.Addr().As4()[3] {
 			list[port-firstPort] = real
 		}
 	}
@@ -74,9 +76,6 @@ func hashedService(last byte) table.Entry {
 // table.Entry.Hashed equal.
 func TestHashed(t *testing.T) {
 	tbl := mustOpen(t)
-	if err := tbl.SetTimeouts(t.Context(), table.Timeouts{UDP: 1}); err != nil {
-		t.Fatal(err)
-	}
 	var services []table.Entry
 	var before, after [4][clients]string
 	for i := range before {
@@ -108,7 +107,7 @@ func TestHashed(t *testing.T) {
 		}
 		step(table.EditReal, 3, 0)
 		mustDo(t, tbl, steps...)
-		before[i] = chosen(t, e.Service.Addr)
+		before[i] = chosen(t, 1, e.Service.Addr)
 	}
 	t.Logf("of %d clients, %d get another real server if one was down when it was added, %d if the order is another, %d if one has left",
 		clients, differences(before[0], before[1]), differences(before[0], before[2]), differences(before[0], before[3]))
@@ -117,7 +116,6 @@ func TestHashed(t *testing.T) {
 			t.Errorf("service %d: %d differences; this test would not notice a wrong hash table", i, n)
 		}
 	}
-	time.Sleep(3 * time.Second) // the kernel forgets the connections
 	for i, e := range services {
 		have := mustRead(t, tbl, e.Service.ServiceKey).State
 		want := table.State{e.Service.ServiceKey: e}
@@ -131,7 +129,7 @@ func TestHashed(t *testing.T) {
 		if steps := table.Plan(have, want, all); len(steps) > 0 {
 			t.Errorf("service %d: more steps: %v", i, steps)
 		}
-		after[i] = chosen(t, e.Service.Addr)
+		after[i] = chosen(t, 2, e.Service.Addr)
 	}
 	for i := range after {
 		if n := differences(after[0], after[i]); n > 0 {
@@ -152,15 +150,15 @@ func TestReadd(t *testing.T) {
 		}
 		e := hashedService(byte(20 + i))
 		mustDo(t, tbl, table.Plan(nil, table.State{e.Service.ServiceKey: e}, all)...)
-		before := chosen(t, e.Service.Addr)
+		before := chosen(t, 1, e.Service.Addr)
 		for _, h := range e.Hashed[5:] {
 			step := table.Step{Op: table.DeleteReal, Service: e.Service, Real: e.Reals[h.Addr]}
 			mustDo(t, tbl, step)
-			chosen(t, e.Service.Addr)
+			chosen(t, 1, e.Service.Addr)
 			step.Op = table.AddReal
 			mustDo(t, tbl, step)
 		}
-		n := differences(before, chosen(t, e.Service.Addr))
+		n := differences(before, chosen(t, 1, e.Service.Addr))
 		t.Logf("expire_nodest_conn = %s: %d of %d connections moved to another real server", value, n, clients)
 		if (n == 0) != (value == "0") {
 			t.Errorf("expire_nodest_conn = %s: %d connections moved", value, n)
