@@ -171,7 +171,14 @@ func (g *group) cannotTakeReason(p *peer) string {
 // settled reports whether it is clear from which director a failover would take the group, and which could get it.
 func (g *group) settled() bool {
 	restart := g.state == Init || g.adopt || g.holder() == "" && g.restartedHolder() != nil
-	return !restart && !g.c.inDoubt() && !g.replaced()
+	return !restart && !g.c.inDoubt() && !g.replaced() && !g.holderOutdated()
+}
+
+// holderOutdated reports whether only an old advert says that the other director holds the group. After a partition,
+// another message may arrive before a new advert.
+func (g *group) holderOutdated() bool {
+	p := g.otherHolder
+	return p != nil && g.c.now-p.advAt > g.c.suspect(p)
 }
 
 func (g *group) operate() {
@@ -184,8 +191,7 @@ func (g *group) operate() {
 	}
 	holder, up := g.holder(), g.up
 	if p := g.otherHolder; p != nil && !g.state.Holds() {
-		recent := c.now-p.advAt <= c.suspect(p) // after a partition, another message may arrive before a new advert
-		up = recent && p.holds(g.id).Flags&IsUp != 0
+		up = !g.holderOutdated() && p.holds(g.id).Flags&IsUp != 0
 	}
 	if o.dropped == 0 && o.from != "" && !g.served() {
 		o.dropped = c.now

@@ -194,6 +194,7 @@ func TestRareSchedules(t *testing.T) {
 		1798772429093488: "an accepted fault ends just before the VIPs are adopted, and returns",
 		1798772429004479: "a frozen holder wakes, and has never heard of the successor that is restarting",
 		1798772606004782: "three successors in a row get too few votes",
+		1798776639111592: "after a partition, an operator names a director whose last advert says that it holds",
 	} {
 		if failed, log := replay(seed); failed != "" {
 			t.Errorf("%s: %s\n%s", what, failed, log)

@@ -172,8 +172,8 @@ func TestEndOfListening(t *testing.T) {
 		{"VIPs left, after 40", "candidate"},
 		{"VIPs left, no quorum", "candidate"},
 		{"VIPs left, no quorum, started 199", "init"},
-		{"VIPs left, lb2 holds 5", "standby, drop"},
-		{"VIPs left, fault, started 3000", "fault, drop"},
+		{"VIPs left, lb2 holds 5", "standby, drop, yield 0"},
+		{"VIPs left, fault, started 3000", "fault, drop, yield 0"},
 	})
 }
 
