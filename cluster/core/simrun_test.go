@@ -195,6 +195,7 @@ func TestRareSchedules(t *testing.T) {
 		1798772429004479: "a frozen holder wakes, and has never heard of the successor that is restarting",
 		1798772606004782: "three successors in a row get too few votes",
 		1798776639111592: "after a partition, an operator names a director whose last advert says that it holds",
+		1798780072107381: "a standby stops, and the other one has a slower profile and has not confirmed the holder lately",
 	} {
 		if failed, log := replay(seed); failed != "" {
 			t.Errorf("%s: %s\n%s", what, failed, log)

@@ -262,6 +262,8 @@ func (g *group) confirmedUntil(end func(sentAt) time.Duration) (until time.Durat
 	c := g.c
 	times := make([]time.Duration, 0, MaxPeers)
 	confirmed = 1
+	// The next process of a director that has left keeps its promise. That counts unless leaving has made the majority smaller.
+	sameMajority := len(c.peers) < c.cfg.Directors
 	for _, p := range c.peers {
 		_, ok := c.confirmedAt(p, g.claimSeq)
 		sent := c.sent[p.confirm%sentRing]
@@ -269,7 +271,7 @@ func (g *group) confirmedUntil(end func(sentAt) time.Duration) (until time.Durat
 		if voted && (!ok || sent.at < g.vote.at) {
 			sent, ok = sentAt{at: g.vote.at, leased: g.vote.leased}, true
 		}
-		if ok && (!p.left || voted) {
+		if ok && (!p.left || voted || sameMajority) {
 			times = append(times, end(sent))
 			if c.now < end(sent) {
 				confirmed++

@@ -129,7 +129,8 @@ func TestLease(t *testing.T) {
 		{"", "315ms by 3"},
 		{"lb2 silent 100, lb3 silent 400", "215ms by 2"},
 		{"lb2 silent 100, lb3 silent 200, lb4 standby", "215ms by 4"},
-		{"lb2 silent 100, lb3 left", "215ms by 2"},
+		{"lb2 silent 100, lb3 left", "315ms by 3"},
+		{"lb2 silent 100, lb4 standby, lb4 silent 100, lb3 left", "215ms by 3"},
 		{"interval 25, after 1", "320ms by 3"},
 		{"dead after 3000", "315ms by 3"}, // the others don't know the new profile yet
 		{"dead after 3000, after 1", "2.975s by 3"},
@@ -145,7 +146,7 @@ func TestLease(t *testing.T) {
 		{"", "315ms"},
 		{"lb2 silent 1, after 100", "315ms"},
 		{"lb2 left", "315ms"},
-		{"lb2 silent 1, after 100, lb3 left", "215ms"},
+		{"lb2 silent 1, after 100, lb3 left", "315ms"},
 	})
 }
 
