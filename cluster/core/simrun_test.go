@@ -192,7 +192,7 @@ func TestRareSchedules(t *testing.T) {
 		1798770195194377: "a relaxed director is cut off in a handover, and back just after it has dropped the VIPs",
 		1798772606074755: "an accepted fault ends during a restart, and returns",
 		1798772429093488: "an accepted fault ends just before the VIPs are adopted, and returns",
-		1798772429004479: "a frozen holder wakes, and has never heard of the successor that is restarting",
+		1798772429004479: "a frozen holder resumes while its successor restarts, and has received no advert about the takeover",
 		1798772606004782: "three successors in a row get too few votes",
 		1798776639111592: "after a partition, an operator names a director whose last advert says that it holds",
 		1798780072107381: "a standby stops, and the other one has a slower profile and has not confirmed the holder lately",

@@ -21,10 +21,7 @@ func TestAcceptedTrackOverRestart(t *testing.T) {
 	const track = "\n[[cluster.track]]\ncommand = [\"/bin/sh\", %q]\ninterval = \"2s\"\ntimeout = \"2s\"\n"
 	file := c.File(1, farm.Witnessed+fmt.Sprintf(track, watchedFile(two)))
 	restartWith := func(status int) {
-		two.Proc.Signal(syscall.SIGUSR2)
-		if err := two.Proc.Wait(10 * time.Second); err != nil {
-			t.Fatalf("restart: %v", err)
-		}
+		two.StopWith(syscall.SIGUSR2, 10*time.Second)
 		trackExits(status)
 		two.Start(file)
 	}

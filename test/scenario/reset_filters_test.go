@@ -67,10 +67,7 @@ func TestFiltersEndWithoutLoss(t *testing.T) {
 
 	load := c.Client.Load("http://192.168.0.105/", lab.Every(10*time.Millisecond))
 	lab.Eventually(t, "the filters are gone", func() bool { return two.Host.Run("tc", "filter", "show", "dev", "eth0", "egress") == "" })
-	two.Proc.Signal(syscall.SIGUSR2)
-	if err := two.Proc.Wait(10 * time.Second); err != nil {
-		t.Fatalf("restart: %v", err)
-	}
+	two.StopWith(syscall.SIGUSR2, 10*time.Second)
 	two.Start(c.File(1, farm.Witnessed))
 	noneFailed(t, load.Stop())
 
