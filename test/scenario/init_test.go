@@ -1,10 +1,12 @@
 package scenario
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -43,6 +45,25 @@ func (w *walk) paste(printed string) {
 	}
 }
 
+// interruptInit sends a signal to `ipvsd init` on lb1 while it waits for its second answer.
+func (w *walk) interruptInit(signal syscall.Signal) {
+	w.t.Helper()
+	lb1 := w.hosts["lb1"]
+	cmd := w.command(w.t.Context(), lb1, "exec ipvsd init")
+	answers, err := cmd.StdinPipe()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	p := lb1.StartCmd(cmd)
+	fmt.Fprintln(answers, "192.168.0.105:80")
+	lab.Eventually(w.t, "the second question", func() bool { return strings.Count(p.Output(), "\n> ") == 2 })
+	p.Signal(signal)
+	lab.Eventually(w.t, "the end of ipvsd init", func() bool { return !p.Running() })
+	if !strings.HasSuffix(p.Output(), "interrupted; nothing was written\n") {
+		w.t.Errorf("after the signal %q:\n%s", signal, p.Output())
+	}
+}
+
 // TestInit goes from bare machines to a farm with two directors, by answering the questions and pasting the commands.
 func TestInit(t *testing.T) {
 	w := newWalk(t)
@@ -59,9 +80,10 @@ func TestInit(t *testing.T) {
 		}
 		w.must(name, "apt install -y ./ipvsd_*.deb")
 	}
-	if out := w.must("lb1", `for signal in INT TERM; do timeout -s $signal 1 ipvsd init < <(echo 192.168.0.105:80; sleep 2) || true; done
-		! echo 192.168.0.105:80 | ipvsd init; ls -A /etc/ipvsd`); strings.Count(out, "nothing was written") != 3 ||
-		!strings.HasSuffix(out, "written\nconf.d\ndiscover\n") {
+	w.interruptInit(syscall.SIGINT)
+	w.interruptInit(syscall.SIGTERM)
+	out := w.must("lb1", "! echo 192.168.0.105:80 | ipvsd init; ls -A /etc/ipvsd")
+	if !strings.HasSuffix(out, "nothing was written\nconf.d\ndiscover\n") {
 		t.Errorf("after signals and the end of the input:\n%s", out)
 	}
 	printed := w.must("lb1", `umask 077; printf '%s\n' 192.168.0.105:80,443,7 '192.168.0.101, 192.168.0.102' lb2 192.168.0.104 | ipvsd init`)
