@@ -41,6 +41,8 @@ type Load struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 
+	servedByDirectors bool
+
 	mu      sync.Mutex
 	samples []sample
 	sent    int

@@ -62,6 +62,9 @@ func (l *Load) tooLate(x sample) bool {
 func (l *Load) report(sent int, samples []sample, lastGood time.Time) Report {
 	s := slices.Clone(samples)
 	slices.SortFunc(s, func(a, b sample) int { return a.start.Compare(b.start) })
+	if l.servedByDirectors {
+		s = withoutOpenAtMoves(s)
+	}
 	r := Report{Sent: sent, Servers: map[string]Server{}}
 	var cur Outage
 	for _, x := range s {

@@ -22,7 +22,7 @@ func TestMaintenanceBesideRelease(t *testing.T) {
 		start(d, release, farm.ClusterTable(d.Name, c.Key, "192.0.2.1", "192.0.2.2")+keys+vipTable)
 	}
 	current, old := c.Directors[0], c.Directors[1]
-	load := c.Client.Load("http://192.0.2.10/", lab.Every(50*time.Millisecond))
+	load := c.Client.Load("http://192.0.2.10/", lab.Every(50*time.Millisecond), lab.ServedByDirectors())
 	run := func(d *farm.Director, ok bool, text string, holder *farm.Director, args ...string) {
 		t.Helper()
 		out, code := d.Try(args...)

@@ -46,7 +46,7 @@ func lostAddress(t *testing.T, profile string) {
 	// step runs f under load. Afterwards the cluster is whole, and holder has the VIPs.
 	step := func(what string, holder *farm.Director, limit time.Duration, f func()) {
 		t.Helper()
-		load := impatient(c.Client, farm.VIP4)
+		load := impatient(c.Client, farm.VIP4, lab.ServedByDirectors())
 		time.Sleep(200 * time.Millisecond)
 		f()
 		c.AwaitHolder(holder.Name)

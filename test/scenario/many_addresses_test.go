@@ -3,7 +3,6 @@ package scenario
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -82,17 +81,6 @@ func firstRemoval(t *testing.T, h *lab.Host) <-chan time.Time {
 	return removed
 }
 
-// withoutOpenAtMove leaves out the requests that were open when an address moved between two directors that run the server
-// themselves. Such a connection exists only on the old director, so the new one resets it.
-func withoutOpenAtMove(r lab.Report, from, to string) lab.Report {
-	r.Failed = slices.DeleteFunc(r.Failed, func(f lab.Failure) bool {
-		beganBefore := f.Time.Before(r.Servers[to].First.Add(r.Slowest))
-		endedAfter := f.Time.Add(f.After).After(r.Servers[from].Last)
-		return errors.Is(f.Err, unix.ECONNRESET) && beganBefore && endedAfter
-	})
-	return r
-}
-
 // TestManyAddresses moves 1,000 VIPs in each planned way. The new director announces all of them
 // before it repeats one, and before the old director removes one. No client finds an address unanswered.
 func TestManyAddresses(t *testing.T) {
@@ -123,7 +111,7 @@ func TestManyAddresses(t *testing.T) {
 		t.Helper()
 		var loads []*lab.Load
 		for _, i := range []int{0, 1, len(vips) - 2, len(vips) - 1} {
-			loads = append(loads, r.Client.Load(urlOf(vips[i]), lab.Every(40*time.Millisecond)))
+			loads = append(loads, r.Client.Load(urlOf(vips[i]), lab.Every(40*time.Millisecond), lab.ServedByDirectors()))
 		}
 		capture := captureAnnouncements(t, r.Client, to.Host.MAC())
 		time.Sleep(200 * time.Millisecond)
@@ -141,7 +129,7 @@ func TestManyAddresses(t *testing.T) {
 			if served.Servers[from.Name].Count == 0 || served.Servers[to.Name].Count == 0 {
 				t.Errorf("%s: want answers from both directors: %v", what, served)
 			}
-			noneFailed(t, withoutOpenAtMove(served, from.Name, to.Name))
+			noneFailed(t, served)
 		}
 		frames, seen := capture(), make(map[netip.Addr]bool)
 		frames = frames[:min(len(frames), len(vips))]

@@ -78,8 +78,9 @@ func briefOutage(t *testing.T, what string, load *lab.Load, limit time.Duration)
 }
 
 // impatient is a client that never waits for a retransmission, so that its outage is the time without service.
-func impatient(client *lab.Host, addr string) *lab.Load {
-	return client.Load("http://"+target(addr, 80)+"/", lab.Every(50*time.Millisecond), lab.Deadline(300*time.Millisecond))
+func impatient(client *lab.Host, addr string, options ...lab.LoadOption) *lab.Load {
+	options = append(options, lab.Every(50*time.Millisecond), lab.Deadline(300*time.Millisecond))
+	return client.Load("http://"+target(addr, 80)+"/", options...)
 }
 
 func addressError(s status.Status, text string) bool {
