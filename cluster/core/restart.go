@@ -70,10 +70,11 @@ func (g *group) boundByEarlierProcess(candidate string) bool {
 const startMargin = 500 * time.Millisecond
 
 // listenedAfterRestart reports whether a holder would have been heard by now. After a boot that takes StartHold, because
-// the network and the other directors may be starting, too.
+// the network and the other directors may be starting, too. So it does if nothing would show that this director is cut off.
 func (c *Core) listenedAfterRestart() bool {
 	promise := c.cfg.Earlier.Promise
-	return promise > 0 && c.dueOrWake(c.startedAt+promise+startMargin)
+	networkTested := c.needsWitness() || c.cfg.Quorum == Majority || len(c.peers) > 0
+	return promise > 0 && networkTested && c.dueOrWake(c.startedAt+promise+startMargin)
 }
 
 // mayElectEarly is false after a boot: if the holder died within StartHold, this director could not vote for a successor.

@@ -27,7 +27,7 @@ var (
 	waitRecover   = wait{"after a repair if another director [may serve](inside/election.md#after-a-repair), and after a refused VIP", 5000, 5000, 5000}
 	waitTrack     = wait{"until a failed track moves the VIPs, unless it is a `process` or `preempt` acts first", 5000, 5000, 5000}
 	waitRestart   = wait{"after a restart, to listen for a holder if a director is missing, at most", 840, 760, 3500}
-	waitBoot      = wait{"the same after a boot", 3000, 3000, 5500}
+	waitBoot      = wait{"the same after a boot, or without a witness or `majority`", 3000, 3000, 5500}
 	waitLifetime  = wait{"until the VIPs of a killed or hanging process expire, while its kernel still serves", 2000, 2000, 5000}
 	waitSwitch    = wait{"until ARP answers that no process confirms stop counting", 2000, 2000, 3000}
 	waitAnnounce  = wait{"until a neighbor with a wrong ARP entry is told again after a move, at most", 1500, 1500, 1500}
