@@ -84,7 +84,7 @@ func (Linux) Read() (State, error) {
 	if err := errors.Join(linksErr, addrsErr, routesErr, sysctlsErr); err != nil {
 		return State{}, fmt.Errorf("read this node's network: %v", err)
 	}
-	return s, nil
+	return s.withoutStandInLink(), nil
 }
 
 // readRoutes reads the default routes in the main table.

@@ -40,6 +40,10 @@ stand_ins() {
   done
 }
 
+# As a source, the kernel accepts an IPv6 VIP only if some interface has it. This one has it until add runs, so that
+# a stanza or its script can still add the VIP to the usual interface. It stays down. Teardown uses the same name.
+stand_in_link=ipvsd-vips
+
 batch() { ip -force -batch - 2>/dev/null; }
 
 add() {
@@ -48,6 +52,7 @@ add() {
     echo "$addresses" | while read -r address; do echo "address add $address"; done
     # systemd-networkd and ifupdown2 delete addresses without calling a hook first.
     if [ -d /run/ipvsd-realserver-vips ] || is_ifupdown2; then stand_ins add; else stand_ins del; fi
+    echo "link del $stand_in_link"
   } | batch
 }
 
@@ -59,25 +64,25 @@ query() { is_ifupdown2 || ifquery "$@" 2>/dev/null; }
 adds_address='.*(ip( +-[46])? +a[a-z]* +ad*|ifconfig) '
 ipv6_address='([0-9A-Fa-f]*:){2,}[0-9A-Fa-f]*'
 
-# Prints the local routes of the IPv6 addresses that pre-up commands add. The routes have them in canonical form.
-pre_up_routes() {
-  for name in $(query --list) $(query --list --allow=hotplug); do
-    for address in $(query "$name" | grep -E "^pre-up:$adds_address" | grep -oE "$ipv6_address"); do
-      ip -6 route show table local "$address" 2>/dev/null
-    done
+missing_ipv6_vips() {
+  echo "$addresses" | grep '^[^ ]*/128 ' | while read -r prefix _; do
+    [ -n "$(ip address show to "$prefix")" ] || echo "$prefix"
   done
 }
 
-# Makes the VIPs usable in stanzas. For IPv6, the kernel needs the address itself.
+# Makes the VIPs usable in stanzas.
 provide() {
   prepare # a stanza may need a tunnel's interface
   stand_ins add | batch
-  echo "$addresses" | grep '^[^ ]*/128 ' | while read -r prefix rest; do
-    [ -z "$(ip address show to "$prefix")" ] || continue
-    # A pre-up command runs before this hook could remove its address again.
-    : "${added_by_pre_up=$(pre_up_routes)}" # read once for all VIPs
-    echo "$added_by_pre_up" | grep -qF "local ${prefix%/*} " && continue
-    have_ended /run/ipvsd-realserver.one.* && echo "address add $prefix $rest"
+  missing=$(missing_ipv6_vips)
+  [ -n "$missing" ] || return
+  # A bridge comes first, because a stanza may want to load the module dummy with its own parameters.
+  for type in bridge dummy; do
+    ip link show "$stand_in_link" || ip link add "$stand_in_link" type "$type"
+  done >/dev/null 2>&1
+  set_sysctl "net/ipv6/conf/$stand_in_link/disable_ipv6" 0
+  for prefix in $missing; do
+    echo "address add $prefix dev $stand_in_link nodad noprefixroute preferred_lft 0"
   done | batch
 }
 
@@ -98,6 +103,7 @@ release() {
     if echo "$addresses" | grep -qi "^$address/"; then touch "$one_stanza"; fi
     # ip also finds an IPv6 address that is spelled differently.
     ip -o address show to "$address" 2>/dev/null | while read -r _ link _ prefix _; do
+      [ "$link" != "$stand_in_link" ] || touch "$one_stanza"
       if echo "$addresses" | grep -qE "^$prefix dev $link( |\$)"; then
         touch "$one_stanza"
         stand_ins add | batch # another ifup may have ended meanwhile

@@ -40,8 +40,11 @@ LinkLocalAddressing=no
 IPv6AcceptRA=no
 `
 
-// earlierScriptSum is the SHA-256 of restore.sh in release 0.6.
-const earlierScriptSum = "c152bcb8e4e8333337d16b54787646894d999e3484586492579163073b64d334"
+// The SHA-256 of restore.sh in earlier releases.
+const (
+	scriptSum06 = "c152bcb8e4e8333337d16b54787646894d999e3484586492579163073b64d334"
+	scriptSum07 = "0afee83765ece8a9bfce6d2d30ea00489003eaed3d8ecfd02889d42c9240ce5a"
+)
 
 var (
 	//go:embed restore.sh
@@ -53,7 +56,7 @@ var (
 // scriptFiles returns the script and the files that run it. A node may use both ifupdown and networkd.
 func (p persistence) scriptFiles() []File {
 	list := []File{{Path: scriptFile, Content: p.script()}}
-	if p.rec.Persist == Ifupdown || runsIfupdown(p.node.Root) {
+	if p.needsHooks() {
 		for _, phase := range []string{"up", "post-down", "pre-up", "down"} {
 			list = append(list, File{Path: strings.Replace(hookPattern, "*", phase, 1), Target: scriptFile})
 		}
@@ -65,20 +68,43 @@ func (p persistence) scriptFiles() []File {
 	return list
 }
 
+func (p persistence) needsHooks() bool { return p.rec.Persist == Ifupdown || runsIfupdown(p.node.Root) }
+
 func (p persistence) script() string {
 	commands, addresses := p.scriptSettings()
 	return scriptHeader + strings.NewReplacer("@COMMANDS@", commands, "@ADDRESSES@", addresses).Replace(scriptText)
 }
 
-// hasEarlierScript reports whether the node has exactly the script that release 0.6 writes for this setup.
-func (p persistence) hasEarlierScript() bool {
+// earlierScript recognizes the script that an earlier release writes for this setup. It returns the files that
+// differ in that release, and a note if the difference matters on this node.
+func (p persistence) earlierScript() (differing []string, notes []Finding) {
+	note := func(release, why string) []Finding {
+		what := "the files of an earlier release (" + release + ") restore the setup after a reboot"
+		return []Finding{{What: what, Why: why, Cure: "ipvsd realserver setup --persist"}}
+	}
+	switch p.installedScriptSum() {
+	case scriptSum06:
+		differing = []string{scriptFile, networkFile}
+		notes = note("0.6", "a route or stanza that needs a VIP fails at boot, and ifreload of ifupdown2 can drop a VIP for a moment")
+	case scriptSum07:
+		differing = []string{scriptFile}
+		hasIPv6 := slices.ContainsFunc(p.want.Addrs, func(a Addr) bool { return a.Prefix.Addr().Is6() })
+		if hasIPv6 && p.needsHooks() {
+			notes = note("0.7", "a stanza fails at boot if it runs a script that adds an IPv6 VIP")
+		}
+	}
+	return differing, notes
+}
+
+// installedScriptSum returns the SHA-256 of the node's script without the settings of this setup, or "" if there is no script.
+func (p persistence) installedScriptSum() string {
 	f, _ := readFile(p.node.Root, scriptFile)
 	if f == nil {
-		return false
+		return ""
 	}
 	commands, addresses := p.scriptSettings()
 	template := strings.NewReplacer(scriptHeader, "", commands, "@COMMANDS@", addresses, "@ADDRESSES@").Replace(f.Content)
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(template))) == earlierScriptSum
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(template)))
 }
 
 // scriptSettings returns the parts of the script that depend on the node.

@@ -55,3 +55,44 @@ func TestStatusWithEarlierScript(t *testing.T) {
 		})
 	}
 }
+
+// TestStatusWithScriptOf07: that script is no problem. It causes a note only where it can make a stanza fail.
+func TestStatusWithScriptOf07(t *testing.T) {
+	earlier, err := os.ReadFile("testdata/restore-0.7.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	onlyIPv4 := many
+	onlyIPv4.VIPs = many.VIPs[:1]
+	for _, c := range []struct {
+		name string
+		node []string
+		opts Options
+		note bool
+	}{
+		{"ifupdown", ifupdownNode, many, true},
+		{"ifupdown without IPv6", ifupdownNode, onlyIPv4, false},
+		{"networkd", networkdNode, many, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			h := newHost(t, c.node...)
+			current := scriptText
+			scriptText = string(earlier)
+			_, err := h.setup(t, c.opts)
+			scriptText = current
+			if err != nil {
+				t.Fatal(err)
+			}
+			r, err := h.Status(Goal{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !r.OK() {
+				t.Errorf("got the problems %v, want none", r.Missing)
+			}
+			if got := slices.ContainsFunc(r.Notes, func(f Finding) bool { return strings.Contains(f.What, "(0.7)") }); got != c.note {
+				t.Errorf("a note names 0.7: %t, want %t", got, c.note)
+			}
+		})
+	}
+}

@@ -146,6 +146,8 @@ func (n *Node) apply(steps []Step) error {
 			err = controlWatcher(s.Op)
 		case opFlush:
 			err = flushStandIns()
+		case opUnlink:
+			err = deleteStandInLink()
 		default:
 			err = n.Kernel.Do(s)
 			if s.Op == OpAdd && errors.Is(err, unix.EEXIST) {

@@ -3,6 +3,7 @@ package realserver
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
 	"slices"
 
@@ -15,6 +16,17 @@ import (
 // standInMetric marks the local routes that restore.sh adds for the VIPs. Teardown must remove them,
 // or the node would answer ARP for the VIPs once it has its previous sysctls.
 const standInMetric = 4105
+
+// standInLink is the interface on which restore.sh keeps the IPv6 VIPs while stanzas run. An ifup that fails can leave it.
+const standInLink = "ipvsd-vips"
+
+// withoutStandInLink hides that interface, so that its addresses count neither as the VIPs nor as conflicts.
+func (s State) withoutStandInLink() State {
+	delete(s.Links, standInLink)
+	s.Addrs = slices.DeleteFunc(s.Addrs, func(a Addr) bool { return a.Link == standInLink })
+	maps.DeleteFunc(s.Sysctls, func(key host.Sysctl, _ string) bool { return linkOf(key) == standInLink })
+	return s
+}
 
 func standIns() ([]netlink.Route, error) {
 	routes, err := host.Dump(func() ([]netlink.Route, error) {
@@ -39,15 +51,29 @@ func (n *Node) updateStandIns() error {
 	return nil
 }
 
-// standInSteps returns the step that removes these routes, if there may be any.
-func (n *Node) standInSteps() []Step {
+// standInSteps returns the steps that remove these routes, if there may be any, and standInLink.
+func (n *Node) standInSteps() (steps []Step) {
 	if !n.isThisMachine() {
 		return nil
 	}
-	if routes, err := standIns(); err == nil && len(routes) == 0 {
-		return nil
+	if routes, err := standIns(); err != nil || len(routes) > 0 {
+		steps = append(steps, Step{Op: opFlush})
 	}
-	return []Step{{Op: opFlush}}
+	if _, err := netlink.LinkByName(standInLink); err == nil {
+		steps = append(steps, Step{Op: opUnlink})
+	}
+	return steps
+}
+
+func deleteStandInLink() error {
+	link, err := netlink.LinkByName(standInLink)
+	if err == nil {
+		err = netlink.LinkDel(link)
+	}
+	if err != nil {
+		return fmt.Errorf("remove the interface %s: %w", standInLink, err)
+	}
+	return nil
 }
 
 func flushStandIns() error {

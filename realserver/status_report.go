@@ -110,14 +110,9 @@ func (n *Node) checkFiles(have State, rec Record, r *Report) error {
 			r.Missing = append(r.Missing, Finding{What: problem, Why: s.Why, Cure: "ipvsd realserver setup --persist", Repair: true})
 		}
 	}
-	if p.hasEarlierScript() {
-		files = slices.DeleteFunc(files, func(f File) bool { return f.Path == scriptFile || f.Path == networkFile })
-		r.Notes = append(r.Notes, Finding{
-			What: "the files of an earlier release (0.6) restore the setup after a reboot",
-			Why:  "a route or stanza that needs a VIP fails at boot, and ifreload of ifupdown2 can drop a VIP for a moment",
-			Cure: "ipvsd realserver setup --persist",
-		})
-	}
+	differing, notes := p.earlierScript()
+	files = slices.DeleteFunc(files, func(f File) bool { return slices.Contains(differing, f.Path) })
+	r.Notes = append(r.Notes, notes...)
 	for _, f := range files {
 		on, err := readFile(n.Root, f.Path)
 		if err != nil {

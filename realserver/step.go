@@ -23,6 +23,7 @@ const (
 	opStart  Op = "start"  // the unit watcherName
 	opStop   Op = "stop"   // the same
 	opFlush  Op = "flush"  // the routes that stand in for the VIPs
+	opUnlink Op = "unlink" // the interface standInLink
 )
 
 // Step is one change to the node. Steps are comparable with ==.
@@ -106,6 +107,9 @@ func (s Step) texts() (command, done, problem string) {
 	case opFlush:
 		command = fmt.Sprintf("ip -4 route flush table local metric %d\nip -6 route flush table local metric %[1]d", standInMetric)
 		done = "removed the local routes that stood in for the VIPs"
+	case opUnlink:
+		command = "ip link del " + standInLink
+		done = "removed the interface " + standInLink
 	default:
 		panic("realserver: step without operation")
 	}

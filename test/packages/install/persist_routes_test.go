@@ -60,6 +60,9 @@ func (n *rebootingNode) expectNoStandIns(when string) {
 	if left := n.Run("ip", "route", "show", "table", "all", "metric", "4105"); left != "" {
 		n.t.Errorf("%s: routes still stand in for the VIPs:\n%s", when, left)
 	}
+	if left, err := n.Try("ip", "address", "show", "dev", "ipvsd-vips"); err == nil {
+		n.t.Errorf("%s: an interface still stands in for the VIPs:\n%s", when, left)
+	}
 }
 
 // TestPersistRoutes: the routes to the clients have the VIPs as their source.
