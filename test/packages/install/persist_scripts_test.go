@@ -15,11 +15,11 @@ var operatorScripts = map[string]string{
 // TestPersistScripts: the operator's stanzas run scripts that add the VIPs, need them, or both.
 func TestPersistScripts(t *testing.T) {
 	const (
-		adds    = " up sh /etc/add-vips\n down sh /etc/del-vips\n"
-		needs   = " up sh /etc/add-routes\n"
-		preUp   = " pre-up sh /etc/add-vips\n down sh /etc/del-vips\n"
-		loop    = " up for a in $4 $6; do ip address add $a dev lo; done\n down sh /etc/del-vips\n"
-		binds   = " up nginx -c /etc/systemd/system/nginx.conf -t\n up ip route get $6 | grep -q ^local\n"
+		adds  = " up sh /etc/add-vips\n down sh /etc/del-vips\n"
+		needs = " up sh /etc/add-routes\n"
+		preUp = " pre-up sh /etc/add-vips\n down sh /etc/del-vips\n"
+		loop  = " up for a in $4 $6; do ip address add $a dev lo; done\n down sh /etc/del-vips\n"
+		binds = " up nginx -c /etc/systemd/system/nginx.conf -t\n up ip route get $6 | grep -q ^local\n"
 	)
 	for name, lines := range map[string]string{
 		"adds":           adds + routeLines,
