@@ -196,9 +196,9 @@ var arrows = map[string][]string{
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
 		"director/internal/ability", "director/internal/clients/movecheck", "director/internal/connsync/mirror",
 		"director/internal/connsync/relay", "director/internal/connsync/stream", "director/internal/kernel/conns",
-		"director/internal/kernel/owntable", "director/internal/peers", "director/internal/state", "director/ipvs/syncd",
-		"director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl", "director/table",
-		"realserver/host",
+		"director/internal/kernel/owntable", "director/internal/kernel/tc", "director/internal/peers", "director/internal/state",
+		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
+		"director/table", "realserver/host",
 	},
 	"director/notify": {"checker/command", "cluster/worker", "director/config", "director/table"},
 	"director/override": {

@@ -46,8 +46,9 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 	}
 	// A killed director leaves its addresses with their routes and rules.
 	log := slog.New(slog.NewTextHandler(e.stdout, nil))
-	return errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters(), e.cleanTable(ctx, stateDir),
-		member.StopSync(stateDir, e.stdout), sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
+	err := errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters())
+	member.RemoveQdiscs(log)
+	return errors.Join(err, e.cleanTable(ctx, stateDir), member.StopSync(stateDir, e.stdout), sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
 }
 
 func (e *env) cleanTable(ctx context.Context, stateDir string) error {

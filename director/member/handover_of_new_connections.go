@@ -2,10 +2,12 @@ package member
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/kernel/tc"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
 	"github.com/ipvsd/ipvsd/director/sysctl"
@@ -105,3 +107,15 @@ func (m *Member) vipInterfaces() []string {
 // RemoveResetFilters removes the filters against TCP resets that a killed standby has
 // left. With them, a closed port of a virtual address would not refuse its clients.
 func RemoveResetFilters() error { return new(transfer.Linux).BlockResets(nil) }
+
+// RemoveQdiscs removes the qdiscs that ipvsd has created for these filters, if they are empty, and logs the result.
+// The interfaces drop packets meanwhile, so call it only when the addresses are gone.
+func RemoveQdiscs(log *slog.Logger) {
+	names, err := tc.RemoveAllOwn()
+	for _, name := range names {
+		log.Info("qdisc clsact removed", "interface", name)
+	}
+	if err != nil {
+		log.Warn("an empty qdisc clsact may be left", "err", err)
+	}
+}

@@ -61,6 +61,7 @@ type Member struct {
 	moves     movecheck.Checker
 	serving   serving
 	commands  atomic.Int32 // calls of Move that have not returned
+	stopped   atomic.Bool  // Stop was called, so the end of Run is no restart
 
 	transfer *transfer.Keeper // of connections in their handshake
 	Hooks    *notify.Hooks    // [cluster.hooks]; Run does not run them
@@ -225,6 +226,9 @@ func (m *Member) Run(ctx context.Context) error {
 	for range runs {
 		err = errors.Join(err, <-ends)
 		cancel() // the first that ends stops the others
+	}
+	if m.stopped.Load() {
+		RemoveQdiscs(m.log)
 	}
 	return err
 }

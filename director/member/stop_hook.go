@@ -10,6 +10,7 @@ import (
 func (m *Member) Stop(ctx context.Context) error {
 	served := m.Active()
 	err := m.Node.Stop(ctx)
+	m.stopped.Store(true)
 	if served {
 		m.awaitConnections(ctx) // those that began during the move
 	}

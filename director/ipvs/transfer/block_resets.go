@@ -65,6 +65,7 @@ func (l *Linux) BlockResets(addrs []netip.Addr) error {
 			errs = append(errs, fmt.Errorf("suppress TCP resets on %s: %w", a.Name, err))
 		}
 	}
+	l.blocking = len(addrs) > 0
 	return errors.Join(errs...)
 }
 
@@ -77,24 +78,18 @@ func watchNetwork(ctx context.Context, changed func()) {
 }
 
 // silence gives one interface these filters; qdisc is the kind that it has
-// in the place of clsact. If there are none, it also deletes the qdisc clsact, if this
-// process created it, no other program uses it, and this director serves no clients.
+// in the place of clsact. If there are none, it also deletes the qdisc clsact, if ipvsd
+// created it, no other program uses it, and this director is known to serve no clients.
 func (l *Linux) silence(link int, qdisc string, want []*netlink.U32) error {
 	switch {
 	case qdisc == "" && len(want) == 0:
-		delete(l.made, link)
 		return nil
 	case qdisc == "":
-		if err := netlink.QdiscAdd(tc.Clsact(link)); err != nil {
-			return fmt.Errorf("add qdisc clsact: %v", err)
+		if err := tc.AddOwn(link); err != nil {
+			return err
 		}
-		if l.made == nil {
-			l.made = make(map[int]bool)
-		}
-		l.made[link] = true
 	case qdisc != "clsact":
 		// It would accept the filters, and apply them to incoming packets. Earlier versions left them there.
-		delete(l.made, link)
 		if err := setFilters(link, nil); err != nil || len(want) == 0 {
 			return err
 		}
@@ -103,9 +98,8 @@ func (l *Linux) silence(link int, qdisc string, want []*netlink.U32) error {
 	if err := setFilters(link, want); err != nil {
 		return err
 	}
-	if len(want) == 0 && l.made[link] && !l.serves && tc.Unused(link) {
-		_ = netlink.QdiscDel(tc.Clsact(link)) // the next director that needs it creates it again
-		delete(l.made, link)
+	if len(want) == 0 && l.blocking && !l.keepQdiscs {
+		_, _ = tc.RemoveOwn(link) // a stop tries again, and reports the error
 	}
 	return nil
 }

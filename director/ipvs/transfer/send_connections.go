@@ -39,10 +39,12 @@ type Linux struct {
 	// Publish carries records in the kernel's format to the other directors. nil: multicast does.
 	Publish func(records []byte)
 
-	made map[int]bool // interfaces on which this process created the qdisc clsact
+	// blocking is whether the last call of BlockResets had addresses. Only then may the next one delete a qdisc, because
+	// a new process doesn't know yet whether it serves.
+	blocking bool
 
-	// serves keeps these qdiscs: while the kernel deletes one, it drops all that the interface sends or has queued.
-	serves bool
+	// keepQdiscs is set while clients may be served: deleting a qdisc drops all that the interface sends or has queued.
+	keepQdiscs bool
 }
 
 // Send sends the selected connections to the other directors.

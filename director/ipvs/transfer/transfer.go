@@ -177,7 +177,7 @@ func (k *Keeper) Problem() string {
 	return k.failed
 }
 
-// Run works until ctx ends. It then removes the reset filters.
+// Run works until ctx ends. It then removes the reset filters. Their qdiscs stay, because this may be a restart.
 func (k *Keeper) Run(ctx context.Context) error {
 	if k.watchNetwork != nil {
 		k.tasks.Go(func() { k.watchNetwork(ctx, func() { k.quiet.Store(false) }) })
@@ -192,6 +192,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			k.mu.Lock()
 			s := k.settings
 			k.mu.Unlock()
+			k.keepQdiscs(true)
 			k.setSloppy(s, true)       // after a restart, the addresses may stay here
 			_ = k.sys.BlockResets(nil) // without the addresses, this machine sends no resets from them
 			return nil
@@ -236,9 +237,7 @@ func (k *Keeper) turn() time.Duration {
 	if s.Sync == (syncd.Want{}) {
 		silent = nil
 	}
-	if l, ok := k.sys.(*Linux); ok {
-		l.serves = serves
-	}
+	k.keepQdiscs(serves)
 	// At every moment, a packet of an unknown connection must be either scheduled or ignored.
 	strict := len(silent) > 0 && (awaitsConnections || !serves)
 	if !strict {
@@ -252,6 +251,12 @@ func (k *Keeper) turn() time.Duration {
 		k.endWatch()
 	}
 	return next
+}
+
+func (k *Keeper) keepQdiscs(keep bool) {
+	if l, ok := k.sys.(*Linux); ok {
+		l.keepQdiscs = keep
+	}
 }
 
 // filtersMayDiffer reports whether the filters must be compared with the kernel, which is a tenth of an idle standby's work.

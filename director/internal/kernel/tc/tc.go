@@ -15,10 +15,14 @@ func Clsact(link int) netlink.Qdisc {
 	}
 }
 
+func linkAt(index int) netlink.Link {
+	return &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}}
+}
+
 // Filters returns the filters of one direction, HANDLE_MIN_INGRESS or HANDLE_MIN_EGRESS.
 func Filters(link int, parent uint32) ([]netlink.Filter, error) {
 	return host.Dump(func() ([]netlink.Filter, error) {
-		return netlink.FilterList(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: link}}, parent)
+		return netlink.FilterList(linkAt(link), parent)
 	})
 }
 
