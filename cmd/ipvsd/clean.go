@@ -48,7 +48,8 @@ func (e *env) clean(ctx context.Context, stateDir, socket string) error {
 	log := slog.New(slog.NewTextHandler(e.stdout, nil))
 	err := errors.Join(member.RemoveAddresses(ctx, stateDir, log), member.RemoveResetFilters())
 	member.RemoveQdiscs(log)
-	return errors.Join(err, e.cleanTable(ctx, stateDir), member.StopSync(stateDir, e.stdout), sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
+	return errors.Join(err, e.cleanTable(ctx, stateDir),
+		member.StopSync(stateDir, e.stdout), sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
 }
 
 func (e *env) cleanTable(ctx context.Context, stateDir string) error {
