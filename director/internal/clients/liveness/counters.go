@@ -10,6 +10,7 @@ type load struct {
 	sum        counts // of the read in progress
 	settled    int32  // so many active connections are known to be no reason for a suspicion
 	unanswered int32  // new connections since the last sign of life
+	ended      int64 // connections since forget
 
 	// A server is brisk if many connections in a row have ended without a suspicion.
 	streak  int32
@@ -28,6 +29,9 @@ func (l *load) brisk() bool { return l.streak >= briskStreak<<(2*l.misled) }
 // stalled reports whether the connections of a brisk server have stopped ending. Long connections don't look like that.
 func (l *load) stalled() bool { return l.brisk() && l.unanswered >= stalledFrom }
 
+// failing reports whether more connections are unanswered than have ended since forget. A queue on a busy server is shorter.
+func (l *load) failing() bool { return int64(l.unanswered) >= stalledFrom+l.ended }
+
 // update takes the next counts. It reports whether a connection has been open for two reads, while the server gave no sign
 // of life. Connections that end are such a sign, if they are at least half as many as the new ones.
 func (l *load) update(now counts) (suspicious bool) {
@@ -38,6 +42,7 @@ func (l *load) update(now counts) (suspicious bool) {
 	l.counts = now
 	l.settled = min(l.settled, now.active)
 	l.unanswered += more
+	l.ended += int64(max(ended, 0))
 	if alive {
 		if l.doubted {
 			l.streak = 0

@@ -93,6 +93,7 @@ type answer struct {
 	checker.Result
 	echoed bool // meanwhile the machine has answered a ping
 	missed bool // a ping had no answer in time
+	late   bool // it follows a reported silence, so its duration is no round trip
 	apply  func(a answer, now time.Duration)
 }
 
@@ -182,6 +183,7 @@ func (w *Watcher) round(ctx context.Context, now time.Duration) time.Duration {
 	for _, s := range suspects {
 		w.suspect(s)
 	}
+	w.resolveDoubts(now)
 	w.lookAtSuspects(ctx, now)
 	for _, s := range w.looking {
 		to := s.target.to.Addr()

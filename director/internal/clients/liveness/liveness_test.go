@@ -28,6 +28,7 @@ type farm struct {
 	echoes          func() bool // if nil, the machines answer pings unless they are silent
 	healthy         netip.Addr  // this one accepts, whatever the answer is
 	stalled         bool        // the connections of all have stopped ending
+	clients         *load       // if not nil, the load of all; without unanswered connections, none is suspected
 	answered        []time.Time // a firewall counts a SYN at this time
 	syns, solicited []time.Time
 	rechecks        int
@@ -116,6 +117,12 @@ func (f *farm) suspects(all *servers, _ time.Time) (list []*server, _ time.Durat
 			if f.stalled {
 				s.load.streak, s.load.unanswered = briskStreak, stalledFrom
 			}
+			if f.clients != nil {
+				s.load = *f.clients
+			}
+		}
+		if f.clients != nil && f.clients.unanswered == 0 {
+			list = nil
 		}
 	})
 	return list, shortPause

@@ -27,7 +27,7 @@ func (w *Watcher) lookAt(ctx context.Context, s *server, now time.Duration) {
 		w.looking = append(w.looking, s)
 		s.lookBegan = now
 		w.start(ctx, s, probe, func(a answer, now time.Duration) {
-			w.looking = slices.DeleteFunc(w.looking, func(other *server) bool { return other == s })
+			w.endLook(s)
 			apply(a, now)
 		})
 	}
@@ -47,6 +47,7 @@ func (w *Watcher) lookAt(ctx context.Context, s *server, now time.Duration) {
 		}
 	case left > 1 || stalled || mute:
 		s.attempts.add(now)
+		wasBrisk := s.load.brisk()
 		s.load.forget()
 		var attempt context.Context
 		attempt, s.stopCopies = context.WithCancel(ctx)
@@ -59,17 +60,24 @@ func (w *Watcher) lookAt(ctx context.Context, s *server, now time.Duration) {
 			if a.OK && left == 1 {
 				s.wasMisled(mute)
 			}
-			w.applyConfirmation(s, a, now)
+			w.applyConfirmation(s, a, wasBrisk, now)
 		})
 	case now >= s.nextPing:
 		look(ctx, probes.ping, func(a answer, now time.Duration) { w.applyPing(s, a, now) })
 	}
 }
 
+func (w *Watcher) endLook(s *server) {
+	s.doubt = nil
+	w.looking = slices.DeleteFunc(w.looking, func(other *server) bool { return other == s })
+}
+
 // note remembers a SYN that was accepted.
 func (s *server) note(a answer) {
 	if a.OK {
 		s.trusted = true
+	}
+	if a.OK && !a.late {
 		s.roundTrip = min(cmp.Or(s.roundTrip, a.Duration), a.Duration)
 	}
 }
@@ -83,21 +91,29 @@ func (s *server) wasMisled(byPings bool) {
 	}
 }
 
-func (w *Watcher) applyConfirmation(s *server, a answer, now time.Duration) {
+func (w *Watcher) applyConfirmation(s *server, a answer, wasBrisk bool, now time.Duration) {
 	s.note(a)
 	if a.Void { // a firewall has banned the director, and counts a rejected SYN twice
 		s.attempts.add(now)
 	}
 	onlyUs := a.echoed && s.load.unanswered < stalledFrom // as behind a limit that drops what is over it
 	lost := a.echoed && a.missed                          // the answers to the SYN may have been lost, too
-	silent := a.NoAnswer && !onlyUs && !lost
+	silent := a.NoAnswer && !onlyUs
 	if !silent {
 		s.endAttempt(now)
 	}
-	if !silent && !a.Refused {
-		return
+	switch {
+	case silent && lost:
+		s.doubt = &doubt{reason: a.Reason, wasBrisk: wasBrisk}
+		w.looking = append(w.looking, s)
+	case silent || a.Refused:
+		w.beginFailure(s, Failure{Refused: a.Refused, Reason: a.Reason}, now)
 	}
-	w.setFailure(s, &Failure{Refused: a.Refused, Reason: a.Reason, Since: w.began.Add(now)})
+}
+
+func (w *Watcher) beginFailure(s *server, f Failure, now time.Duration) {
+	f.Since = w.began.Add(now)
+	w.setFailure(s, &f)
 	s.nextTry = now + s.followUpPause(0)
 	if s.rare {
 		s.attempts = nil

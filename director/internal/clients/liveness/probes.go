@@ -67,14 +67,16 @@ func (p probes) confirm(ctx context.Context) answer {
 	defer stopPings()
 	pinging.Go(func() { path = p.testPath(pingCtx) })
 
+	late := false
 	result := p.RepeatSYN(ctx, p.from, p.to, waits, func(silence checker.Result) []time.Duration {
 		stopPings()
 		pinging.Wait()
 		path.Result = silence
 		p.report(path)
+		late = true
 		return slices.Repeat([]time.Duration{lateGap}, lateCopies)
 	})
-	return answer{Result: result}
+	return answer{Result: result, late: late}
 }
 
 // testPath pings the machine until ctx ends, to find out whether it answers, and whether packets get lost.

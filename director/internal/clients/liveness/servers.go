@@ -43,6 +43,7 @@ type server struct {
 	noPings   bool   // it accepts connections without answering pings
 	rare      bool   // all its checks have an interval above rareInterval
 	repeated  uint32 // a bit for each of the latest pings that it answered: the request had to be repeated
+	doubt     *doubt
 	failure   *Failure
 	roundTrip time.Duration // the shortest one; 0: not known
 
