@@ -41,6 +41,10 @@ func (w *prober) handleHolderFrame(f vip.HolderFrame, lifetime func(group string
 		return
 	}
 	link := w.network.probes[group][i].link
+	if f.Readiness {
+		w.handleReadinessFrame(f, group, link)
+		return
+	}
 	if f.Answer {
 		from, signed := w.holders.Verify(f, w.holderKeys())
 		w.push(core.HolderAnswered{Group: group, Interface: link.Name, MAC: from, Lifetime: f.Lifetime, Unsigned: !signed})

@@ -201,6 +201,10 @@ func (l *loop) carryOut(actions []core.Action) {
 			l.prober.probe(a, l.stepAt)
 		case core.AskHolder:
 			l.prober.askHolder(a)
+		case core.AskReadiness:
+			l.prober.askReadiness(a)
+		case core.SendReadiness:
+			l.prober.sendReadiness(a)
 		case core.Examine:
 			if examine := l.prober.examine(a); examine != nil {
 				l.tasks.Go(func() {

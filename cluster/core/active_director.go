@@ -19,6 +19,7 @@ func (g *group) serve() bool {
 	}
 	g.reviewChoice()
 	g.giveWay()
+	g.askReadiness()
 	g.reviewRequest()
 	waits := g.awaitsObservation() || g.awaitsPreparation()
 	if g.predecessorHolds() || g.votersBound() {

@@ -11,10 +11,6 @@ func (g *group) handOverToBetter() bool {
 	c := g.c
 	best := g.best(g.volunteer)
 	_, off, worst := g.effective()
-	witnesses := c.cfg.Witnesses
-	if g.pinned {
-		witnesses = g.choice.Witnesses
-	}
 	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {
 		degraded = false // it asks for the group when it has the connections; an earlier release doesn't
@@ -25,18 +21,36 @@ func (g *group) handOverToBetter() bool {
 		g.hurryAt = c.now + time.Second
 		return g.handOver(best.name, Reason{Code: Degraded, Node: best.name, Text: worst}, Standby)
 	}
-	fewer := best != nil && c.reachesFewer(best) && c.witnessReplies.best() < witnesses
-	// If a witness fails for all directors, the others may notice it up to one
-	// round later. One of several witnesses may seem to be missing for longer by
-	// chance.
-	wait := 2500 * time.Millisecond
-	if c.witnessReplies.best() > 0 {
-		wait *= 2
-	}
-	if g.fewerWitnesses.lasted(c, fewer, wait) && g.up {
-		return g.handOver(best.name, Reason{Code: FewerWitness, Node: best.name, N: c.witnessReplies.best(), Of: c.cfg.Witnesses}, Standby)
+	return g.handOverForWitnesses()
+}
+
+// handOverForWitnesses hands the group over to a director that has reached more witnesses for some seconds.
+func (g *group) handOverForWitnesses() bool {
+	c := g.c
+	best := g.best(func(p *peer) bool { return g.lacksWitnessesOf(p) && g.volunteer(p) })
+	if g.fewerWitnesses.lasted(c, best != nil, c.witnessDoubt()) && g.up {
+		return g.handOver(best.name, c.fewerWitnessesThan(best), Standby)
 	}
 	return false
+}
+
+// lacksWitnessesOf reports whether more witnesses answer p than this holder, and no operator has accepted that.
+func (g *group) lacksWitnessesOf(p *peer) bool {
+	accepted := g.pinned && g.c.witnessReplies.best() >= g.choice.Witnesses
+	return g.c.reachesFewer(p) && !accepted
+}
+
+// witnessDoubt returns for how long another director must reach more witnesses. If a witness fails for all directors, the
+// others may notice it up to one round later. One of several witnesses may seem to be missing for longer by chance.
+func (c *Core) witnessDoubt() time.Duration {
+	if c.witnessReplies.best() > 0 {
+		return 5 * time.Second
+	}
+	return 2500 * time.Millisecond
+}
+
+func (c *Core) fewerWitnessesThan(p *peer) Reason {
+	return Reason{Code: FewerWitness, Node: p.name, N: c.witnessReplies.best(), Of: c.cfg.Witnesses}
 }
 
 // outrankedBy reports whether p is enough better than this holder, which has a fault, to get the group unasked.

@@ -17,6 +17,7 @@
 //   - removed_directors.go: when a director that the configuration no longer lists stops counting
 //   - takeover.go: whether and when a standby takes over, and which one is first
 //   - lost_network.go: when a director that has lost its own address or a route gives way
+//   - unheard_standby.go: when a holder that has lost a network, and the messages with it, gives way; readiness.go: what it is told
 //   - probe_pace.go: when and how often it asks by ARP and by holder queries before
 //   - votes_for_takeover.go: quorum = "majority": how many directors must agree, and the pause after a failed vote
 //   - witness_answers.go: whether a witness must have answered, and for how long its answer counts; what

@@ -66,6 +66,7 @@ type group struct {
 	outranked      condition     // another director has been better: hand over
 	hurryAt        time.Duration // no handover for a sure fault before then, because the last one may have been refused
 	fewerWitnesses condition
+	queries        readinessQueries
 	isolation      condition        // no other director is heard
 	wanted         *handoverRequest // a requested handover
 	observing      condition        // see Observe

@@ -108,11 +108,19 @@ func (g *group) volunteer(p *peer) bool {
 // gains returns the services for whose sake the group moves to p unasked.
 func (g *group) gains(p *peer) []Service {
 	c := g.compare(g.c.cfg.Name, p.name)
-	if len(c.Gained) == 0 || !c.harmless() || c.Chosen || !g.volunteer(p) {
+	if len(c.Gained) == 0 || !g.volunteer(p) {
+		return nil
+	}
+	theirs, _ := g.ability(p.name)
+	return g.gainsWith(p, theirs, c)
+}
+
+// gainsWith is gains for a director that may take the group.
+func (g *group) gainsWith(p *peer, theirs Ability, c Comparison) []Service {
+	if !c.harmless() || c.Chosen {
 		return nil
 	}
 	other := p.standing(p.group(g.id))
-	theirs, _ := g.ability(p.name)
 	handsBack := theirs.Degraded && !c.equallyDegraded && other.priority < g.standing().priority
 	doubtful := c.Failed || c.Degraded || handsBack || int(p.adv.Reach) < g.c.witnessReplies.best()
 	if other.damped || other.priority == 0 || other.noReach && !g.c.noWitness() || doubtful && !c.Idle {

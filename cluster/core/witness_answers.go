@@ -79,9 +79,9 @@ func (g *group) witnessFrom() time.Duration {
 	return g.suspectAt
 }
 
-// reachesFewer reports whether fewer witnesses answer this director than p.
+// reachesFewer reports whether fewer witnesses answer this director than p. That counts with each Policy.
 func (c *Core) reachesFewer(p *peer) bool {
-	return c.needsWitness() && c.witnessReplies.known && c.witnessReplies.best() < int(p.adv.Reach) && c.cfg.Witnesses == int(p.adv.Witnesses)
+	return c.cfg.Witnesses > 0 && c.witnessReplies.known && c.witnessReplies.best() < int(p.adv.Reach) && c.cfg.Witnesses == int(p.adv.Witnesses)
 }
 
 // witnessPause is the longest pause between requests to witnesses that don't answer.

@@ -15,7 +15,7 @@ import (
 type holderProof struct {
 	Nonce     uint64   // random for each query, never 0; the answer repeats it
 	Signer    [6]byte  // the MAC address of the interface; a bond may send the frame from another one
-	Signature [16]byte // of all that precedes it in the frame
+	Signature [16]byte // of the rest of the frame
 }
 
 // Signed returns an answer with the signature of the director that has this MAC address and key.

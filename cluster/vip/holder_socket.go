@@ -28,7 +28,12 @@ type HolderFrame struct {
 	Answer   bool
 	Lifetime time.Duration // in an answer: of the address; 0: the director doesn't hold it
 
-	proof holderProof // zero if the other director is of a release that doesn't sign
+	// Readiness marks the question whether the director would take the address over, and its answer: see Sealed.
+	// Release 0.7 and earlier ones ignore these frames.
+	Readiness bool
+
+	proof  holderProof // zero if the other director is of a release that doesn't sign
+	sealed string      // the encrypted report in an answer with Readiness
 }
 
 // holderType is the EtherType "Local Experimental 1" of IEEE 802. Other programs may use it,
@@ -46,18 +51,29 @@ type holderFormat struct {
 }
 
 const (
-	holderQuery  = 1
-	holderAnswer = 2
+	holderQuery     = 1
+	holderAnswer    = 2
+	readinessQuery  = 3
+	readinessAnswer = 4 // the report follows holderProof, after its length in two bytes
 )
 
 func (f HolderFrame) encode() []byte {
 	w := holderFormat{holderQuery, f.Addr.As16(), uint16(min((f.Lifetime+time.Second-1)/time.Second, 0xffff))}
-	if f.Answer {
+	switch {
+	case f.Readiness && f.Answer:
+		w.Kind = readinessAnswer
+	case f.Readiness:
+		w.Kind = readinessQuery
+	case f.Answer:
 		w.Kind = holderAnswer
 	}
 	b, _ := binary.Append([]byte(holderMagic), binary.BigEndian, w) // it fails only for types without a fixed size
 	if f.proof.Nonce != 0 {
 		b, _ = binary.Append(b, binary.BigEndian, f.proof)
+	}
+	if f.sealed != "" {
+		b = binary.BigEndian.AppendUint16(b, uint16(len(f.sealed)))
+		b = append(b, f.sealed...)
 	}
 	return b
 }
@@ -66,9 +82,24 @@ func decodeHolderFrame(b []byte) (f HolderFrame, ok bool) {
 	var w holderFormat
 	b, ok = bytes.CutPrefix(b, []byte(holderMagic))
 	n, err := binary.Decode(b, binary.BigEndian, &w)
-	_, _ = binary.Decode(b[n:], binary.BigEndian, &f.proof) // a frame that is too short has none
-	f.Addr, f.Answer, f.Lifetime = netip.AddrFrom16(w.Addr).Unmap(), w.Kind == holderAnswer, time.Duration(w.Seconds)*time.Second
-	return f, ok && err == nil && (f.Answer || w.Kind == holderQuery)
+	proofSize, _ := binary.Decode(b[n:], binary.BigEndian, &f.proof) // a frame that is too short has none
+	f.Addr, f.Lifetime = netip.AddrFrom16(w.Addr).Unmap(), time.Duration(w.Seconds)*time.Second
+	f.Answer = w.Kind == holderAnswer || w.Kind == readinessAnswer
+	f.Readiness = w.Kind == readinessQuery || w.Kind == readinessAnswer
+	if w.Kind == readinessAnswer && f.proof.Nonce != 0 {
+		f.sealed = decodeSealed(b[n+proofSize:])
+	}
+	return f, ok && err == nil && w.Kind >= holderQuery && w.Kind <= readinessAnswer
+}
+
+// decodeSealed returns "" if the report is incomplete.
+func decodeSealed(b []byte) string {
+	var size uint16
+	n, err := binary.Decode(b, binary.BigEndian, &size)
+	if err != nil || len(b[n:]) < int(size) {
+		return ""
+	}
+	return string(b[n:][:size])
 }
 
 // HolderSocket sends and receives holder frames on all interfaces. Its methods other than
@@ -119,7 +150,7 @@ func receiveHolderFrames(ctx context.Context, frames chan<- HolderFrame) error {
 	if err != nil {
 		return err
 	}
-	buf := make([]byte, 64)
+	buf := make([]byte, 1500)
 	for {
 		var n int
 		var sender unix.Sockaddr

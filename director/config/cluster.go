@@ -424,9 +424,6 @@ func (b *clusterReader) quorum() {
 	if b.Isolated == DropIsolated && b.Quorum != WitnessQuorum {
 		warn("isolated", "has no effect with quorum = %q, which uses no witnesses", b.Quorum)
 	}
-	if len(b.Witnesses) > 0 && b.Quorum != WitnessQuorum {
-		warn("witnesses", "has no effect with quorum = %q, which uses no witnesses; to watch a neighbor, write a [[cluster.track]] with gateway", b.Quorum)
-	}
 }
 
 // isNeighbor reports whether an address can be that of a nearby machine that is not a
