@@ -9,7 +9,7 @@ import (
 // some seconds, or at once for a fault that is sure.
 func (g *group) handOverToBetter() bool {
 	c := g.c
-	best := g.best(g.volunteer)
+	best := g.best(func(p *peer) bool { return c.witnessLead(p) <= 0 && g.volunteer(p) }) // any other would hand it back
 	_, off, worst := g.effective()
 	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {

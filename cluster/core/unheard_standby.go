@@ -74,7 +74,7 @@ func (g *group) askReadiness() {
 
 func (g *group) mayLackNetwork() bool {
 	c := g.c
-	if c.witnessReplies.known && c.witnessReplies.best() < c.cfg.Witnesses {
+	if c.comparesWitnesses() && c.witnessReplies.best() < c.cfg.Witnesses {
 		return true
 	}
 	own, _ := g.ability(c.cfg.Name)

@@ -79,9 +79,20 @@ func (g *group) witnessFrom() time.Duration {
 	return g.suspectAt
 }
 
-// reachesFewer reports whether fewer witnesses answer this director than p. That counts with each Policy.
-func (c *Core) reachesFewer(p *peer) bool {
-	return c.cfg.Witnesses > 0 && c.witnessReplies.known && c.witnessReplies.best() < int(p.adv.Reach) && c.cfg.Witnesses == int(p.adv.Witnesses)
+// reachesFewer reports whether fewer witnesses answer this director than p.
+func (c *Core) reachesFewer(p *peer) bool { return c.witnessLead(p) < 0 }
+
+// witnessLead returns how many more witnesses answer this director than p, or 0 if the numbers can't be compared.
+func (c *Core) witnessLead(p *peer) int {
+	if !c.comparesWitnesses() || c.cfg.Witnesses != int(p.adv.Witnesses) {
+		return 0
+	}
+	return c.witnessReplies.best() - int(p.adv.Reach)
+}
+
+// comparesWitnesses is true with Majority, too: its votes show nothing about the other networks of a group.
+func (c *Core) comparesWitnesses() bool {
+	return c.cfg.Quorum != None && c.cfg.Witnesses > 0 && c.witnessReplies.known
 }
 
 // witnessPause is the longest pause between requests to witnesses that don't answer.

@@ -29,7 +29,7 @@ type Cluster struct {
 	Interface string       `toml:"interface"` // default for VIPs; "": by subnet and route
 	Quorum    Quorum       `toml:"quorum"`
 	Isolated  Isolated     `toml:"isolated"`
-	Witnesses []netip.Addr `toml:"witnesses"` // for WitnessQuorum; if empty, the gateway of the VIP's interface
+	Witnesses []netip.Addr `toml:"witnesses"` // unused with NoQuorum; if empty, the gateway of the VIP's interface
 	Sync      Sync         `toml:"sync"`
 	Hooks     RoleHooks    `toml:"hooks"`
 	Tracks    []Track      `toml:"track"`
@@ -422,7 +422,10 @@ func (b *clusterReader) quorum() {
 		}
 	}
 	if b.Isolated == DropIsolated && b.Quorum != WitnessQuorum {
-		warn("isolated", "has no effect with quorum = %q, which uses no witnesses", b.Quorum)
+		warn("isolated", "has no effect with quorum = %q, which needs no witness for a takeover", b.Quorum)
+	}
+	if len(b.Witnesses) > 0 && b.Quorum == NoQuorum {
+		warn("witnesses", "has no effect with quorum = %q, which uses no witnesses; to watch a neighbor, write a [[cluster.track]] with gateway", b.Quorum)
 	}
 }
 
