@@ -52,6 +52,7 @@ type proofs struct {
 	examinedAt  time.Duration // when the last examination ended; 0: none has
 	examineAt   time.Duration // when the next examination is due
 	noMachine   int           // consecutive examinations that found no machine
+	readyAt     time.Duration // when this director last sent its Readiness; 0: never
 }
 
 // everyone is the broadcast address.

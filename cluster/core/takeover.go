@@ -169,7 +169,7 @@ func (g *group) addressSilent(silent bool) (Reason, bool) {
 	if !g.confirmed() {
 		silentSince = max(at, g.probe.openedAt) // no probes were sent in between
 	}
-	if silent && at > h.heard+h.fence && g.probe.on && !c.dueOrWake(silentSince+h.dead) {
+	if silent && at > h.heard+h.fence && g.probe.on && !g.holderYielded() && !c.dueOrWake(silentSince+h.dead) {
 		// The holder's process is alive: nothing else renews its VIPs. A short
 		// time without answers proves as little as a short time without adverts.
 		return g.heldRemote(who), false

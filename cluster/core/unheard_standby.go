@@ -88,9 +88,17 @@ func (in ReadinessAsked) apply(c *Core) {
 			g.overlapEnd = max(g.overlapEnd, c.now+readinessMissed)
 		}
 		if g.wouldTake() {
+			g.probe.proofs.readyAt = c.now
 			c.do(SendReadiness{ID: in.ID, Readiness: g.readiness()})
 		}
 	})
+}
+
+// holderYielded reports whether the holder has just asked this director, and now answers that it no longer has the VIPs.
+func (g *group) holderYielded() bool {
+	p := &g.probe.proofs
+	asked := p.readyAt > 0 && g.c.now < p.readyAt+readinessMissed
+	return asked && p.confirmedAt > 0 && p.confirmedBy == MAC{}
 }
 
 // wouldTake reports whether this director would have the group soon after the holder has dropped it.

@@ -69,6 +69,8 @@ func FuzzHolderFrame(f *testing.F) {
 	f.Add(bytes.Replace(query, []byte{holderQuery}, []byte{9}, 1))
 	answer := HolderFrame{Addr: netip.MustParseAddr("192.0.2.10"), Answer: true, proof: holderProof{Nonce: 1}}
 	f.Add(answer.Signed([6]byte{2}, []byte("another key")).encode())
+	answer.Readiness = true
+	f.Add(answer.Sealed([6]byte{2}, []byte("another key"), []byte("report")).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		frame, ok := decodeHolderFrame(b)
 		if ok && !bytes.HasPrefix(b, frame.encode()) {
