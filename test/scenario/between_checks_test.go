@@ -402,7 +402,7 @@ func TestLossKeepsHealthyServers(t *testing.T) {
 	lab.Within(t, 2*time.Second, "a dead server is noticed all the same", func() bool { return !allServe(f) })
 }
 
-// TestRollingRestart restarts one server after the other. The first one has only its last SYN left when it is needed.
+// TestRollingRestart restarts one server after the other. The first one needs its last SYN to return in time.
 func TestRollingRestart(t *testing.T) {
 	f, webs := farm.NewDR(t, 2)
 	f.StartReady(pairFile("scheduler = \"rr\"\ncheck = { type = \"connect\", interval = \"15s\" }", false))

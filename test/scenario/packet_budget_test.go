@@ -135,7 +135,12 @@ func TestDeathOfLimitedServer(t *testing.T) {
 			kill("soon after the start")
 			time.Sleep(31 * time.Second)
 			kill("the first death")
-			kill("a second one after the return")
+			load := f.Client.Load("http://"+farm.VIP4, lab.Every(100*time.Millisecond))
+			time.Sleep(2 * time.Second)
+			f.webs[0].Close() // the first death has used both SYNs
+			lab.Within(t, defaultInterval, "the check finds a second death", func() bool { return !allServe(f.Farm) })
+			load.Stop()
+			f.webs[0].Reopen()
 			time.Sleep(31 * time.Second)
 			openSessions(f.Farm, 20, 300*time.Millisecond)
 			kill("after false suspicions")

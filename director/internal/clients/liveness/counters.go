@@ -10,7 +10,7 @@ type load struct {
 	sum        counts // of the read in progress
 	settled    int32  // so many active connections are known to be no reason for a suspicion
 	unanswered int32  // new connections since the last sign of life
-	ended      int64 // connections since forget
+	ended      int64 // connections since forget or refuse
 
 	// A server is brisk if many connections in a row have ended without a suspicion.
 	streak  int32
@@ -29,7 +29,7 @@ func (l *load) brisk() bool { return l.streak >= briskStreak<<(2*l.misled) }
 // stalled reports whether the connections of a brisk server have stopped ending. Long connections don't look like that.
 func (l *load) stalled() bool { return l.brisk() && l.unanswered >= stalledFrom }
 
-// failing reports whether more connections are unanswered than have ended since forget. A queue on a busy server is shorter.
+// failing reports whether more connections are unanswered than have ended. The queue of a server that is only busy is shorter.
 func (l *load) failing() bool { return int64(l.unanswered) >= stalledFrom+l.ended }
 
 // update takes the next counts. It reports whether a connection has been open for two reads, while the server gave no sign
@@ -58,6 +58,7 @@ func (l *load) update(now counts) (suspicious bool) {
 // refuse notes that the server has refused a client. The counts show that as a connection that has ended.
 func (l *load) refuse() {
 	l.unanswered += stalledFrom
+	l.ended = 0
 	l.doubted = true
 }
 

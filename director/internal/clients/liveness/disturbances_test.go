@@ -83,7 +83,7 @@ func TestFirstOneBackWithoutBudget(t *testing.T) {
 			}
 			f.do(func() { f.healthy = netip.MustParseAddr("10.0.0.0") })
 			check()
-			f.wantOutdated(t, "after the first one has passed its check", answer == silent)
+			f.wantOutdated(t, "after the first one has passed its check", true)
 			check()
 			f.wantOutdated(t, "after the other one has failed a later check", false)
 		})

@@ -21,7 +21,7 @@ func (s *server) followUpPause(failed time.Duration) time.Duration {
 	if s.rare {
 		return max(500*time.Millisecond, failed/4)
 	}
-	return max(2*time.Second, 3*failed)
+	return max(restartTime, 3*failed)
 }
 
 // followUp ends the failures of the servers that pass their checks, and tries the others that are due.
@@ -35,12 +35,16 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 		if s.failure.Outdated && w.failsStill(s, now) {
 			w.renewFailure(s)
 		}
-		if s.stopCopies != nil || now < s.nextTry || w.followUps.count(now, time.Second) >= followUpsPerSecond {
+		if s.stopCopies != nil || now < s.nextTry {
+			continue
+		}
+		restarting := w.mayBeRestarting(s, now) // it has just answered, so it needs no ARP request
+		if !restarting && w.followUps.count(now, time.Second) >= followUpsPerSecond {
 			continue
 		}
 		left := s.attemptsLeft(now)
 		last := !s.rare && left <= 1 // it is kept for the next death
-		if last && (left <= 0 || !w.isNeeded(s)) {
+		if last && (left <= 0 || !w.isNeeded(s, now)) {
 			s.nextTry = now + 250*time.Millisecond // isNeeded is slow if many have failed
 			continue
 		}
@@ -77,21 +81,28 @@ func (w *Watcher) endFailure(s *server, now time.Duration) {
 		s.roundTrip = min(latest.Duration, singleTimeout)
 	}
 	for _, o := range w.failed {
-		if o != s && o.mayBeBackWith(s, now) {
-			o.failure.Outdated = true
-			o.outdatedAt = now
+		if o == s || !o.mayBeBackWith(s) {
+			continue
+		}
+		o.outdate(now)
+		if w.mayBeRestarting(o, now) {
+			o.nextTry = min(o.nextTry, now+returnLag)
+		} else {
 			o.nextTry = now + returnLag
 		}
 	}
 	w.setFailure(s, nil)
 }
 
+func (s *server) outdate(now time.Duration) {
+	s.failure.Outdated = true
+	s.outdatedAt = now
+	s.load.forget()
+}
+
 // mayBeBackWith reports whether the return of another server outdates the failure of this one.
-func (s *server) mayBeBackWith(other *server, now time.Duration) bool {
+func (s *server) mayBeBackWith(other *server) bool {
 	if s.down || s.failure.Outdated {
-		return false
-	}
-	if s.failure.Refused && s.attemptsLeft(now) <= 0 { // a wrong guess would refuse its clients until the next check
 		return false
 	}
 	sameWay := s.failure.Refused == other.failure.Refused
@@ -100,9 +111,13 @@ func (s *server) mayBeBackWith(other *server, now time.Duration) bool {
 }
 
 // failsStill reports whether the copies of its SYN or a health check have failed since the server's failure was outdated.
+// If it has refused connections and no SYN is left, its clients count, too.
 func (w *Watcher) failsStill(s *server, now time.Duration) bool {
 	if s.stopCopies != nil {
 		return now >= s.outdatedAt+returnLag
+	}
+	if s.failure.Refused && s.attemptsLeft(now) <= 0 && s.load.doubted && s.load.failing() {
+		return true
 	}
 	return slices.ContainsFunc(s.reals, func(r real) bool {
 		status, _ := w.checks.Status(r.id)
@@ -112,15 +127,18 @@ func (w *Watcher) failsStill(s *server, now time.Duration) bool {
 
 func (w *Watcher) renewFailure(s *server) {
 	s.failure.Outdated = false
+	s.failure.Readmitted = false
 	w.publish()
 }
 
-// isNeeded reports whether a server is worth its last SYN: its failure is outdated, or another server of one of its
-// virtual services has failed well after it, as in a rolling restart.
-func (w *Watcher) isNeeded(s *server) bool {
-	return s.failure.Outdated || slices.ContainsFunc(w.failed, func(o *server) bool {
-		return o.failure.Since.Sub(s.failure.Since) > together && o.sharesService(s)
-	})
+// isNeeded reports whether a server is worth its last SYN: it is probably back.
+func (w *Watcher) isNeeded(s *server, now time.Duration) bool {
+	return s.failure.Outdated || w.mayBeRestarting(s, now) || slices.ContainsFunc(w.failed, s.failedBefore)
+}
+
+// failedBefore reports whether another server of one of its virtual services has failed well after it, as in a rolling restart.
+func (s *server) failedBefore(other *server) bool {
+	return other.failure.Since.Sub(s.failure.Since) > together && other.sharesService(s)
 }
 
 func (w *Watcher) recheck(ctx context.Context, s *server) {
@@ -141,6 +159,9 @@ func (w *Watcher) applyFollowUp(ctx context.Context, s *server, a answer, now ti
 		s.nextTry = max(s.nextTry, now+ownWindow)
 	case a.Refused && !s.failure.Refused:
 		w.setFailure(s, &Failure{Refused: true, Reason: a.Reason, Since: s.failure.Since})
+		if now >= s.nextTry { // a copy of the first SYN has found that out
+			s.nextTry = now + s.followUpPause(0)
+		}
 	}
 }
 

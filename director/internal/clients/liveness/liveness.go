@@ -52,8 +52,10 @@ type Failure struct {
 	Reason  string
 	Since   time.Time
 
-	// A server that failed together with it is back, so it is probably back, too. That is no reason to begin a suspension.
+	// It is probably back, because of what another server did. That is no reason to begin a suspension.
 	Outdated bool
+	// The failure is outdated, and too few other servers are left. That ends a suspension, too.
+	Readmitted bool `json:"-"`
 }
 
 // Input is what a Watcher watches. Nothing in it may be modified.

@@ -1,0 +1,50 @@
+package liveness
+
+import "time"
+
+// restartTime after a refusal, a server gets a SYN even if that is its last one. Most refusals are short restarts.
+const restartTime = 1200 * time.Millisecond
+
+// mayBeRestarting reports whether a server has only just begun to refuse. That lasts a while beyond restartTime, because
+// rounds can be late.
+func (w *Watcher) mayBeRestarting(s *server, now time.Duration) bool {
+	return s.failure.Refused && w.began.Add(now).Sub(s.failure.Since) < 2*restartTime
+}
+
+// recallEarlier is for a server that has just failed. In a rolling restart, those that refused before it are back by now.
+// They get a SYN at once. Without budget only clients can try them, which is worth the risk if too few others serve.
+func (w *Watcher) recallEarlier(latest *server, now time.Duration) {
+	var untried []*server
+	for _, s := range w.failed {
+		if !s.failure.Refused || s.down || !s.failedBefore(latest) {
+			continue
+		}
+		if s.attemptsLeft(now) > 0 {
+			s.nextTry = now
+		} else if !s.failure.Readmitted {
+			untried = append(untried, s)
+		}
+	}
+	if len(untried) == 0 || w.mostServeBeside(latest) {
+		return
+	}
+	for _, s := range untried {
+		s.outdate(now)
+		s.failure.Readmitted = true
+	}
+}
+
+// mostServeBeside reports whether more servers of a server's virtual services have clients than have failed.
+func (w *Watcher) mostServeBeside(s *server) bool {
+	var serving, failed int
+	for _, o := range w.all {
+		switch {
+		case !o.sharesService(s):
+		case o.down || o.failure != nil && !o.failure.Readmitted:
+			failed++
+		case o.load.counts != counts{}: // not so a backup
+			serving++
+		}
+	}
+	return serving > failed
+}

@@ -1,0 +1,36 @@
+package liveness
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+)
+
+// restart lets all servers refuse their clients for a while.
+func (f *farm) restart(t *testing.T, lasts time.Duration) {
+	t.Helper()
+	f.answers(refuses)
+	f.do(func() { f.clients = &load{streak: briskStreak, unanswered: stalledFrom} })
+	f.want(t, lasts, "connection refused")
+	f.answers(accepts)
+	f.do(func() { f.clients = &load{} })
+}
+
+func TestShortRestartOfManyPorts(t *testing.T) {
+	for _, interval := range []time.Duration{2 * time.Second, checker.DefaultInterval, time.Minute, time.Hour} {
+		t.Run(interval.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := runFarm(t, 10, checkOf(80, interval), checker.Up, accepts)
+				f.do(func() { f.clients = &load{} })
+				time.Sleep(ownWindow)
+				for range 3 {
+					f.restart(t, time.Second)
+					f.want(t, 800*time.Millisecond, "")
+					time.Sleep(ownWindow)
+				}
+			})
+		})
+	}
+}
