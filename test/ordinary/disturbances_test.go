@@ -13,7 +13,7 @@ import (
 type disturbance struct {
 	name    string
 	do      func(*testFarm)
-	refuses bool // the manual lets a server that has refused connections wait for its next check
+	refuses time.Duration // each server refuses connections for so long
 }
 
 const pause = 2 * time.Second
@@ -23,14 +23,19 @@ var disturbances = []disturbance{
 	{name: "pause-all", do: func(f *testFarm) { lose(100, pause, f.servers[0].Host, f.servers[1].Host) }},
 	{name: "pause-director", do: func(f *testFarm) { lose(100, pause, f.directors[0].Host) }},
 	{name: "packet-loss", do: func(f *testFarm) { lose(10, 15*time.Second, f.servers[0].Host, f.servers[1].Host) }},
-	{name: "rolling-restart", refuses: true, do: func(f *testFarm) {
+	rollingRestart("rolling-restart", pause),
+	rollingRestart("short-restarts", 800*time.Millisecond),
+}
+
+func rollingRestart(name string, lasts time.Duration) disturbance {
+	return disturbance{name: name, refuses: lasts, do: func(f *testFarm) {
 		for _, s := range f.servers[:2] {
 			s.stop()
-			time.Sleep(pause)
+			time.Sleep(lasts)
 			s.start()
 			time.Sleep(time.Second)
 		}
-	}},
+	}}
 }
 
 // lose drops packets in both directions at the machines' ports on the servers' segment.
@@ -82,12 +87,13 @@ func (d disturbance) run(t *testing.T, s setup) {
 			t.Errorf("%s: got %d, want at most %d", what, got, want)
 		}
 	}
-	if d.refuses {
+	if d.refuses > 0 {
 		if yardstick.failed == 0 {
 			t.Error("no user of the yardstick has noticed the disturbance")
 		}
 		yardstick.failed += users // one more request of each may fall into a restart
-	} else {
+	}
+	if d.refuses < time.Second { // the manual lets a server wait for its next check after a longer restart
 		atMost("the busiest server's share soon after", got.soon, yardstick.soon+chance)
 	}
 	atMost("failed requests", got.failed, yardstick.failed)
