@@ -20,6 +20,7 @@ type director struct {
 	*farm.Director
 	farm     *testFarm
 	addr     string
+	number   int // in its address on each segment
 	priority int
 	proxy    *lab.Web // the program that it tracks, if any
 }

@@ -153,7 +153,7 @@ func (f *testFarm) newDirector(priority int) *director {
 	n := f.directorsMade
 	h := f.machine(fmt.Sprint("lb", n), n+1, front, back, cable)
 	h.Route("default", f.addr(front, 254))
-	d := &director{Director: farm.NewDirector(f.t, h), farm: f, addr: f.addr(cable, n+1), priority: priority}
+	d := &director{Director: farm.NewDirector(f.t, h), farm: f, addr: f.addr(cable, n+1), number: n + 1, priority: priority}
 	for _, equip := range f.equipment {
 		equip(d)
 	}

@@ -61,12 +61,16 @@ func historyCells() (cells []cell) {
 
 func randomHistory(s setup, seed int) (h history) {
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
-	possible := slices.DeleteFunc(slices.Clone(pastChores), func(c chore) bool { return c.needs&s.lacks != 0 })
 	for range 2 + random.IntN(3) {
-		h.past = append(h.past, possible[random.IntN(len(possible))].name)
+		h.past = append(h.past, randomChore(s, random))
 	}
 	h.failure = failures[random.IntN(len(failures))].name
 	return h
+}
+
+func randomChore(s setup, random *rand.Rand) string {
+	possible := slices.DeleteFunc(slices.Clone(pastChores), func(c chore) bool { return c.needs&s.lacks != 0 })
+	return possible[random.IntN(len(possible))].name
 }
 
 const (
@@ -83,14 +87,7 @@ func (h history) run(t *testing.T, s setup) {
 	var logs string
 	ok := t.Run("old", func(t *testing.T) {
 		old = newFarm(t, s, prepareHistory)
-		old.startAll()
-		for _, name := range h.past {
-			choreNamed(pastChores, name).do(old)
-			time.Sleep(2 * time.Second)
-			old.awaitAnswer(old.vip, "")
-		}
-		time.Sleep(restTime)
-		old.expectCleanStatus()
+		old.startWithPast(h.past...)
 		holder = slices.Index(old.directors, old.holder())
 		got = h.outage(old)
 		for _, d := range old.directors {
@@ -112,6 +109,17 @@ func (h history) run(t *testing.T, s setup) {
 	if got > want+sameOutage {
 		t.Errorf("%s: the outage lasts %v, want %v as on a new farm. The old one:\n%s", h.failure, got, want, logs)
 	}
+}
+
+func (f *testFarm) startWithPast(past ...string) {
+	f.startAll()
+	for _, name := range past {
+		choreNamed(pastChores, name).do(f)
+		time.Sleep(2 * time.Second)
+		f.awaitAnswer(f.vip, "")
+	}
+	time.Sleep(restTime)
+	f.expectCleanStatus()
 }
 
 func prepareHistory(f *testFarm) {

@@ -76,7 +76,7 @@ func selectCells() (cells []cell, _ error) {
 			}
 		}
 	}
-	for _, c := range slices.Concat(tableCells(), historyCells()) {
+	for _, c := range slices.Concat(tableCells(), historyCells(), lastingCells()) {
 		sampled := *pattern == "sample" && c.inCI
 		if !sampled && !wanted.MatchString(c.String()) {
 			continue
