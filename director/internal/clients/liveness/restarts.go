@@ -5,10 +5,10 @@ import "time"
 // restartTime after a refusal, a server gets a SYN even if that is its last one. Most refusals are short restarts.
 const restartTime = 1200 * time.Millisecond
 
-// mayBeRestarting reports whether a server has only just begun to refuse. That lasts a while beyond restartTime, because
-// rounds can be late.
+// mayBeRestarting reports whether a server was only just suspended for a refusal. That lasts a while beyond restartTime,
+// because rounds can be late.
 func (w *Watcher) mayBeRestarting(s *server, now time.Duration) bool {
-	return s.failure.Refused && w.began.Add(now).Sub(s.failure.Since) < 2*restartTime
+	return s.suspendable && s.failure.Refused && w.began.Add(now).Sub(s.failure.Since) < 2*restartTime
 }
 
 // recallEarlier is for a server that has just failed. In a rolling restart, those that refused before it are back by now.
@@ -16,12 +16,12 @@ func (w *Watcher) mayBeRestarting(s *server, now time.Duration) bool {
 func (w *Watcher) recallEarlier(latest *server, now time.Duration) {
 	var untried []*server
 	for _, s := range w.failed {
-		if !s.failure.Refused || s.down || !s.failedBefore(latest) {
+		if !s.failure.Refused || !s.failedBefore(latest) {
 			continue
 		}
 		if s.attemptsLeft(now) > 0 {
 			s.nextTry = now
-		} else if !s.failure.Readmitted {
+		} else if !s.failure.Readmitted && !s.down {
 			untried = append(untried, s)
 		}
 	}

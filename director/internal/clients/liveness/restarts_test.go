@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
 )
 
 // restart lets all servers refuse their clients for a while.
@@ -16,6 +17,25 @@ func (f *farm) restart(t *testing.T, lasts time.Duration) {
 	f.want(t, lasts, "connection refused")
 	f.answers(accepts)
 	f.do(func() { f.clients = &load{} })
+}
+
+func TestServerThatKeepsItsWeightKeepsItsLastSYN(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := runDefaultFarm(t, 1, accepts)
+		f.do(func() { f.clients = &load{} })
+		in := *f.input.Load()
+		persistent := in.Config.Virtuals[0]
+		persistent.Service.Timeout = 300
+		in.Config = &config.Config{Virtuals: []config.Virtual{persistent}}
+		f.Set(in)
+		time.Sleep(ownWindow)
+		f.restart(t, 5*time.Second)
+		f.do(func() {
+			if got := len(f.syns); got != 1 {
+				t.Errorf("%d SYNs, want 1", got)
+			}
+		})
+	})
 }
 
 func TestShortRestartOfManyPorts(t *testing.T) {

@@ -37,6 +37,8 @@ type server struct {
 	// the server has answered one, or if a health check connects to the same port.
 	trusted, checked bool
 
+	suspendable bool // in one of its virtual services
+
 	suspected bool
 	down      bool   // by the verdict on one of its real servers
 	mute      bool   // it has just stopped answering pings
@@ -137,6 +139,7 @@ func newServers(in Input, before servers, now time.Duration) servers {
 			if s.reals == nil {
 				out.all = append(out.all, s)
 				s.checkRuns = 0
+				s.suspendable = false
 				s.checked, s.rare = false, true
 			}
 			if check := (sharedCheck{s, r.Check}); !counted[check] || len(r.Further) > 0 {
@@ -146,6 +149,7 @@ func newServers(in Input, before servers, now time.Duration) servers {
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
 			s.reals = append(s.reals, real{&v.Service.ServiceKey, &v.Reals[j].Addr, in.IDs[pair]})
 			s.checked = s.checked || checked
+			s.suspendable = s.suspendable || MaySuspend(v)
 			s.trusted = s.trusted || checked
 			if !slices.Contains(out.byAddr[r.Addr], s) {
 				out.byAddr[r.Addr] = append(out.byAddr[r.Addr], s)
@@ -156,6 +160,16 @@ func newServers(in Input, before servers, now time.Duration) servers {
 		}
 	}
 	return out
+}
+
+// MaySuspend reports whether weight 0 for a moment is harmless to the clients of a virtual service.
+func MaySuspend(v *config.Virtual) bool {
+	// Without their fallback flag, sh and mh would refuse the clients of a suspended real server. With quiescent = false,
+	// the file asks for another real server.
+	mayGetFlag := !v.Quiescent && v.Service.Scheduler != "dh"
+	refuses := v.Service.RefusesClients() && !mayGetFlag
+	persistent := v.Service.Timeout > 0
+	return !refuses && !persistent && !v.Exclusive
 }
 
 // targetOf returns the TCP port of a real server, and whether a health check connects to it. A real server
