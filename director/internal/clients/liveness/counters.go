@@ -10,7 +10,7 @@ type load struct {
 	sum        counts // of the read in progress
 	settled    int32  // so many active connections are known to be no reason for a suspicion
 	unanswered int32  // new connections since the last sign of life
-	ended      int64 // connections since forget or refuse
+	ended      int64  // connections since forget or refuse
 
 	// A server is brisk if many connections in a row have ended without a suspicion.
 	streak  int32
