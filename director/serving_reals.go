@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -76,24 +77,13 @@ type holdersView struct {
 func (d *Director) askHolders(ctx context.Context, pairs []table.Pair) holdersView {
 	h := holdersView{uses: map[table.Pair]use{}, by: map[table.Pair][]string{}}
 	ask := func(director string, send func(question []byte) ([]byte, error)) {
-		for part := range slices.Chunk(pairs, usesPerMessage) {
-			var question []byte
-			for _, p := range part {
-				question = binary.BigEndian.AppendUint64(question, member.DrainID(p))
-			}
-			answer, err := send(question)
-			if errors.Is(err, override.ErrEarlierRelease) {
-				h.earlier = append(h.earlier, director)
-			}
-			if len(answer) != len(part) {
-				return
-			}
-			for i, p := range part {
-				if u := use(answer[i]); u != useUnseen {
-					if h.by[p] = append(h.by[p], director); len(h.by[p]) == 1 || u < h.uses[p] {
-						h.uses[p] = u
-					}
-				}
+		uses, err := askUses(pairs, send)
+		if errors.Is(err, override.ErrEarlierRelease) {
+			h.earlier = append(h.earlier, director)
+		}
+		for p, u := range uses {
+			if h.by[p] = append(h.by[p], director); len(h.by[p]) == 1 || u < h.uses[p] {
+				h.uses[p] = u
 			}
 		}
 	}
@@ -104,6 +94,37 @@ func (d *Director) askHolders(ctx context.Context, pairs []table.Pair) holdersVi
 		}
 	}
 	return h
+}
+
+// askUses returns the answers of one director, except for useUnseen. With an error, they are only some.
+func askUses(pairs []table.Pair, send func(question []byte) ([]byte, error)) (map[table.Pair]use, error) {
+	uses := map[table.Pair]use{}
+	for part := range slices.Chunk(pairs, usesPerMessage) {
+		var question []byte
+		for _, p := range part {
+			question = binary.BigEndian.AppendUint64(question, member.DrainID(p))
+		}
+		answer, err := send(question)
+		if len(answer) != len(part) {
+			return uses, cmp.Or(err, errors.New("incomplete answer"))
+		}
+		for i, p := range part {
+			if u := use(answer[i]); u != useUnseen {
+				uses[p] = u
+			}
+		}
+	}
+	return uses, nil
+}
+
+// inService implements override.Replicator.InService.
+func (d *Director) inService(ctx context.Context, director string, pairs []table.Pair) (map[table.Pair]bool, error) {
+	uses, err := askUses(pairs, func(q []byte) ([]byte, error) { return d.replicator.Ask(ctx, director, q) })
+	in := map[table.Pair]bool{}
+	for p, u := range uses {
+		in[p] = u > useUnfit
+	}
+	return in, err
 }
 
 // checkKeep returns an error if a virtual service would have fewer than keep real servers that serve without those in out.

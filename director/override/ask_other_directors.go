@@ -17,6 +17,8 @@ const (
 	msgLock   = 'l' // request: token; reply: 1 if the token has the lock now, otherwise 0
 	msgUnlock = 'u' // request: token; reply: 1
 	msgAsk    = 'a' // request and reply: see Replicator.Answer
+	msgEnds   = 'e' // reply: digest 8 of the records with Ended
+	msgUsages = 's' // request: hash 8 of each dispute; reply: usage 1 of each
 )
 
 const (
@@ -111,6 +113,11 @@ func (r *Replicator) answerMore(ctx context.Context, body []byte) []byte {
 	case len(body) == 0:
 	case body[0] == msgLock || body[0] == msgUnlock:
 		return r.lease.answer(body[0], string(body[1:]))
+	case body[0] == msgEnds:
+		sum := r.snapshot().endsDigest()
+		return sum[:]
+	case body[0] == msgUsages:
+		return r.answerUsages(body[1:])
 	case body[0] == msgAsk && r.Answer != nil:
 		return r.Answer(ctx, body[1:])
 	}

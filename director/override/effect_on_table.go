@@ -165,7 +165,7 @@ func Stored(base *config.Config) (*config.Config, Effects, error) {
 // Applied is like [Stored], for overrides that were read already.
 func (b Set) Applied(base *config.Config) (*config.Config, Effects, error) {
 	cfg := b.withReals(base)
-	set, _ := b.SetConfigured(configuredKeys(cfg, base))
+	set, _ := b.SetConfigured(configuredKeys(&realIndex{cfg: cfg}, base))
 	names, err := readMaintenance(cfg.Director.MaintenanceDir)
 	if err != nil {
 		return nil, nil, err
@@ -185,18 +185,14 @@ func (b Set) withReals(cfg *config.Config) *config.Config {
 }
 
 // configuredKeys returns a function that reports whether a key covers a real
-// server in cfg. For the keys of `ipvsd real`, it looks in base, which lacks the
+// server in reals. For the keys of `ipvsd real`, it looks in base, which lacks the
 // changes of that command; such a key without an address means the virtual service.
-func configuredKeys(cfg, base *config.Config) func(Key) bool {
+func configuredKeys(reals *realIndex, base *config.Config) func(Key) bool {
 	return func(k Key) bool {
 		if k.Setting {
 			_, found := findReal(base, table.Pair{Service: k.Service, Real: k.Real})
 			return found || !k.Real.IsValid() && slices.ContainsFunc(base.Virtuals, func(v config.Virtual) bool { return v.Service.ServiceKey == k.Service })
 		}
-		return slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool {
-			return slices.ContainsFunc(v.Reals, func(r config.Real) bool {
-				return k.Covers(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr})
-			})
-		})
+		return len(reals.covered(k)) > 0
 	}
 }

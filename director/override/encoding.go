@@ -36,6 +36,7 @@ func (m *Override) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	m.Setting, m.Deadline, m.Done = m.Wish.isSetting(), truncateTime(m.Deadline), truncateTime(m.Done)
+	m.Ended = m.Ended && m.canEnd()
 	return m.check()
 }
 
@@ -92,9 +93,26 @@ func NewDrainResult(p table.Pair, of Version, at time.Time, cut uint32) Override
 }
 
 // Digest returns a hash of the records. It is equal for sets with equal
-// records.
+// records. It ignores Ended, which earlier releases don't store.
 func (b Set) Digest() [8]byte {
-	sum := sha256.Sum256(encode(b.Records()))
+	records := b.Records()
+	for i := range records {
+		records[i].Ended = false
+	}
+	sum := sha256.Sum256(encode(records))
+	return [8]byte(sum[:8])
+}
+
+// endsDigest returns a hash of what Digest ignores.
+func (b Set) endsDigest() [8]byte {
+	var keys []Key
+	for _, m := range b.records {
+		if m.Ended {
+			keys = append(keys, m.Key)
+		}
+	}
+	slices.SortFunc(keys, Key.compare)
+	sum := sha256.Sum256(encode(keys))
 	return [8]byte(sum[:8])
 }
 

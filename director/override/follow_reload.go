@@ -157,7 +157,10 @@ func (b Set) inherit(from []server, p table.Pair) (Override, bool) {
 		return Override{}, false
 	}
 	hold, key := from[0].hold, Key{Service: p.Service, Real: p.Real}
-	version := Version{Time: max(hold.Since.UnixNano(), b.ended[key].Time+1), Director: hold.Director}
+	version := Version{Time: hold.Since.UnixNano(), Director: hold.Director}
+	if old, ok := b.records[recordID{key: key}]; ok && b.hasEnded(old) {
+		version.Time = max(version.Time, old.Version.Time+1)
+	}
 	var deadline time.Time
 	if hold.Deadline != nil {
 		deadline = *hold.Deadline

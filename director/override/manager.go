@@ -34,6 +34,8 @@ type Manager struct {
 	cfg         *config.Config      // with them
 	changes     []config.RealChange // what they are
 	events      []event.Event       // about them, since the last Update
+	reals       *realIndex          // of cfg
+	installed   time.Time           // the start of this process if it found no state; otherwise zero
 	configured  func(Key) bool
 	set         Set
 	postponed   bool                 // ending overrides waits for the end of Trial
@@ -47,6 +49,8 @@ type Manager struct {
 	maintenance *maintenance
 
 	published atomic.Pointer[Set]
+	loaded    Set                       // as Load has read it; it never changes once something is published
+	disputes  atomic.Pointer[[]dispute] // never older than published
 	changed   worker.Signal
 }
 
@@ -91,7 +95,10 @@ func (m *Manager) Load(ctx context.Context) {
 	if err != nil {
 		m.log.Error("not all requests of operators could be read (drain, disable, enable)", "err", err)
 	}
-	m.set = set
+	if text, err := state.Services.Read(m.cfg.Director.StateDir); text == nil && err == nil {
+		m.installed = time.Now()
+	}
+	m.set, m.loaded = set, set
 	m.published.Store(&set)
 	m.replace(set)
 	m.events = nil // an earlier process has recorded them
@@ -128,11 +135,13 @@ func (m *Manager) Merge(records []Override) bool {
 // replace replaces the overrides, after it has dropped those whose real server
 // left the configuration, unless that is on trial. It reports whether anything changed.
 func (m *Manager) replace(set Set) bool {
+	set = set.endBefore(m.installed)
 	m.configure(m.base, set)
 	var lost []Override
 	if m.postponed = m.Trial.Load() != nil; !m.postponed {
 		set, lost = set.SetConfigured(m.configured)
 	}
+	m.publishDisputes(set)
 	if set.Equal(m.set) {
 		return false
 	}
@@ -144,6 +153,15 @@ func (m *Manager) replace(set Set) bool {
 	m.published.Store(&set)
 	m.changed.Set()
 	return true
+}
+
+// publishDisputes wakes the Replicator if it has one to settle. That can happen although no override changes.
+func (m *Manager) publishDisputes(set Set) {
+	list := m.findDisputes(set)
+	m.disputes.Store(&list)
+	if slices.ContainsFunc(list, func(d dispute) bool { return !d.applies }) {
+		m.changed.Set()
+	}
 }
 
 // Save writes the overrides to disk if they have changed. An error, such as a

@@ -26,9 +26,9 @@ type Set struct {
 	// since the override was created. ended has those that are over because
 	// their real server left the configuration. Each director decides this from
 	// its own configuration, so that one with a newer configuration does not
-	// bring a real server back on the others.
+	// bring a real server back on the others; see ended_overrides.go.
 	inConfig map[Key]bool
-	ended    map[Key]Version
+	ended    map[Key]ending
 }
 
 // Next returns the version for a new override: newer than all known ones.
@@ -72,11 +72,6 @@ func (b Set) Newest(p table.Pair) (best Override, found bool) {
 	return best, found
 }
 
-func (b Set) hasEnded(m Override) bool {
-	v, ok := b.ended[m.Key]
-	return ok && m.Version.Compare(v) <= 0
-}
-
 // Done returns the result of the drain m for one real server.
 func (b Set) Done(p table.Pair, m Override) (Override, bool) {
 	d, ok := b.records[NewDrainResult(p, m.Version, time.Time{}, 0).id()]
@@ -93,19 +88,29 @@ func (b Set) Equal(o Set) bool {
 
 // Merge adds records. changed reports whether any of them was new.
 func (b Set) Merge(records []Override) (out Set, changed bool) {
-	out = b
-	if out.records = maps.Clone(b.records); out.records == nil {
-		out.records = map[recordID]Override{}
+	if !slices.ContainsFunc(records, b.lacks) {
+		return b, false
 	}
+	out = b.withOwnMaps()
 	for _, m := range records {
-		if old, ok := out.records[m.id()]; !ok || m.newer(old) {
-			out.records[m.id()] = m
+		if !out.lacks(m) {
+			continue
 		}
+		if old := out.records[m.id()]; old.Wish != "" && !m.continues(old) {
+			delete(out.inConfig, m.Key)
+		}
+		out.records[m.id()] = m
 	}
 	if out = out.prune(); maps.Equal(out.records, b.records) {
 		return b, false
 	}
 	return out, true
+}
+
+// lacks reports whether a record is missing from b, or newer than there.
+func (b Set) lacks(m Override) bool {
+	old, ok := b.records[m.id()]
+	return !ok || m.newer(old)
 }
 
 // prune drops entries that no longer have an effect. The caller must own the
@@ -123,9 +128,9 @@ func (b Set) prune() Set {
 	})
 	b.inConfig, b.ended = maps.Clone(b.inConfig), maps.Clone(b.ended)
 	maps.DeleteFunc(b.inConfig, func(k Key, _ bool) bool { _, ok := b.records[recordID{key: k}]; return !ok })
-	maps.DeleteFunc(b.ended, func(k Key, v Version) bool {
+	maps.DeleteFunc(b.ended, func(k Key, e ending) bool {
 		m, ok := b.records[recordID{key: k}]
-		return !ok || m.Version.Compare(v) > 0
+		return !ok || m.Version.Compare(e.Version) > 0
 	})
 	return b
 }
@@ -136,7 +141,7 @@ func (b Set) dropOldest() Set {
 	for _, m := range b.records {
 		switch {
 		case m.Director != "" || m.Wish == "": // there are as many as directors and drains
-		case m.inactive():
+		case m.inactive() && !m.isTombstone(): // a tombstone stays as long as its override would have
 			enabled = append(enabled, m)
 		case !b.inConfig[m.Key]:
 			absent = append(absent, m)
@@ -160,35 +165,32 @@ func (b Set) dropOldest() Set {
 // over now: a real server that leaves the configuration and comes back counts
 // as a new one. An override for a real server that has not been in the
 // configuration yet stays, because another director may already have a
-// configuration with it. An operator's AddReal is over, too, once the file has the
-// real server.
+// configuration with it, unless it has ended there. An operator's AddReal is over,
+// too, once the file has the real server.
 func (b Set) SetConfigured(named func(Key) bool) (out Set, lost []Override) {
-	out = b
-	out.inConfig, out.ended = maps.Clone(b.inConfig), maps.Clone(b.ended)
-	if out.inConfig == nil {
-		out.inConfig = map[Key]bool{}
-	}
-	if out.ended == nil {
-		out.ended = map[Key]Version{}
-	}
-	for _, m := range b.records {
-		if m.Wish == "" || m.Director != "" || m.inactive() || b.hasEnded(m) {
+	out = b.withOwnMaps()
+	for id, m := range b.records {
+		if !m.canEnd() {
 			continue
 		}
 		k := m.Key
-		present, replaced := named(k), false
-		if m.Wish == AddReal { // the file must have the virtual service, but not the real server
-			present, replaced = named(Key{Service: k.Service, Setting: true}), present
-		}
+		replaced := m.Wish == AddReal && named(k)
 		switch {
-		case present && !replaced:
+		case b.hasEnded(m):
+		case m.fits(named):
 			out.inConfig[k] = true
 		case replaced || b.inConfig[k]:
-			out.ended[k] = m.Version
+			out.ended[k] = ending{Version: m.Version}
 			delete(out.inConfig, k)
 			if !replaced {
 				lost = append(lost, m)
 			}
+		case m.Ended:
+			out.ended[k] = ending{Version: m.Version, Reported: true}
+		}
+		if out.hasEnded(m) {
+			m.Ended = true
+			out.records[id] = m
 		}
 	}
 	slices.SortFunc(lost, func(a, b Override) int { return a.Key.compare(b.Key) })
@@ -216,8 +218,5 @@ func (b Set) Records() []Override {
 // than there.
 func (b Set) MissingFrom(theirs []Override) []Override {
 	known, _ := Set{}.Merge(theirs)
-	return slices.DeleteFunc(b.Records(), func(m Override) bool {
-		old, ok := known.records[m.id()]
-		return ok && !m.newer(old)
-	})
+	return slices.DeleteFunc(b.Records(), func(m Override) bool { return !known.lacks(m) })
 }

@@ -10,6 +10,7 @@
 //   - send_to_other_directors.go: how requests reach the other directors, and how long an operator waits for them
 //   - ask_other_directors.go: the lock of `--keep`; follow_reload.go: which new real servers of a file stay out
 //   - merge_overrides.go: which request counts, how many are kept, and that one ends when its server leaves the file
+//   - ended_overrides.go: how the other directors learn of that end; agreement.go: what counts if the server returns
 //   - manager.go: journal entries about requests, and what follows if they can't be saved; state_file.go: also a
 //     damaged file; encoding.go: invalid requests from other directors; format_version.go, and
 //     future_version_for_tests.go, which simulates a later version
@@ -139,6 +140,7 @@ type Override struct {
 	Reason   string    `json:"reason,omitempty"`  // as the operator gave it
 	Done     time.Time `json:"done,omitzero"`     // of a result: when the drain ended
 	Cut      uint32    `json:"cut,omitempty"`     // of a result: connections that were cut at the deadline; 0: all had ended
+	Ended    bool      `json:"ended,omitempty"`   // on some director, by a change of its configuration; others may still apply it
 }
 
 // inactive reports whether the override only cancels older ones.
@@ -181,5 +183,8 @@ func (m Override) id() recordID {
 func (m Override) newer(o Override) bool {
 	c := cmp.Or(m.Version.Compare(o.Version), cmp.Compare(m.Wish, o.Wish), cmp.Compare(m.Weight, o.Weight), m.Deadline.Compare(o.Deadline),
 		cmp.Compare(m.By, o.By), cmp.Compare(m.Reason, o.Reason), o.Done.Compare(m.Done), cmp.Compare(m.Cut, o.Cut))
+	if c == 0 {
+		return m.Ended && !o.Ended
+	}
 	return c > 0
 }

@@ -5,15 +5,21 @@ import (
 	"encoding/binary"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // Protocol with which directors replicate operators' overrides. Each request
 // begins with MsgOverrides and one of the bytes below; each reply begins with
-// MsgOverrides. A director that finds a different digest fetches the other
+// MsgOverrides. A director that finds a different digest sends what has changed
+// since the last comparison. If the digests still differ, it fetches the other
 // director's records, merges them and sends back those that the other one
 // lacks. It compares digests after each change, when a director appears, and
 // every replicateEvery, because a message or a director may have been lost.
@@ -29,7 +35,8 @@ const (
 
 const (
 	replicateEvery   = 30 * time.Second
-	retryAfter       = 5 * time.Second // if a comparison has failed; also the limit for one
+	retryAfter       = 5 * time.Second // if a comparison has failed
+	compareTimeout   = 2 * time.Minute // for all records over a slow link; each request has its own limit
 	peerScanInterval = time.Second     // between two checks whether a missing director is back
 	mergeTimeout     = 800 * time.Millisecond
 	pushTimeout      = 2 * time.Second // how long an operator waits for the other directors
@@ -58,10 +65,18 @@ type Replicator struct {
 	// Answer replies to Ask of another director, with at least one byte. It must be set before the Manager's Load.
 	Answer func(ctx context.Context, question []byte) []byte
 
+	// With these three, the directors agree on overrides that have ended on only some of them. Set all or none, like Answer.
+	// InService returns the real servers that another director has and whose address it holds: true unless they are down or out.
+	Holds     func(table.ServiceKey) bool             // whether this director holds the address
+	Resume    func(context.Context, []Override) error // has the director's loop call Manager.Resume
+	InService func(ctx context.Context, director string, pairs []table.Pair) (map[table.Pair]bool, error)
+
+	cached  atomic.Pointer[snapshot]
+	sent    sync.Map // by director: the last *Set that it has received whole
 	lease   lease
 	first   firstAnswers
 	peers   Peers
-	manager *Manager // only Published and Changed
+	manager *Manager // only what it publishes
 	merge   func(ctx context.Context, records []Override) error
 	log     *slog.Logger
 }
@@ -94,6 +109,10 @@ func (r *Replicator) Run(ctx context.Context) {
 			continue
 		}
 		pause = replicateEvery
+		disputes := r.disputes(false)
+		if len(disputes) > 0 {
+			pause = peerScanInterval
+		}
 		alive := map[string]time.Time{}
 		var due []string
 		for _, p := range others {
@@ -108,10 +127,14 @@ func (r *Replicator) Run(ctx context.Context) {
 			}
 		}
 		synced = alive // another one is compared at once when it is back
-		limited, cancel := context.WithTimeout(ctx, retryAfter)
+		limited, cancel := context.WithTimeout(ctx, compareTimeout)
 		errs := peers.AskAll(due, func(name string) error { return r.syncWith(limited, name) })
+		err := errors.Join(errs...)
+		if err == nil && len(disputes) > 0 {
+			err = r.settle(limited, disputes, slices.Collect(maps.Keys(alive)))
+		}
 		cancel()
-		if err := errors.Join(errs...); err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil {
 			r.log.Debug("overrides not synchronized", "directors", due, "err", err)
 			pause = min(pause, retryAfter)
 			clear(synced)
@@ -121,51 +144,106 @@ func (r *Replicator) Run(ctx context.Context) {
 
 // syncWith makes the overrides of another director and ours equal.
 func (r *Replicator) syncWith(ctx context.Context, name string) (err error) {
-	mine := r.manager.Published()
-	if mine == nil {
+	if r.manager.Published() == nil {
 		return nil // the loop is still reading them and will wake Run
 	}
 	defer func() { r.first.record(name, err == nil) }()
-	b, err := r.request(ctx, name, []byte{msgDigest}, 8)
-	if err != nil || [8]byte(b) == mine.Digest() {
+	equal, withEnds, err := r.compare(ctx, name)
+	if equal || err != nil {
 		return err
 	}
-	theirs, err := r.fetchRecords(ctx, name)
+	if err := r.sendNews(ctx, name, r.lastSent(name), withEnds); err != nil {
+		return err
+	}
+	// The difference is usually in the first pages. The parts double, so that the merges cost little even if it is not.
+	var theirs []Override
+	for from, pages := uint32(0), 1; ; pages *= 2 {
+		if equal, _, err := r.compare(ctx, name); equal || err != nil {
+			return err
+		}
+		var part []Override
+		if part, from, err = r.fetchRecords(ctx, name, from, pages); err != nil {
+			return err
+		}
+		theirs = append(theirs, part...)
+		if from > 0 && !withEnds {
+			continue // an earlier release can send a Disable before the Enable that cancels it
+		}
+		if err := r.learn(ctx, theirs); err != nil {
+			return err
+		}
+		if from == 0 {
+			known, _ := Set{}.Merge(theirs)
+			return r.sendNews(ctx, name, known, withEnds)
+		}
+	}
+}
+
+// compare reports whether another director has the same records, and whether its release stores Ended.
+func (r *Replicator) compare(ctx context.Context, name string) (equal, withEnds bool, _ error) {
+	b, err := r.request(ctx, name, []byte{msgDigest, msgEnds}, 8)
 	if err != nil {
+		return false, false, err
+	}
+	mine := r.snapshot()
+	equal = [8]byte(b) == mine.digest()
+	if withEnds = len(b) >= 16; withEnds {
+		equal = equal && [8]byte(b[8:]) == mine.endsDigest()
+	}
+	if equal {
+		r.sent.Store(name, mine.set)
+	}
+	return equal, withEnds, nil
+}
+
+// lastSent returns the records that another director probably has.
+func (r *Replicator) lastSent(name string) Set {
+	if set, ok := r.sent.Load(name); ok {
+		return *set.(*Set)
+	}
+	return r.manager.loaded
+}
+
+// sendNews sends the records that known lacks.
+func (r *Replicator) sendNews(ctx context.Context, name string, known Set, withEnds bool) error {
+	mine := r.manager.Published()
+	if err := r.send(ctx, name, mine.newsFor(known, withEnds)); err != nil {
 		return err
 	}
-	if err := r.learn(ctx, theirs); err != nil {
-		return err
-	}
-	for rest := r.manager.Published().MissingFrom(theirs); len(rest) > 0; {
-		page, n := Page(rest, pageLimit)
+	r.sent.Store(name, mine)
+	return nil
+}
+
+func (r *Replicator) send(ctx context.Context, name string, records []Override) error {
+	for len(records) > 0 {
+		page, n := Page(records, pageLimit)
 		if _, err := r.request(ctx, name, append([]byte{msgMerge}, page...), 0); err != nil {
 			return err
 		}
-		rest = rest[n:]
+		records = records[n:]
 	}
 	return nil
 }
 
-// fetchRecords reads all records of another director, page by page. The next
-// comparison finds changes that happen meanwhile.
-func (r *Replicator) fetchRecords(ctx context.Context, name string) ([]Override, error) {
-	var out []Override
-	for from := uint32(0); ; {
+// fetchRecords reads at most so many pages of another director's records. It returns the index of the next record, or 0 after
+// the last one. The next comparison finds changes that happen meanwhile.
+func (r *Replicator) fetchRecords(ctx context.Context, name string, from uint32, pages int) (out []Override, next uint32, _ error) {
+	for range pages {
 		b, err := r.request(ctx, name, binary.BigEndian.AppendUint32([]byte{msgRecords}, from), 4)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
-		next := binary.BigEndian.Uint32(b)
+		next = binary.BigEndian.Uint32(b)
 		records, err := ReadPage(b[4:])
 		if err != nil || next > 0 && next <= from {
-			return nil, gossip.ErrUnreadable
+			return nil, 0, gossip.ErrUnreadable
 		}
 		if out = append(out, records...); next == 0 {
-			return out, nil
+			break
 		}
 		from = next
 	}
+	return out, next, nil
 }
 
 // request returns a reply of at least so many bytes.
@@ -180,13 +258,13 @@ func (r *Replicator) request(ctx context.Context, name string, question []byte, 
 // answer answers a request of another director. nil means that there is no
 // reply.
 func (r *Replicator) answer(ctx context.Context, question []byte) []byte {
-	book := r.manager.Published()
+	book := r.snapshot()
 	if book == nil || len(question) < 2 {
 		return nil
 	}
 	body := question[2:]
 	digest := func() []byte {
-		sum := r.manager.Published().Digest()
+		sum := r.snapshot().digest()
 		return append([]byte{MsgOverrides}, sum[:]...)
 	}
 	switch question[1] {
@@ -196,7 +274,7 @@ func (r *Replicator) answer(ctx context.Context, question []byte) []byte {
 		if len(body) < 4 {
 			return nil
 		}
-		records := book.Records()
+		records := book.ordered()
 		from := min(binary.BigEndian.Uint32(body), uint32(len(records)))
 		page, n := Page(records[from:], pageLimit)
 		next := from + uint32(n)
@@ -228,6 +306,20 @@ func (r *Replicator) learn(ctx context.Context, records []Override) error {
 	return r.merge(ctx, records)
 }
 
+// pushTo sends the new requests of operators. Run compares the rest, which can take longer than an operator waits.
+func (r *Replicator) pushTo(ctx context.Context, name string) error {
+	mine := r.manager.Published()
+	if mine == nil {
+		return nil
+	}
+	news := slices.DeleteFunc(mine.newsFor(r.lastSent(name), true), func(m Override) bool { return m.Wish == "" || m.Ended })
+	if len(news) > 0 {
+		return r.send(ctx, name, news)
+	}
+	_, _, err := r.compare(ctx, name) // Run was faster, or the request has changed nothing
+	return err
+}
+
 // Push sends the overrides to the other directors at once and returns which
 // ones have received them.
 func (r *Replicator) Push(ctx context.Context) []PeerResult {
@@ -237,7 +329,7 @@ func (r *Replicator) Push(ctx context.Context) []PeerResult {
 		if !p.Alive {
 			return PeerResult{Name: p.Name, Error: "not connected"}
 		}
-		if err := r.syncWith(limited, p.Name); err != nil {
+		if err := r.pushTo(limited, p.Name); err != nil {
 			return PeerResult{Name: p.Name, Error: err.Error()}
 		}
 		return PeerResult{Name: p.Name, Knows: true}

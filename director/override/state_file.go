@@ -24,8 +24,8 @@ type file struct {
 }
 
 type endedOverride struct {
-	Key     Key     `json:"key"`
-	Version Version `json:"version"`
+	Key Key `json:"key"`
+	ending
 }
 
 const fileVersion = 1
@@ -89,14 +89,20 @@ func decode(b []byte) (book Set, skipped int, err error) {
 	if f.Version > fileVersion {
 		skipped++
 	}
-	own := Set{inConfig: map[Key]bool{}, ended: map[Key]Version{}}
+	own := Set{inConfig: map[Key]bool{}, ended: map[Key]ending{}}
 	for _, k := range understood[Key](f.Seen, &skipped) {
 		own.inConfig[k] = true
 	}
 	for _, o := range understood[endedOverride](f.Over, &skipped) {
-		own.ended[o.Key] = o.Version
+		own.ended[o.Key] = o.ending
 	}
-	book, _ = own.Merge(understood[Override](f.Records, &skipped))
+	records := understood[Override](f.Records, &skipped)
+	for i, m := range records {
+		if m.canEnd() && own.hasEnded(m) {
+			records[i].Ended = true // earlier releases store only Over
+		}
+	}
+	book, _ = own.Merge(records)
 	return book, skipped, nil
 }
 

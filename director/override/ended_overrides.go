@@ -1,0 +1,148 @@
+package override
+
+import (
+	"maps"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// An override ends when the configuration no longer fits it. The directors' configurations can differ, so that takes three steps:
+//
+//  1. A director ends the override for itself, and sets Ended in the replicated record.
+//  2. Another director that receives Ended continues to apply the override as long as its own configuration fits.
+//     Otherwise, or if it was installed after the request, it ends the override, too.
+//  3. If a configuration fits an ended override again, the holder of the VIP decides: see agreement.go. Either the override
+//     resumes, or a tombstone replaces it on all directors.
+
+// ending records that an override has ended on this director.
+type ending struct {
+	Version  Version `json:"version"`
+	Reported bool    `json:"reported,omitempty"` // by another director; the override never applied on this one
+}
+
+// tombstoneReason identifies a tombstone, and must never change. Earlier releases would not pass on a new field.
+const tombstoneReason = "the command ended with a change of the configuration"
+
+// tombstone returns the record that replaces an ended override, also in earlier releases. All directors make the same one,
+// and any later request replaces it.
+func (m Override) tombstone() Override {
+	if m.Setting {
+		return Override{Key: m.Key, Wish: ResetReal, Version: Version{Time: m.Version.Time + 1}, Reason: tombstoneReason}
+	}
+	// Enable wins over Drain and Disable with the same version.
+	return Override{Key: m.Key, Wish: Enable, Version: m.Version, Reason: tombstoneReason}
+}
+
+func (m Override) isTombstone() bool { return m.inactive() && m.Reason == tombstoneReason }
+
+// hasEnded is true for a tombstone, too: unlike an operator's Enable, it cancels no override with another key.
+func (b Set) hasEnded(m Override) bool {
+	e, ok := b.ended[m.Key]
+	return m.isTombstone() || ok && m.Version.Compare(e.Version) <= 0
+}
+
+// canEnd reports whether a change of the configuration can end the record.
+func (m Override) canEnd() bool { return m.Wish != "" && m.Director == "" && !m.inactive() }
+
+// fits reports whether the configuration has what the override changes.
+func (m Override) fits(named func(Key) bool) bool {
+	if m.Wish == AddReal {
+		return named(Key{Service: m.Service, Setting: true}) && !named(m.Key)
+	}
+	return named(m.Key)
+}
+
+// continues reports whether m fits the same configurations as the override that it replaces.
+func (m Override) continues(old Override) bool {
+	return m.canEnd() && old.canEnd() && (m.Wish == AddReal) == (old.Wish == AddReal)
+}
+
+// withOwnMaps returns a copy whose maps the caller may modify.
+func (b Set) withOwnMaps() Set {
+	return Set{records: writable(b.records), inConfig: writable(b.inConfig), ended: writable(b.ended)}
+}
+
+func writable[K comparable, V any](m map[K]V) map[K]V {
+	if m == nil {
+		return map[K]V{}
+	}
+	return maps.Clone(m)
+}
+
+// endBefore ends the overrides from before this director's installation that have ended on another director.
+func (b Set) endBefore(installed time.Time) Set {
+	b.ended = writable(b.ended)
+	for _, m := range b.records {
+		pending := m.Ended && !b.inConfig[m.Key] && !b.hasEnded(m)
+		if pending && m.Version.At().Before(installed) {
+			b.ended[m.Key] = ending{Version: m.Version, Reported: true}
+		}
+	}
+	return b
+}
+
+// Resume applies overrides again that have ended on this director, but not in the cluster.
+func (m *Manager) Resume(records []Override) {
+	set := m.set.withOwnMaps()
+	for _, o := range records {
+		if set.records[o.id()] == o {
+			m.log.Info("override applies again, as on the other directors", "real", o.Key.String(), "wish", o.Cause())
+			delete(set.ended, o.Key)
+			set.inConfig[o.Key] = true
+		}
+	}
+	m.replace(set)
+}
+
+// dispute is an override that has ended on some director, and that fits the configuration of this one.
+type dispute struct {
+	Override
+	applies  bool // on this director
+	reported bool // see ending
+
+	services   []table.ServiceKey // in which it fits
+	pairs      []table.Pair       // the real servers that show whether a director applies it
+	hidesOlder bool               // in an earlier release, its tombstone would cancel another override
+}
+
+func (m *Manager) findDisputes(set Set) (list []dispute) {
+	for _, o := range set.records {
+		if !o.Ended || !o.fits(m.configured) {
+			continue
+		}
+		d := dispute{Override: o, applies: !set.hasEnded(o), reported: set.ended[o.Key].Reported}
+		if o.Setting {
+			d.addSetting(m.base)
+		} else {
+			d.addCovered(m.reals.covered(o.Key), set)
+		}
+		list = append(list, d)
+	}
+	return list
+}
+
+// addSetting adds the override's real server, and for AddReal also the others of its virtual service.
+func (d *dispute) addSetting(base *config.Config) {
+	d.services = []table.ServiceKey{d.Service}
+	d.pairs = []table.Pair{{Service: d.Service, Real: d.Real}}
+	if d.Wish != AddReal {
+		return
+	}
+	v, _ := config.FindVirtual(base, d.Service.String()) // the override fits
+	for _, r := range v.Reals {
+		d.pairs = append(d.pairs, table.Pair{Service: d.Service, Real: r.Addr})
+	}
+}
+
+// addCovered adds the real servers of a drain or disable, unless they have a newer override.
+func (d *dispute) addCovered(covered []table.Pair, set Set) {
+	for _, p := range covered {
+		d.services = append(d.services, p.Service)
+		if other, active := set.Active(p); other.Version.Compare(d.Version) < 0 {
+			d.pairs = append(d.pairs, p)
+			d.hidesOlder = d.hidesOlder || active
+		}
+	}
+}
