@@ -326,9 +326,10 @@ func (d *Director) Run(ctx context.Context) error {
 	defer d.runNotifiers()()
 	l := newLoop(d)
 	defer l.cutter.Wait()
+	defer l.idleWatch.Wait()
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	defer cancel() // runs before both waits
+	defer cancel() // runs before the waits
 	var groupsChanged <-chan struct{}
 	if d.opts.Cluster != nil {
 		groupsChanged = d.opts.Cluster.Changed()
@@ -381,6 +382,7 @@ func (d *Director) Run(ctx context.Context) error {
 			l.followFirewall()
 			continue
 		case <-d.writers.Changed:
+		case <-l.idleWatch.Changed:
 		case <-d.opts.Discovery.Changed():
 			l.applyLists()
 		case c = <-d.commands:

@@ -61,6 +61,7 @@ type loop struct {
 	liveness   *liveness.Watcher
 	deadConns  *deadconns.Finder
 	cutter     *deadconns.Cutter
+	idleWatch  *deadconns.IdleWatch
 	recentCuts recentCuts
 }
 
@@ -82,6 +83,7 @@ func newLoop(d *Director) *loop {
 		sysctls:    sysctl.NewKeeper(d.opts.SysctlRoot, d.opts.Log),
 		liveness:   d.liveness,
 		deadConns:  d.deadConns,
+		idleWatch:  deadconns.NewIdleWatch(d.opts.Kernel),
 		recentCuts: recentCuts{},
 	}
 	l.cutter = deadconns.NewCutter(d.opts.holds, d.opts.OwnAddresses, l.members, d.opts.Log)
@@ -134,6 +136,7 @@ func (l *loop) round(ctx context.Context, full bool) (err error) {
 	}
 	if !endsLoop(ctx, err) {
 		err = cmp.Or(l.programNextWriters(ctx), err)
+		l.watchDrainedWriters(ctx)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -225,7 +228,7 @@ func (l *loop) programAll(ctx context.Context) error {
 	want := l.decide(have, nil)
 	err := readErr
 	if readErr == nil {
-		l.drained = l.overrides.CheckDrains(have, want, l.opts.Cluster, time.Now())
+		l.drained = l.overrides.CheckDrains(l.withoutHandshakes(have), want, l.opts.Cluster, time.Now())
 		err = l.program(ctx, l.reconciler.All, have, want)
 		if l.leavers.Follow(l.run.Config, l.facts) {
 			l.opts.Checks.Set(l.run.AllChecks(l.leavers))

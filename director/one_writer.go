@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -14,6 +15,7 @@ import (
 
 // updateWriterFacts collects what package decide needs for the virtual services with exclusive = true.
 func (l *loop) updateWriterFacts() {
+	l.facts.Idle = l.idleWatch.Idle()
 	if len(l.run.Exclusive) == 0 {
 		return
 	}
@@ -25,6 +27,37 @@ func (l *loop) updateWriterFacts() {
 			l.facts.Results[pair] = decide.Result{OK: s.Last.OK, Began: s.Last.Start, Since: s.Since}
 		}
 	}
+}
+
+// watchDrainedWriters finds out which drained writers have only unfinished handshakes left.
+func (l *loop) watchDrainedWriters(ctx context.Context) {
+	if !l.opts.WatchNetwork { // as in a shadow
+		return
+	}
+	var drained []table.Pair
+	for _, v := range l.run.Exclusive {
+		key := v.Service.ServiceKey
+		for addr := range l.facts.Last.Of(key).Entry.Reals {
+			pair := table.Pair{Service: key, Real: addr}
+			if hasTCP(key) && l.opts.holds(key) && l.facts.IsDrained(pair) {
+				drained = append(drained, pair)
+			}
+		}
+	}
+	l.idleWatch.Set(ctx, drained)
+}
+
+// withoutHandshakes counts the handshakes of idle writers as inactive, so that their drains end without a next writer, too.
+func (l *loop) withoutHandshakes(have table.Have) table.Have {
+	for pair := range l.facts.Idle {
+		if c := have.Reals[pair]; c.Active > 0 {
+			c.Inactive += c.Active
+			c.Active = 0
+			have.Reals = maps.Clone(have.Reals)
+			have.Reals[pair] = c
+		}
+	}
+	return have
 }
 
 // recordWriters stores and reports each new writer in a table that is about to be programmed.

@@ -25,8 +25,7 @@ func TestOneWriter(t *testing.T) {
 	c.StartServices(oneWriter)
 	one, two := c.Directors[0], c.Directors[1]
 	health := func(i, code int) { webs[i].Page(farm.TestPage, code, farm.TestBody) }
-	// A client that gives up just as it repeats a lost SYN, after 1 s, leaves half a handshake. The drain would wait for that.
-	load := c.Client.Load("tcp://192.168.0.105:7", lab.Every(200*time.Millisecond), lab.Deadline(500*time.Millisecond))
+	load := c.Client.Load("tcp://192.168.0.105:7", lab.Every(200*time.Millisecond))
 	from := time.Now()
 	only := func(when, writer string) {
 		t.Helper()

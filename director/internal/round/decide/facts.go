@@ -32,6 +32,7 @@ type Facts struct {
 	// For the virtual services with exclusive = true:
 	Writers map[table.ServiceKey]netip.AddrPort // the last one on which the directors agreed
 	Results map[table.Pair]Result
+	Idle    map[table.Pair]bool // drained writers without an established connection, whatever the kernel counts
 
 	Roles []cluster.GroupRole
 	Own   map[netip.Addr]bool       // addresses of this machine

@@ -143,9 +143,13 @@ func (in input) outlives(next, former table.Pair) bool {
 	return n.OK && n.Began.After(f.Since) && !f.OK && f.Began.After(n.Since)
 }
 
-// drains reports whether an operator or an agent lets a real server finish its connections, and it has some.
+// drains reports whether a real server is drained and still has connections. The cut ends unfinished handshakes.
 func (in input) drains(s *Service, p table.Pair) bool {
 	_, stays := s.Entry.Reals[p.Real]
-	asked := in.Overrides[p].Effect == override.Quiesce || in.Percent(in.id(p)) == 0
-	return stays && asked && in.Verdict(p) != checker.Down && in.have.Open(p) > 0
+	return stays && in.IsDrained(p) && in.Verdict(p) != checker.Down && in.have.Open(p) > 0 && !in.Idle[p]
+}
+
+// IsDrained reports whether an operator or an agent lets a real server finish its connections.
+func (f *Facts) IsDrained(p table.Pair) bool {
+	return f.Overrides[p].Effect == override.Quiesce || f.Percent(f.id(p)) == 0
 }
