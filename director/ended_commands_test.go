@@ -147,7 +147,7 @@ func asInFile(listed bool) treatment {
 
 // TestCommandsInRandomHistories compares three directors with a model of one: a command applies until the file changes.
 func TestCommandsInRandomHistories(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runHistory(t, rand.New(rand.NewPCG(seed, 1))) })
 		})

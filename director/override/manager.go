@@ -155,11 +155,14 @@ func (m *Manager) replace(set Set) bool {
 	return true
 }
 
-// publishDisputes wakes the Replicator if it has one to settle. That can happen although no override changes.
+// publishDisputes wakes the Replicator for the first one that it must settle; it polls from then on. A dispute can begin
+// although no override changes.
 func (m *Manager) publishDisputes(set Set) {
 	list := m.findDisputes(set)
-	m.disputes.Store(&list)
-	if slices.ContainsFunc(list, func(d dispute) bool { return !d.applies }) {
+	old := m.disputes.Swap(&list)
+	unsettled := func(d dispute) bool { return !d.applies }
+	polls := old != nil && slices.ContainsFunc(*old, unsettled)
+	if !polls && slices.ContainsFunc(list, unsettled) {
 		m.changed.Set()
 	}
 }
