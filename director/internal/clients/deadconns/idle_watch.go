@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -126,7 +125,8 @@ func mayBelong(e conns.Entry, p table.Pair) bool {
 	if p.Service.FWMark != 0 {
 		return true
 	}
+	const ftpPort = 21 // its data connections have other ports
 	port := p.Service.Addr.Port()
-	portFits := port == e.Virtual.Port() || port == 0 || port == config.FTPPort
+	portFits := port == e.Virtual.Port() || port == 0 || port == ftpPort
 	return portFits && e.Protocol == p.Service.Protocol && e.Virtual.Addr() == p.Service.Addr.Addr()
 }
