@@ -242,7 +242,7 @@ func New(cfg *config.Config, opts Options) *Director {
 		opts.Cluster.HandleRequests(peers.Problems.ID, d.problems.Answer)
 		d.replicator = override.NewReplicator(opts.Cluster, d.overrides, d.mergeOverrides, opts.Log)
 		d.replicator.Answer = d.answerUses
-		d.replicator.Holds = opts.holds
+		d.overrides.Holds = opts.holds
 		d.replicator.InService = d.inService
 		d.replicator.Resume = func(ctx context.Context, records []override.Override) error {
 			return d.do(ctx, func(l *loop) { l.overrides.Resume(records) }, nil)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -213,23 +214,86 @@ func (tr treatment) after(wish override.Action) treatment {
 	return treatment{Weight: tr.Weight, Out: wish != override.Enable}
 }
 
-// TestDirectorThatMissedACommand has a standby that starts after the command has ended on the active director, with a file
-// that the command fits.
-func TestDirectorThatMissedACommand(t *testing.T) {
+// forEachCommand runs a test on a pair whose files the command fits. lb1 is active.
+func forEachCommand(t *testing.T, test func(f *agingFarm, wish override.Action, listed bool)) {
 	for _, wish := range []override.Action{override.Drain, override.Disable, override.AddReal, override.SetReal, override.RemoveReal} {
 		t.Run(string(wish), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				listed := wish != override.AddReal
-				f := newAgingFarm(t, listed, "lb1", "lb2")
-				f.stop("lb2")
-				f.command("lb1", wish)
-				f.reload("lb1", !listed)
-				f.start("lb2", listed)
-				f.want(asInFile(listed).after(wish), "lb2")
+				test(newAgingFarm(t, listed, "lb1", "lb2"), wish, listed)
+			})
+		})
+	}
+}
 
+func TestDirectorThatMissedACommand(t *testing.T) {
+	forEachCommand(t, func(f *agingFarm, wish override.Action, listed bool) {
+		f.stop("lb2")
+		f.command("lb1", wish)
+		f.reload("lb1", !listed)
+		f.start("lb2", listed)
+		f.want(asInFile(listed), "lb2")
+
+		f.failover("lb2")
+		f.stop("lb1")
+		f.start("lb1", listed)
+		f.want(asInFile(listed))
+	})
+}
+
+func TestEndedCommandAfterReinstallAndRestart(t *testing.T) {
+	forEachCommand(t, func(f *agingFarm, wish override.Action, listed bool) {
+		f.command("lb1", wish)
+		for _, name := range f.names() {
+			f.reload(name, !listed)
+			f.stop(name)
+		}
+		f.failover("lb2")
+		f.install("lb2", listed)
+		f.stop("lb2")
+		f.start("lb2", listed)
+		f.start("lb1", listed)
+		f.want(asInFile(listed))
+		if log := f.running["lb2"].log.String(); strings.Contains(log, "real server overridden") {
+			f.t.Errorf("got this log of lb2, want the server never out:\n%s", log)
+		}
+	})
+}
+
+func TestCommandSurvivesFailoverToAWrongFile(t *testing.T) {
+	for name, load := range map[string]func(*agingFarm, string, bool){
+		"reload":  (*agingFarm).reload,
+		"restart": func(f *agingFarm, name string, listed bool) { f.stop(name); f.start(name, listed) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachCommand(t, func(f *agingFarm, wish override.Action, listed bool) {
+				f.command("lb1", wish)
+				load(f, "lb2", !listed)
+				f.failover("lb2")
+				load(f, "lb2", listed)
+				f.failover("lb1")
+				f.want(asInFile(listed).after(wish))
+			})
+		})
+	}
+}
+
+// The standby has the command, and never sees a file that ends it.
+func TestEndedCommandOnAStoppedStandby(t *testing.T) {
+	for _, startsFirst := range []bool{false, true} {
+		t.Run(fmt.Sprint("starts before the change is undone: ", startsFirst), func(t *testing.T) {
+			forEachCommand(t, func(f *agingFarm, wish override.Action, listed bool) {
+				f.command("lb1", wish)
 				f.stop("lb2")
-				f.install("lb2", listed)
-				f.want(asInFile(listed), "lb2")
+				f.reload("lb1", !listed)
+				if startsFirst {
+					f.start("lb2", listed)
+					f.reload("lb1", listed)
+				} else {
+					f.reload("lb1", listed)
+					f.start("lb2", listed)
+				}
+				f.want(asInFile(listed))
 			})
 		})
 	}

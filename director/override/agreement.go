@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -23,8 +24,8 @@ const (
 
 const disputesPerMessage = 128
 
-// settle makes the directors agree on the disputed overrides that have ended here. The holder of the VIP decides, so nothing
-// changes for its clients, now or at a failover.
+// settle makes the directors agree on the disputed overrides that have ended here. An override resumes if a holder of the VIP
+// applies it; after a tentative end, a standby is enough. Otherwise the holder ends it for all.
 func (r *Replicator) settle(ctx context.Context, disputes []dispute, directors []string) error {
 	usages := make([][]usage, len(disputes))
 	for _, name := range directors {
@@ -47,9 +48,10 @@ func (r *Replicator) settle(ctx context.Context, disputes []dispute, directors [
 	for i, d := range disputes {
 		some := func(u usage) bool { return slices.Contains(usages[i], u) }
 		switch {
-		case some(appliedByHolder), d.reported && some(appliedByStandby):
+		case some(appliedByHolder), d.tentative && some(appliedByStandby):
 			resumed = append(resumed, d.Override)
 		case some(unclear), r.manager.Trial.Load() != nil: // a file on trial ends nothing
+		case d.tentative && time.Since(r.first.began) < findTime: // a director that applies it may still appear
 		case some(ignoredByHolder), r.holds(d):
 			tombstones = append(tombstones, d.tombstone())
 		}
@@ -65,13 +67,13 @@ func (r *Replicator) settle(ctx context.Context, disputes []dispute, directors [
 // disputes returns those that this director applies, or the others.
 func (r *Replicator) disputes(applied bool) []dispute {
 	all := r.manager.disputes.Load()
-	if all == nil || r.Holds == nil {
+	if all == nil || r.Resume == nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(*all), func(d dispute) bool { return d.applies != applied })
 }
 
-func (r *Replicator) holds(d dispute) bool { return slices.ContainsFunc(d.services, r.Holds) }
+func (r *Replicator) holds(d dispute) bool { return slices.ContainsFunc(d.services, r.manager.Holds) }
 
 // hash identifies the override in a message.
 func (d dispute) hash() []byte {

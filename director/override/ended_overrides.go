@@ -2,7 +2,7 @@ package override
 
 import (
 	"maps"
-	"time"
+	"slices"
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -12,14 +12,16 @@ import (
 //
 //  1. A director ends the override for itself, and sets Ended in the replicated record.
 //  2. Another director that receives Ended continues to apply the override as long as its own configuration fits.
-//     Otherwise, or if it was installed after the request, it ends the override, too.
-//  3. If a configuration fits an ended override again, the holder of the VIP decides: see agreement.go. Either the override
-//     resumes, or a tombstone replaces it on all directors.
+//     Otherwise, or if it did not have the override before, it ends the override, too.
+//  3. If a configuration fits an ended override again, the directors compare who applies it: see agreement.go. Either the
+//     override resumes, or a tombstone replaces it on all directors.
 
 // ending records that an override has ended on this director.
 type ending struct {
-	Version  Version `json:"version"`
-	Reported bool    `json:"reported,omitempty"` // by another director; the override never applied on this one
+	Version Version `json:"version"`
+
+	// Tentative says that the override did not end here while this director held its VIP. It resumes if any other director applies it.
+	Tentative bool `json:"tentative,omitempty"`
 }
 
 // tombstoneReason identifies a tombstone, and must never change. Earlier releases would not pass on a new field.
@@ -71,16 +73,27 @@ func writable[K comparable, V any](m map[K]V) map[K]V {
 	return maps.Clone(m)
 }
 
-// endBefore ends the overrides from before this director's installation that have ended on another director.
-func (b Set) endBefore(installed time.Time) Set {
+// endOnArrival ends the overrides that have ended on another director before this one got them.
+func (b Set) endOnArrival(before Set) Set {
 	b.ended = writable(b.ended)
-	for _, m := range b.records {
-		pending := m.Ended && !b.inConfig[m.Key] && !b.hasEnded(m)
-		if pending && m.Version.At().Before(installed) {
-			b.ended[m.Key] = ending{Version: m.Version, Reported: true}
+	for id, m := range b.records {
+		isNew := before.records[id].Version != m.Version
+		if isNew && m.Ended && !b.inConfig[m.Key] {
+			b.ended[m.Key] = ending{Version: m.Version, Tentative: true}
 		}
 	}
 	return b
+}
+
+// heldVIP reports whether this director holds a VIP that the key covered before the configuration changed.
+func (m *Manager) heldVIP(k Key) bool {
+	switch {
+	case m.confirmed == nil: // the director is starting
+		return false
+	case k.Setting:
+		return m.Holds(k.Service)
+	}
+	return slices.ContainsFunc(m.confirmed.covered(k), func(p table.Pair) bool { return m.Holds(p.Service) })
 }
 
 // Resume applies overrides again that have ended on this director, but not in the cluster.
@@ -99,8 +112,8 @@ func (m *Manager) Resume(records []Override) {
 // dispute is an override that has ended on some director, and that fits the configuration of this one.
 type dispute struct {
 	Override
-	applies  bool // on this director
-	reported bool // see ending
+	applies   bool // on this director
+	tentative bool // see ending
 
 	services   []table.ServiceKey // in which it fits
 	pairs      []table.Pair       // the real servers that show whether a director applies it
@@ -112,7 +125,7 @@ func (m *Manager) findDisputes(set Set) (list []dispute) {
 		if !o.Ended || !o.fits(m.configured) {
 			continue
 		}
-		d := dispute{Override: o, applies: !set.hasEnded(o), reported: set.ended[o.Key].Reported}
+		d := dispute{Override: o, applies: !set.hasEnded(o), tentative: set.ended[o.Key].Tentative}
 		if o.Setting {
 			d.addSetting(m.base)
 		} else {

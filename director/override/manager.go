@@ -29,13 +29,16 @@ type Manager struct {
 	// MayCut reports whether the deadline of a drain applies in a virtual service; see [Replicator.MayCut]. By default it does.
 	MayCut func(key table.ServiceKey, requested time.Time) bool
 
+	// Holds reports whether this director holds the address of a virtual service. By default it does. Any goroutine may call it.
+	Holds func(table.ServiceKey) bool
+
 	log         *slog.Logger
 	base        *config.Config      // without the changes of `ipvsd real`
 	cfg         *config.Config      // with them
 	changes     []config.RealChange // what they are
 	events      []event.Event       // about them, since the last Update
 	reals       *realIndex          // of cfg
-	installed   time.Time           // the start of this process if it found no state; otherwise zero
+	confirmed   *realIndex          // of the last configuration that was not on trial; nil: none yet
 	configured  func(Key) bool
 	set         Set
 	postponed   bool                 // ending overrides waits for the end of Trial
@@ -58,7 +61,7 @@ type Manager struct {
 func NewManager(cfg *config.Config, log *slog.Logger) *Manager {
 	m := &Manager{
 		log: log, changed: worker.NewSignal(), maintenance: newMaintenance(cfg.Director.MaintenanceDir, log),
-		MayCut: always,
+		MayCut: always, Holds: func(table.ServiceKey) bool { return true },
 	}
 	m.configure(cfg, m.set)
 	m.maintenance.setNames(cfg.RealNames)
@@ -95,9 +98,6 @@ func (m *Manager) Load(ctx context.Context) {
 	if err != nil {
 		m.log.Error("not all requests of operators could be read (drain, disable, enable)", "err", err)
 	}
-	if text, err := state.Services.Read(m.cfg.Director.StateDir); text == nil && err == nil {
-		m.installed = time.Now()
-	}
 	m.set, m.loaded = set, set
 	m.published.Store(&set)
 	m.replace(set)
@@ -129,17 +129,17 @@ func (m *Manager) Add(r Request, key Key, director string) {
 // take effect. It reports whether anything changed.
 func (m *Manager) Merge(records []Override) bool {
 	set, changed := m.set.Merge(records)
-	return changed && m.replace(set)
+	return changed && m.replace(set.endOnArrival(m.set))
 }
 
 // replace replaces the overrides, after it has dropped those whose real server
 // left the configuration, unless that is on trial. It reports whether anything changed.
 func (m *Manager) replace(set Set) bool {
-	set = set.endBefore(m.installed)
 	m.configure(m.base, set)
 	var lost []Override
 	if m.postponed = m.Trial.Load() != nil; !m.postponed {
-		set, lost = set.SetConfigured(m.configured)
+		set, lost = set.setConfigured(m.configured, m.heldVIP)
+		m.confirmed = m.reals
 	}
 	m.publishDisputes(set)
 	if set.Equal(m.set) {

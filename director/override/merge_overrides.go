@@ -168,6 +168,11 @@ func (b Set) dropOldest() Set {
 // configuration with it, unless it has ended there. An operator's AddReal is over,
 // too, once the file has the real server.
 func (b Set) SetConfigured(named func(Key) bool) (out Set, lost []Override) {
+	return b.setConfigured(named, func(Key) bool { return true })
+}
+
+// setConfigured is SetConfigured for a director that may be a standby.
+func (b Set) setConfigured(named, heldVIP func(Key) bool) (out Set, lost []Override) {
 	out = b.withOwnMaps()
 	for id, m := range b.records {
 		if !m.canEnd() {
@@ -180,13 +185,13 @@ func (b Set) SetConfigured(named func(Key) bool) (out Set, lost []Override) {
 		case m.fits(named):
 			out.inConfig[k] = true
 		case replaced || b.inConfig[k]:
-			out.ended[k] = ending{Version: m.Version}
+			out.ended[k] = ending{Version: m.Version, Tentative: !heldVIP(k)}
 			delete(out.inConfig, k)
 			if !replaced {
 				lost = append(lost, m)
 			}
 		case m.Ended:
-			out.ended[k] = ending{Version: m.Version, Reported: true}
+			out.ended[k] = ending{Version: m.Version, Tentative: true}
 		}
 		if out.hasEnded(m) {
 			m.Ended = true

@@ -65,9 +65,8 @@ type Replicator struct {
 	// Answer replies to Ask of another director, with at least one byte. It must be set before the Manager's Load.
 	Answer func(ctx context.Context, question []byte) []byte
 
-	// With these three, the directors agree on overrides that have ended on only some of them. Set all or none, like Answer.
+	// With these two, the directors agree on overrides that have ended on only some of them. Set both or neither, like Answer.
 	// InService returns the real servers that another director has and whose address it holds: true unless they are down or out.
-	Holds     func(table.ServiceKey) bool             // whether this director holds the address
 	Resume    func(context.Context, []Override) error // has the director's loop call Manager.Resume
 	InService func(ctx context.Context, director string, pairs []table.Pair) (map[table.Pair]bool, error)
 
