@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/peers/withdrawal"
 	"github.com/ipvsd/ipvsd/director/internal/round/decide"
@@ -100,6 +101,9 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 		Kernel:  v.kernel,
 
 		Stuck: *d.stuck.Load(),
+	}
+	for _, c := range worker.Crashes() {
+		s.Crashes = append(s.Crashes, status.Crash{Job: string(c.Job), Reason: host.Excerpt(c.Reason), Since: c.Since})
 	}
 	if err := state.Err(v.Config.Director.StateDir); err != nil {
 		s.DiskError = err.Error()

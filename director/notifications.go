@@ -21,9 +21,9 @@ import (
 func (d *Director) runNotifiers() (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
-	all.Go(func() { _ = d.hooks.Run(ctx) })
-	all.Go(func() { _ = d.mailer.Run(ctx) })
-	all.Go(func() { _ = d.webhook.Run(ctx) })
+	all.Go(func() { _ = worker.SideJob("hooks").Run(ctx, d.hooks.Run) })
+	all.Go(func() { _ = worker.SideJob("mail").Run(ctx, d.mailer.Run) })
+	all.Go(func() { _ = worker.SideJob("webhook").Run(ctx, d.webhook.Run) })
 	if d.opts.Journal != nil {
 		all.Go(func() { _ = d.opts.Journal.Run(ctx) })
 	}

@@ -45,7 +45,7 @@ var arrows = map[string][]string{
 	},
 	"cmd/ipvsd/internal/instance": {"realserver/host"},
 	"cmd/ipvsd/internal/ldcommand": {
-		"checker", "cmd/ipvsd/internal/control", "cmd/ipvsd/internal/daemon", "cmd/ipvsd/internal/instance",
+		"checker", "cluster/worker", "cmd/ipvsd/internal/control", "cmd/ipvsd/internal/daemon", "cmd/ipvsd/internal/instance",
 		"cmd/ipvsd/internal/interrupt", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/memory", "director", "director/config",
 		"director/config/convert/ldirectord", "director/ipvs", "director/reload", "director/status", "director/table", "realserver/host",
 	},

@@ -53,14 +53,19 @@ func (d *checkDurations) keep(virtuals []status.Virtual) {
 
 func (*checkDurations) Describe(out chan<- *prometheus.Desc) { out <- checkDuration }
 
-func (d *checkDurations) Collect(out chan<- prometheus.Metric) {
+// snapshot returns a copy, so that the checks don't wait for a scrape.
+func (d *checkDurations) snapshot() map[string]histogram {
 	d.mu.Lock()
-	now := make(map[string]histogram, len(d.of)) // a copy, so that the checks don't wait for a scrape
+	defer d.mu.Unlock()
+	now := make(map[string]histogram, len(d.of))
 	for virtual, h := range d.of {
 		now[virtual] = *h
 	}
-	d.mu.Unlock()
-	for virtual, h := range now {
+	return now
+}
+
+func (d *checkDurations) Collect(out chan<- prometheus.Metric) {
+	for virtual, h := range d.snapshot() {
 		var count uint64
 		buckets := make(map[float64]uint64, len(durationBounds))
 		for i, bound := range durationBounds {

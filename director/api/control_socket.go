@@ -57,9 +57,11 @@ func listenControl(path string, p *handlers) (*control, error) {
 	mux.HandleFunc("GET /v1/journal", own.limitConcurrent(own.serveJournal))
 	server := newHTTP(mux, p.log)
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		if peer, err := peerOf(conn); err == nil {
-			ctx = context.WithValue(ctx, uidKey{}, int(peer.Uid))
-		}
+		_ = apiJob.Do(func() { // after a panic, the user is unknown
+			if peer, err := peerOf(conn); err == nil {
+				ctx = context.WithValue(ctx, uidKey{}, int(peer.Uid))
+			}
+		})
 		return ctx
 	}
 	c := &control{newHTTPServer(mux, p.log), mux, lock}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/common/expfmt"
@@ -147,7 +148,7 @@ func pendingReasons(st status.Status) []string {
 
 func (p *handlers) status(w http.ResponseWriter, r *http.Request) {
 	st := p.reads.status(r.Context())
-	p.metrics.countFailovers(&st)
+	_ = metricsJob.Do(func() { p.metrics.countFailovers(&st) }) // the status must be able to show that metrics crash
 	p.writeJSON(w, r, st)
 }
 
@@ -223,14 +224,13 @@ type statusReader struct {
 	source Source
 	turn   chan struct{} // capacity 1: full during a read
 
-	mu   sync.Mutex
-	next *read // the read that has not begun; new requests share it
+	next atomic.Pointer[read] // the read that has not begun; new requests share it
 }
 
 // read is one Status. It is shared and must not be changed.
 type read struct {
-	done   chan struct{} // closed when status is set
-	status status.Status
+	done   chan struct{}  // closed when the read has ended
+	status *status.Status // nil after a panic
 }
 
 func newStatusReader(source Source) *statusReader {
@@ -240,36 +240,29 @@ func newStatusReader(source Source) *statusReader {
 // status returns a Status that was read after the call. If ctx ends first,
 // Kernel.ReadError contains the reason and all other fields are empty.
 func (r *statusReader) status(ctx context.Context) status.Status {
-	r.mu.Lock()
-	mine, first := r.next, r.next == nil
-	if first {
-		mine = &read{done: make(chan struct{})}
-		r.next = mine
+	mine := &read{done: make(chan struct{})}
+	if r.next.CompareAndSwap(nil, mine) {
+		r.turn <- struct{}{}
+		r.next.Store(nil)
+		defer close(mine.done)
+		defer func() { <-r.turn }()
+		// The read continues for the others if this request is canceled, for kernelTimeout at most.
+		mine.status = new(snapshot(context.WithoutCancel(ctx), r.source))
+		return *mine.status
 	}
-	r.mu.Unlock()
-	if first {
-		r.read(ctx, mine)
+	shared := r.next.Load()
+	if shared == nil { // it has just begun
+		return r.status(ctx)
 	}
 	select {
-	case <-mine.done:
-		return mine.status
+	case <-shared.done:
+		if shared.status == nil {
+			return r.status(ctx) // an empty status would look healthy
+		}
+		return *shared.status
 	case <-ctx.Done():
 		return status.Status{Kernel: status.Kernel{ReadError: ctx.Err().Error()}} // not delivered: the client has disconnected
 	}
-}
-
-// read performs the read for all requests that share mine. It continues if the
-// request that started it is canceled, for kernelTimeout at most.
-func (r *statusReader) read(ctx context.Context, mine *read) {
-	r.turn <- struct{}{}
-	r.mu.Lock()
-	r.next = nil
-	r.mu.Unlock()
-	defer func() {
-		<-r.turn
-		close(mine.done)
-	}()
-	mine.status = snapshot(context.WithoutCancel(ctx), r.source)
 }
 
 // JournalPage is the response of /api/v1/journal. docs/api.md has its

@@ -26,6 +26,8 @@ type httpServer struct {
 	log     *slog.Logger
 	wake    worker.Signal // now has changed
 	tasks   sync.WaitGroup
+	fails   chan error // of a listener
+	served  endpoint   // only for serve
 
 	mu  sync.Mutex
 	now endpoint
@@ -39,7 +41,7 @@ type endpoint struct {
 }
 
 func newHTTPServer(h http.Handler, log *slog.Logger) *httpServer {
-	return &httpServer{handler: h, log: log, wake: worker.NewSignal()}
+	return &httpServer{handler: h, log: log, wake: worker.NewSignal(), fails: make(chan error, 1)}
 }
 
 // setAddress replaces the open port with addr; "" only closes it. It may be
@@ -56,7 +58,10 @@ func (w *httpServer) setAddress(addr string) error {
 	closeOld := sync.OnceFunc(func() {
 		if old.ln != nil {
 			_ = old.ln.Close()
-			w.tasks.Go(func() { stopHTTP(old.http) })
+			w.tasks.Go(func() {
+				defer apiJob.Recover()
+				stopHTTP(old.http)
+			})
 		}
 	})
 	next, err := w.open(addr)
@@ -110,38 +115,36 @@ func (w *httpServer) current() endpoint {
 func (w *httpServer) run(ctx context.Context) error {
 	defer w.tasks.Wait()
 	defer w.setAddress("")
-	fails := make(chan error, 1)
+	return apiJob.Run(ctx, w.serve)
+}
+
+// serve starts to serve each port that is opened.
+func (w *httpServer) serve(ctx context.Context) error {
 	var retry <-chan time.Time
-	var served endpoint
 	w.wake.Set() // setAddress may have been called before run
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case err := <-fails:
+		case err := <-w.fails:
 			return err
 		case <-retry:
-			w.mu.Lock()
-			if w.now.ln == nil && w.now.addr != "" {
-				w.now, _ = w.open(w.now.addr)
-				w.wake.Set()
-			}
-			w.mu.Unlock()
+			w.reopen()
 		case <-w.wake:
 			e := w.current()
-			if e == served || e.ln == nil {
+			if e == w.served || e.ln == nil {
 				retry = time.After(time.Second)
 				continue
 			}
-			served = e
 			w.log.Info("HTTP server listening", "listen", e.ln.Addr().String())
+			w.served = e
 			w.tasks.Go(func() {
 				err := e.http.Serve(e.ln)
 				if errors.Is(err, http.ErrServerClosed) || errors.Is(err, net.ErrClosed) {
 					return // closed by this process
 				}
 				select {
-				case fails <- fmt.Errorf("HTTP server on %s: %v", e.addr, err):
+				case w.fails <- fmt.Errorf("HTTP server on %s: %v", e.addr, err):
 				default:
 				}
 			})
@@ -149,17 +152,31 @@ func (w *httpServer) run(ctx context.Context) error {
 	}
 }
 
+// reopen tries again to open a port that was not available.
+func (w *httpServer) reopen() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.now.ln == nil && w.now.addr != "" {
+		w.now, _ = w.open(w.now.addr)
+		w.wake.Set()
+	}
+}
+
 // newHTTP returns an http.Server with the limits of this package.
 func newHTTP(h http.Handler, log *slog.Logger) *http.Server {
+	limit := &connLimit{max: maxConns, open: map[net.Conn]uint64{}}
 	return &http.Server{
-		Handler:           h,
+		Handler:           guardRequests(h),
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug), // mostly errors of clients
-		ConnState:         (&connLimit{max: maxConns, open: map[net.Conn]uint64{}}).changed,
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			defer apiJob.Recover()
+			limit.changed(conn, state)
+		},
 	}
 }
 

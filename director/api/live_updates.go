@@ -76,7 +76,12 @@ func (p *handlers) events(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("busy: %d clients are watching", maxWatchers), http.StatusServiceUnavailable)
 		return
 	}
-	defer p.feed.forget(watcher)
+	subscribed := true
+	defer func() {
+		if subscribed { // otherwise the feed may pause, and the client should not wait for that
+			p.feed.forget(watcher)
+		}
+	}()
 	// The server's time limits apply to a whole request; here each event has its
 	// own limit.
 	control := http.NewResponseController(w)
@@ -87,6 +92,7 @@ func (p *handlers) events(w http.ResponseWriter, r *http.Request) {
 			return
 		case frame, ok := <-watcher:
 			if !ok {
+				subscribed = false
 				return
 			}
 			_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -104,7 +110,7 @@ func (p *handlers) events(w http.ResponseWriter, r *http.Request) {
 func appendEvent(b []byte, event string, id uint64, data any) []byte {
 	text, err := json.Marshal(data)
 	if err != nil {
-		panic("api: " + err.Error()) // impossible: data contains only plain values
+		panic("api: " + err.Error()) // a bug where the value came in; dashboardJob reports it
 	}
 	b = append(append(append(b, "event: "...), event...), '\n')
 	if id != 0 {
@@ -182,12 +188,22 @@ func (f *broadcaster) forget(w subscriber) {
 // run polls the director and sends events until ctx ends. It may run only once.
 func (f *broadcaster) run(ctx context.Context) {
 	defer close(f.ended)
+	wake := f.journal.Wake()
+	_ = dashboardJob.Run(ctx, func(ctx context.Context) error {
+		f.serve(ctx, wake)
+		return nil
+	})
+}
+
+// serve disconnects all subscribers when it ends. After a panic, browsers connect again and receive a full status.
+func (f *broadcaster) serve(ctx context.Context, wake <-chan struct{}) {
+	clear(f.watchers)
+	f.now, f.whole = nil, nil
 	defer func() {
 		for w := range f.watchers {
 			close(w)
 		}
 	}()
-	wake := f.journal.Wake()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -195,7 +211,10 @@ func (f *broadcaster) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case j := <-f.join:
-			j.reply <- f.subscribe(j.seen)
+			func() {
+				defer close(j.reply) // after a panic, the client is refused
+				j.reply <- f.subscribe(j.seen)
+			}()
 			if f.now == nil {
 				timer.Reset(0)
 			}

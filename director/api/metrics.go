@@ -18,7 +18,7 @@ import (
 
 // Metrics holds the Prometheus registry and writes the response to a scrape.
 type Metrics struct {
-	registry     *prometheus.Registry
+	registry     guardedRegistry
 	durations    *checkDurations
 	scrapeErrors prometheus.Counter
 	failovers    failovers
@@ -27,7 +27,7 @@ type Metrics struct {
 // NewMetrics returns a registry with the metrics of the process itself.
 func NewMetrics(version string) *Metrics {
 	m := &Metrics{
-		registry:  prometheus.NewRegistry(),
+		registry:  guardedRegistry{prometheus.NewRegistry()},
 		durations: &checkDurations{of: map[string]*histogram{}},
 		scrapeErrors: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "ipvsd_scrape_errors_total",

@@ -66,7 +66,10 @@ func Listen(source Source, metrics *Metrics, o Options) (*Server, error) {
 
 // SetHTTPAddress changes the address of the HTTP port; "" turns it off. It
 // changes nothing if it fails, and may be called during Run.
-func (s *Server) SetHTTPAddress(addr string) error { return s.web.setAddress(addr) }
+func (s *Server) SetHTTPAddress(addr string) error {
+	defer apiJob.Recover() // the reload continues
+	return s.web.setAddress(addr)
+}
 
 // Handle serves the operator's commands on the control socket. It must be called
 // before Run.

@@ -30,9 +30,14 @@ func (w *Watcher) Try(ctx context.Context, virtuals []config.Virtual) (_ Lists, 
 		d, answer := *v.Discover, make(chan List, 1)
 		answers[sourceOf(d)], order = answer, append(order, sourceOf(d))
 		go func() { // a file may hang
-			source := w.newSource(d, nil)
-			servers, _, err := source.Find(ctx)
-			answer <- List{}.update(servers, source.lastDetails(), err, time.Now())
+			crash := job.Do(func() {
+				source := w.newSource(d, nil)
+				servers, _, err := source.Find(ctx)
+				answer <- List{}.update(servers, source.lastDetails(), err, time.Now())
+			})
+			if crash != nil {
+				answer <- List{Error: crash.Error(), Failed: time.Now()}
+			}
 		}()
 	}
 	lists := maps.Clone(w.Lists())

@@ -15,6 +15,8 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
+const job worker.SideJob = "discovery"
+
 // Watcher follows the sources of the running configuration.
 type Watcher struct {
 	dir       string
@@ -23,6 +25,7 @@ type Watcher struct {
 
 	limits    atomic.Pointer[map[config.Discover]int] // the wanted sources, each with the length of the longest accepted list
 	sources   map[table.ServiceKey]config.Discover    // the source of each virtual service; only for Set
+	file      *config.Config                          // of the last Set, without discovered real servers
 	mu        sync.Mutex                              // held while lists changes
 	lists     atomic.Pointer[Lists]
 	requested worker.Signal // limits was set
@@ -44,6 +47,7 @@ func New(dir string, log *slog.Logger) *Watcher {
 // Set follows the sources of a configuration, and no others. Until a new source answers,
 // it has the list of the one that it replaces.
 func (w *Watcher) Set(cfg *config.Config) {
+	defer job.Recover()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	limits, lists, sources := map[config.Discover]int{}, maps.Clone(w.Lists()), map[table.ServiceKey]config.Discover{}
@@ -61,6 +65,7 @@ func (w *Watcher) Set(cfg *config.Config) {
 		}
 	}
 	w.sources = sources
+	w.file = cfg.FromFile()
 	w.lists.Store(&lists)
 	w.limits.Store(&limits)
 	w.requested.Set()
@@ -75,6 +80,9 @@ func (w *Watcher) Changed() <-chan struct{} { return w.changed }
 // Run follows the sources until ctx ends. It does not wait for a source that
 // still reads from a file system that hangs.
 func (w *Watcher) Run(ctx context.Context) error {
+	if w.limits.Load() != nil {
+		w.requested.Set() // an earlier Run may have taken the signal
+	}
 	stop := map[config.Discover]context.CancelFunc{}
 	for {
 		select {
@@ -93,7 +101,10 @@ func (w *Watcher) Run(ctx context.Context) error {
 			if d.Max = most; stop[d] == nil {
 				var one context.Context
 				one, stop[d] = context.WithCancel(ctx)
-				go w.follow(one, d)
+				go job.Run(one, func(ctx context.Context) error {
+					w.follow(ctx, d)
+					return nil
+				})
 			}
 		}
 	}
@@ -142,6 +153,8 @@ func (w *Watcher) apply(ctx context.Context, d config.Discover, servers []Server
 	lists[d] = after
 	same := lists[d].same(before)
 	if !same {
+		// The director's loop will merge this list. If that panics, it must do so here, before the list is saved or published.
+		Lists{d: after}.Merge(w.file)
 		maps.DeleteFunc(lists, func(d config.Discover, _ List) bool { _, ok := limits[d]; return !ok })
 		_ = state.Discovered.Save(&w.disk, w.dir, lists.encode())
 	}

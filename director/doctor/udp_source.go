@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -73,6 +74,7 @@ func (f *Facts) askUDPServers(ctx context.Context) {
 	for i, s := range servers {
 		s.check.Timeout = udpTimeout
 		asking.Go(func() {
+			defer worker.SideJob("doctor").Recover()
 			wrong[i] = checker.AnswersFromTarget(ctx, s.check, func(from netip.AddrPort, request []byte) error {
 				errs[i] = s.send(packet.IP(unix.IPPROTO_UDP, from.Addr(), s.vip.Addr(), packet.UDP(from, s.vip, request)), neighbors)
 				return errs[i]

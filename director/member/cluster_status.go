@@ -124,12 +124,7 @@ func (m *Member) complete(s *cluster.Status) {
 			p.WouldServe = m.abilities.WouldServe(p.Name, s.Groups)
 		}
 		if p.Self {
-			m.faults.mu.Lock()
-			p.Faults = faultText(m.faults.tracked)
-			for _, f := range m.faults.tracked {
-				p.FailedTracks = append(p.FailedTracks, f.Name)
-			}
-			m.faults.mu.Unlock()
+			m.describeOwnFaults(p)
 		}
 	}
 }
@@ -145,4 +140,13 @@ func faultText(faults []core.Fault) string {
 		list = append(list, fmt.Sprintf("%s (priority -%d)", f.Text, f.Weight))
 	}
 	return strings.Join(list, "; ")
+}
+
+func (m *Member) describeOwnFaults(p *cluster.Member) {
+	m.faults.mu.Lock()
+	defer m.faults.mu.Unlock()
+	p.Faults = faultText(m.faults.tracked)
+	for _, f := range m.faults.tracked {
+		p.FailedTracks = append(p.FailedTracks, f.Name)
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/internal/clients/movecheck"
@@ -38,7 +39,11 @@ func (m *Member) initMoves(kernel table.Kernel) {
 
 // ExamineWith sets the function that looks at this machine and its network. Call it before Run.
 func (m *Member) ExamineWith(f func(context.Context, ability.Examination) ability.Obstacles) {
-	m.abilities.Examine = f
+	m.abilities.Examine = func(ctx context.Context, e ability.Examination) ability.Obstacles {
+		found := ability.Obstacles{} // what can't be examined is no obstacle
+		_ = worker.SideJob("doctor").Do(func() { found = f(ctx, e) })
+		return found
+	}
 }
 
 // SetDecision passes on the state of the director, from which follows what it would serve.

@@ -49,6 +49,7 @@ func NewMailer(log *slog.Logger, decide func(table.ServiceKey) bool) *Mailer {
 
 // Set replaces the settings. They also apply to queued changes.
 func (p *Mailer) Set(s MailSettings) {
+	defer p.job().Recover()
 	p.settings.Store(&s)
 	p.reconfigure(s.Repeat)
 }

@@ -85,6 +85,8 @@ type queuedChange struct {
 	count  int    // number of changes that this entry replaces, including itself
 	again  bool
 	since  time.Time // time of the first of them
+
+	crashed bool // its message has caused a panic
 }
 
 // outage is an object that is down and needs reminders.
@@ -102,6 +104,8 @@ type transport struct {
 	// transmit sends one message within a time limit. It returns attributes for the log.
 	transmit func(context.Context, digest) (attrs []any, err error)
 }
+
+func (t transport) job() worker.SideJob { return worker.SideJob(t.name) }
 
 // outbox is the queue of a transport. Callers add changes and never block. Changes
 // that follow each other closely are sent in one message. While the receiver is
@@ -147,6 +151,7 @@ func (p *outbox) reconfigure(interval time.Duration) {
 
 // Enqueue adds changes to the queue.
 func (p *outbox) Enqueue(changes ...Change) {
+	defer p.job().Recover()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -186,6 +191,7 @@ func (p *outbox) add(w queuedChange) {
 // SetRecipients updates the recipients of all queued changes and outages.
 // Entries without a recipient are deleted. A change of role has the zero key.
 func (p *outbox) SetRecipients(to func(table.ServiceKey, netip.AddrPort) []string) {
+	defer p.job().Recover()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, w := range p.queue {
@@ -272,7 +278,7 @@ func (p *outbox) send(ctx context.Context, now time.Time) {
 		if l.dropped > 0 {
 			p.log.Error("changes dropped from "+p.name+", too many are queued", "changes", l.dropped)
 		}
-		attrs, err := p.transmit(ctx, l)
+		attrs, err := p.try(ctx, l)
 		attrs = append(attrs, "changes", len(l.changes))
 		var no permanentError
 		switch old := now.Sub(l.since) > maxAge; {
@@ -292,6 +298,33 @@ func (p *outbox) send(ctx context.Context, now time.Time) {
 	}
 	if failed { // after the last message, because done resets the delay
 		p.log.Info(p.name+" will be retried", "next", p.retryDelay())
+	}
+}
+
+// try transmits a message. If that panics, it sets the changes aside, so that they don't hold up later ones.
+func (p *outbox) try(ctx context.Context, l digest) (attrs []any, err error) {
+	returned := false
+	defer func() {
+		if !returned {
+			p.setAside(l)
+		}
+	}()
+	attrs, err = p.transmit(ctx, l)
+	returned = true
+	return attrs, err
+}
+
+func (p *outbox) setAside(l digest) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, w := range l.changes {
+		switch now := p.queue[w.id()]; {
+		case now == nil || now.number != w.number:
+		case time.Since(w.since) > maxAge:
+			delete(p.queue, w.id())
+		default:
+			now.crashed = true
+		}
 	}
 }
 
@@ -325,6 +358,9 @@ func (p *outbox) due(now time.Time) []digest {
 			list = fmt.Sprintf("%020d", w.number)
 		} else if w.isRole() {
 			list = "\n" + list // a message of their own, and the first
+		}
+		if w.crashed {
+			list = "\xff" + list // a message of their own, and the last
 		}
 		l, ok := lists[list]
 		if !ok || w.since.Before(l.since) {

@@ -27,6 +27,8 @@ const (
 	maxLoggedOutput = 256             // bytes of a program's output in the log
 )
 
+const hooksJob worker.SideJob = "hooks"
+
 // Program is a command with its time limit and retries.
 type Program struct {
 	Argv    []string // nil: run nothing; only cancel queued runs of the same object
@@ -78,6 +80,7 @@ func NewHooks(log *slog.Logger) *Hooks {
 
 // Enqueue adds a run. It replaces a queued run of the same object.
 func (q *Hooks) Enqueue(c HookRun) {
+	defer hooksJob.Recover()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	old, was := q.waiting[c.Object]
@@ -102,6 +105,7 @@ func (q *Hooks) Enqueue(c HookRun) {
 
 // Pending reports whether the program for an object runs, or waits for its first try.
 func (q *Hooks) Pending(object string) bool {
+	defer hooksJob.Recover()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w, waits := q.waiting[object]
@@ -168,30 +172,37 @@ func (q *Hooks) take(now time.Time, last bool) (w queuedRun, next time.Time, ok 
 // newer state for the object.
 func (q *Hooks) run(ctx context.Context, w queuedRun) {
 	w.tries++
-	out, problem := w.exec(ctx)
+	var out, problem string
+	if err := hooksJob.Do(func() { out, problem = w.exec(ctx) }); err != nil {
+		problem = err.Error()
+	}
 	attrs := []any{"event", w.Event, "object", w.Object, "command", w.Program.Argv[0], "try", w.tries, "output", out}
 	if problem == "" {
 		q.log.Info("hook", attrs...)
 		return
 	}
 	attrs = append(attrs, "err", problem)
-	q.mu.Lock()
-	_, newer := q.waiting[w.Object]
-	newer = newer || q.retryCanceled
-	q.running = ""
-	again := !newer && w.tries <= w.Program.Retries && len(q.waiting) < maxQueuedRuns
-	if again {
-		pause := min(w.Program.Pause<<min(w.tries-1, 16), max(maxRetryDelay, w.Program.Pause))
-		attrs = append(attrs, "next", pause)
-		w.due = time.Now().Add(pause)
-		q.waiting[w.Object] = w
-	}
-	q.mu.Unlock()
-	if again {
-		q.log.Warn("hook failed, retrying", attrs...)
+	pause := min(w.Program.Pause<<min(w.tries-1, 16), max(maxRetryDelay, w.Program.Pause))
+	if again, newer := q.retry(w, pause); again {
+		q.log.Warn("hook failed, retrying", append(attrs, "next", pause)...)
 	} else {
 		q.log.Error("hook failed, no more retries", append(attrs, "newer", newer)...)
 	}
+}
+
+// retry queues a failed run again, unless it has no tries left or its object has a newer state.
+func (q *Hooks) retry(w queuedRun, pause time.Duration) (again, newer bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	_, newer = q.waiting[w.Object]
+	newer = newer || q.retryCanceled
+	q.running = ""
+	again = !newer && w.tries <= w.Program.Retries && len(q.waiting) < maxQueuedRuns
+	if again {
+		w.due = time.Now().Add(pause)
+		q.waiting[w.Object] = w
+	}
+	return again, newer
 }
 
 // exec runs the program. problem is "" if the exit status is 0.
@@ -215,12 +226,16 @@ func (w queuedRun) exec(ctx context.Context) (output, problem string) {
 	return text[max(0, len(text)-maxLoggedOutput):], problem
 }
 
-func (q *Hooks) logDropped() {
+func (q *Hooks) takeDropped() int {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	n := q.dropped
 	q.dropped = 0
-	q.mu.Unlock()
-	if n > 0 {
+	return n
+}
+
+func (q *Hooks) logDropped() {
+	if n := q.takeDropped(); n > 0 {
 		q.log.Error("hooks dropped, too many are queued", "dropped", n, "waiting", maxQueuedRuns)
 	}
 }

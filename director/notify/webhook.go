@@ -47,6 +47,7 @@ func NewWebhook(log *slog.Logger, decide func(table.ServiceKey) bool) *Webhook {
 
 // Set replaces the settings and the name of this director. They also apply to queued changes.
 func (w *Webhook) Set(s config.Webhook, director string) {
+	defer w.box.job().Recover()
 	w.settings.Store(&webhookSettings{s, director})
 	if !s.Enabled() {
 		w.box.SetRecipients(func(table.ServiceKey, netip.AddrPort) []string { return nil })
@@ -56,6 +57,7 @@ func (w *Webhook) Set(s config.Webhook, director string) {
 
 // Enqueue adds changes to the queue, whatever their settings for mail are. It never blocks.
 func (w *Webhook) Enqueue(changes ...Change) {
+	defer w.box.job().Recover()
 	if !w.settings.Load().Enabled() {
 		return
 	}

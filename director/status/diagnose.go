@@ -131,6 +131,9 @@ func (d diagnosis) daemon() {
 	if !explained && !k.Synced.IsZero() && d.now.Sub(k.Synced) > staleTable {
 		d.add(Problem{Code: "table_stale", Since: k.Synced})
 	}
+	for _, c := range d.Crashes {
+		d.add(Problem{Code: "job_crashed", About: c.Job, Reason: c.Reason, Since: c.Since}, c.Job)
+	}
 	if d.DiskError != "" {
 		d.add(Problem{Code: "state_not_saved", Reason: d.DiskError})
 	}

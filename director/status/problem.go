@@ -50,6 +50,10 @@ var problemKinds = []ProblemKind{
 	{Code: "loop_stuck", Severity: Warning, Text: "the event loop of the %s is stuck", Cure: "restart ipvsd"},
 	{Code: "table_stale", Severity: Warning, Text: "the kernel's table has not been checked recently", Cure: "restart ipvsd"},
 	{
+		Code: "job_crashed", Severity: Warning, Text: "the %s job crashed with a panic",
+		Cure: "it starts again by itself; please report this bug with the stack from the log",
+	},
+	{
 		Code: "state_not_saved", Severity: Warning, Text: "the state directory is out of date",
 		Cure: "repair its disk before you restart ipvsd",
 	},

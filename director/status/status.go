@@ -29,9 +29,18 @@ type Status struct {
 	Stuck     []string `json:"stuck,omitempty"`      // event loops that have not responded for 10 s: director, checker, addresses
 	DiskError string   `json:"disk_error,omitempty"` // why the state directory is out of date
 
+	Crashes []Crash `json:"crashes,omitempty"` // side jobs that have panicked in the last 90 s
+
 	Cluster *cluster.Status `json:"cluster,omitempty"` // the cluster as this director sees it; nil: no cluster is configured
 	Doctor  *Doctor         `json:"doctor,omitempty"`  // result of the daemon's latest `ipvsd doctor` run; nil: none has ended yet
 	Shadow  *Shadow         `json:"shadow,omitempty"`  // how the table differs from the kernel's; nil: the director runs without --shadow
+}
+
+// Crash is a series of panics of a side job.
+type Crash struct {
+	Job    string    `json:"job"`    // api, dashboard, discovery, doctor, hooks, mail, metrics or webhook
+	Reason string    `json:"reason"` // message of the latest panic
+	Since  time.Time `json:"since"`  // time of the first one
 }
 
 // Config is the running configuration and the result of the last reload.

@@ -14,6 +14,12 @@ var problemDescriptions = map[string]problemDescription{
 		meaning: "A part of the daemon has not responded for 10 s: `director`, `checker` or `addresses`.",
 		args:    []any{"checker"},
 	},
+	"job_crashed": {
+		meaning: "A [side job](security.md#what-a-crash-can-stop) has hit a bug; `about` is its name. Balancing continues. " +
+			"The problem ends 90 s after the last panic.",
+		args:   []any{"dashboard"},
+		reason: "{runtime error: index out of range}",
+	},
 	"table_stale": {
 		meaning: "The director has not compared the kernel's table with the desired one for 15 s.",
 	},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/internal/ability"
@@ -228,7 +229,8 @@ func (g *Gate) askRealServers(ctx context.Context, results map[table.Pair]*Check
 	if !g.Network || len(asked) == 0 {
 		return
 	}
-	found := doctor.ThisMachine.Obstacles(ctx, e)
+	var found ability.Obstacles
+	_ = worker.SideJob("doctor").Do(func() { found = doctor.ThisMachine.Obstacles(ctx, e) })
 	for _, pair := range asked {
 		if o, ok := found[pair.String()]; ok {
 			results[pair] = &Check{Pair: pair, Spec: checker.Spec{Target: pair.Real}, Result: checker.Result{NoAnswer: true, Reason: o.Why}}

@@ -64,6 +64,7 @@ type Process struct {
 
 // Run runs the director until stop ends, SIGUSR2 arrives or a part fails.
 func (p *Process) Run(stop context.Context) (err error) {
+	worker.ReportCrashesTo(p.Log)
 	// The loops continue after the first signal, so that the shutdown can be ordered.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(stop))
 	defer cancel(nil)
@@ -113,7 +114,7 @@ func (p *Process) createDirector() (err error) {
 	}
 	p.checks = checker.New(checker.Options{
 		Log: p.Log, Path: director.CheckPath(&p.kernel), Observe: p.observe,
-		Excuse: excuse, ExcuseMarked: p.guard.Excuse, ExcuseSilence: p.doctor.ExcuseSilence,
+		Excuse: excuse, ExcuseMarked: p.guard.Excuse, ExcuseSilence: p.excuseSilence,
 	})
 	parts.Checks, parts.Prober = p.checks, p.checks
 	p.director = director.New(cfg, parts)
@@ -133,9 +134,20 @@ func (p *Process) onPressure() {
 	}
 }
 
+func (p *Process) excuseSilence(began time.Time) string {
+	defer worker.SideJob("doctor").Recover()
+	return p.doctor.ExcuseSilence(began)
+}
+
+// countCheck runs on the checker's goroutine.
+func countCheck(metrics *api.Metrics, virtual string, r checker.Result) {
+	defer worker.SideJob("metrics").Recover()
+	metrics.ObserveCheck(virtual, r.Duration.Seconds())
+}
+
 func (p *Process) observe(id checker.ID, r checker.Result) {
 	if virtual := p.director.VirtualOf(id); virtual != "" { // otherwise the check belongs to a [[cluster.track]]
-		p.metrics.ObserveCheck(virtual, r.Duration.Seconds())
+		countCheck(p.metrics, virtual, r)
 	}
 	p.Format.Observe(id, r)
 }
@@ -198,6 +210,9 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 		}
 	}
 	run := func(name string, loop func(context.Context) error) { loops.Go(func() { stopOnError(name, loop(ctx)) }) }
+	runSideJob := func(job worker.SideJob, loop func(context.Context) error) {
+		run(string(job), func(ctx context.Context) error { return job.Run(ctx, loop) })
+	}
 	// The cluster member ends last: hooks and mail may take longer than the lifetime of the addresses that it renews.
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	// afterTable starts a loop when the kernel's table is programmed.
@@ -213,7 +228,7 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 	}
 	run("memory limit", memory.FollowLimit)
 	run("checker", p.checks.Run)
-	run("discovery", p.lists.Run)
+	runSideJob("discovery", p.lists.Run)
 	run("director", d.Run)
 	run("memory guard", p.guard.Run)
 	run("api", p.server.Run)
@@ -222,11 +237,11 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 		afterTable("addresses", p.keeper.Run)
 	} else {
 		run("rollout", p.rollout.Run)
-		run("hooks", m.Hooks.Run)
+		runSideJob("hooks", m.Hooks.Run)
 		addresses.Go(func() { stopOnError("addresses", m.Run(renewing)) })
 		afterTable("addresses", func(context.Context) error { m.Programmed(); return nil })
 	}
-	run("doctor", func(ctx context.Context) error { return p.doctor.Run(ctx, d.Programmed()) })
+	runSideJob("doctor", func(ctx context.Context) error { return p.doctor.Run(ctx, d.Programmed()) })
 	afterTable("notify", func(ctx context.Context) error { return notify(ctx, d, log) })
 	afterTable("start", func(ctx context.Context) error { p.Format.Programmed(ctx, d.Config()); return nil })
 

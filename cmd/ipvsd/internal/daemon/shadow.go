@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/probe"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/shadow"
@@ -42,6 +43,7 @@ type Shadow struct {
 // and none of the parts for addresses, the cluster and the firewall. The kernel's table is only passed on as a function that reads.
 func (s Shadow) Run(stop context.Context) error {
 	log := s.Log.With("shadow", true)
+	worker.ReportCrashesTo(log)
 	var kernel ipvs.Table // not opened, which would load the module
 	defer kernel.Close()
 	d := &shadow.Director{ReadKernel: kernel.ReadState, Log: log}
@@ -71,7 +73,7 @@ func (s Shadow) Run(stop context.Context) error {
 	lists := discovery.New("", log)
 	checks := checker.New(checker.Options{Log: log, Path: refuseCheckPath, Observe: func(id checker.ID, r checker.Result) {
 		if virtual := d.VirtualOf(id); virtual != "" {
-			metrics.ObserveCheck(virtual, r.Duration.Seconds())
+			countCheck(metrics, virtual, r)
 		}
 	}})
 	d.Director = director.New(cfg, director.Options{
@@ -83,7 +85,8 @@ func (s Shadow) Run(stop context.Context) error {
 	ctx, cancel := signal.NotifyContext(stop, syscall.SIGUSR2) // the unit's signal for a restart
 	defer cancel()
 	loops := []func(context.Context) error{
-		checks.Run, lists.Run, d.Run, server.Run,
+		checks.Run, d.Run, server.Run,
+		func(ctx context.Context) error { return worker.SideJob("discovery").Run(ctx, lists.Run) },
 		func(ctx context.Context) error { return s.followFile(ctx, d) },
 		func(ctx context.Context) error { return notify(ctx, d.Director, slog.New(slog.DiscardHandler)) },
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/daemon"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
 	"github.com/ipvsd/ipvsd/director"
@@ -133,7 +134,7 @@ func (cf *cfDirector) Begin(ctx context.Context, cfg *config.Config, kernel tabl
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var writers sync.WaitGroup
 	writers.Go(func() { cf.log.Run(ctx) })
-	writers.Go(func() { _ = cf.reporter.Mailer.Run(ctx) }) // it returns nil
+	writers.Go(func() { _ = worker.SideJob("mail").Run(ctx, cf.reporter.Mailer.Run) }) // it returns nil
 	return stop, func(err error) {
 		defer release()
 		defer signal.Stop(signals)

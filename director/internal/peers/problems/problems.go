@@ -31,6 +31,9 @@ const (
 	problemsTimeout = time.Second
 )
 
+// job covers the goroutines that a request for the status uses, on this director and on the others.
+const job worker.SideJob = "api"
+
 type problemPage struct {
 	Problems []status.Problem `json:"problems"`
 	More     int              `json:"more"`            // number of problems after this page
@@ -66,7 +69,9 @@ func (c *Exchange) AddTo(s *status.Status) {
 		entry, _ := c.directors.LoadOrStore(m.Name, &otherProblems{})
 		other := entry.(*otherProblems)
 		if _, due := other.get(); due {
-			_ = other.task.Do(problemsWait, func() error { other.update(c.ask, m.Name); return nil })
+			_ = other.task.Do(problemsWait, func() error {
+				return job.Do(func() { other.update(c.ask, m.Name) })
+			})
 		}
 		list, _ := other.get()
 		s.AddProblems(m.Name, list.Problems, list.More)
@@ -126,6 +131,7 @@ func (c *Exchange) ask(ctx context.Context, director string) (problemPage, error
 
 // Answer answers the request of another director.
 func (c *Exchange) Answer(_ context.Context, request []byte) []byte {
+	defer job.Recover()
 	if len(request) < 2 {
 		return nil
 	}
