@@ -209,11 +209,18 @@ func certUntil(state tls.ConnectionState) (until time.Time) {
 func earliestExpiry(chain []*x509.Certificate) time.Time {
 	var first time.Time
 	for _, cert := range chain {
-		if first.IsZero() || cert.NotAfter.Before(first) {
-			first = cert.NotAfter
+		if until := expiry(cert); first.IsZero() || until.Before(first) {
+			first = until
 		}
 	}
 	return first
+}
+
+// expiry returns a time that JSON can encode. A certificate may have a zone such as +2400, and with a zone its year in UTC
+// may be -1 or 10000.
+func expiry(cert *x509.Certificate) time.Time {
+	const endOf9999 = 253402300799
+	return time.Unix(min(max(cert.NotAfter.Unix(), 0), endOf9999), 0).UTC()
 }
 
 // fileCache has the certificates that probes share, by the names of their files.

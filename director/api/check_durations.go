@@ -72,7 +72,7 @@ func (d *checkDurations) Collect(out chan<- prometheus.Metric) {
 			count += h.counts[i]
 			buckets[bound] = count
 		}
-		m, err := prometheus.NewConstHistogram(checkDuration, count+h.counts[len(durationBounds)], h.sum, buckets, virtual)
+		m, err := prometheus.NewConstHistogram(checkDuration, count+h.counts[len(durationBounds)], h.sum, buckets, labelValue(virtual))
 		if err != nil {
 			m = prometheus.NewInvalidMetric(checkDuration, err)
 		}

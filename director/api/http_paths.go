@@ -156,7 +156,11 @@ func (p *handlers) writeJSON(w http.ResponseWriter, r *http.Request, answer any)
 	w.Header().Set("Content-Type", "application/json")
 	body, done := compressed(w, r)
 	defer done()
-	if err := json.NewEncoder(body).Encode(answer); err != nil {
+	err := json.NewEncoder(body).Encode(answer)
+	if errors.As(err, new(*json.MarshalerError)) || errors.As(err, new(*json.UnsupportedValueError)) {
+		panic(err) // a bug where the value came in; guardRequests reports it
+	}
+	if err != nil {
 		p.log.Debug("answer not delivered", "path", r.URL.Path, "client", r.RemoteAddr, "err", err)
 	}
 }

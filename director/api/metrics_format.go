@@ -107,13 +107,16 @@ func (e *exposition) flush() error {
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// formatLabel formats a label. It replaces invalid UTF-8, which would make the whole
-// scrape invalid.
 func formatLabel(name, value string) string {
-	if !utf8.ValidString(value) {
-		value = string([]rune(value)) // turns an invalid byte into U+FFFD
+	return name + `="` + labelEscapes.Replace(labelValue(value)) + `"`
+}
+
+// labelValue replaces invalid UTF-8, which would make the whole scrape invalid.
+func labelValue(value string) string {
+	if utf8.ValidString(value) {
+		return value
 	}
-	return name + `="` + labelEscapes.Replace(value) + `"`
+	return string([]rune(value)) // turns an invalid byte into U+FFFD
 }
 
 func (e *exposition) single(name string, k kind, help string, value uint64) {
