@@ -22,6 +22,14 @@ func (s *Spec) trustStore() trustStore {
 	if s.Ldirectord && s.Type == HTTPS && lwp != (trustStore{}) {
 		return lwp
 	}
+	return systemTrustStore()
+}
+
+// SystemAuthorities returns the certificate authorities that the system has now, for tls.Config.RootCAs. It returns the same
+// pool until their files change, so the caller must not modify it. nil stands for the pool of crypto/x509.
+func SystemAuthorities() (*x509.CertPool, error) { return systemTrustStore().current() }
+
+func systemTrustStore() trustStore {
 	return trustStore{
 		file: cmp.Or(os.Getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt"),
 		dirs: cmp.Or(os.Getenv("SSL_CERT_DIR"), "/etc/ssl/certs"),

@@ -89,9 +89,9 @@ var arrows = map[string][]string{
 		"checker", "director/config", "director/config/convert", "director/config/convert/emit", "director/table", "realserver/host",
 	},
 	"director/discovery": {
-		"cluster/worker", "director/config", "director/internal/state", "director/table", "realserver/host",
+		"cluster/worker", "director/config", "director/internal/authorities", "director/internal/state", "director/table", "realserver/host",
 	},
-	"director/discovery/orchestrator": {"realserver/host"},
+	"director/discovery/orchestrator": {"director/internal/authorities", "realserver/host"},
 	"director/doctor": {
 		"checker", "cluster/core", "cluster/gossip", "cluster/icmp", "cluster/vip", "cluster/worker", "director/config",
 		"director/discovery", "director/firewall", "director/internal/ability", "director/internal/kernel/conns",
@@ -106,6 +106,7 @@ var arrows = map[string][]string{
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/firewall",
 		"director/internal/peers", "director/internal/round/decide", "director/internal/state", "director/table", "realserver/host",
 	},
+	"director/internal/authorities": {"checker"},
 	"director/internal/clients/deadconns": {
 		"checker", "cluster/vip", "cluster/worker", "director/internal/connsync/records", "director/internal/kernel/conns",
 		"director/internal/kernel/packet", "director/table", "realserver/host",
@@ -200,7 +201,7 @@ var arrows = map[string][]string{
 		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
 		"director/table", "realserver/host",
 	},
-	"director/notify": {"checker/command", "cluster/worker", "director/config", "director/table"},
+	"director/notify": {"checker", "checker/command", "cluster/worker", "director/config", "director/internal/authorities", "director/table"},
 	"director/override": {
 		"cluster/gossip", "cluster/worker", "director/config", "director/event", "director/internal/peers", "director/internal/state",
 		"director/status", "director/table", "realserver/host",

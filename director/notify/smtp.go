@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/checker/command"
 	"github.com/ipvsd/ipvsd/director/config"
 )
@@ -37,9 +37,6 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 	c.left -= n
 	return n, err
 }
-
-// testOnlyRoots contains the certificate authorities for servers in tests.
-var testOnlyRoots *x509.CertPool
 
 // permanentError is an error that a retry can't fix.
 type permanentError struct{ error }
@@ -70,7 +67,11 @@ func deliver(ctx context.Context, s MailSettings, m message) error {
 	defer context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Unix(1, 0)) })()
 	conn := net.Conn(&boundedConn{Conn: tcp, left: maxReplies})
 	if port == config.SMTPSPort {
-		conn = tls.Client(conn, s.tls(host))
+		secure, err := s.tls(host)
+		if err != nil {
+			return err
+		}
+		conn = tls.Client(conn, secure)
 	}
 	c, err := smtp.NewClient(conn, host)
 	if err != nil {
@@ -132,8 +133,12 @@ func fullName(ctx context.Context, name string, local netip.Addr) string {
 // certificate isn't verified: unverified encryption is better than none, and an
 // attacker who can forge the certificate could also suppress the STARTTLS
 // offer. With a login, the certificate is always verified.
-func (s MailSettings) tls(host string) *tls.Config {
-	return &tls.Config{ServerName: host, RootCAs: testOnlyRoots, InsecureSkipVerify: s.StartTLS == config.AutoTLS && s.Login == ""}
+func (s MailSettings) tls(host string) (*tls.Config, error) {
+	if s.StartTLS == config.AutoTLS && s.Login == "" {
+		return &tls.Config{ServerName: host, InsecureSkipVerify: true}, nil
+	}
+	roots, err := checker.SystemAuthorities()
+	return &tls.Config{ServerName: host, RootCAs: roots}, err
 }
 
 // open performs the session from EHLO to the message: STARTTLS and authentication.
@@ -141,7 +146,11 @@ func (s MailSettings) open(c *smtp.Client, host, port string) error {
 	if s.StartTLS != config.NeverTLS && port != config.SMTPSPort {
 		switch ok, _ := c.Extension("STARTTLS"); {
 		case ok:
-			if err := c.StartTLS(s.tls(host)); err != nil {
+			secure, err := s.tls(host)
+			if err != nil {
+				return err
+			}
+			if err := c.StartTLS(secure); err != nil {
 				return stepError("STARTTLS", err)
 			}
 		case s.StartTLS == config.AlwaysTLS:

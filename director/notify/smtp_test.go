@@ -171,7 +171,7 @@ func (s *standIn) talk(conn net.Conn) {
 func isTLS(c net.Conn) bool { _, ok := c.(*tls.Conn); return ok }
 
 // certificate makes one for 127.0.0.1, and the pool that trusts it.
-func certificate(t *testing.T) (*tls.Certificate, *x509.CertPool) {
+func certificate(t *testing.T) *tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -185,17 +185,11 @@ func certificate(t *testing.T) (*tls.Certificate, *x509.CertPool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AddCert(cert)
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
 func TestDeliver(t *testing.T) {
-	cert, pool := certificate(t)
+	cert := certificate(t)
 	own := message{from: "lb@example.org", to: []string{"a@example.org", "b@example.org"}, data: []byte("Subject: x\r\n\r\n.dot\r\n")}
 	const envelope = "MAIL FROM:<lb@example.org>, RCPT TO:<a@example.org>, RCPT TO:<b@example.org>, DATA, QUIT"
 	secret := func() (string, error) { return "pass word", nil }
@@ -234,9 +228,8 @@ func TestDeliver(t *testing.T) {
 		{name: "hangs at the end", server: &standIn{hang: "."}, want: strings.TrimSuffix(envelope, ", QUIT"), err: "i/o timeout"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			testOnlyRoots = x509.NewCertPool()
 			if tt.trusted {
-				testOnlyRoots = pool
+				trust(t, cert.Certificate[0])
 			}
 			s := tt.server
 			if s == nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/authorities"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -33,8 +34,9 @@ type webhookSettings struct {
 
 // NewWebhook returns a Webhook that is off. decide is as in NewMailer.
 func NewWebhook(log *slog.Logger, decide func(table.ServiceKey) bool) *Webhook {
+	base := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}
 	w := &Webhook{client: &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
+		Transport:     &authorities.Transport{Base: base},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	// Slack accepts one message a second.

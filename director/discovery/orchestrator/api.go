@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/internal/authorities"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
@@ -68,8 +69,8 @@ func (o *Lister) get(ctx context.Context, path, query string, answer any) error 
 }
 
 // transport returns the way to the API, and its name for messages.
-func (o *Lister) transport(u *url.URL) (t *http.Transport, server string, err error) {
-	t = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+func (o *Lister) transport(u *url.URL) (_ http.RoundTripper, server string, err error) {
+	t := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	server = u.Hostname() + " port " + cmp.Or(u.Port(), u.Scheme)
 	if o.source == "docker" || o.source == "swarm" {
 		t.Proxy, server = nil, o.socket
@@ -86,8 +87,9 @@ func (o *Lister) transport(u *url.URL) (t *http.Transport, server string, err er
 		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(text)) {
 			return nil, "", fmt.Errorf("ca: %s has no certificate in PEM format", o.ca)
 		}
+		return t, host.Excerpt(server), nil
 	}
-	return t, host.Excerpt(server), nil
+	return &authorities.Transport{Base: t}, host.Excerpt(server), nil
 }
 
 func readText(path string) (string, error) {
@@ -100,7 +102,7 @@ func readText(path string) (string, error) {
 }
 
 // fetch returns the body of an answer. It follows no redirect, which might take the token elsewhere.
-func fetch(t *http.Transport, q *http.Request) ([]byte, error) {
+func fetch(t http.RoundTripper, q *http.Request) ([]byte, error) {
 	client := http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	r, err := client.Do(q)
 	if err != nil {
