@@ -108,6 +108,8 @@ func (m *Member) runSync(ctx context.Context) error {
 	c := m.sync
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	tasks.Go(func() { worker.ForEach(ctx, c.settings, m.relaySettings, c.runRelay) })
 	tasks.Go(func() { c.stream.Run(ctx) })
 	tasks.Go(func() { worker.ForEach(ctx, c.multicast.changed, c.multicast.wanted, m.runMulticast) })
@@ -144,9 +146,9 @@ func (m *Member) runSync(ctx context.Context) error {
 func (c *connectionSync) runRelay(ctx context.Context, s relay.Settings) {
 	c.followFlood() // an earlier process may have begun it
 	var mirroring sync.WaitGroup
-	defer mirroring.Wait()
 	mirroring.Go(func() { c.mirror.Run(ctx) })
 	c.relay.Run(ctx, s)
+	mirroring.Wait() // not deferred: a panic would wait forever
 }
 
 // tellElection lets preempt wait for the connections, each time that this director comes to lack them.

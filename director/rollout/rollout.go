@@ -81,10 +81,10 @@ func New(o Options) *Rollout {
 // of all directors, until ctx ends.
 func (r *Rollout) Run(ctx context.Context) error {
 	var work sync.WaitGroup
-	defer work.Wait()
 	work.Go(func() { r.server.run(ctx) })
 	work.Go(func() { r.repeat(ctx) })
 	r.compare(ctx)
+	work.Wait() // not deferred: a panic would wait forever
 	return nil
 }
 

@@ -122,6 +122,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 	defer k.owner.End()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	tasks.Go(func() { worker.ForEach(ctx, k.fetch, k.reporting, k.follow) })
 	tasks.Go(func() { k.examineOften(ctx) })
 	var settles <-chan time.Time

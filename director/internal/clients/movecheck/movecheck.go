@@ -84,6 +84,8 @@ func (c *Checker) Init() {
 func (c *Checker) Run(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	tasks.Go(func() { c.watch.run(ctx) })
 	for {
 		select {

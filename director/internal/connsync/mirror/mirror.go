@@ -196,6 +196,8 @@ func (t *Table) withoutWithheld(list []byte) (rest []byte) {
 func (t *Table) Run(ctx context.Context) {
 	var beside sync.WaitGroup
 	defer beside.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	beside.Go(func() { t.limitSize(ctx, t.kernelEntries) })
 	valid := func() []uint32 {
 		t.mu.Lock()

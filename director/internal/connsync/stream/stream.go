@@ -116,6 +116,8 @@ func (s *Stream) Init() {
 func (s *Stream) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	tasks.Go(func() {
 		worker.ForEach(ctx, s.peersChanged, s.streamingPeers, func(present context.Context, name string) { s.receiveFrom(ctx, present, name) })
 	})
