@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/internal/clients/watch"
@@ -27,7 +28,9 @@ func (d *Director) Judge(ctx context.Context, file *config.Config, q gate.Questi
 	serving := slices.DeleteFunc(slices.Clone(file.Virtuals), func(v config.Virtual) bool {
 		return q.Force || !now.Facts.Last.Of(v.Service.ServiceKey).Up() && len(q.Needs) == 0
 	})
-	lists, failing := d.opts.Discovery.Try(ctx, serving)
+	lists := d.opts.Discovery.Lists() // they count after a panic
+	var failing []string
+	_ = worker.SideJob("discovery").Do(func() { lists, failing = d.opts.Discovery.Try(ctx, serving) })
 	listed, _ := lists.Merge(file)
 	set, ending := d.overrides.Published().Follow(d.takenOut(), listed)
 	cfg, effects := withOverrides(set, listed)
