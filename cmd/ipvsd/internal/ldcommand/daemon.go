@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -92,12 +93,21 @@ func (c *ldirectordCall) detach() int {
 	case err != nil:
 		return c.exit(err)
 	case len(text) == 0:
+		defer reportCrashToSystemd()
 		return c.exit(fmt.Errorf("the daemon has ended at once: %v", cmd.Wait()))
 	case text[0] != 0:
 		_ = cmd.Wait() // so that a status that follows says "stopped"
 	}
 	_, _ = c.Stderr.Write(text[1:])
 	return int(text[0])
+}
+
+// reportCrashToSystemd kills this process if it is the command of a unit. systemd doesn't know the daemon until the start
+// has ended, and Restart=on-abnormal repeats a start only after a signal.
+func reportCrashToSystemd() {
+	if os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	}
 }
 
 // starter is the command that waits for this daemon.
