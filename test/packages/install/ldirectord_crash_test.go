@@ -13,9 +13,9 @@ func TestLdirectordCrashes(t *testing.T) {
 	m, client := bootWithoutLdirectord(t, "crash")
 	m.dpkg("-i", deb(older), dropIn(older))
 	m.run("mkdir", "-p", "/etc/ha.d")
-	m.write("/etc/ha.d/ldirectord.cf", unitFile)
+	m.write("/etc/ha.d/ldirectord.cf", unitFile+managedFile)
 	m.run("systemctl", "restart", "ldirectord")
-	lab.Eventually(t, "the table is filled", func() bool { return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 2 })
+	lab.Eventually(t, "the table is filled", func() bool { return strings.Count(m.Run("ipvsadm", "-Sn"), " -w 1") == 3 })
 	show := func(property string) string { return m.sh("root", "systemctl show --value ldirectord -p "+property) }
 	crash := func(state string) {
 		pid := show("MainPID")
