@@ -201,7 +201,9 @@ var arrows = map[string][]string{
 		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
 		"director/table", "realserver/host",
 	},
-	"director/notify": {"checker", "checker/command", "cluster/worker", "director/config", "director/internal/authorities", "director/table"},
+	"director/notify": {
+		"checker", "checker/command", "cluster/worker", "director/config", "director/internal/authorities", "director/table",
+	},
 	"director/override": {
 		"cluster/gossip", "cluster/worker", "director/config", "director/event", "director/internal/peers", "director/internal/state",
 		"director/status", "director/table", "realserver/host",
