@@ -104,6 +104,8 @@ type GroupStatus struct {
 	Since     time.Time `json:"since"`                   // when the state began
 	Addresses []string  `json:"addresses"`               // addresses of the group
 	Last      *Failover `json:"last_failover,omitempty"` // the last failover that made this director active
+
+	Pinned string `json:"pinned,omitempty"` // operator's choice that keeps the addresses on the holder, and how to end it; empty: there is none
 }
 
 // Active reports whether this director holds the group's addresses. It still
@@ -284,6 +286,9 @@ func (v *view) group(g core.GroupStatus) GroupStatus {
 	}
 	for _, a := range v.addresses[g.Name] {
 		out.Addresses = append(out.Addresses, a.String())
+	}
+	if g.Pinned {
+		out.Pinned = "an operator chose " + g.Holder + `; "ipvsd failover --unpin" ends that`
 	}
 	electing := g.State == core.Suspect || g.State == core.Candidate || g.State == core.Voting
 	unheld := g.State == core.Standby && g.Holder == ""

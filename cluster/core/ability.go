@@ -45,6 +45,16 @@ type Ability struct {
 	Failed   string    `json:"failed,omitempty"`   // how clients failed when the group last moved to this director
 	Degraded bool      `json:"degraded,omitempty"` // a failed track lowers its priority, so it may serve less than it seems
 	Penalty  int       `json:"penalty,omitempty"`  // the weight of these tracks; 0.6 and earlier releases send none
+
+	// Faults has the weight of its faults by Fault.Name, or NoVerdict. It is nil if they are not known, as with 0.7 and earlier releases.
+	Faults map[string]int `json:"faults,omitzero"`
+}
+
+// NoVerdict stands in Ability.Faults for the weight of tracks that were not checked yet.
+const NoVerdict = -1
+
+func (a Ability) faultWeight(name string) (weight int, known bool) {
+	return a.Faults[name], a.Faults != nil && a.Faults[name] != NoVerdict
 }
 
 // moreDegraded reports whether failed tracks weigh more on this director than on the other. One that fails on both doesn't count.

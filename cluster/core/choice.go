@@ -6,12 +6,16 @@ import (
 )
 
 // Choice is what an operator accepted by moving a group to this director. The group is then pinned: only a new fault
-// moves it away. A Choice is replaced, never changed.
+// moves it away, or one that all directors had and another one is rid of. A Choice is replaced, never changed.
 type Choice struct {
 	From      string         `json:"from"`                // the former holder
 	Faults    map[string]int `json:"faults,omitempty"`    // see softFaults
 	Witnesses int            `json:"witnesses,omitempty"` // how many answered
 	Unserved  []string       `json:"unserved,omitempty"`  // the keys of the services that this director was known not to serve
+
+	// Handicaps says by how much this director was worse than the best other one, for each name in Faults and for the
+	// witnesses. A key is missing while that is not known. Release 0.7 stores none.
+	Handicaps map[string]int `json:"handicaps,omitempty"`
 }
 
 // Unpin asks the holder of each group to forget that an operator chose it. The message may be lost, so repeat it until
@@ -38,7 +42,7 @@ func (g *group) pin(operator bool) {
 	if !operator {
 		return
 	}
-	g.choice = &Choice{From: g.from, Faults: g.softFaults(), Witnesses: g.c.witnessReplies.best()}
+	g.choice = &Choice{From: g.from, Faults: g.softFaults(), Witnesses: g.c.witnessReplies.best(), Handicaps: g.handicaps()}
 	for _, s := range g.compare(g.from, g.c.cfg.Name).Lost {
 		g.choice.Unserved = append(g.choice.Unserved, s.Key)
 	}
@@ -77,14 +81,24 @@ func (g *group) chosen() bool {
 	return true
 }
 
-// reviewChoice stops accepting the faults that have ended, so that they are new if they return.
+// holderChosen reports whether an operator's choice applies to the holder, which may be another director.
+func (g *group) holderChosen() bool {
+	if g.state.Holds() {
+		return g.chosen()
+	}
+	s := g.otherHolder.holds(g.id)
+	return s != nil && s.Flags&Pinned != 0
+}
+
+// reviewChoice stops accepting the faults that have ended, so that they are new if they return, and those that are no longer shared.
 func (g *group) reviewChoice() {
 	if !g.pinned {
 		return
 	}
 	c, next := g.c, *g.choice
 	if g.isWithdrawn(next.From) {
-		g.pinned = false // the operator wanted the group away from there, and only for a time
+		g.pin(false) // the operator wanted the group away from there, and only for a time
+		return
 	}
 	next.Witnesses = max(next.Witnesses, c.witnessReplies.best())
 	next.Faults = g.acceptedFaults()
@@ -93,7 +107,12 @@ func (g *group) reviewChoice() {
 			next.Faults[name] = weight
 		}
 	}
-	if next.Witnesses != g.choice.Witnesses || !maps.Equal(next.Faults, g.choice.Faults) {
+	next.Handicaps = g.acceptedHandicaps()
+	for _, p := range g.alternatives() {
+		g.limitToHandicaps(&next, p)
+	}
+	sameFaults := maps.Equal(next.Faults, g.choice.Faults) && maps.Equal(next.Handicaps, g.choice.Handicaps)
+	if next.Witnesses != g.choice.Witnesses || !sameFaults {
 		g.choice = new(next)
 	}
 }

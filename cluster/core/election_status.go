@@ -28,6 +28,7 @@ type GroupStatus struct {
 	Holder     string // the director that holds the group, as far as is known; "": none
 	Term       uint32 // the highest term seen
 	Effective  int    // the priority reduced by faults
+	Pinned     bool   // an operator's Choice keeps the group on Holder
 
 	// Confirmed is a director whose adverts don't arrive, but that confirms on the network of the VIPs that it holds them.
 	// One that was never heard has its MAC address as its name.
@@ -53,7 +54,7 @@ func (c *Core) Status() Status {
 		prio, _, _ := g.effective()
 		s.Groups = append(s.Groups, GroupStatus{
 			Name: g.name, State: g.state, Since: g.since, Reason: g.reason, WaitReason: g.waitReason, Holder: g.holder(),
-			Term: g.highestTerm, Effective: prio, Confirmed: g.confirmedHolder(),
+			Term: g.highestTerm, Effective: prio, Confirmed: g.confirmedHolder(), Pinned: g.holderChosen(),
 		})
 	}
 	for _, p := range c.peers {

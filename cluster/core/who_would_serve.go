@@ -35,7 +35,7 @@ func (in Abilities) apply(c *Core) {
 func (in Withdrawal) apply(c *Core) {
 	c.withGroup(ID(in.Group), func(g *group) {
 		if in.On && !g.withdrawn {
-			g.pinned = false
+			g.pin(false)
 		}
 		c.advertNow = c.advertNow || in.On != g.withdrawn
 		g.withdrawn = in.On

@@ -39,6 +39,7 @@ saw. If they were served before and fail now, the addresses go back. --force
 does neither, and doesn't wait for clients.
 
 The addresses then stay there in spite of preempt, until a new fault or --unpin.
+A fault that all directors had counts as new when another one is rid of it.
 Exit status: 0 moved, 1 not moved or moved back, with the reason.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

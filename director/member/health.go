@@ -31,7 +31,7 @@ type Health struct {
 	own          HealthSummary
 	published    HealthSummary // as last published
 	faults       []core.Fault  // as last passed to the cluster
-	unchecked    []string      // likewise
+	unchecked    []string      // likewise; nil: not passed since the faults were
 
 	cluster summaries    // nil: a single director
 	track   config.Track // the fewer_reals track; Kind "": there is none
@@ -126,6 +126,7 @@ func (p *Health) Publish(cfg *config.Config, states map[checker.ID]checker.State
 	if !slices.Equal(faults, p.faults) {
 		p.faults, p.own.Faults = faults, faultText(faults)
 		p.cluster.Health(faults)
+		p.unchecked = nil
 	}
 	p.publishUnchecked(cfg, states) // after the faults, or the election would take a failed track for a good one
 	if p.published != p.own {

@@ -10,17 +10,24 @@ import (
 // uncheckedTracks is apart from summaries, because director.Cluster is released and can get no new method.
 type uncheckedTracks interface{ Unchecked(names []string) }
 
-// Unchecked passes the kinds of the tracks that have no verdict yet to the election.
-func (m *Member) Unchecked(names []string) { m.Node.Unchecked(names) }
+// Unchecked passes the kinds of the tracks that have no verdict yet to the election. The other directors get them together
+// with the faults of the last call of Health, so that they never take a missing verdict for a repair.
+func (m *Member) Unchecked(names []string) {
+	m.faults.mu.Lock()
+	defer m.faults.mu.Unlock()
+	m.abilities.SetWeights(m.faults.tracked, names)
+	m.Node.Unchecked(names)
+}
 
 func (p *Health) publishUnchecked(cfg *config.Config, states map[checker.ID]checker.State) {
-	var names []string
+	names := []string{}
 	for _, t := range cfg.Cluster.Tracks {
 		if !p.hasVerdict(t, states) {
 			names = append(names, string(t.Kind))
 		}
 	}
-	if c, ok := p.cluster.(uncheckedTracks); ok && !slices.Equal(names, p.unchecked) {
+	due := p.unchecked == nil || !slices.Equal(names, p.unchecked)
+	if c, ok := p.cluster.(uncheckedTracks); ok && due {
 		p.unchecked = names
 		c.Unchecked(names)
 	}

@@ -63,6 +63,7 @@ type Keeper struct {
 	machine, wire  atomic.Pointer[Obstacles]
 	own            atomic.Pointer[report]
 	faults         atomic.Value // []core.Fault
+	weights        atomic.Value // of core.Ability.Faults
 	firewall       firewall.Cache
 	others         sync.Map // director -> core.Abilities
 	wake, fetch    worker.Signal
@@ -97,6 +98,19 @@ func (k *Keeper) Set(in Input) {
 // SetFaults reports the failed tracks of this director. They must not be changed. It never blocks.
 func (k *Keeper) SetFaults(faults []core.Fault) {
 	k.faults.Store(faults)
+	k.wake.Set()
+}
+
+// SetWeights reports the failed tracks for core.Ability.Faults, and the names of those that have no verdict yet. It never blocks.
+func (k *Keeper) SetWeights(faults []core.Fault, unchecked []string) {
+	weights := map[string]int{}
+	for _, f := range faults {
+		weights[f.Name] += f.Weight
+	}
+	for _, name := range unchecked {
+		weights[name] = core.NoVerdict
+	}
+	k.weights.Store(weights)
 	k.wake.Set()
 }
 
@@ -168,6 +182,7 @@ func (k *Keeper) update() (next time.Duration) {
 			next = at
 		}
 		a.Degraded, a.Penalty = k.failedTracks()
+		a.Faults, _ = k.weights.Load().(map[string]int)
 		all := k.directors(name)
 		all[k.Name] = a
 		a.Failed = k.failed.review(name, all, k.Name)

@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,7 @@ func (r *renderer) cluster(st *status.Status) {
 			r.lastFailover(g.Name, g.Last)
 		}
 	}
+	r.choices(c.Groups)
 	moves := func(g cluster.GroupStatus) bool { return !g.Shared() }
 	if !onlyAddresses(st) && (c.Sync.Enabled || slices.ContainsFunc(c.Groups, moves)) { // otherwise there is nothing to synchronize
 		r.sync(c)
@@ -53,6 +55,19 @@ func (r *renderer) cluster(st *status.Status) {
 	}
 	for _, n := range c.Notes {
 		r.labelled("note", terminal.Yellow, n)
+	}
+}
+
+// choices writes one line for each director that an operator chose.
+func (r *renderer) choices(groups []cluster.GroupStatus) {
+	names := map[string][]string{}
+	for _, g := range groups {
+		if g.Pinned != "" {
+			names[g.Pinned] = append(names[g.Pinned], g.Name)
+		}
+	}
+	for _, choice := range slices.Sorted(maps.Keys(names)) {
+		r.labelled("pinned", terminal.Plain, strings.Join(names[choice], ", ")+": "+choice)
 	}
 }
 
