@@ -24,6 +24,8 @@ var plantedFaults = []struct{ name, file, function, statement, test string }{
 	{"a voter forgets the holder", "votes_for_takeover.go", "boundToHolder", "return false", "TestVoterChangesSides"},
 	{"a new process votes at once", "restart.go", "boundByEarlierProcess", "return false", "TestVoterChangesSides"},
 	{"a lease never ends", "votes_for_takeover.go", "leasedUntil", "return never, 1", "TestSchedules"},
+	{"a successor ignores its lease", "votes_for_takeover.go", "leasedUntil", "if g.pinned { return never, 1 }", "TestSchedules"},
+	{"a handover never times out", "handover.go", "giveUp", "return false", "TestSchedules"},
 	{"a repaired director waits while nobody serves", "repair.go", "needed", "return false", "TestSchedules"},
 	{"a choice outlasts a new fault", "choice.go", "chosen", "return g.pinned", "TestSchedules"},
 	{"a failover always reports success", "operator_failover.go", "endOperation", "ok, r.Node = true, g.newestHolder()", "TestSchedules"},

@@ -67,8 +67,8 @@ func (f *farm) exchange(n *node) {
 	if !n.runs() {
 		return
 	}
-	if f.misled(n.i) {
-		w.check.calm = false
+	if f.misled(n.i) { // until the next reports arrive, a handover may begin
+		w.check.misledTo = w.now + 3*simExchange + sum(w.plan.timers, waitSuccessor)
 	}
 	a := abilityOf("AA")
 	for s := range a.Services {

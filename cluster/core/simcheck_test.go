@@ -11,10 +11,11 @@ type check struct {
 	off       bool // only counts claims
 	onlyDual  bool // only looks for two holders
 	failed    string
-	calm      bool          // no fault for long: nobody may change
-	touched   time.Duration // the last fault or its end
-	dual      []span        // by group: two live holders that hear each other
-	free      []span        // no director holds it though somebody could
+	calm      bool            // no fault for long: nobody may change
+	touched   time.Duration   // the last fault or its end
+	misledTo  time.Duration   // until then, a calm cluster may move a group; see farm.misled
+	dual      [][]dualHolding // by group and pair of nodes
+	free      []span          // no director holds it though somebody could
 	claims    []int
 	gentle    bool              // only chores were done, so no client may fail
 	divided   bool              // a link is cut, or a machine is frozen
@@ -55,12 +56,13 @@ func (a *worst) add(b worst) {
 }
 
 func (k *check) init(w *world) {
-	k.dual, k.free, k.claims = make([]span, len(w.plan.prio)), make([]span, len(w.plan.prio)), make([]int, len(w.plan.prio))
+	k.free, k.claims = make([]span, len(w.plan.prio)), make([]int, len(w.plan.prio))
 	k.comp = make([]int, w.plan.n)
 	for range w.plan.n {
 		k.cutAt, k.arpAt = append(k.cutAt, make([]time.Duration, w.plan.n)), append(k.arpAt, make([]time.Duration, w.plan.n))
 	}
 	for range w.plan.prio {
+		k.dual = append(k.dual, make([]dualHolding, w.plan.n*w.plan.n))
 		k.heldAt = append(k.heldAt, make([]time.Duration, w.plan.n))
 		k.idleAt, k.goneAt = append(k.idleAt, make([]time.Duration, w.plan.n)), append(k.goneAt, make([]time.Duration, w.plan.n))
 	}
@@ -148,67 +150,6 @@ func (k *check) see(w *world) {
 			k.seeNode(w, n, g)
 		}
 	}
-}
-
-// bound is how long two live holders may hear each other: an interval and a
-// round trip, more where messages get lost or the process waits for a CPU.
-func (w *world) bound() time.Duration {
-	b := w.plan.timers.Interval + 2*w.plan.delay + ms(5) + 3*w.plan.slow
-	if w.plan.n > 2 {
-		b += 2 * w.plan.timers.Interval
-	}
-	if w.plan.loss > 0 {
-		b += 12 * w.plan.timers.Interval
-	}
-	return b
-}
-
-func (k *check) seeDual(w *world, g int) {
-	is := false
-	for i, a := range w.nodes {
-		if !a.live(g) {
-			continue
-		}
-		for _, b := range w.nodes[i+1:] {
-			if !b.live(g) {
-				continue
-			}
-			if w.plan.quorum == Majority && w.now > max(a.woke, b.woke)+w.plan.timers.Dead && !k.handing(a, b, g) {
-				k.fail(w, "%s and %s both hold %s", a.name, b.name, w.groups[g])
-			}
-			bothActive := a.core.groups[g].state == Active && b.core.groups[g].state == Active
-			is = is || bothActive && k.comp[a.i] == k.comp[b.i]
-		}
-	}
-	s := &k.dual[g]
-	switch {
-	case is && !s.is:
-		s.at = w.now
-	case is && w.now-s.at > w.bound():
-		k.fail(w, "two hold %s for %s", w.groups[g], w.now-s.at)
-	case !is && s.is:
-		k.worst.dual = max(k.worst.dual, w.now-s.at)
-		k.worst.dualTotal += w.now - s.at
-	}
-	s.is = is
-}
-
-// handing is whether one of them has just got the group from the other.
-func (k *check) handing(a, b *node, g int) bool {
-	ga, gb := a.core.groups[g], b.core.groups[g]
-	got := func(heir, old *group) bool {
-		return heir.planned && (heir.from == old.c.cfg.Name || old.state == Releasing)
-	}
-	// After a pause, a machine may read an old failover request, and offer the group to a director that already holds it.
-	// If it can't reach that director, it keeps the VIPs until the handover times out.
-	offers := func(woken, holder *node) bool {
-		h := woken.core.groups[g].handover
-		if woken.vmLost == 0 || h == nil || h.to.name != holder.name {
-			return false
-		}
-		return h.at+woken.base+woken.vmLost < woken.woke+woken.w.plan.timers.Dead
-	}
-	return got(ga, gb) || got(gb, ga) || offers(a, b) || offers(b, a)
 }
 
 // ready is whether n could hold the group.
@@ -374,7 +315,8 @@ func (k *check) transition(n *node, t Transition) {
 		}
 	}
 	preempted := t.Reason.Code == Preempted || w.plan.preempt && (t.From == Releasing || t.Reason.Code == HandedOver)
-	if k.calm && !preempted && (t.To == Active) != (t.From == Active) && !(w.plan.quorum == Majority && w.plan.loss >= 0.2) {
+	calm := k.calm && w.now > k.misledTo
+	if calm && !preempted && (t.To == Active) != (t.From == Active) && !(w.plan.quorum == Majority && w.plan.loss >= 0.2) {
 		k.fail(w, "%s goes from %s to %s without a fault: %s", n.name, t.From, t.To, t.Reason)
 	}
 }
@@ -435,15 +377,19 @@ func (k *check) end(w *world) {
 // granted fails if the lease of an active director still relies on the voter, or on an earlier process of it.
 func (k *check) granted(voter *node, grant *Message) {
 	for _, o := range voter.w.nodes {
-		if o == voter || !o.runs() || o.vmLost > 0 {
+		if o == voter || !o.runs() {
 			continue
 		}
 		o.core.withGroup(grant.Group, func(g *group) {
 			p, candidate := o.core.peer(voter.name), voter.core.groups[o.group(g.name)].grant.node
-			if p == nil || p.left || g.state != Active || candidate == o.name || grant.Term <= g.handed {
+			if p == nil || g.state != Active || candidate == o.name || grant.Term <= g.handed {
 				return
 			}
-			if _, ok := o.core.confirmedAt(p, g.claimSeq); ok && o.core.sent[p.confirm%sentRing].leased > o.kernelNow()-o.base {
+			sent := o.core.sent[p.confirm%sentRing]
+			if o.woke > 0 && sent.at+o.base+o.vmLost <= o.woke {
+				return // the holder's clock has stood still since; see overlapPause
+			}
+			if _, ok := o.core.confirmedAt(p, g.claimSeq); ok && sent.leased > o.kernelNow()-o.base {
 				k.fail(voter.w, "%s votes for %s while the lease of %s relies on it", voter.name, candidate, o.name)
 			}
 		})

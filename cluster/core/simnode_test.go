@@ -9,6 +9,7 @@ import (
 type addr struct {
 	present bool
 	until   time.Duration // in the kernel's time
+	alone   bool          // at the last renewal, the process knew of no other director
 	version int           // of the orders about it
 	burst   int           // of the announcements
 }
@@ -321,6 +322,7 @@ func (n *node) hold(g int, h Hold) {
 			slip = n.w.between(0, ms(1500))
 		}
 		a.until = n.kernelNow() + h.Lifetime + slip
+		a.alone = h.Lifetime == n.core.cfg.Timers.IsolationTimeout
 	}
 	if h.Renew {
 		switch {
