@@ -56,6 +56,8 @@ type plan struct {
 	old       []bool        // by node: it runs a release without holder queries
 	prepares  uint64        // a bit for each node: it observes and prepares a planned handover, which older releases don't
 	slow      time.Duration // a step may wait that long for a CPU
+
+	serverPort, clusterPort int // the networks of the real servers and of the messages
 }
 
 type event struct {

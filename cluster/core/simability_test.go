@@ -25,6 +25,7 @@ type farm struct {
 	seenAt    [][2]time.Duration
 	withdrawn []bool
 	reports   []Abilities
+	tracks    bool // the reports have the failed tracks
 }
 
 func newFarm(w *world) *farm {
@@ -77,6 +78,10 @@ func (f *farm) exchange(n *node) {
 			a.Services[s].Level = ServesNobody
 		}
 	}
+	if f.tracks {
+		a.Degraded, a.Penalty = n.weight > 0, n.weight
+		a.Faults = map[string]int{"command": n.weight}
+	}
 	a.Settle(n.core.abilities[n.name].Groups[w.groups[0]], n.kernelNow()-n.base)
 	sum := fnv.New64()
 	fmt.Fprint(sum, a)
@@ -88,7 +93,7 @@ func (f *farm) exchange(n *node) {
 		}
 	}
 	for j, r := range f.reports {
-		if n.runs() && (j == n.i || w.hear(n.i, j)) && r.Digest != n.core.abilities[r.Director].Digest {
+		if n.runs() && (j == n.i || !w.cut[n.i][j] && !w.cut[j][n.i]) && r.Digest != n.core.abilities[r.Director].Digest {
 			n.step(r)
 		}
 	}

@@ -52,6 +52,12 @@ type node struct {
 	paused      bool   // the process or its machine has been frozen
 	memory      Memory // of its last process
 	listed      int    // the number of directors in its file; 0: all machines
+
+	// Lasting faults; see rewire.
+	silent    [cable + 1]bool // by port
+	blocked   bool            // a firewall drops the cluster's messages
+	noGateway bool
+	noServers bool
 }
 
 func (n *node) config() Config {
@@ -65,7 +71,7 @@ func (n *node) config() Config {
 		c.PrepareTimeout, c.ObserveTimeout = ms(3500), ms(2500) // as in package member
 	}
 	for g, name := range n.w.groups {
-		c.Groups = append(c.Groups, Group{Name: name, Priority: p.prio[g][n.i], Interfaces: []string{"eth0"}})
+		c.Groups = append(c.Groups, Group{Name: name, Priority: p.prio[g][n.i], Interfaces: n.w.interfaces()})
 	}
 	return c
 }
@@ -403,15 +409,23 @@ func (w *world) deliver(m *Message, to *node, d time.Duration) {
 
 // probe asks for the addresses of a group by ARP.
 func (n *node) probe(g, turn int) {
-	w := n.w
 	if n.probing[g] == 0 || n.turn[g] != turn {
 		return
 	}
-	name := w.groups[g]
-	n.step(Asked{name, "eth0"})
+	for _, face := range n.w.interfaces() {
+		n.probeOn(face, g)
+	}
+	if n.core != nil && n.probing[g] > 0 {
+		n.later(n.probing[g], func() { n.probe(g, turn) })
+	}
+}
+
+func (n *node) probeOn(face string, g int) {
+	w, name := n.w, n.w.groups[g]
+	n.step(Asked{name, face})
 	answer := func(mac MAC) {
 		if asked := !w.lost(); asked && !w.lost() { // the request, and the answer
-			n.later(ms(1)/2, func() { n.step(Answered{name, "eth0", mac, false}) })
+			n.later(ms(1)/2, func() { n.step(Answered{name, face, mac, false}) })
 		}
 	}
 	mac, proxied := w.proxy.answer(n, g)
@@ -419,12 +433,9 @@ func (n *node) probe(g, turn int) {
 		answer(mac)
 	}
 	for _, to := range w.nodes {
-		if n.reachesKernel(to, g) && !(proxied && w.proxy.traps) {
+		if n.reachesKernel(to, g) && n.shares(face, to) && !(proxied && w.proxy.traps) {
 			answer(to.mac)
 		}
-	}
-	if n.core != nil && n.probing[g] > 0 {
-		n.later(n.probing[g], func() { n.probe(g, turn) })
 	}
 }
 

@@ -69,7 +69,7 @@ func planOf(seed uint64) plan {
 
 func (p plan) String() string {
 	s := fmt.Sprintf("%d directors, quorum %s", p.n, p.quorum)
-	if p.quorum == Witness {
+	if p.quorum == Witness || p.witnesses > 0 {
 		s += fmt.Sprintf(" (%d)", p.witnesses)
 	}
 	s += ", " + profileName(p.timers)
@@ -77,6 +77,9 @@ func (p plan) String() string {
 		s += fmt.Sprintf(", lb%d %s", i+1, profileName(t))
 	}
 	s += fmt.Sprintf(", loss %.0f %%, delay %s, slow %s, preempt %v, priorities %v", p.loss*100, p.delay, p.slow, p.preempt, p.prio)
+	if p.serverPort != outer {
+		s += ", two networks, messages on " + portNames[p.clusterPort]
+	}
 	return s
 }
 

@@ -57,7 +57,7 @@ func (n *node) pings(to *node, g int) bool {
 func (n *node) askHolder(a AskHolder) {
 	w, g := n.w, n.group(a.Group)
 	for _, to := range w.nodes {
-		if to == n || a.MAC != everyone && a.MAC != to.mac || !to.runs() || to.old() || w.cutARP[n.i][to.i] {
+		if to == n || a.MAC != everyone && a.MAC != to.mac || !to.runs() || to.old() || w.cutARP[n.i][to.i] || !n.shares(a.Interface, to) {
 			continue
 		}
 		if min(w.frames.Float64(), w.frames.Float64()) < w.plan.loss { // the query or its answer
@@ -77,6 +77,9 @@ func (n *node) examine(a Examine) {
 	w, g, in := n.w, n.group(a.Group), Examined{Group: a.Group}
 	_, proxied := w.proxy.answer(n, g)
 	for _, to := range w.nodes {
+		if !n.shares(a.Interface, to) {
+			continue
+		}
 		in.Ping = in.Ping || n.pings(to, g)
 		in.Machine = in.Machine || to.mac == a.MAC && n.reachesKernel(to, g) && !(proxied && w.proxy.traps)
 	}
