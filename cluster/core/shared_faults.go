@@ -32,7 +32,7 @@ func (g *group) handicaps() map[string]int {
 				handicaps[name] = max(handicaps[name], own-weight)
 			}
 		}
-		hasAsked := p.adv.Reach > 0 || p.adv.Flags&WitnessesSilent != 0
+		hasAsked := p.adv.Reach > 0 || c.now > p.since+witnessOverdue
 		if hasAsked && c.witnessReplies.known {
 			handicaps[witnessHandicap] = max(handicaps[witnessHandicap], int(p.adv.Reach)-c.witnessReplies.best())
 		}

@@ -14,6 +14,7 @@ func init() {
 	peerPhrases["file"] = func(s *situation) { report(s, Ability{Faults: map[string]int{"file": s.n}}) }
 	peerPhrases["unchecked"] = func(s *situation) { report(s, Ability{Faults: map[string]int{"process": NoVerdict}}) }
 	peerPhrases["names no faults"] = func(s *situation) { report(s, Ability{}) }
+	peerPhrases["just started"] = func(s *situation) { s.p.since = s.c.now }
 	ownPhrases["just moved"] = func(s *situation) { s.planned = true }
 	ownPhrases["stored by 0.7"] = func(s *situation) { s.choice.Handicaps = nil }
 	ownPhrases["stored"] = func(s *situation) {
@@ -64,11 +65,11 @@ func TestSharedLossOfWitnessCountsAgain(t *testing.T) {
 		s.apply("turn, after 5000")
 		return stateAfterTurn(s)
 	}, []rule{
-		{"reaches 0, lb2 no witness, pinned, lb2 reaches 1", "releasing"},
+		{"reaches 0, lb2 reaches 0, pinned, lb2 reaches 1", "releasing"},
 		{"reaches 1, lb2 reaches 1, pinned, lb2 reaches 2", "releasing"},
 		{"reaches 1, lb2 reaches 1, pinned, lb2 reaches 2, turn, reaches 2", "active"},
 		{"reaches 0, lb2 reaches 1, pinned, lb2 reaches 2, turn, reaches 1", "active"},
-		{"reaches 0, lb2 reaches 2, pinned, just moved, lb2 reaches 0, turn, lb2 reaches 2", "active"},
+		{"reaches 0, lb2 reaches 2, pinned, just moved, lb2 just started, lb2 reaches 0, turn, lb2 reaches 2", "active"},
 	})
 }
 
