@@ -240,7 +240,8 @@ func (k *check) seeFree(w *world, g int) {
 func (w *world) listeningEnds() (end time.Duration) {
 	for _, n := range w.nodes {
 		listen := waitRestart
-		if n.memory.Promise == 0 {
+		testsNetwork := w.plan.quorum == Majority || w.plan.quorum == Witness && w.plan.witnesses > 0
+		if n.memory.Promise == 0 || !testsNetwork {
 			listen = waitBoot
 		}
 		end = max(end, n.base+n.vmLost+sum(w.plan.timers, listen))

@@ -36,3 +36,23 @@ func (w *world) rewire() {
 		}
 	}
 }
+
+// askReadiness sends a readiness query. Its ID is the way back for the answer.
+func (n *node) askReadiness(a AskReadiness) {
+	w := n.w
+	frame := func(from, to *node, in Input) {
+		if to.runs() && !w.cutARP[from.i][to.i] && from.shares(a.Interface, to) && w.frames.Float64() >= w.plan.loss {
+			w.after(ms(1), func() { // node.later would draw from w.rng, and change all schedules
+				if to.runs() {
+					to.step(in)
+				}
+			})
+		}
+	}
+	for _, to := range w.nodes {
+		addressed := a.MAC == everyone || a.MAC == to.mac
+		if addressed && to != n && !to.old() && !n.old() {
+			frame(n, to, ReadinessAsked{Group: a.Group, ID: func(r Readiness) { frame(to, n, r) }})
+		}
+	}
+}

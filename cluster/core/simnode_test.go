@@ -284,6 +284,10 @@ func (n *node) do(a Action) {
 		n.later(w.between(0, ms(700)), func() { n.step(Prepared(a)) })
 	case AskHolder:
 		n.askHolder(a)
+	case AskReadiness:
+		n.askReadiness(a)
+	case SendReadiness:
+		a.ID.(func(Readiness))(a.Readiness)
 	case Reach:
 		n.reach(a)
 	case Examine:
