@@ -158,7 +158,7 @@ func newWorld(seed uint64, p plan) *world {
 		w.nodes = append(w.nodes, &node{
 			w: w, i: i, name: fmt.Sprintf("lb%d", i+1), mac: MAC{2, 0, 0, 0, 0, byte(i + 1)}, powered: true,
 			addrs: make([]addr, len(p.prio)), probing: make([]time.Duration, len(p.prio)), turn: make([]int, len(p.prio)), hard: -1,
-			terms: make([]uint32, len(p.prio)), timers: p.timers,
+			terms: make([]uint32, len(p.prio)), yieldsTo: make([]time.Duration, len(p.prio)), timers: p.timers,
 		})
 		if p.profiles != nil {
 			w.nodes[i].setProfile(p.profiles[i])

@@ -161,6 +161,9 @@ func (k *check) ready(w *world, n *node, g int) bool {
 	if c.state == Faulty && (c.reason.Code == AddressFailed || n.loss != "") {
 		return false
 	}
+	if w.now < n.yieldsTo[g] {
+		return false
+	}
 	size := 0
 	for j, o := range w.nodes {
 		if k.comp[j] == k.comp[n.i] && o.core != nil && !o.frozen && !o.vm && (j == n.i || w.hear(n.i, j)) {
@@ -306,6 +309,9 @@ func (k *check) transition(n *node, t Transition) {
 	}
 	if t.To.Holds() || t.From.Holds() {
 		k.movedAt = w.now
+	}
+	if t.From == Active && t.To == Standby && (t.Reason.Code == FewerWitness || t.Reason.Code == ServesMore) {
+		n.yieldsTo[n.group(t.Group)] = w.now + sum(n.timers, overlapNoProcess)
 	}
 	if t.To == Active && t.From != Active && t.From != Releasing {
 		k.worst.claims++

@@ -10,7 +10,8 @@ import (
 
 const (
 	lastingLimit = 15 * time.Second // after the last event, until clients must be served
-	lastingCalm  = 15 * time.Second // after that, nothing may move
+	lastingCalm  = 10 * time.Second // after that, nothing may move
+	dampingLimit = 3 * time.Minute  // more, beside a director that has lost a group too often
 	noticed      = 5 * time.Second  // until all directors know of a fault
 )
 
@@ -26,11 +27,15 @@ func setUntilRepair(flag *bool) func() {
 }
 
 var (
+	noGateway   = damage{"no gateway", func(n *node) func() { return setUntilRepair(&n.noGateway) }}
+	noServers   = damage{"no real servers", func(n *node) func() { return setUntilRepair(&n.noServers) }}
+	blockedPort = damage{"cluster's port blocked", func(n *node) func() { return setUntilRepair(&n.blocked) }}
+
 	// An operator can move a group to a director with one of these.
 	softDamages = []damage{
 		{"failed track", func(n *node) func() { return n.trouble(func(on bool) { n.weight = map[bool]int{true: 50}[on] }) }},
-		{"no gateway", func(n *node) func() { return setUntilRepair(&n.noGateway) }},
-		{"no real servers", func(n *node) func() { return setUntilRepair(&n.noServers) }},
+		noGateway,
+		noServers,
 	}
 	hardDamages = []damage{
 		{"power off", func(n *node) func() { n.off(); return func() { n.powered = true; n.start() } }},
@@ -39,7 +44,7 @@ var (
 		{"SIGSTOP", (*node).freeze},
 		{"hard fault", func(n *node) func() { return n.trouble(func(on bool) { n.fault = on }) }},
 		{"route lost", (*node).loseRoute},
-		{"cluster's port blocked", func(n *node) func() { return setUntilRepair(&n.blocked) }},
+		blockedPort,
 	}
 )
 
@@ -152,7 +157,7 @@ func (h *history) mayKeep(n, intact *node, g int) bool {
 	if h.accepted[n] && n.core.groups[g].pinned {
 		return true
 	}
-	witnessed := w.gwDown[n.i] && w.plan.witnesses > 0
+	witnessed := w.gwDown[n.i] && w.plan.witnesses > 0 && w.plan.quorum != None
 	blind := h.serves(n.i) == 0
 	reported := w.talk(n, intact) && (n.weight > 0 || n.loss != "")
 	return !witnessed && !blind && !reported && !n.fault
@@ -167,7 +172,8 @@ func (h *history) outage(g int) string {
 		}
 		held := false
 		for _, n := range w.nodes {
-			if !n.answers(g) || w.cutARP[able.i][n.i] {
+			unknown := w.cutARP[able.i][n.i] && !w.talk(able, n)
+			if !n.answers(g) || unknown {
 				continue
 			}
 			held = true
@@ -182,6 +188,81 @@ func (h *history) outage(g int) string {
 	return why
 }
 
+// damped reports whether flap damping may delay a move for the sake of a service.
+func (h *history) damped() bool {
+	blind, damped := false, false
+	for _, n := range h.w.nodes {
+		blind = blind || h.serves(n.i) == 0
+		if n.runs() && slices.ContainsFunc(n.core.groups, func(g *group) bool { return g.flapDamping.on }) {
+			damped = true
+		}
+	}
+	return blind && damped
+}
+
+func (h *history) expectService() {
+	for g := range h.w.groups {
+		if why := h.outage(g); why != "" {
+			h.w.check.fail(h.w, "%s", why)
+		}
+	}
+}
+
+// inTurn damages one director after the other, and repairs each before the next.
+func (h *history) inTurn(damages []damage) {
+	w := h.w
+	d := damages[w.rng.IntN(len(damages))]
+	for range 2 + w.rng.IntN(8) {
+		h.harm(d, w.holder())
+		w.run(w.now + w.between(time.Second, lastingLimit))
+		h.repairOne()
+		w.run(w.now + w.between(0, noticed))
+	}
+	h.harm(d, w.holder())
+}
+
+// vainFailover damages all directors alike. The operator tries a failover, and then repairs one of them.
+func (h *history) vainFailover() {
+	w := h.w
+	d := softDamages[w.rng.IntN(len(softDamages))]
+	for _, n := range w.nodes {
+		h.harm(d, n)
+	}
+	h.failover()
+	switch n := w.any(); w.rng.IntN(3) {
+	case 0:
+		h.change("restart", n, n.restart)
+	case 1:
+		h.change(blockedPort.name, n, func() { n.blocked = true })
+	}
+	w.pause()
+	h.repairOne()
+}
+
+// withoutEvidence cuts the messages, and then lets all directors or a standby lose something. That must move nothing.
+func (h *history) withoutEvidence() {
+	w := h.w
+	holds := func(n *node) bool { return slices.ContainsFunc(n.addrs, func(a addr) bool { return a.present }) }
+	standbys := slices.DeleteFunc(slices.Clone(w.nodes), holds)
+	if len(standbys) == 0 || w.plan.isolated { // DropIsolated needs no evidence
+		return
+	}
+	victims := w.nodes
+	if w.rng.IntN(2) == 0 {
+		victims = standbys
+	}
+	w.check.calm = true
+	h.harm(blockedPort, standbys[0])
+	d := []damage{noGateway, noServers}[w.rng.IntN(2)]
+	for _, n := range victims {
+		h.harm(d, n)
+	}
+	w.run(w.now + w.between(time.Second, lastingLimit))
+	for _, repair := range h.repairs[1:] {
+		repair()
+	}
+}
+
 // lastingSchedule returns what was violated.
 func lastingSchedule(w *world, damages []damage) string {
 	h := &history{farm: newFarm(w), accepted: map[*node]bool{}}
@@ -192,18 +273,31 @@ func lastingSchedule(w *world, damages []damage) string {
 	}
 	w.run(warmup)
 	w.rest()
-	for range 1 + w.rng.IntN(3) {
-		h.event(damages)
+	if w.rng.IntN(5) == 0 {
+		w.logf("-- the switch answers from its table")
+		w.answerFromTable(false, false)
+	}
+	switch w.rng.IntN(8) {
+	case 0:
+		h.inTurn(damages)
+	case 1:
+		h.withoutEvidence()
+	case 2:
+		h.vainFailover()
+	default:
+		for range 1 + w.rng.IntN(3) {
+			h.event(damages)
+		}
 	}
 	w.logf("-- nothing more is repaired")
+	damped := h.damped()
 	w.run(w.now + lastingLimit)
+	if damped || h.damped() {
+		w.run(w.now + dampingLimit)
+	}
 	w.check.calm = true
 	for end := w.now + lastingCalm; w.now < end && w.check.failed == ""; w.run(w.now + time.Second) {
-		for g := range w.groups {
-			if why := h.outage(g); why != "" {
-				w.check.fail(w, "%s", why)
-			}
-		}
+		h.expectService()
 	}
 	return w.check.failed
 }
@@ -216,8 +310,11 @@ func lastingPlan(seed uint64) plan {
 	if p.loss > 0.02 {
 		p.loss = 0
 	}
-	if p.quorum != Witness {
-		p.witnesses = int(seed % 2)
+	if seed%5 < 2 { // the usual pair
+		p.n, p.quorum = 2, Witness
+	}
+	if seed%7 > 0 {
+		p.witnesses = max(p.witnesses, 1)
 	}
 	return p
 }

@@ -47,6 +47,7 @@ type node struct {
 	late        time.Duration // its messages arrive that much later
 	stopped     bool
 	terms       []uint32
+	yieldsTo    []time.Duration // by group: until when it leaves it to a standby that it doesn't hear
 	timers      Timers
 	sure        bool   // the soft fault needs no wait
 	paused      bool   // the process or its machine has been frozen
@@ -433,7 +434,7 @@ func (n *node) probeOn(face string, g int) {
 		}
 	}
 	mac, proxied := w.proxy.answer(n, g)
-	if proxied {
+	if proxied && n.shares(face, n) {
 		answer(mac)
 	}
 	for _, to := range w.nodes {
