@@ -70,3 +70,11 @@ func (g *group) limitToHandicaps(next *Choice, p *peer) {
 		}
 	}
 }
+
+// acceptsWitnessesOf reports whether an operator has accepted that fewer witnesses answer this director than p, which may be unheard.
+func (g *group) acceptsWitnessesOf(p *peer) bool {
+	own := g.c.witnessReplies.best()
+	handicap, known := g.choice.Handicaps[witnessHandicap]
+	fellBehind := known && int(p.adv.Reach)-own > handicap
+	return g.pinned && own >= g.choice.Witnesses && !fellBehind
+}
