@@ -36,8 +36,7 @@ func (g *group) handOverForWitnesses() bool {
 
 // lacksWitnessesOf reports whether more witnesses answer p than this holder, and no operator has accepted that.
 func (g *group) lacksWitnessesOf(p *peer) bool {
-	accepted := g.pinned && g.c.witnessReplies.best() >= g.choice.Witnesses
-	return g.c.reachesFewer(p) && !accepted
+	return g.c.reachesFewer(p) && !g.acceptsWitnessesOf(p)
 }
 
 // witnessDoubt returns for how long another director must reach more witnesses. If a witness fails for all directors, the

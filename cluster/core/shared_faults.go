@@ -55,11 +55,8 @@ func (g *group) acceptedHandicaps() map[string]int {
 	return accepted
 }
 
-// limitToHandicaps removes from a new Choice what would make this director worse than p by more than its handicaps.
+// limitToHandicaps removes from a new Choice the faults that make this director worse than p by more than its handicaps.
 func (g *group) limitToHandicaps(next *Choice, p *peer) {
-	if handicap, known := next.Handicaps[witnessHandicap]; known && g.c.reachesFewer(p) {
-		next.Witnesses = max(next.Witnesses, int(p.adv.Reach)-handicap)
-	}
 	theirs, current := g.ability(p.name)
 	if !current {
 		return
