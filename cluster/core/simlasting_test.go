@@ -11,7 +11,6 @@ import (
 const (
 	lastingLimit = 15 * time.Second // after the last event, until clients must be served
 	lastingCalm  = 10 * time.Second // after that, nothing may move
-	dampingLimit = 3 * time.Minute  // more, beside a director that has lost a group too often
 	noticed      = 5 * time.Second  // until all directors know of a fault
 )
 
@@ -188,18 +187,6 @@ func (h *history) outage(g int) string {
 	return why
 }
 
-// damped reports whether flap damping may delay a move for the sake of a service.
-func (h *history) damped() bool {
-	blind, damped := false, false
-	for _, n := range h.w.nodes {
-		blind = blind || h.serves(n.i) == 0
-		if n.runs() && slices.ContainsFunc(n.core.groups, func(g *group) bool { return g.flapDamping.on }) {
-			damped = true
-		}
-	}
-	return blind && damped
-}
-
 func (h *history) expectService() {
 	for g := range h.w.groups {
 		if why := h.outage(g); why != "" {
@@ -290,11 +277,7 @@ func lastingSchedule(w *world, damages []damage) string {
 		}
 	}
 	w.logf("-- nothing more is repaired")
-	damped := h.damped()
 	w.run(w.now + lastingLimit)
-	if damped || h.damped() {
-		w.run(w.now + dampingLimit)
-	}
 	w.check.calm = true
 	for end := w.now + lastingCalm; w.now < end && w.check.failed == ""; w.run(w.now + time.Second) {
 		h.expectService()

@@ -122,8 +122,8 @@ func (g *group) gainsWith(p *peer, theirs Ability, c Comparison) []Service {
 	}
 	other := p.standing(p.group(g.id))
 	handsBack := theirs.Degraded && !c.equallyDegraded && other.priority < g.standing().priority
-	doubtful := c.Failed || c.Degraded || handsBack || int(p.adv.Reach) < g.c.witnessReplies.best()
-	if other.damped || other.priority == 0 || other.noReach && !g.c.noWitness() || doubtful && !c.Idle {
+	doubtful := other.damped || c.Failed || c.Degraded || handsBack || int(p.adv.Reach) < g.c.witnessReplies.best()
+	if other.priority == 0 || other.noReach && !g.c.noWitness() || doubtful && !c.Idle {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(c.Gained), func(s Service) bool {
