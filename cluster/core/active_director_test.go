@@ -106,3 +106,16 @@ func TestPreemption(t *testing.T) {
 		{"lb2 other group, lb2 preempts 5", false},
 	})
 }
+
+func TestFailedTrackAgainstWitnesses(t *testing.T) {
+	expect(t, "active, lb3 left, witnesses 2", func(s *situation) any {
+		s.apply("turn, after 5000")
+		return s.state == Releasing || stateAfterTurn(s) == Releasing
+	}, []rule{
+		{"reaches 2, tracks 20, lb2 reaches 1", true},
+		{"reaches 2, tracks 20, lb2 reaches 0", false},
+		{"reaches 1, lb2 tracks 20, lb2 reaches 2", false},
+		{"reaches 1, lb2 tracks 2, lb2 reaches 2", true},
+		{"reaches 0, lb2 tracks 20, lb2 reaches 2", true},
+	})
+}

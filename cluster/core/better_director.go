@@ -9,7 +9,7 @@ import (
 // some seconds, or at once for a fault that is sure.
 func (g *group) handOverToBetter() bool {
 	c := g.c
-	best := g.best(func(p *peer) bool { return c.witnessLead(p) <= 0 && g.volunteer(p) }) // any other would hand it back
+	best := g.best(func(p *peer) bool { return !g.handsBackForWitnesses(p) && g.volunteer(p) })
 	_, off, worst := g.effective()
 	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {
@@ -27,11 +27,30 @@ func (g *group) handOverToBetter() bool {
 // handOverForWitnesses hands the group over to a director that has reached more witnesses for some seconds.
 func (g *group) handOverForWitnesses() bool {
 	c := g.c
-	best := g.best(func(p *peer) bool { return g.lacksWitnessesOf(p) && g.volunteer(p) })
+	best := g.best(func(p *peer) bool { return g.lacksWitnessesOf(p) && !g.handsBackForFault(p) && g.volunteer(p) })
 	if g.fewerWitnesses.lasted(c, best != nil, c.witnessDoubt()) && g.up {
 		return g.handOver(best.name, c.fewerWitnessesThan(best), Standby)
 	}
 	return false
+}
+
+// handsBackForWitnesses reports whether p would return the group, because it reaches fewer witnesses. As long as it reaches one,
+// a heavier fault of this director counts more.
+func (g *group) handsBackForWitnesses(p *peer) bool {
+	own, _, _ := g.effective()
+	heavierFault := own == 0 || g.compare(g.c.cfg.Name, p.name).Impaired
+	keeps := p.adv.Reach > 0 && heavierFault
+	return g.c.witnessLead(p) > 0 && !keeps
+}
+
+// handsBackForFault is the other side of handsBackForWitnesses: it reports whether p would return the group for its heavier fault.
+func (g *group) handsBackForFault(p *peer) bool {
+	own, off, _ := g.effective()
+	other := int(p.group(g.id).Priority)
+	heavierFault := other == 0 || g.compare(g.c.cfg.Name, p.name).Degraded
+	atLowest := other == 1 && own > 0 && off > 0 // as in outrankedBy
+	outranked := own >= other+hysteresis || atLowest
+	return g.c.witnessReplies.best() > 0 && heavierFault && outranked
 }
 
 // lacksWitnessesOf reports whether more witnesses answer p than this holder, and no operator has accepted that.

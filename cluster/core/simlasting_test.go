@@ -35,6 +35,7 @@ var (
 		{"failed track", func(n *node) func() { return n.trouble(func(on bool) { n.weight = map[bool]int{true: 50}[on] }) }},
 		noGateway,
 		noServers,
+		{"only one witness", func(n *node) func() { return setUntilRepair(&n.oneWitness) }},
 	}
 	hardDamages = []damage{
 		{"power off", func(n *node) func() { n.off(); return func() { n.powered = true; n.start() } }},

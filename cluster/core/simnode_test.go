@@ -55,10 +55,11 @@ type node struct {
 	listed      int    // the number of directors in its file; 0: all machines
 
 	// Lasting faults; see rewire.
-	silent    [cable + 1]bool // by port
-	blocked   bool            // a firewall drops the cluster's messages
-	noGateway bool
-	noServers bool
+	silent     [cable + 1]bool // by port
+	blocked    bool            // a firewall drops the cluster's messages
+	noGateway  bool
+	oneWitness bool // it reaches no second one
+	noServers  bool
 }
 
 func (n *node) config() Config {
@@ -485,6 +486,9 @@ func (n *node) witness(turn int) {
 				break
 			}
 		}
+	}
+	if n.oneWitness {
+		got = min(got, 1)
 	}
 	n.later(ms(1), func() { n.step(Witnessed{begun, got}) })
 	every := n.asking
