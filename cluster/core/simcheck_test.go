@@ -311,7 +311,7 @@ func (k *check) transition(n *node, t Transition) {
 		k.movedAt = w.now
 	}
 	if t.From == Active && t.To == Standby && (t.Reason.Code == FewerWitness || t.Reason.Code == ServesMore) {
-		n.yieldsTo[n.group(t.Group)] = w.now + sum(n.timers, overlapNoProcess)
+		n.yieldsTo[n.group(t.Group)] = w.now + sum(n.timers, waitYield)
 	}
 	if t.To == Active && t.From != Active && t.From != Releasing {
 		k.worst.claims++

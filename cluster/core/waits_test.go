@@ -30,11 +30,12 @@ var (
 	waitBoot      = wait{"the same after a boot, or without a witness or `majority`", 3000, 3000, 5500}
 	waitLifetime  = wait{"until the VIPs of a killed or hanging process expire, while its kernel still serves", 2000, 2000, 5000}
 	waitSwitch    = wait{"until ARP answers that no process confirms stop counting", 2000, 2000, 3000}
+	waitYield     = wait{"after giving way to a standby whose messages don't arrive, if that one doesn't take over", 4000, 4000, 7000}
 	waitAnnounce  = wait{"until a neighbor with a wrong ARP entry is told again after a move, at most", 1500, 1500, 1500}
 
 	waits = []wait{
 		waitDead, waitVote, waitProbes, waitRank, waitRetry, waitSuccessor, waitUnhealthy, waitQuiet,
-		waitRecover, waitTrack, waitRestart, waitBoot, waitLifetime, waitSwitch, waitAnnounce,
+		waitRecover, waitTrack, waitRestart, waitBoot, waitLifetime, waitSwitch, waitYield, waitAnnounce,
 	}
 )
 
@@ -68,6 +69,7 @@ func TestWaitsAreThoseOfTheElection(t *testing.T) {
 			waitRestart:   c.ownDead() + startMargin,
 			waitBoot:      c.cfg.StartHold,
 			waitLifetime:  c.lifetime(),
+			waitYield:     profile.Lifetime + fenceMargin,
 			waitSwitch:    max(confirmTimeout, profile.Dead),
 		} {
 			if want := sum(profile, w); got.Round(ms(1)) != want {
