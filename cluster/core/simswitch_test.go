@@ -94,7 +94,8 @@ func (w *world) hidden(n, o *node, g int) bool {
 	missedReload := p != nil && p.advSeq > 0 && ms(int(p.adv.Interval)) < o.timers.Interval // so it expects the VIPs to have expired
 	masked := w.proxy.traps && (w.proxy.ownMAC || w.proxy.table[g] != o)
 	cut := w.check.cutAt[n.i][o.i] > w.now-max(pingMemory+examineEvery, o.timers.Lifetime) // so it missed the last renewal
-	return w.check.idleAt[g][o.i] >= w.now-w.plan.timers.Dead-w.plan.timers.Interval && (waited && (cut || missedReload) || masked)
+	outlasts := cut || missedReload || o.addrs[g].alone
+	return w.check.idleAt[g][o.i] >= w.now-w.plan.timers.Dead-w.plan.timers.Interval && (waited && outlasts || masked)
 }
 
 // behindSwitch returns a cluster in which lb1 has been active for some time.
