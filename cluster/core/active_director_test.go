@@ -117,5 +117,6 @@ func TestFailedTrackAgainstWitnesses(t *testing.T) {
 		{"reaches 1, lb2 tracks 20, lb2 reaches 2", false},
 		{"reaches 1, lb2 tracks 2, lb2 reaches 2", true},
 		{"reaches 0, lb2 tracks 20, lb2 reaches 2", true},
+		{"reaches 1, lb2 reaches 2, lb2 left", false},
 	})
 }

@@ -9,7 +9,7 @@ import (
 // some seconds, or at once for a fault that is sure.
 func (g *group) handOverToBetter() bool {
 	c := g.c
-	best := g.best(func(p *peer) bool { return !g.handsBackForWitnesses(p) && g.volunteer(p) })
+	best := g.best(func(p *peer) bool { return g.volunteer(p) && !g.handsBackForWitnesses(p) })
 	_, off, worst := g.effective()
 	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {
@@ -27,7 +27,7 @@ func (g *group) handOverToBetter() bool {
 // handOverForWitnesses hands the group over to a director that has reached more witnesses for some seconds.
 func (g *group) handOverForWitnesses() bool {
 	c := g.c
-	best := g.best(func(p *peer) bool { return g.lacksWitnessesOf(p) && !g.handsBackForFault(p) && g.volunteer(p) })
+	best := g.best(func(p *peer) bool { return g.lacksWitnessesOf(p) && g.volunteer(p) && !g.handsBackForFault(p) })
 	if g.fewerWitnesses.lasted(c, best != nil, c.witnessDoubt()) && g.up {
 		return g.handOver(best.name, c.fewerWitnessesThan(best), Standby)
 	}

@@ -35,7 +35,7 @@
 //     (how much higher: config.go)
 //   - handover.go: the steps of a planned move, their time limits, and for how long both directors have the addresses
 //   - operator_failover.go: `ipvsd failover`, its time limit, why a director can't take over
-//   - choice.go: for how long a group stays where an operator has moved it
+//   - choice.go: for how long a group stays where an operator has moved it; shared_faults.go: if all directors had a fault then
 //   - stop.go: when a stop begins, and how a director leaves
 //   - two_holders.go: which of two active directors keeps the addresses; find_holder.go: who is active
 //   - group_states.go: what ends the wait after a start; the faults that lower a priority or exclude a director
