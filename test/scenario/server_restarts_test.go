@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // startWithFullBudget returns a second after a check of web1, with traffic. The watch has two SYNs for each server.
-func (f limitedFarm) startWithFullBudget(method string) *lab.Load {
-	f.StartReady(pairFile(fmt.Sprintf("scheduler = \"rr\"\nforward = %q\ncheck = { type = \"connect\", fall = 3 }", method), false))
+func (f limitedFarm) startWithFullBudget(method string, fall int) *lab.Load {
+	keys := fmt.Sprintf("scheduler = \"rr\"\nforward = %q\ncheck = { type = \"connect\", fall = %d }", method, fall)
+	f.StartReady(pairFile(keys, false))
 	time.Sleep(32 * time.Second)
 	checks := func() int { return rulePackets(f.T, f.Nodes[0], "iptables", "limit-80", 1) }
 	for before := checks(); checks() == before; {
@@ -27,7 +29,7 @@ func TestShortRestartOfServer(t *testing.T) {
 	for _, method := range []string{"dr", "nat"} {
 		t.Run(method, func(t *testing.T) {
 			f := newLimitedFarm(t, method)
-			load := f.startWithFullBudget(method)
+			load := f.startWithFullBudget(method, 3)
 			f.webs[0].Close()
 			time.Sleep(900 * time.Millisecond)
 			f.webs[0].Reopen()
@@ -47,7 +49,7 @@ func TestSlowRollingRestart(t *testing.T) {
 	for _, method := range []string{"dr", "nat"} {
 		t.Run(method, func(t *testing.T) {
 			f := newLimitedFarm(t, method)
-			load := f.startWithFullBudget(method)
+			load := f.startWithFullBudget(method, 3)
 			for _, web := range f.webs {
 				web.Close()
 				time.Sleep(2500 * time.Millisecond)
@@ -70,7 +72,7 @@ func TestRestartBesideDeadServer(t *testing.T) {
 	for _, method := range []string{"dr", "nat"} {
 		t.Run(method, func(t *testing.T) {
 			f := newLimitedFarm(t, method)
-			load := f.startWithFullBudget(method)
+			load := f.startWithFullBudget(method, 3)
 			f.webs[0].Close()
 			time.Sleep(3 * time.Second)
 			f.webs[1].Close()
@@ -82,6 +84,25 @@ func TestRestartBesideDeadServer(t *testing.T) {
 			time.Sleep(time.Second)
 			t.Log(load.Stop())
 			noneFailed(t, load.Between(since, time.Now()))
+		})
+	}
+}
+
+// TestRollingRestartMeetsCheck has a first server that is down by its check, and has no SYN left, when the second one stops.
+func TestRollingRestartMeetsCheck(t *testing.T) {
+	for _, method := range []string{"dr", "nat"} {
+		t.Run(method, func(t *testing.T) {
+			f := newLimitedFarm(t, method)
+			load := f.startWithFullBudget(method, 1)
+			f.webs[0].Close()
+			f.AwaitState("web", web1+":80", status.StateDown)
+			f.webs[0].Reopen()
+			f.webs[1].Close()
+			time.Sleep(defaultInterval)
+			if got := len(load.Stop().Failed); got > 10 {
+				t.Errorf("%d requests failed, want at most 5 for each server", got)
+			}
+			f.neverRejected("a rolling restart")
 		})
 	}
 }

@@ -55,7 +55,7 @@ type Failure struct {
 	// It is probably back, because of what another server did. That is no reason to begin a suspension.
 	Outdated bool
 	// The failure is outdated, and too few other servers are left. That ends a suspension, too.
-	Readmitted bool `json:"-"`
+	Readmitted bool `json:",omitempty"`
 }
 
 // Input is what a Watcher watches. Nothing in it may be modified.

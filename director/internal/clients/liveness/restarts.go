@@ -1,6 +1,9 @@
 package liveness
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // restartTime after a refusal, a server gets a SYN even if that is its last one. Most refusals are short restarts.
 const restartTime = 1200 * time.Millisecond
@@ -21,7 +24,7 @@ func (w *Watcher) recallEarlier(latest *server, now time.Duration) {
 		}
 		if s.attemptsLeft(now) > 0 {
 			s.nextTry = now
-		} else if !s.failure.Readmitted && !s.down {
+		} else if !s.failure.Readmitted && w.onlyRefuses(s) {
 			untried = append(untried, s)
 		}
 	}
@@ -32,6 +35,14 @@ func (w *Watcher) recallEarlier(latest *server, now time.Duration) {
 		s.outdate(now)
 		s.failure.Readmitted = true
 	}
+}
+
+// onlyRefuses is false if a server's latest check has failed for another reason than a refusal.
+func (w *Watcher) onlyRefuses(s *server) bool {
+	return !slices.ContainsFunc(s.reals, func(r real) bool {
+		status, _ := w.checks.Status(r.id)
+		return !status.Last.OK && !status.Last.Refused
+	})
 }
 
 // mostServeBeside reports whether more servers of a server's virtual services have clients than have failed.

@@ -64,8 +64,11 @@ func (k *kernelTraffic) suspects(all *servers, now time.Time) (list []*server, p
 	}
 	for _, from := range k.receiveResets(all, now) {
 		for _, s := range slices.Concat(all.byAddr[from], all.byAddr[netip.AddrPortFrom(from.Addr(), 0)]) {
-			hasClients := s.failure == nil || s.failure.Outdated
-			if !s.down && hasClients { // otherwise it has refused one of the director's own connections
+			hasClients := !s.down
+			if s.failure != nil {
+				hasClients = s.failure.Outdated
+			}
+			if hasClients { // otherwise it has refused one of the director's own connections
 				s.load.refuse()
 				list = append(list, s)
 			}

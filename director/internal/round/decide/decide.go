@@ -16,11 +16,12 @@
 //  8. One writer. With exclusive = true, all real servers but one are removed. That one changes only when it has lost
 //     its weight, and only after its connections were cut or drained.
 //
-// This decides whether the virtual service serves. The last two rules concern this director alone, never take
+// This decides whether the virtual service serves. The last three rules concern this director alone, never take
 // the last weight away, and don't apply with one writer:
 //
-//  9. Role. If directors are real servers, too, only one gives weight to the others.
-//  10. Suspension. A real server that accepts no connections has weight 0, unless that would move its clients for good,
+//  9. Last resort. If all clients would be refused, a real server that is down but has probably restarted gets its weight.
+//  10. Role. If directors are real servers, too, only one gives weight to the others.
+//  11. Suspension. A real server that accepts no connections has weight 0, unless that would move its clients for good,
 //     or refuse them.
 package decide
 
@@ -33,6 +34,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/pool"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -90,8 +92,9 @@ func (in input) virtual(v *config.Virtual) *Service {
 	}
 	s.judge(v, servers, d)
 	if !v.Exclusive {
-		in.applyRole(s, v)  // 9
-		in.suspend(s, v, d) // 10
+		in.tryRestarted(s, v) // 9
+		in.applyRole(s, v)    // 10
+		in.suspend(s, v, d)   // 11
 	}
 
 	if held := in.have.State[v.Service.ServiceKey].Reals; held != nil && maps.Equal(held, s.Entry.Reals) {
@@ -120,7 +123,7 @@ func (in input) servers(v *config.Virtual) []pool.Server {
 			s.State = checker.Up
 		}
 		failure, unresponsive := in.Unresponsive[pair]
-		s.Unresponsive = unresponsive
+		s.Unresponsive = unresponsive && !failure.Readmitted
 		s.RefusesConnections = failure.Refused || in.Refusing[pair]
 		servers[i] = s
 	}
@@ -270,12 +273,7 @@ func (s *Service) judge(v *config.Virtual, servers []pool.Server, d pool.Decisio
 
 // suspend leaves the real servers in the table, because the kernel would end the connections of one that is removed.
 func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
-	// Without their fallback flag, sh and mh would refuse the clients of a suspended real server. With quiescent = false,
-	// the file asks for another real server.
-	needsFlag := v.Service.RefusesClients()
-	mayGetFlag := !v.Quiescent && v.Service.Scheduler != "dh"
-	refuses := needsFlag && !mayGetFlag
-	if persistent := v.Service.Timeout > 0; persistent || refuses {
+	if !liveness.MaySuspend(v) {
 		return
 	}
 	var suspended []netip.AddrPort
@@ -293,7 +291,7 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 		failure := in.Unresponsive[table.Pair{Service: v.Service.ServiceKey, Real: addr}]
 		s.zero(addr, Suspended, "suspended, it accepts no connections: "+failure.Reason)
 	}
-	if len(suspended) > 0 && needsFlag {
+	if len(suspended) > 0 && v.Service.RefusesClients() {
 		s.Entry.Service.Flags |= table.Sched1
 		s.WhyEntry = "the clients of a suspended real server need another one"
 	}

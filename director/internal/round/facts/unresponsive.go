@@ -11,9 +11,7 @@ import (
 )
 
 // UpdateUnresponsive stores which real servers accept no connections. It returns those that have changed.
-func (f *Collector) UpdateUnresponsive(run Running, all map[table.Pair]liveness.Failure) (changed []table.Pair, events []event.Event) {
-	now := maps.Clone(all)
-	maps.DeleteFunc(now, func(_ table.Pair, failure liveness.Failure) bool { return failure.Readmitted })
+func (f *Collector) UpdateUnresponsive(run Running, now map[table.Pair]liveness.Failure) (changed []table.Pair, events []event.Event) {
 	before := f.Unresponsive
 	f.Unresponsive = now
 	for _, pair := range slices.SortedFunc(maps.Keys(now), table.Pair.Compare) {
@@ -37,8 +35,6 @@ func (f *Collector) UpdateUnresponsive(run Running, all map[table.Pair]liveness.
 		what := "accepts connections again"
 		if status, _ := f.Checker.Status(run.Checks[pair]); status.Last.OK && status.Last.Start.After(before[pair].Since) {
 			what = "passes its health check"
-		} else if all[pair].Readmitted {
-			what = "is tried again, because too few others are left"
 		} else if run.Config.Director.OnlyChecks {
 			what = "is no longer watched between two checks"
 		}
