@@ -77,7 +77,6 @@ func newLoop(ctx context.Context, n *Node, echoes *icmpProber, snapshots <-chan 
 
 // run processes events until l.ctx ends.
 func (l *loop) run() {
-	defer l.tasks.Wait()
 	if holders := l.prober.holders; holders != nil {
 		defer holders.Close()
 		l.tasks.Go(func() { holders.Receive(l.ctx, l.log, l.frames) })

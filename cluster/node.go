@@ -100,7 +100,9 @@ func (n *Node) Run(ctx context.Context) error {
 
 	running := make(chan struct{})
 	n.setRunning(running)
-	newLoop(ctx, n, echoes, snapshots).run()
+	l := newLoop(ctx, n, echoes, snapshots)
+	l.run()
+	l.tasks.Wait() // not deferred: a panic would wait forever
 	n.setRunning(nil)
 	close(running)
 	tasks.Wait()

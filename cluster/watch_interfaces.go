@@ -61,8 +61,9 @@ func (m machine) Run(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { m.NeighborWatcher.Run(ctx) })
 	tasks.Go(func() { m.clock.run(ctx) })
-	defer tasks.Wait()
-	return m.Keeper.Run(ctx)
+	err := m.Keeper.Run(ctx)
+	tasks.Wait() // not deferred: a panic would wait forever
+	return err
 }
 
 // hostSnapshot is the result of reading the kernel once.
@@ -84,6 +85,8 @@ func watchHost(ctx context.Context, h host, out chan<- hostSnapshot) {
 	event := worker.NewSignal()
 	var watch sync.WaitGroup
 	defer watch.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	watch.Go(func() {
 		worker.Retry(ctx, func(ctx context.Context) error { return h.WatchKernel(ctx, event.Set) }, func(error) {})
 	})

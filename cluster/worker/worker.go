@@ -55,6 +55,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 func ForEach[T comparable](ctx context.Context, changed Signal, list func() []T, f func(context.Context, T)) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	stops := make(map[T]context.CancelFunc)
 	for {
 		items := list()

@@ -133,6 +133,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 	defer w.traffic.close()
 	defer w.running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // otherwise a panic would wait forever
 	timer := time.NewTimer(longPause)
 	defer timer.Stop()
 	for {
