@@ -80,6 +80,8 @@ func TestQdiscWithoutSync(t *testing.T) {
 	one.StopWith(syscall.SIGUSR2, 10*time.Second)
 	one.StartReady(farm.WebFile("", farm.Real1))
 	expectClsact(one, "after a restart without a cluster", true)
+	one.Stop()
+	expectClsact(one, "after its stop", false)
 }
 
 // TestQdiscOfOperator follows the upgrade notes. The operator's filter and the operator's own qdisc stay.

@@ -198,7 +198,11 @@ func (p *Process) release(ctx context.Context) error {
 	if p.member != nil {
 		return p.member.Stop(ctx)
 	}
-	return p.keeper.Release(ctx)
+	err := p.keeper.Release(ctx)
+	if !p.Config.Director.LeaveAddresses { // otherwise clients may still be served
+		member.RemoveQdiscs(p.Log) // from an earlier time in a cluster
+	}
+	return err
 }
 
 func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, stop context.Context) error {
