@@ -178,7 +178,7 @@ soak-loss: deps-programs
 # test-election` has, with seeds that nobody saw before; a failure prints its seed.
 ELECTIONS ?= 1000000
 soak-election: need-go
-	$(GO) test -count=1 -timeout 0 -v -run '^Test(Join|Ability)?Schedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
+	$(GO) test -count=1 -timeout 0 -v -run '^Test(Join|Ability|Lasting|Network)?Schedules$$' ./cluster/core -sim.runs=$(ELECTIONS) -sim.first=$$(date +%s)000000 -sim.table
 
 # Plants faults in a copy of the election, and shows that its simulator catches each.
 .PHONY: test-planted-faults

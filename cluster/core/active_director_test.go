@@ -113,7 +113,7 @@ func TestFailedTrackAgainstWitnesses(t *testing.T) {
 		return s.state == Releasing || stateAfterTurn(s) == Releasing
 	}, []rule{
 		{"reaches 2, tracks 20, lb2 reaches 1", true},
-		{"reaches 2, tracks 20, lb2 reaches 0", false},
+		{"reaches 2, tracks 20, lb2 reaches 0", true}, // once, see TestFailedTrackBesideLostWitness
 		{"reaches 1, lb2 tracks 20, lb2 reaches 2", false},
 		{"reaches 1, lb2 tracks 2, lb2 reaches 2", true},
 		{"reaches 0, lb2 tracks 20, lb2 reaches 2", true},

@@ -11,6 +11,11 @@ func (g *group) handOverToBetter() bool {
 	c := g.c
 	best := g.best(func(p *peer) bool { return g.volunteer(p) && !g.handsBackForWitnesses(p) })
 	_, off, worst := g.effective()
+	if off == 0 {
+		g.relievedBy = nil
+	} else if best == nil {
+		best = g.best(g.worthTrying)
+	}
 	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {
 		degraded = false // it asks for the group when it has the connections; an earlier release doesn't
@@ -27,7 +32,9 @@ func (g *group) handOverToBetter() bool {
 // handOverForWitnesses hands the group over to a director that has reached more witnesses for some seconds.
 func (g *group) handOverForWitnesses() bool {
 	c := g.c
-	best := g.best(func(p *peer) bool { return g.lacksWitnessesOf(p) && g.volunteer(p) && !g.handsBackForFault(p) })
+	best := g.best(func(p *peer) bool {
+		return g.lacksWitnessesOf(p) && g.volunteer(p) && !g.handsBackForFault(p, g.compare(c.cfg.Name, p.name))
+	})
 	if g.fewerWitnesses.lasted(c, best != nil, c.witnessDoubt()) && g.up {
 		return g.handOver(best.name, c.fewerWitnessesThan(best), Standby)
 	}
@@ -43,11 +50,17 @@ func (g *group) handsBackForWitnesses(p *peer) bool {
 	return g.c.witnessLead(p) > 0 && !keeps
 }
 
+// worthTrying reports whether p gets the group once for a failed track, although no witness answers it. The route to its
+// witnesses may come with the VIPs.
+func (g *group) worthTrying(p *peer) bool {
+	return g.volunteer(p) && g.compare(g.c.cfg.Name, p.name).Impaired && !slices.Contains(g.relievedBy, p.name)
+}
+
 // handsBackForFault is the other side of handsBackForWitnesses: it reports whether p would return the group for its heavier fault.
-func (g *group) handsBackForFault(p *peer) bool {
+func (g *group) handsBackForFault(p *peer, effect Comparison) bool {
 	own, off, _ := g.effective()
 	other := int(p.group(g.id).Priority)
-	heavierFault := other == 0 || g.compare(g.c.cfg.Name, p.name).Degraded
+	heavierFault := other == 0 || effect.Degraded
 	atLowest := other == 1 && own > 0 && off > 0 // as in outrankedBy
 	outranked := own >= other+hysteresis || atLowest
 	return g.c.witnessReplies.best() > 0 && heavierFault && outranked

@@ -64,6 +64,7 @@ type group struct {
 	rival          string        // another director that also holds the group and must drop it
 	rivalAt        time.Duration
 	outranked      condition     // another director has been better: hand over
+	relievedBy     []string      // the directors that have got the group for the present fault of this one
 	hurryAt        time.Duration // no handover for a sure fault before then, because the last one may have been refused
 	fewerWitnesses condition
 	queries        readinessQueries

@@ -195,6 +195,9 @@ func (g *group) successorIsUp() {
 	if h.observed {
 		g.c.do(Moved{Group: g.name, To: h.to.name})
 	}
+	if h.why.Code == Degraded && !slices.Contains(g.relievedBy, h.to.name) {
+		g.relievedBy = append(g.relievedBy, h.to.name)
+	}
 	if g.gaveWay = h.why.Code == ServesMore; g.gaveWay {
 		g.flapDamping.add(g.c.now)
 	}

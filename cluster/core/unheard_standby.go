@@ -150,7 +150,7 @@ func (g *group) reasonToYield(r Readiness) (Reason, bool) {
 	if gained := g.gainsWith(p, theirs, effect); len(gained) > 0 {
 		return Reason{Code: ServesMore, Node: p.name, Text: Names(gained)}, true
 	}
-	if !g.lacksWitnessesOf(p) || effect.forbids(true) {
+	if !g.lacksWitnessesOf(p) || effect.forbids(true) || g.handsBackForFault(p, effect) {
 		return Reason{}, false
 	}
 	if c.now > q.fewerAt+readinessMissed {

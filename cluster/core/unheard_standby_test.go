@@ -19,6 +19,9 @@ func init() {
 			r.apply(s.c)
 		}
 	}
+	peerPhrases["ready:degraded"] = func(s *situation) {
+		Readiness{Group: "web", Director: s.p.name, Priority: 50, Penalty: 50, Witnesses: 2, Reach: 2}.apply(s.c)
+	}
 	ownPhrases["is asked"] = func(s *situation) { ReadinessAsked{Group: "web"}.apply(s.c) }
 }
 
@@ -87,6 +90,8 @@ func TestYieldForWitnesses(t *testing.T) {
 		{"reaches 0" + answers(6, "AG 2"), Standby},
 		{"reaches 1" + answers(10, "AG 2"), Active},
 		{"reaches 1" + answers(11, "AG 2"), Standby},
+		{"reaches 1" + answers(11, "degraded"), Active},
+		{"reaches 0" + answers(6, "degraded"), Standby},
 		{"reaches 0" + answers(11, "AG 0"), Active},
 		{"reaches 0" + answers(11, "0G 2"), Active},
 		{"reaches 0" + answers(5, "AG 2") + ", after 1000" + answers(5, "AG 2"), Active},
@@ -106,6 +111,8 @@ func TestFailedTrackBesideLostWitness(t *testing.T) {
 	expect(t, "witnesses 2, lb3 left, active, reaches 2, sure fault 50", stateAfterTurn, []rule{
 		{"lb2 reaches 2", Releasing},
 		{"lb2 reaches 0", Active},
+		{"serves:AA~, lb2 serves:AA, lb2 reaches 0", Releasing},
+		{"serves:AA~, lb2 serves:AA, lb2 reaches 0, turn, lb2 took 6, after 3000, active", Active},
 	})
 }
 
