@@ -335,6 +335,9 @@ func TestNetworkSchedules(t *testing.T) {
 	runLasting(t, func(seed uint64) plan {
 		p := lastingPlan(seed)
 		p.serverPort, p.clusterPort = inner, int(seed%3)
+		if p.quorum == None {
+			p.n = 2 // of three, two can hold on different networks, and without witnesses neither makes room for the third
+		}
 		return p
 	}, slices.Concat(ports, softDamages, hardDamages, []damage{silentPort(cable)}))
 }
