@@ -152,7 +152,7 @@ func (w *world) permitted(n *node) bool {
 func (h *history) mayKeep(n, intact *node, g int) bool {
 	w := h.w
 	if !n.live(g) {
-		return n.addrs[g].alone // see overlapAlone
+		return false
 	}
 	if h.accepted[n] && n.core.groups[g].pinned {
 		return true
@@ -278,12 +278,25 @@ func lastingSchedule(w *world, damages []damage) string {
 		}
 	}
 	w.logf("-- nothing more is repaired")
+	if slices.ContainsFunc(w.nodes, (*node).keepsLongLifetime) {
+		w.run(w.now + w.overlapLimit(&overlapAlone))
+	}
 	w.run(w.now + lastingLimit)
 	w.check.calm = true
 	for end := w.now + lastingCalm; w.now < end && w.check.failed == ""; w.run(w.now + time.Second) {
 		h.expectService()
 	}
 	return w.check.failed
+}
+
+// keepsLongLifetime reports whether only the kernel serves a VIP of a process that knew of no other director.
+func (n *node) keepsLongLifetime() bool {
+	for g, a := range n.addrs {
+		if a.alone && n.answers(g) && !n.live(g) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastingPlan has no heavy loss, with which a director may be too late by chance.
