@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -9,14 +10,12 @@ import (
 // some seconds, or at once for a fault that is sure.
 func (g *group) handOverToBetter() bool {
 	c := g.c
-	best := g.best(func(p *peer) bool { return g.volunteer(p) && !g.handsBackForWitnesses(p) })
 	_, off, worst := g.effective()
-	if off == 0 {
-		g.relievedBy = nil
-	} else if best == nil {
-		best = g.best(g.worthTrying)
+	var best *peer
+	if off > 0 && !g.chosen() {
+		best = cmp.Or(g.best(g.wouldKeep), g.best(g.worthTrying))
 	}
-	degraded := best != nil && off > 0 && !g.chosen() && g.outrankedBy(best)
+	degraded := best != nil && g.outrankedBy(best)
 	if degraded && g.withdrawn && best.adv.Digest != 0 {
 		degraded = false // it asks for the group when it has the connections; an earlier release doesn't
 	}
@@ -50,10 +49,19 @@ func (g *group) handsBackForWitnesses(p *peer) bool {
 	return g.c.witnessLead(p) > 0 && !keeps
 }
 
+func (g *group) wouldKeep(p *peer) bool { return g.volunteer(p) && !g.handsBackForWitnesses(p) }
+
 // worthTrying reports whether p gets the group once for a failed track, although no witness answers it. The route to its
 // witnesses may come with the VIPs.
 func (g *group) worthTrying(p *peer) bool {
 	return g.volunteer(p) && g.compare(g.c.cfg.Name, p.name).Impaired && !slices.Contains(g.relievedBy, p.name)
+}
+
+// forgetTries ends relievedBy with the fault, which is usually repaired while this director is a standby.
+func (g *group) forgetTries() {
+	if _, off, _ := g.effective(); off == 0 {
+		g.relievedBy = nil
+	}
 }
 
 // handsBackForFault is the other side of handsBackForWitnesses: it reports whether p would return the group for its heavier fault.

@@ -126,6 +126,7 @@ func (g *group) configure(cfg Group) {
 // changed.
 func (g *group) turn() bool {
 	g.findHolder()
+	g.forgetTries()
 	g.operate()
 	g.considerVote()
 	switch g.state {

@@ -25,9 +25,10 @@ func (g *group) alternatives() []*peer {
 // handicaps returns Choice.Handicaps as they are now.
 func (g *group) handicaps() map[string]int {
 	c, handicaps := g.c, map[string]int{}
+	faults := g.softFaults()
 	for _, p := range g.alternatives() {
 		theirs, _ := g.ability(p.name)
-		for name, own := range g.softFaults() {
+		for name, own := range faults {
 			if weight, known := theirs.faultWeight(name); known && !slices.Contains(c.unchecked, name) {
 				handicaps[name] = max(handicaps[name], own-weight)
 			}

@@ -173,6 +173,7 @@ var ownPhrases = map[string]func(*situation){
 	"pinned":          func(s *situation) { s.pin(true) },
 	"stopping":        func(s *situation) { s.c.stopping = true },
 	"fault":           func(s *situation) { Health{"web", []Fault{{Weight: s.n}}}.apply(s.c) },
+	"no fault":        func(s *situation) { Health{}.apply(s.c) },
 	"sure fault":      func(s *situation) { Health{"", []Fault{{Weight: s.n, Sure: true}}}.apply(s.c) },
 	"damped":          func(s *situation) { s.flapDamping = damping{penalty: 3000, at: s.c.now} },
 	"synced":          func(s *situation) { ConnectionsSynced{}.apply(s.c) },

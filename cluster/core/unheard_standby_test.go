@@ -113,6 +113,7 @@ func TestFailedTrackBesideLostWitness(t *testing.T) {
 		{"lb2 reaches 0", Active},
 		{"serves:AA~, lb2 serves:AA, lb2 reaches 0", Releasing},
 		{"serves:AA~, lb2 serves:AA, lb2 reaches 0, turn, lb2 took 6, after 3000, active", Active},
+		{"serves:AA~, lb2 serves:AA, lb2 reaches 0, turn, lb2 took 6, after 3000, no fault, turn, sure fault 50, active", Releasing},
 	})
 }
 

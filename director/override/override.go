@@ -10,7 +10,7 @@
 //   - send_to_other_directors.go: how requests reach the other directors, and how long an operator waits for them
 //   - ask_other_directors.go: the lock of `--keep`; follow_reload.go: which new real servers of a file stay out
 //   - merge_overrides.go: which request counts, how many are kept, and that one ends when its server leaves the file
-//   - ended_overrides.go: how the other directors learn of that end; agreement.go: what counts if the server returns
+//   - ended_overrides.go: how the other directors receive that end; agreement.go: what counts if the server returns
 //   - manager.go: journal entries about requests, and what follows if they can't be saved; state_file.go: also a
 //     damaged file; encoding.go: invalid requests from other directors; format_version.go, and
 //     future_version_for_tests.go, which simulates a later version
