@@ -52,9 +52,24 @@ func (f *testFarm) startAll() {
 	for _, d := range f.directors {
 		d.Launch()
 	}
+	f.undoFirstElection()
 	f.awaitHolders()
 	f.awaitAnswer(f.vip, "")
 	time.Sleep(3 * time.Second) // for the first verdicts, and the first look at the machine
+}
+
+// undoFirstElection restarts a director that has won against a higher priority, because it was ready first.
+// A failover would pin the group.
+func (f *testFarm) undoFirstElection() {
+	f.t.Helper()
+	lab.Eventually(f.t, "a director has the VIP", func() bool { return len(f.holders(f.vip)) > 0 })
+	for _, d := range f.holders(f.vip) {
+		if !slices.Contains(f.active, d) {
+			time.Sleep(3 * time.Second)
+			d.Stop()
+			d.Launch()
+		}
+	}
 }
 
 // apply loads the farm's present file on each director, the first one last.

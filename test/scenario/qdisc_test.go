@@ -25,6 +25,18 @@ func awaitResetFilters(d *farm.Director) {
 	})
 }
 
+// startWithQdiscs starts a pair, and makes each director the standby once. One that wins the first election at once needs no qdisc.
+func startWithQdiscs(c *farm.Cluster) {
+	c.T.Helper()
+	c.StartAll(farm.Witnessed)
+	for i, d := range c.Directors {
+		other := c.Directors[1-i]
+		d.Must("failover", "--to", other.Name)
+		c.AwaitHolder(other.Name)
+		awaitResetFilters(d)
+	}
+}
+
 // followUpgradeNote runs the commands of docs/install.md whose block has this name.
 func followUpgradeNote(d *farm.Director, name string) {
 	d.T.Helper()
@@ -38,7 +50,7 @@ func followUpgradeNote(d *farm.Director, name string) {
 // TestQdiscEndsWithStop: the qdisc stays over a restart, and a later process removes it.
 func TestQdiscEndsWithStop(t *testing.T) {
 	c := farm.NewCluster(t, 2)
-	c.StartAll(farm.Witnessed)
+	startWithQdiscs(c)
 	one, two := c.Directors[0], c.Directors[1]
 	load := c.Client.Load("http://192.168.0.105/", lab.Every(50*time.Millisecond))
 	for _, d := range c.Directors {
@@ -69,7 +81,7 @@ func TestQdiscEndsWithStop(t *testing.T) {
 // also when it then restarts without a cluster.
 func TestQdiscWithoutSync(t *testing.T) {
 	c := farm.NewCluster(t, 2)
-	c.StartAll(farm.Witnessed)
+	startWithQdiscs(c)
 	one, two := c.Directors[0], c.Directors[1]
 	for i, d := range c.Directors {
 		d.Reload(c.File(i, farm.Witnessed) + "\n[cluster.sync]\nenabled = false\n")
@@ -91,8 +103,7 @@ func TestQdiscOfOperator(t *testing.T) {
 	clean := func(d *farm.Director) { d.Must("clean", "--state-dir", d.StateDir()) }
 	followUpgradeNote(two, "police")
 	followUpgradeNote(two, "unpolice")
-	c.StartAll(farm.Witnessed)
-	awaitResetFilters(two)
+	startWithQdiscs(c)
 	two.Stop()
 	clean(two)
 	expectClsact(two, "the operator has created it", true)
