@@ -23,7 +23,11 @@ type LoadOption func(*Load)
 // Every sets the time between two requests; 20 ms without it.
 func Every(d time.Duration) LoadOption { return func(l *Load) { l.every = d } }
 
-// Deadline sets the time a request may take, from its connect to its answer; 1 s without it.
+// defaultDeadline ends a request before the kernel repeats a lost SYN, after 1 s. At that very moment, chance would decide
+// between an answer, a failure and an abandoned handshake.
+const defaultDeadline = 950 * time.Millisecond
+
+// Deadline sets the time a request may take, from its connect to its answer; just under 1 s without it.
 func Deadline(d time.Duration) LoadOption { return func(l *Load) { l.deadline = d } }
 
 // Late sets after what time a good answer counts as none for the report's outage: somebody who waits that long has seen
@@ -59,7 +63,7 @@ func (h *Host) Load(rawURL string, opts ...LoadOption) *Load {
 		h.t.Fatalf("lab: load: %v", err)
 	}
 	l := &Load{
-		host: h, url: u, target: u.Host, every: 20 * time.Millisecond, deadline: time.Second,
+		host: h, url: u, target: u.Host, every: 20 * time.Millisecond, deadline: defaultDeadline,
 		changed: make(chan struct{}, 1),
 	}
 	if u.Port() == "" {
