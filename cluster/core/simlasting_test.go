@@ -12,6 +12,7 @@ const (
 	lastingLimit = 15 * time.Second // after the last event, until clients must be served
 	lastingCalm  = 10 * time.Second // after that, nothing may move
 	noticed      = 5 * time.Second  // until all directors know of a fault
+	vainTry      = 8 * time.Second  // until a second standby has got a group and returned it; see worthTrying
 )
 
 // damage is a fault of one machine that stays until it is repaired.
@@ -282,6 +283,9 @@ func lastingSchedule(w *world, damages []damage) string {
 		w.run(w.now + w.overlapLimit(&overlapAlone))
 	}
 	w.run(w.now + lastingLimit)
+	if w.plan.n > 2 && !slices.ContainsFunc(w.nodes, h.intact) {
+		w.run(w.now + vainTry)
+	}
 	w.check.calm = true
 	for end := w.now + lastingCalm; w.now < end && w.check.failed == ""; w.run(w.now + time.Second) {
 		h.expectService()
