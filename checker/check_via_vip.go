@@ -115,6 +115,30 @@ func (e *env) dialMarked(ctx context.Context, d *dialer, spec *Spec, target neti
 	return conn, err
 }
 
+// releasePort makes IPVS forget which real server the local port of a marked connection belongs to, and reports whether that
+// worked. After a FIN, IPVS would send the next check from this port to the same server for two minutes; after a reset, it
+// doesn't (conn_reuse_mode). So IPVS gets a reset whose TTL ends on this machine. It still forwards the rest of the connection.
+func (s *socket) releasePort() bool {
+	if s.marked == nil {
+		return true
+	}
+	from, to := s.local(), s.RemoteAddr().(*net.TCPAddr).AddrPort()
+	family, level, ttl := unix.AF_INET, unix.IPPROTO_IP, unix.IP_TTL
+	if from.Addr().Is6() {
+		family, level, ttl = unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS
+	}
+	fd, err := unix.Socket(family, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.IPPROTO_TCP)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	d := dialer{mark: s.marked.mark, vrf: s.marked.vrf, from: from.Addr()}
+	if errors.Join(d.prepare(fd, from.Addr().Is6()), unix.SetsockoptInt(fd, level, ttl, 1)) != nil {
+		return false
+	}
+	return unix.Sendto(fd, tcpSegment(from, to, 0, tcpRST), 0, sockaddr(to.Addr(), 0, 0)) == nil
+}
+
 // route returns the source address of packets to target, or why there is no route. It sends no packet.
 func (d dialer) route(target netip.AddrPort) (from netip.Addr, _ error) {
 	d.protocol = unix.IPPROTO_UDP

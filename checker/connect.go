@@ -17,7 +17,7 @@ var connectKind = kind{
 	},
 }
 
-// connectProbe makes a TCP or SCTP handshake and then resets the connection.
+// connectProbe makes a TCP or SCTP handshake and then closes the connection.
 type connectProbe struct {
 	spec *Spec
 	env  *env
@@ -28,7 +28,9 @@ func (p *connectProbe) check(ctx context.Context, t *transcript) Result {
 	if err != nil {
 		return failed(err, connecting, p.spec.Timeout)
 	}
-	s.linger()
+	if p.env.closer.resets(p.spec) {
+		s.linger()
+	}
 	_ = s.Close()
 	return connected
 }
@@ -49,6 +51,7 @@ type ratioProbe struct {
 func newRatioProbe(spec *Spec, whole probe, with buildContext) (probe, error) {
 	light := Spec{Type: Connect, Protocol: "tcp", Target: spec.Target, Mark: spec.Mark, Via: spec.Via, Source: spec.Source, Interval: spec.Interval, Timeout: spec.Timeout}
 	light.ProxyProtocol = spec.ProxyProtocol
+	light.Ldirectord = spec.Ldirectord
 	if spec.Datagrams() {
 		light.Protocol = "udp"
 	}

@@ -95,11 +95,11 @@ func (s *session) receiveFile(data *session) Result {
 		return r
 	}
 	s.t.done("%d bytes of %s", len(file), s.spec.Request)
+	// With TLS, some servers confirm the transfer only after the client has closed
+	// the data connection.
+	data.ok = true
+	data.close()
 	if !cut { // if cut, the server is still sending
-		// With TLS, some servers confirm the transfer only after the client has closed
-		// the data connection.
-		data.ok = true
-		data.close()
 		s.await("the end of RETR")
 		s.readStatusReply("226", "250")
 	}

@@ -31,7 +31,7 @@ func checkGRPC(ctx context.Context, s *session) Result {
 	if err != nil {
 		return s.failGRPC(err)
 	}
-	defer resp.Body.Close()
+	defer s.conn.goAway(resp)
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxGRPC+1))
 	if s.t != nil {
 		s.t.done("answer")

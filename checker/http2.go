@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -30,7 +31,6 @@ func (c *limitedConn) roundTrip(req *http.Request) (*http.Response, error) {
 	t := &http.Transport{
 		DialContext:            c.dialOnce(),
 		DialTLSContext:         func(context.Context, string, string) (net.Conn, error) { return secure, nil },
-		DisableKeepAlives:      true,
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHead,
 		Protocols:              new(http.Protocols),
@@ -44,6 +44,18 @@ func (c *limitedConn) roundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
+// goAwayFrame ends an HTTP/2 connection without an error: RFC 9113, section 6.8. net/http never sends it.
+const goAwayFrame = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x00\x00\x00\x00\x00\x00\x00\x00"
+
+// goAway ends what roundTrip has begun.
+func (c *limitedConn) goAway(resp *http.Response) {
+	_ = resp.Body.Close()
+	_, _ = io.WriteString(c.Conn, goAwayFrame)
+	if secure, ok := c.Conn.(*tls.Conn); ok {
+		_ = secure.CloseWrite()
+	}
+}
+
 // exchangeHTTP2 sends the request that appendRequest describes over HTTP/2. Its results are those of exchange.
 func (p *httpProbe) exchangeHTTP2(ctx context.Context, conn net.Conn, until time.Time, t *transcript) (Result, *Spec) {
 	ctx, cancel := context.WithDeadline(ctx, until)
@@ -54,6 +66,8 @@ func (p *httpProbe) exchangeHTTP2(ctx context.Context, conn net.Conn, until time
 		return void("request: " + printable(err.Error())), nil
 	}
 	req.RequestURI, req.URL.Scheme, req.URL.Host = "", string(p.spec.Type), req.Host
+	req.Close = false // net/http would close before goAway
+	req.Header.Del("Connection")
 	t.sent(strings.NewReplacer(" HTTP/1.1\r\n", " HTTP/2\r\n", "Connection: close\r\n", "").Replace(string(text)))
 	c := &limitedConn{Conn: conn, now: traffic{left: math.MaxInt}}
 	resp, err := c.roundTrip(req.WithContext(ctx))
@@ -65,7 +79,7 @@ func (p *httpProbe) exchangeHTTP2(ctx context.Context, conn net.Conn, until time
 	case err != nil:
 		return failed(cmp.Or(c.traffic().err, err), waiting, p.spec.Timeout), nil
 	}
-	defer resp.Body.Close()
+	defer c.goAway(resp)
 	t.done("head of the answer")
 	if t != nil {
 		t.received(headText(resp))

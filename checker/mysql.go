@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 )
@@ -93,7 +94,9 @@ func (s *session) askMySQL(ctx context.Context) Result {
 	if err != nil {
 		return s.failMySQL("query", err)
 	}
-	return r // closing the connection discards the remaining rows
+	_ = s.conn.SetReadDeadline(time.Now().Add(closeTimeout))
+	_ = rows.Close() // the library sends no COM_QUIT while rows are unread
+	return r
 }
 
 func (s *session) mysqlConfig() *mysql.Config {

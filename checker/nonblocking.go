@@ -29,13 +29,12 @@ func isAsync(s *Spec) bool {
 // sockets costs the Go runtime only one wake-up. Except for wait, only the Run
 // goroutine uses it.
 type reactor struct {
-	epoll   int
-	file    *os.File // the epoll descriptor in Go's poller
-	conn    syscall.RawConn
-	active  map[int]*asyncRun // by file descriptor
-	events  [128]unix.EpollEvent
-	closing []int // descriptors to close at the next tick
-	buf     [32 << 10]byte
+	epoll  int
+	file   *os.File // the epoll descriptor in Go's poller
+	conn   syscall.RawConn
+	active map[int]*asyncRun // by file descriptor
+	events [128]unix.EpollEvent
+	buf    [32 << 10]byte
 }
 
 // asyncRun is a check in progress that the Run goroutine runs.
@@ -45,6 +44,8 @@ type asyncRun struct {
 	start time.Time
 	limit entry // in schedule.turns
 	phase phase
+
+	hungUp bool // the server has closed its side
 }
 
 func newReactor() (*reactor, error) {
@@ -140,6 +141,13 @@ func (s *schedule) serve() {
 
 // onReady continues one check after events on its socket.
 func (s *schedule) onReady(f *asyncRun, events uint32) {
+	f.hungUp = events&(unix.EPOLLRDHUP|unix.EPOLLHUP) != 0
+	if f.phase == closing {
+		if f.hungUp {
+			s.closeAsync(f)
+		}
+		return
+	}
 	var err error
 	if f.phase == connecting {
 		if events&(unix.EPOLLERR|unix.EPOLLHUP) != 0 {
@@ -239,6 +247,7 @@ func (s *schedule) moveToGoroutine(f *asyncRun, probe *httpProbe, begun []byte) 
 		until := f.start.Add(f.job.spec.Timeout)
 		ctx, stop := withTimeLimit(s.ctx, until)
 		c := newSocket(ctx, stop, conn, until)
+		c.closer = &s.env.closer
 		defer c.Close()
 		r, _ := probe.readResponse(resumed{c, io.MultiReader(bytes.NewReader(begun), c)}, s.t)
 		r = f.outcome(r, nil).result
@@ -256,18 +265,36 @@ type resumed struct {
 func (r resumed) Read(p []byte) (int, error) { return r.whole.Read(p) }
 
 // finishAsync ends a check of the Run goroutine. stack is that of a panic, or nil.
-//
-// After an answer the real server is about to close the connection. The socket stays open
-// until the next tick with work, for the reason given at awaitClose. All others are reset.
 func (s *schedule) finishAsync(f *asyncRun, r Result, stack []byte) {
-	s.forget(f)
-	if f.phase == reading {
-		s.reactor.closing = append(s.reactor.closing, f.fd)
-	} else {
+	o := f.outcome(r, stack)
+	switch {
+	case f.phase == reading: // the server closes first, for the reason given at awaitClose
+		s.awaitCloseAsync(f)
+	case r.OK && !s.env.closer.resets(f.job.spec):
+		_ = unix.Shutdown(f.fd, unix.SHUT_WR)
+		s.awaitCloseAsync(f)
+	default:
+		s.forget(f)
 		linger(f.fd)
 		_ = unix.Close(f.fd)
 	}
-	s.report(f.outcome(r, stack))
+	s.report(o)
+}
+
+// awaitCloseAsync keeps the socket until the server has closed, or for closeTimeout. Most sockets then need no goroutine in the closer.
+func (s *schedule) awaitCloseAsync(f *asyncRun) {
+	if f.hungUp {
+		s.closeAsync(f)
+		return
+	}
+	f.phase = closing
+	s.turns.remove(&f.limit)
+	s.turns.add(&f.limit, int64((s.now()+closeTimeout)/tick))
+}
+
+func (s *schedule) closeAsync(f *asyncRun) {
+	s.forget(f)
+	s.env.closer.close(f.fd)
 }
 
 // outcome sets the times of a result.
@@ -281,19 +308,10 @@ func (s *schedule) forget(f *asyncRun) {
 	delete(s.reactor.active, f.fd)
 }
 
-// closeDelayed closes the sockets that finishAsync left open.
-func (r *reactor) closeDelayed() {
-	for _, fd := range r.closing {
-		_ = unix.Close(fd)
+// closeReactor closes the sockets of all checks in progress.
+func (s *schedule) closeReactor() {
+	for _, f := range s.reactor.active {
+		s.closeAsync(f)
 	}
-	r.closing = r.closing[:0]
-}
-
-// close closes the sockets of all checks in progress.
-func (r *reactor) close() {
-	for fd := range r.active {
-		_ = unix.Close(fd)
-	}
-	r.closeDelayed()
-	_ = r.file.Close()
+	_ = s.reactor.file.Close()
 }

@@ -209,8 +209,10 @@ func readyPgSQL(_ context.Context, s *session) Result {
 	}
 	r := pgReady(msg)
 	s.t.received(r.Reason)
-	front.Send(&pgproto3.Terminate{})
-	_ = front.Flush()
+	if _, loggedIn := msg.(*pgproto3.AuthenticationOk); loggedIn { // in place of a password, Terminate is an error
+		front.Send(&pgproto3.Terminate{})
+		_ = front.Flush()
+	}
 	return r
 }
 

@@ -36,13 +36,22 @@ type env struct {
 	path  PathCheck // may be nil
 	stale stalePorts
 	vrfs  vrfs
+
+	closer closer
 }
 
 func newEnv() *env {
-	return &env{files: fileCache{kept: map[[2]string]cachedFile{}}, pings: &pinger{sockets: map[pingKey]*pingSocket{}}}
+	return &env{
+		files:  fileCache{kept: map[[2]string]cachedFile{}},
+		pings:  &pinger{sockets: map[pingKey]*pingSocket{}},
+		closer: closer{ctx: context.Background(), wait: drainTime},
+	}
 }
 
-func (e *env) close() { e.pings.close() }
+func (e *env) close() {
+	e.pings.close()
+	e.closer.draining.Wait()
+}
 
 // buildContext holds what is needed to create a probe.
 type buildContext struct {
@@ -126,6 +135,7 @@ func OnceVia(ctx context.Context, spec Spec, path PathCheck, w io.Writer) Result
 		r = void("not checked")
 	default:
 		s := New(Options{Path: path}).newSchedule(ctx)
+		s.env.closer.wait = min(drainTime, spec.Timeout)
 		o := outcome{result: void("stopped")}
 		s.t, s.report = t, func(ended outcome) { o = ended; s.cancel() }
 		s.start(&sharedCheck{spec: &spec, target: spec.Target})

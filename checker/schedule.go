@@ -91,6 +91,7 @@ func (c *Checker) newSchedule(ctx context.Context) *schedule {
 		commands: make(chan struct{}, c.opts.Commands),
 	}
 	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.env.closer.ctx = ctx // not s.ctx, which Once cancels as soon as it has the result
 	s.env.path, s.report = c.opts.Path, s.finish
 	return s
 }
@@ -100,7 +101,7 @@ func (s *schedule) close() {
 	s.cancel()
 	s.timer.Stop()
 	if s.reactor != nil {
-		s.reactor.close()
+		s.closeReactor()
 	}
 	s.running.Wait()
 	s.env.close()
@@ -143,13 +144,16 @@ func (s *schedule) sleep() {
 // fire ends checks that exceeded their timeout, starts checks that are due and schedules their next run.
 func (s *schedule) fire() {
 	if s.reactor != nil {
-		s.reactor.closeDelayed()
 		s.serve() // if this process was paused, answers may be waiting that arrived in time
 	}
 	now := s.now()
 	s.due = s.turns.advance(int64(now/tick), s.due[:0])
 	for _, e := range s.due {
-		if f := e.run; f != nil {
+		switch f := e.run; {
+		case f == nil:
+		case f.phase == closing:
+			s.closeAsync(f)
+		default:
 			s.finishAsync(f, failed(os.ErrDeadlineExceeded, f.phase, f.job.spec.Timeout), nil)
 		}
 	}

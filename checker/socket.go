@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,6 +28,11 @@ type socket struct {
 	stop  func()          // releases what waits for until
 
 	certUntil time.Time // as in Result, set by the TLS handshake
+
+	closer *closer     // nil: Close only closes the socket
+	marked *dialer     // its dialer, if the connection passes through IPVS
+	reset  atomic.Bool // linger was called
+	closed sync.Once   // protocol libraries call Close, too
 }
 
 // phase is the phase of a check, for use in the reason of a failure.
@@ -36,6 +43,7 @@ const (
 	handshaking phase = "in the TLS handshake"
 	waiting     phase = "while waiting for the answer"
 	reading     phase = "while reading the answer"
+	closing     phase = "after the result"
 )
 
 // connect opens a TCP or SCTP connection to target.
@@ -82,7 +90,17 @@ func (e *env) open(ctx context.Context, protocol int, spec *Spec, target netip.A
 		}
 		return nil, err
 	}
-	return newSocket(ctx, stop, conn, until), nil
+	s := newSocket(ctx, stop, conn, until)
+	switch {
+	case protocol == unix.IPPROTO_UDP:
+	case spec.Mark == 0:
+		s.closer = &e.closer
+	case protocol == unix.IPPROTO_TCP && !e.closer.resets(spec):
+		s.closer, s.marked = &e.closer, d
+	default:
+		s.linger() // in place of releasePort
+	}
+	return s, nil
 }
 
 // newSocket returns the socket of conn. ctx and stop are the results of withTimeLimit.
@@ -162,14 +180,9 @@ func (d *dialer) prepare(fd int, v6 bool) error {
 			return err
 		}
 	}
-	// Close resets an SCTP connection, because a normal shutdown would wait for a dead peer,
-	// and a marked one, because IPVS then forgets which real server the local port belongs to
-	// (conn_reuse_mode). After a FIN, IPVS remembers it for two minutes.
-	if d.protocol == unix.IPPROTO_SCTP || d.mark != 0 || d.halfOpen {
-		linger(fd)
-	}
 	if d.halfOpen { // with this option, a client holds back the last ACK for 200 ms (tcp_rcv_synsent_state_process)
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, 1)
+		linger(fd)
 	}
 	if d.mark != 0 {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(d.mark)); err != nil {
@@ -213,12 +226,16 @@ func linger(fd int) {
 	_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 }
 
-func (s *socket) linger() { _ = s.Conn.(*net.TCPConn).SetLinger(0) }
+func (s *socket) linger() {
+	s.reset.Store(true)
+	_ = s.Conn.(*net.TCPConn).SetLinger(0)
+}
 
 // end prepares Close after an HTTP answer. conn is s, or the TLS connection over it.
 func (s *socket) end(conn net.Conn, answered bool) {
 	if answered {
 		awaitClose(conn, tick)
+		_ = conn.Close() // with TLS, it sends close_notify
 	} else {
 		s.linger()
 	}
@@ -243,10 +260,29 @@ func localAddr(conn net.Conn) netip.AddrPort {
 	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. It closes normally unless linger was called or the time of the check is over.
 func (s *socket) Close() error {
+	s.closed.Do(s.passToCloser)
 	s.stop()
 	return s.Conn.Close()
+}
+
+// passToCloser gives the closer a copy of the descriptor, which keeps the connection open.
+func (s *socket) passToCloser() {
+	if s.closer == nil || s.reset.Load() {
+		return
+	}
+	late := time.Now().After(s.until)
+	if late || !s.releasePort() {
+		s.linger()
+		return
+	}
+	raw, _ := s.Conn.(*net.TCPConn).SyscallConn() // fails only for a zero TCPConn
+	_ = raw.Control(func(fd uintptr) {
+		if copied, err := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0); err == nil {
+			s.closer.close(copied)
+		}
+	})
 }
 
 // deadline sets a deadline, unless the check is over. That may happen while it is being set.

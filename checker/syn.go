@@ -35,7 +35,7 @@ func openSYN(from netip.Addr, to netip.AddrPort, vrf string) (*synSocket, error)
 		s.close()
 		return nil, err
 	}
-	s.syn = synSegment(local, to, rand.Uint32())
+	s.syn = tcpSegment(local, to, rand.Uint32(), tcpSYN)
 	return s, nil
 }
 
@@ -134,15 +134,15 @@ func answerTo(syn, packet []byte, hasIPv4Header bool) byte {
 	return packet[13] & (tcpSYN | tcpRST)
 }
 
-// synSegment returns a SYN with the option for the segment size, without which some firewalls drop it.
-func synSegment(from, to netip.AddrPort, seq uint32) []byte {
+// tcpSegment returns a segment with the option for the segment size, without which some firewalls drop a SYN.
+func tcpSegment(from, to netip.AddrPort, seq uint32, flags byte) []byte {
 	be := binary.BigEndian
 	b := make([]byte, 24)
 	be.PutUint16(b, from.Port())
 	be.PutUint16(b[2:], to.Port())
 	be.PutUint32(b[4:], seq)
 	b[12] = byte(len(b)/4) << 4
-	b[13] = tcpSYN
+	b[13] = flags
 	be.PutUint16(b[14:], 64240)            // the window
 	copy(b[20:], []byte{2, 4, 0x05, 0xb4}) // 1460 bytes
 

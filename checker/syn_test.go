@@ -7,7 +7,7 @@ import (
 )
 
 func TestAnswerTo(t *testing.T) {
-	syn := synSegment(netip.MustParseAddrPort("192.0.2.1:4000"), netip.MustParseAddrPort("192.0.2.2:80"), 0xffffffff)
+	syn := tcpSegment(netip.MustParseAddrPort("192.0.2.1:4000"), netip.MustParseAddrPort("192.0.2.2:80"), 0xffffffff, tcpSYN)
 	ipv4 := []byte{0: 0x46, 23: 0}
 	for name, tt := range map[string]struct {
 		segment []byte
