@@ -66,7 +66,7 @@ func (s *session) askMySQL(ctx context.Context) Result {
 	s.t.note("log in as %s", config.User)
 	s.await("the answer to the login")
 	conn, err := connector.Connect(ctx)
-	if s.spec.Login == "" && refusesUser(err) {
+	if s.spec.Login == "" && refusesOnlyCheck(err, s.spec.SNAT) {
 		return good("accepts logins (not this one)")
 	}
 	if err != nil {
@@ -130,10 +130,23 @@ func (s *session) mysqlConfig() *mysql.Config {
 	return config
 }
 
-// refusesUser reports whether a server processed a login and refused only its user or method.
-func refusesUser(err error) bool {
+// Error numbers of MySQL and MariaDB.
+const (
+	mysqlHostNotAllowed  = 1130 // no account matches the director's address
+	mysqlPluginNotLoaded = 1524 // MySQL 8.4 draws a method for an unknown user, even one that it lacks
+	mysqlNeedsTLS        = 3159
+)
+
+// refusesOnlyCheck reports whether a server refused a login for a reason that doesn't apply to its clients.
+func refusesOnlyCheck(err error, snat bool) bool {
 	if e := new(mysql.MySQLError); errors.As(err, &e) {
-		return string(e.SQLState[:]) == "28000" || e.Number == 3159 // only logins over TLS
+		switch e.Number {
+		case mysqlHostNotAllowed:
+			return !snat
+		case mysqlPluginNotLoaded, mysqlNeedsTLS:
+			return true
+		}
+		return string(e.SQLState[:]) == "28000"
 	}
 	// Some accounts have a method that the library lacks, or (malformed packet) several methods.
 	return errors.Is(err, mysql.ErrUnknownPlugin) || errors.Is(err, mysql.ErrMalformPkt)

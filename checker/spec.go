@@ -105,6 +105,10 @@ type Spec struct {
 	// Ldirectord makes the check ask and judge as ldirectord does, where that can lead to another verdict.
 	Ldirectord bool `json:",omitempty"`
 
+	// SNAT tells a mysql check that clients reach the server from the director's address, too. It follows from the
+	// virtual service, and is not in JSON so that the fingerprint matches that of older directors.
+	SNAT bool `json:"-"`
+
 	// Used by several types; the keys in each type's kind say which.
 	Request  string // HTTP: path and query string; other types: a name, a file or a query
 	Receive  string // RE2 pattern that the answer must match; "" matches any answer
