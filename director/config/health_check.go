@@ -295,6 +295,7 @@ func (r *diagnostics) warnOfSpace(t tableInFile, key, file string) {
 func (b *checkReader) assign(checks []check, raw *rawReal, real *Real) {
 	for i, c := range checks {
 		spec := b.spec(checks, i, raw, real.Addr)
+		spec.SNAT = spec.Type == checker.MySQL && b.virtual.hidesClientsFrom(*real)
 		if c.vip {
 			b.viaVirtual(c, real, &spec)
 		}

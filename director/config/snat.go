@@ -36,14 +36,15 @@ func (s *SNAT) read(key string, v any) string {
 	return fmt.Sprintf("%s is neither true nor false nor an address; write %s = true", show(v), key)
 }
 
-func (b *virtualReader) snat() SNAT {
-	s := valueOr(b.raw.SNAT, SNAT{})
-	switch {
+// hidesClientsFrom reports whether a real server sees the director's address in place of the clients'.
+func (v *Virtual) hidesClientsFrom(r Real) bool { return v.SNAT.Enabled && r.Forward == table.NAT }
+
+func (b *virtualReader) validateSNAT() {
+	switch s := b.SNAT; {
 	case !s.Enabled || !identified(b.Service) || b.isInvalid(b.raw, "forward"):
 	case s.Address.IsValid() && table.FamilyOf(s.Address) != b.Service.Family:
 		b.fail("snat", "%s is %s and the virtual service is %s; write an address of the same family", s.Address, table.FamilyOf(s.Address), b.Service.Family)
 	case len(b.Reals) > 0 && !slices.ContainsFunc(b.Reals, func(r Real) bool { return r.Forward == table.NAT }):
 		b.fail("snat", "only for forward = \"nat\", because with %q real servers answer the clients themselves; leave it out", b.Reals[0].Forward)
 	}
-	return s
 }

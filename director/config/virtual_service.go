@@ -71,12 +71,13 @@ func (b *virtualReader) read(defaults *rawCheck, cfg *Config) Virtual {
 	// forever, because only a pause ends a UDP connection.
 	b.Quiescent = valueOr(b.raw.Quiescent, b.Service.Protocol != table.UDP)
 	b.QuiescentDefault = b.raw.Quiescent == nil
+	b.SNAT = valueOr(b.raw.SNAT, SNAT{})
 
 	checks := &checkReader{b.diagnostics, &b.Virtual, defaults, cfg.Director.InheritCapabilities}
 	reals := &realReader{diagnostics: b.diagnostics, service: b.Service, checks: checks, lines: make(map[netip.AddrPort]int)}
 	b.Reals = reals.read(b.raw)
 	b.Discover = readDiscover(b.diagnostics, &b.raw.Discover, reals)
-	b.SNAT = b.snat()
+	b.validateSNAT()
 	b.Fallback = reals.fallback(b.raw.Fallback, b.Reals)
 	b.Exclusive = b.exclusive()
 	b.ProbeClients = b.raw.ProbeClients
