@@ -11,6 +11,8 @@ import (
 
 var mysqlPort = checker.Spec{Type: checker.MySQL}.DefaultPort()
 
+const sshPort = 22
+
 // countingSchedulers choose by the number of connections, and one_packet makes none.
 var countingSchedulers = []string{"lc", "wlc", "sed", "nq"}
 
@@ -30,6 +32,10 @@ func warnPitfalls(r *diagnostics, cfg *Config) {
 			r.warnf(v.Line, `check: MariaDB and MySQL count each "connect" check as an error, and block a director after `+
 				`max_connect_errors of them; write check = { type = "mysql" }, which needs no login`)
 		}
+		if v.hidesSSHClients() {
+			r.warnf(v.Line, `snat: OpenSSH 9.8 and newer block an address after failed logins, so one user can lock out all others; `+
+				`add the directors' source addresses to PerSourcePenaltyExemptList in sshd_config`)
+		}
 		if v.Service.Timeout > 0 && cfg.Cluster != nil && slices.ContainsFunc(v.Reals, cfg.Cluster.isDirectRealServer) {
 			r.warnf(v.Line, `persistence: a real server is a director, too, so a client that connects during a failover can move to `+
 				`another server for good; without persistence, scheduler = "mh" with scheduler_flags = ["mh-fallback"] brings it back`)
@@ -48,6 +54,13 @@ func warnPitfalls(r *diagnostics, cfg *Config) {
 
 func (c *Cluster) isDirectRealServer(r Real) bool {
 	return r.Forward != table.NAT && c.includes(r.Addr.Addr())
+}
+
+func (v *Virtual) hidesSSHClients() bool {
+	if !v.SNAT.Enabled || v.Service.Protocol == table.UDP {
+		return false
+	}
+	return v.Service.Addr.Port() == sshPort || slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Port() == sshPort })
 }
 
 func hangsUpOnMySQL(r Real) bool {

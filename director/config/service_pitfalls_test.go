@@ -10,6 +10,7 @@ func TestPitfalls(t *testing.T) {
 		two    = "real = [\"192.0.2.11\", \"192.0.2.12\"]\n"
 		db     = "[[virtual]]\naddress = \"192.0.2.10:3306\"\n" + two
 		syslog = "[[virtual]]\naddress = \"192.0.2.10:514\"\nprotocol = \"udp\"\none_packet = true\ncheck = { type = \"on\" }\n"
+		sftp   = "[[virtual]]\naddress = \"192.0.2.10:2222\"\nforward = \"nat\"\nreal = [\"192.0.2.11:22\"]\n"
 		web6   = "[[virtual]]\naddress = \"[2001:db8::10]:80\"\nforward = \"tun\"\n"
 		sticky = "[cluster]\nname = \"lb1\"\njoin = [\"192.0.2.3\", \"192.0.2.4\"]\n" +
 			"[[virtual]]\naddress = \"192.0.2.10:80\"\npersistence = \"30m\"\n"
@@ -21,6 +22,8 @@ func TestPitfalls(t *testing.T) {
 		{"its own check", db + `check = { type = "mysql" }`, ""},
 		{"connect to another port", db + `check = { port = 9200 }`, ""},
 		{"connect as the second check", db + `check = [{ type = "http", port = 9200 }, { type = "connect" }]`, "1: check: MariaDB"},
+		{"SSH with snat", sftp + "snat = true", "1: snat: OpenSSH"},
+		{"SSH without snat", sftp, ""},
 		{"one_packet", syslog + two, `1: one_packet: it leaves no connections for scheduler "wlc"`},
 		{"one_packet in turn", syslog + two + `scheduler = "wrr"`, ""},
 		{"one_packet to one server", syslog + `real = ["192.0.2.11"]`, ""},
