@@ -82,6 +82,8 @@ func explainTLS(err error) string {
 		remote  *net.OpError
 	)
 	switch text := err.Error(); {
+	case errors.As(err, &unknown) && strings.Contains(text, "insecure algorithm"): // only the text has the cause
+		return "certificate is signed with SHA-1 or MD5; have it and its chain signed with SHA-256, or set verify = false in ipvsd.toml"
 	case errors.As(err, &unknown):
 		if errors.As(err, &verify) && selfSigned(verify.UnverifiedCertificates) {
 			return "certificate is self-signed; " + trustCure
