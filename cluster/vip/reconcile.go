@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // loop is the state of the loop in Keeper.Run.
@@ -167,13 +169,16 @@ func (k *Keeper) reconcile(m requests, now time.Time) {
 		delete(errs, a)
 	}
 	var left []string // unwanted addresses that could not be removed
+	var firstLeft error
 	for _, a := range slices.SortedFunc(maps.Keys(errs), netip.Addr.Compare) {
 		left = append(left, errs[a].Error())
+		firstLeft = cmp.Or(firstLeft, errs[a])
 	}
 	if !slices.Equal(left, l.left) && len(left) > 0 {
 		k.log.Error("removing addresses failed, trying again", "err", strings.Join(left, "; "))
 	}
 	l.left = left
+	worker.Duty("address_removal").Report(firstLeft)
 	l.retry(now, failing || len(left) > 0)
 	if inPlace && !failing {
 		l.stable = &read

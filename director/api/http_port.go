@@ -19,6 +19,8 @@ import (
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
+const httpDuty worker.Duty = "http"
+
 // httpServer serves [http] listen, or the control socket. setAddress opens the port, run
 // serves it.
 type httpServer struct {
@@ -74,6 +76,7 @@ func (w *httpServer) setAddress(addr string) error {
 		return err
 	}
 	w.now = next
+	httpDuty.Forget() // reopen reports it again if no port is open
 	w.wake.Set()
 	closeOld()
 	return err
@@ -157,7 +160,9 @@ func (w *httpServer) reopen() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.now.ln == nil && w.now.addr != "" {
-		w.now, _ = w.open(w.now.addr)
+		var err error
+		w.now, err = w.open(w.now.addr)
+		httpDuty.Report(err)
 		w.wake.Set()
 	}
 }

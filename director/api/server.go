@@ -59,6 +59,7 @@ func Listen(source Source, metrics *Metrics, o Options) (*Server, error) {
 	s := &Server{control: control, web: newHTTPServer(p.public(), o.Log), feed: p.feed}
 	p.feed.off = func() bool { return s.web.current().addr == "" }
 	if s.web.now, err = s.web.open(o.HTTP); err != nil { // clients need the director without monitoring, too
+		httpDuty.Report(err)
 		o.Log.Error("HTTP server not started, trying again", "err", err)
 	}
 	return s, nil

@@ -191,6 +191,7 @@ func (j *Journal) flush() { j.reportError(j.disk.flush()) }
 
 // reportError logs an error once, and logs again when it is resolved.
 func (j *Journal) reportError(err error) {
+	worker.Duty("journal").Report(err)
 	failed := j.failed
 	j.failed = err != nil
 	switch {

@@ -123,6 +123,7 @@ func (m *maintenance) run(ctx context.Context) {
 	for first := true; ctx.Err() == nil; first = false {
 		dir := *m.dir.Load()
 		got, err := readMaintenance(dir)
+		worker.Duty("maintenance_dir").Report(err)
 		switch {
 		case err == nil:
 			names, failed = got, ""

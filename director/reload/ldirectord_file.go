@@ -8,19 +8,27 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker/command"
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // callbackTimeout ends a callback that hangs, such as an scp to a machine that is down.
 const callbackTimeout = 10 * time.Minute
 
+const callbackDuty worker.Duty = "callback"
+
 // watchLdirectord does what ldirectord does when the content of its file has changed. The callback also runs without
 // autoreload, after a signal, and for a file with errors.
 func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
+	if r.running.Ldirectord.Callback == "" {
+		callbackDuty.Forget()
+	}
 	if !r.onDisk.settled() {
 		return
 	}
 	r.onDisk.loaded = r.onDisk.last
-	if _, err := os.Stat(r.o.File); err != nil {
+	_, err := os.Stat(r.o.File)
+	worker.Duty("config_file").Report(err)
+	if err != nil {
 		r.o.Log.Warn("the file is gone, the running configuration stays", "err", err)
 		return
 	}
@@ -55,7 +63,9 @@ func (r *Reloader) startCallbacks(ctx context.Context) callbacks {
 			case <-ctx.Done():
 				return
 			case program := <-next:
-				if err := runCallback(ctx, program, r.o.File); err != nil {
+				err := runCallback(ctx, program, r.o.File)
+				callbackDuty.Report(err)
+				if err != nil {
 					r.o.Log.Warn("the callback failed", "program", program, "err", err)
 				}
 			}

@@ -47,6 +47,8 @@ type (
 	stream   struct{ io.Writer }
 )
 
+const filesDuty worker.Duty = "log_files"
+
 // write opens the file each time, because logrotate sends no signal.
 func (f file) write(lines []string) error {
 	out, err := os.OpenFile(string(f), os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0o644)
@@ -185,6 +187,7 @@ func tryFiles(cfg *config.Config, try func(file) error) error {
 
 // Use chooses where the following lines go.
 func (l *Log) Use(cf *config.Ldirectord) {
+	filesDuty.Forget() // cf may name other files
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -249,6 +252,9 @@ func (l *Log) Flush() {
 	l.mu.Unlock()
 	for to, lines := range queue {
 		err := to.write(lines)
+		if path, ok := to.(file); ok {
+			filesDuty.ReportFor(string(path), err)
+		}
 		if err != nil && !l.failing[to] {
 			l.Failed(err)
 		}
