@@ -117,6 +117,7 @@ type witnesses struct {
 	answered map[witness]bool // the witnesses that have answered in this round; nil: it is over
 	allAt    time.Duration    // until then, the witnesses are asked one at a time
 	turn     int              // selects that one
+	wait     witnessWait
 }
 
 func (w *witnesses) set(list []witness) {
@@ -125,6 +126,7 @@ func (w *witnesses) set(list []witness) {
 	}
 	w.list, w.at, w.answered = list, 0, nil
 	w.allAt = 0
+	w.wait = witnessWait{}
 	var far []witness
 	for _, o := range list {
 		if !o.link.Ethernet {
@@ -176,6 +178,7 @@ func (w *witnesses) ask(now time.Duration) {
 		}
 		w.begun, w.answered = now, make(map[witness]bool)
 	}
+	w.wait.asked(now)
 	w.at = min(now+witnessRetry, w.begun+w.every)
 	for _, o := range w.toAsk(now) {
 		if !o.link.Ethernet {
@@ -208,6 +211,7 @@ func (w *witnesses) witnessed(from witness) {
 		return
 	}
 	w.answered[from] = true
+	w.wait.answered()
 	all := len(w.answered) == len(w.list)
 	if w.every < witnessEvery || all {
 		w.push(core.Witnessed{Begun: w.begun, Answered: len(w.answered)})

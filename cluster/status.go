@@ -27,6 +27,15 @@ type Status struct {
 	Notes    []string `json:"notes"`    // notes that require no action
 
 	Details []Problem `json:"-"` // Problems with their fields, in the same order
+
+	SilentWitnesses SilentWitnesses `json:"-"` // zero: one answers, or a takeover needs none
+}
+
+// SilentWitnesses says that a takeover needs a witness, and that none has answered for 8 s.
+type SilentWitnesses struct {
+	Addresses  string // separated by commas
+	Configured bool   // false: they are the gateways
+	Since      time.Time
 }
 
 // Problem is a condition in the cluster that an operator should fix.
@@ -177,6 +186,7 @@ type view struct {
 	failovers   map[string]*Failover
 	transitions map[string]uint64
 	notes       []string
+	silent      SilentWitnesses
 	peers       map[string]netip.AddrPort
 	removed     []string           // see core.Removed
 	shared      []GroupStatus      // shared groups
@@ -207,13 +217,14 @@ func (v *view) setGroups(groups []Group) {
 
 func (l *loop) publish(now time.Duration) {
 	old, status, notes := l.node.view.Load(), l.core.Status(), l.history.current(now)
-	if !l.history.changed && len(l.shared.groups)+len(l.shared.reports) == 0 &&
+	silent := l.witnesses.silence(&l.opts)
+	if !l.history.changed && len(l.shared.groups)+len(l.shared.reports) == 0 && silent == old.silent &&
 		slices.Equal(notes, old.notes) && maps.Equal(l.peers, old.peers) && sameElection(status, old.core) {
 		return // most adverts change nothing
 	}
 	v := &view{
 		start: l.start, core: status, failovers: maps.Clone(l.history.failovers), transitions: maps.Clone(l.history.transitions),
-		notes: notes, peers: maps.Clone(l.peers), removed: l.join.removed,
+		notes: notes, peers: maps.Clone(l.peers), removed: l.join.removed, silent: silent,
 	}
 	for _, g := range v.core.Groups {
 		if g.Holder != "" {
@@ -261,7 +272,7 @@ func (n *Node) Snapshot() Status {
 	n.mu.Unlock()
 	s := Status{
 		Name: name, Members: v.members(n.gossip.Members(), name), Groups: []GroupStatus{},
-		Transitions: v.transitions, Notes: v.notes,
+		Transitions: v.transitions, Notes: v.notes, SilentWitnesses: v.silent,
 	}
 	for _, p := range problems {
 		s.AddProblem(p)
