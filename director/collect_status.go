@@ -100,7 +100,8 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 		Config:  v.config,
 		Kernel:  v.kernel,
 
-		Stuck: *d.stuck.Load(),
+		Stuck:    *d.stuck.Load(),
+		Failures: d.failures(),
 	}
 	for _, c := range worker.Crashes() {
 		s.Crashes = append(s.Crashes, status.Crash{Job: string(c.Job), Reason: host.Excerpt(c.Reason), Since: c.Since})
@@ -123,6 +124,7 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 	case d.opts.Cluster != nil:
 		look := d.opts.Cluster.Snapshot()
 		s.Active, s.Addresses, s.Cluster = look.Active, look.Addresses, look.Cluster
+		s.Failures = append(s.Failures, look.Failures...)
 		if s.Cluster != nil {
 			v.describeMembers(s.Cluster)
 		}
@@ -138,6 +140,21 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 	}
 	s.Diagnose(now)
 	return s
+}
+
+// failures returns the work outside of the cluster whose last attempt has failed.
+func (d *Director) failures() []status.Failure {
+	list := slices.Concat(d.hooks.Failures(), d.mailer.Failures(), d.webhook.Failures())
+	if d.opts.Failures != nil {
+		list = append(list, d.opts.Failures()...)
+	}
+	for _, f := range worker.FailedDuties() {
+		list = append(list, status.Failure{Code: "task_failed", About: string(f.Duty), Reason: f.Reason, Since: f.Since})
+	}
+	for i := range list {
+		list[i].Reason = host.Excerpt(list[i].Reason) // it may quote a server or a program
+	}
+	return list
 }
 
 // CountReals returns the number of real servers that are up, and of all.

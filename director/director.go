@@ -141,6 +141,9 @@ type Options struct {
 	// It needs CAP_NET_RAW.
 	WatchNetwork bool
 
+	// Failures, if not nil, returns those of parts that the caller runs, such as a Mailer of its own.
+	Failures func() []status.Failure
+
 	// OnSuspension, if not nil, is called before a real server gets weight 0 because it accepts no connections,
 	// and before that ends, with its new weight.
 	OnSuspension func(p table.Pair, suspended bool, weight uint32)

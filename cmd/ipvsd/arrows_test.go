@@ -202,7 +202,7 @@ var arrows = map[string][]string{
 		"director/table", "realserver/host",
 	},
 	"director/notify": {
-		"checker", "checker/command", "cluster/worker", "director/config", "director/internal/authorities", "director/table",
+		"checker", "checker/command", "cluster/worker", "director/config", "director/internal/authorities", "director/status", "director/table",
 	},
 	"director/override": {
 		"cluster/gossip", "cluster/worker", "director/config", "director/event", "director/internal/peers", "director/internal/state",

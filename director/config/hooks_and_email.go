@@ -35,6 +35,8 @@ type RoleHooks struct {
 	Fault   string `toml:"fault" type:"program"`
 	Stop    string `toml:"stop" type:"program"` // the director stops, and not for a restart
 	RetryPolicy
+
+	Required bool `toml:"required" json:",omitzero"` // a failure of Active is critical, and it is repeated as long as the role lasts
 }
 
 // Hooks is the section [hooks]: programs that run when something changed. They

@@ -27,7 +27,11 @@ func warnUnused(r *diagnostics, raw *rawFile, cfg *Config) {
 		slices.ContainsFunc(cfg.Virtuals, func(v Virtual) bool { return v.Hooks != VirtualHooks{} })
 	r.warnUnusedRetries(raw.get("hooks"), cfg.Hooks.RetryPolicy, hasHooks)
 	if c := cfg.Cluster; c != nil {
-		r.warnUnusedRetries(raw.get("cluster").get("hooks"), c.Hooks.RetryPolicy, c.Hooks != RoleHooks{RetryPolicy: c.Hooks.RetryPolicy})
+		if hooks := raw.get("cluster").get("hooks"); c.Hooks.Required { // it uses retry_interval even with retries = 0
+			r.unusedIf(c.Hooks.Active == "", hooks, "required", "without the hook active")
+		} else {
+			r.warnUnusedRetries(hooks, c.Hooks.RetryPolicy, c.Hooks != RoleHooks{RetryPolicy: c.Hooks.RetryPolicy})
+		}
 		sync := raw.get("cluster").get("sync")
 		r.unusedIf(!c.Sync.Enabled && c.Sync.ID != 1, sync, "id", "with enabled = false")
 		r.unusedIf(!c.Sync.Enabled, sync, "interface", "with enabled = false")

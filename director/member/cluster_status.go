@@ -78,7 +78,7 @@ func (m *Member) Snapshot() Snapshot {
 	m.complete(&s)
 	return Snapshot{
 		Active:    slices.ContainsFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Active() }),
-		Addresses: m.addresses(s), Cluster: &s,
+		Addresses: m.addresses(s), Cluster: &s, Failures: m.Hooks.Failures(),
 	}
 }
 

@@ -240,7 +240,10 @@ func (m *Member) Set(cfg *config.Config) {
 	o.Log = m.log
 	m.Node.Claim(managedAddresses(cfg), nil)
 	m.record()
-	if err := m.Node.Reload(o); err != nil {
+	m.configureHooks(cfg)
+	err := m.Node.Reload(o)
+	worker.Duty("cluster_settings").Report(err)
+	if err != nil {
 		m.log.Error("new cluster settings refused, the previous ones stay in use", "err", err)
 	}
 	if path := cfg.Cluster.KeyFile; path != "" {
@@ -251,6 +254,7 @@ func (m *Member) Set(cfg *config.Config) {
 
 func (m *Member) loadKeys(path string) {
 	warnings, err := m.Node.Keyring().Load(path)
+	worker.Duty("cluster_keys").Report(err)
 	m.warn(warnings)
 	if err != nil {
 		m.log.Error("loading the cluster keys failed, the previous ones stay in use", "err", err)
@@ -267,4 +271,5 @@ type Snapshot struct {
 	Active    bool
 	Addresses []status.Address
 	Cluster   *cluster.Status
+	Failures  []status.Failure // of [cluster.hooks]
 }

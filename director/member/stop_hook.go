@@ -17,7 +17,7 @@ func (m *Member) Stop(ctx context.Context) error {
 	cfg := m.cfg.Load()
 	m.Hooks.Enqueue(notify.HookRun{
 		Event: "stop", Object: "director", State: "stopped",
-		Program: notify.HookProgram(cfg, cfg.Cluster.Hooks.Stop, cfg.Cluster.Hooks.RetryPolicy),
+		Program: hookProgram(cfg, "stop"),
 		Env:     []string{"IPVSD_NAME=" + cfg.Cluster.Name},
 	})
 	return err

@@ -2,7 +2,9 @@ package notify
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,6 +27,12 @@ type MailSettings struct {
 	Director string                 // name of this director
 	Version  string
 	Sendmail bool // use the program sendmail if the mail server accepts no connection
+
+	PlainFallback bool // send plain text if STARTTLS fails, unless a login or StartTLS requires encryption
+}
+
+func (s MailSettings) mayFallBack() bool {
+	return s.PlainFallback && s.Login == "" && s.StartTLS == config.AutoTLS
 }
 
 // Mailer sends mail when real servers and virtual services go down or come back, and
@@ -34,6 +42,7 @@ type Mailer struct {
 	*outbox
 	settings atomic.Pointer[MailSettings]
 	deliver  func(context.Context, MailSettings, message) error // replaced in tests
+	fellBack bool                                               // the last message needed PlainFallback; only for Run
 }
 
 // NewMailer returns a Mailer with an empty queue. Before each delivery, decide
@@ -50,14 +59,31 @@ func NewMailer(log *slog.Logger, decide func(table.ServiceKey) bool) *Mailer {
 // Set replaces the settings. They also apply to queued changes.
 func (p *Mailer) Set(s MailSettings) {
 	defer p.job().Recover()
-	p.settings.Store(&s)
+	if before := p.settings.Swap(&s); !reflect.DeepEqual(before.Email, s.Email) {
+		p.forgetFailures()
+	}
 	p.reconfigure(s.Repeat)
 }
 
 func (p *Mailer) sendMail(ctx context.Context, l digest) ([]any, error) {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
 	l.settings = *p.settings.Load()
 	m := l.message(time.Now())
-	return []any{"to", strings.Join(m.to, ", "), "subject", m.subject}, p.deliver(ctx, l.settings, m)
+	err := p.deliverInTime(ctx, l.settings, m)
+	fallBack := l.settings.mayFallBack() && errors.As(err, new(startTLSError))
+	if fallBack {
+		if !p.fellBack {
+			p.log.Warn("STARTTLS failed, sending mail in plain text", "server", l.settings.SMTP, "err", err)
+		}
+		l.settings.StartTLS = config.NeverTLS
+		err = p.deliverInTime(ctx, l.settings, m)
+	}
+	p.fellBack = fallBack
+	return []any{"to", strings.Join(m.to, ", "), "subject", m.subject}, err
+}
+
+// deliverInTime gives each connection its own time limit, because a broken TLS handshake may hang.
+func (p *Mailer) deliverInTime(ctx context.Context, s MailSettings, m message) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	return p.deliver(ctx, s, m)
 }

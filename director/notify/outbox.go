@@ -124,6 +124,7 @@ type outbox struct {
 	dropped  int
 	number   uint64
 	outages  map[object]*outage
+	failed   []failedMessage // the oldest first
 }
 
 func newOutbox(t transport, log *slog.Logger, isResponsible func(table.ServiceKey) bool) *outbox {
@@ -204,6 +205,7 @@ func (p *outbox) SetRecipients(to func(table.ServiceKey, netip.AddrPort) []strin
 			delete(p.outages, id)
 		}
 	}
+	p.failed = slices.DeleteFunc(p.failed, func(f failedMessage) bool { return !slices.Equal(f.to, to(f.about.Service, f.about.Real)) })
 }
 
 // Run sends queued changes until ctx ends, then tries once more.
@@ -280,12 +282,13 @@ func (p *outbox) send(ctx context.Context, now time.Time) {
 		}
 		attrs, err := p.try(ctx, l)
 		attrs = append(attrs, "changes", len(l.changes))
-		var no permanentError
-		switch old := now.Sub(l.since) > maxAge; {
+		final := errors.As(err, new(permanentError)) || now.Sub(l.since) > maxAge
+		p.recordResult(l, err, final)
+		switch {
 		case err == nil:
 			p.done(l, nil)
 			p.log.Info(p.name+" sent", attrs...)
-		case errors.As(err, &no) || old:
+		case final:
 			p.done(l, nil)
 			p.log.Error(p.name+" not sent, no more retries", append(attrs, "err", err)...)
 		default:
@@ -296,6 +299,7 @@ func (p *outbox) send(ctx context.Context, now time.Time) {
 			failed = true
 		}
 	}
+	p.forgetDiscarded()
 	if failed { // after the last message, because done resets the delay
 		p.log.Info(p.name+" will be retried", "next", p.retryDelay())
 	}

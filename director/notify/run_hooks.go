@@ -4,6 +4,7 @@
 //     much of their output is logged (package director: what they are told)
 //   - outbox.go: how changes are collected for one message, and when it is sent, retried, repeated and given up;
 //     mailer.go and webhook.go have their times; webhook_json.go: the JSON, and its text for chats
+//   - failed_hooks.go, failed_messages.go: which failures the status shows, and when they end
 //   - mail_text.go: subject and text, and how many changes it lists (package director: which servers serve now)
 //   - smtp.go: talks to the mail server: login, encryption and its certificate, and which errors are final
 package notify
@@ -18,11 +19,13 @@ import (
 	"github.com/ipvsd/ipvsd/checker/command"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 const (
 	maxQueuedRuns   = 1000            // queued runs, one per object
 	maxRetryDelay   = time.Minute     // between two tries
+	minEndlessDelay = time.Second     // between two tries of a required program that has used up its retries
 	shutdownTimeout = 3 * time.Second // for queued runs when the daemon stops
 	maxLoggedOutput = 256             // bytes of a program's output in the log
 )
@@ -37,6 +40,7 @@ type Program struct {
 	Pause   time.Duration // before the first retry; doubles with each further retry, up to one minute
 
 	Capabilities bool // the program keeps the daemon's capabilities
+	Required     bool // clients depend on it: a failure is critical, and Retries is no limit
 }
 
 // HookRun is a program run for an object whose state has changed.
@@ -46,6 +50,8 @@ type HookRun struct {
 	Before, State string // Before: the state that its program last received; "": always run
 	Program       Program
 	Env           []string
+
+	Service table.ServiceKey // the virtual service of the object, if it has one
 }
 
 // Hooks runs the programs that the configuration file names for events, one
@@ -64,6 +70,9 @@ type Hooks struct {
 	dropped       int    // since the last log line about dropped runs
 	running       string // the object whose program is running
 	retryCanceled bool   // the state of that object has changed again, to one without a program: don't retry
+
+	failed    map[string]*failedRun // by object
+	programOf func(HookRun) Program // see SetPrograms
 }
 
 type queuedRun struct {
@@ -73,9 +82,14 @@ type queuedRun struct {
 	tries  int
 }
 
+func (w queuedRun) hasTriesLeft() bool { return w.Program.Required || w.tries <= w.Program.Retries }
+
 // NewHooks returns an empty queue.
 func NewHooks(log *slog.Logger) *Hooks {
-	return &Hooks{log: log, wake: worker.NewSignal(), waiting: map[string]queuedRun{}}
+	return &Hooks{
+		log: log, wake: worker.NewSignal(), waiting: map[string]queuedRun{}, failed: map[string]*failedRun{},
+		programOf: func(c HookRun) Program { return c.Program },
+	}
 }
 
 // Enqueue adds a run. It replaces a queued run of the same object.
@@ -85,17 +99,22 @@ func (q *Hooks) Enqueue(c HookRun) {
 	defer q.mu.Unlock()
 	old, was := q.waiting[c.Object]
 	delete(q.waiting, c.Object)
+	if f := q.failed[c.Object]; f != nil {
+		f.outdated = f.Event != c.Event
+	}
 	if was && old.tries == 0 {
-		if c.Before = old.Before; c.Before == c.State && c.Before != "" {
+		if c.Before = old.Before; c.Before == c.State && c.Before != "" && !c.Program.Required {
 			return // the object is back in its previous state, and no program ran in between
 		}
 	}
 	if len(c.Program.Argv) == 0 {
 		q.retryCanceled = q.retryCanceled || c.Object == q.running
+		delete(q.failed, c.Object)
 		return
 	}
 	if len(q.waiting) >= maxQueuedRuns && c.Before != "" { // a start may bring a first result for each real server
 		q.dropped++
+		q.recordFailure(queuedRun{HookRun: c}, "not run, too many hooks are queued")
 	} else {
 		q.number++
 		q.waiting[c.Object] = queuedRun{HookRun: c, number: q.number, due: time.Now()}
@@ -178,26 +197,35 @@ func (q *Hooks) run(ctx context.Context, w queuedRun) {
 	}
 	attrs := []any{"event", w.Event, "object", w.Object, "command", w.Program.Argv[0], "try", w.tries, "output", out}
 	if problem == "" {
+		q.recordSuccess(w.Object)
 		q.log.Info("hook", attrs...)
 		return
 	}
 	attrs = append(attrs, "err", problem)
 	pause := min(w.Program.Pause<<min(w.tries-1, 16), max(maxRetryDelay, w.Program.Pause))
-	if again, newer := q.retry(w, pause); again {
+	if w.tries > w.Program.Retries {
+		pause = max(pause, minEndlessDelay)
+	}
+	if again, newer := q.retry(w, pause, problem); again {
 		q.log.Warn("hook failed, retrying", append(attrs, "next", pause)...)
 	} else {
 		q.log.Error("hook failed, no more retries", append(attrs, "newer", newer)...)
 	}
 }
 
-// retry queues a failed run again, unless it has no tries left or its object has a newer state.
-func (q *Hooks) retry(w queuedRun, pause time.Duration) (again, newer bool) {
+// retry records a failure and queues the run again, unless it has no tries left or its object has a newer state.
+func (q *Hooks) retry(w queuedRun, pause time.Duration, problem string) (again, newer bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	_, newer = q.waiting[w.Object]
 	newer = newer || q.retryCanceled
 	q.running = ""
-	again = !newer && w.tries <= w.Program.Retries && len(q.waiting) < maxQueuedRuns
+	w.Program = q.programOf(w.HookRun) // a reload may have changed it during the run
+	if q.retryCanceled || len(w.Program.Argv) == 0 {
+		return false, newer
+	}
+	q.recordFailure(w, problem)
+	again = !newer && w.hasTriesLeft() && len(q.waiting) < maxQueuedRuns
 	if again {
 		w.due = time.Now().Add(pause)
 		q.waiting[w.Object] = w

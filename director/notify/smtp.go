@@ -41,6 +41,11 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 // permanentError is an error that a retry can't fix.
 type permanentError struct{ error }
 
+// startTLSError means that the server has offered STARTTLS, and that the command or the handshake has failed.
+type startTLSError struct{ error }
+
+func (e startTLSError) Unwrap() error { return e.error }
+
 // refusedForNow means that the message was sent, but not yet to the addresses in to.
 type refusedForNow struct {
 	error
@@ -151,7 +156,7 @@ func (s MailSettings) open(c *smtp.Client, host, port string) error {
 				return err
 			}
 			if err := c.StartTLS(secure); err != nil {
-				return stepError("STARTTLS", err)
+				return startTLSError{stepError("STARTTLS", err)}
 			}
 		case s.StartTLS == config.AlwaysTLS:
 			return permanentError{errors.New(`the server offers no STARTTLS, and [email] says starttls = "always"`)}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/internal/authorities"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -50,7 +51,9 @@ func NewWebhook(log *slog.Logger, decide func(table.ServiceKey) bool) *Webhook {
 // Set replaces the settings and the name of this director. They also apply to queued changes.
 func (w *Webhook) Set(s config.Webhook, director string) {
 	defer w.box.job().Recover()
-	w.settings.Store(&webhookSettings{s, director})
+	if before := w.settings.Swap(&webhookSettings{s, director}); before.Webhook != s {
+		w.box.forgetFailures()
+	}
 	if !s.Enabled() {
 		w.box.SetRecipients(func(table.ServiceKey, netip.AddrPort) []string { return nil })
 	}
@@ -71,6 +74,9 @@ func (w *Webhook) Enqueue(changes ...Change) {
 
 // Run posts queued changes until ctx ends, then tries once more.
 func (w *Webhook) Run(ctx context.Context) error { return w.box.Run(ctx) }
+
+// Failures returns the failure of the last request, if it has failed.
+func (w *Webhook) Failures() []status.Failure { return w.box.Failures() }
 
 func (w *Webhook) post(ctx context.Context, l digest) ([]any, error) {
 	s := w.settings.Load()

@@ -40,6 +40,7 @@ func (s *Status) Diagnose(now time.Time) {
 	for i := range s.Virtuals {
 		d.virtual(&s.Virtuals[i])
 	}
+	s.blameFullTracking()
 }
 
 // AddProblems adds the problems of another director, of which it has left out some. nil means that they are not known.
@@ -60,6 +61,7 @@ func (s *Status) AddProblems(director string, problems []Problem, leftOut int) {
 	if problems == nil {
 		d.add(Problem{Code: "problems_unknown"}, director)
 	}
+	s.blameFullTracking()
 }
 
 // AddOtherNames adds the problem that another director has other names for the real servers.
@@ -134,6 +136,9 @@ func (d diagnosis) daemon() {
 	for _, c := range d.Crashes {
 		d.add(Problem{Code: "job_crashed", About: c.Job, Reason: c.Reason, Since: c.Since}, c.Job)
 	}
+	for _, f := range d.Failures {
+		d.add(Problem{Code: f.Code, About: f.About, Reason: f.Reason, Since: f.Since}, f.About)
+	}
 	if d.DiskError != "" {
 		d.add(Problem{Code: "state_not_saved", Reason: d.DiskError})
 	}
@@ -163,6 +168,13 @@ func (d diagnosis) cluster(c *cluster.Status) {
 	}
 	if s := c.Sync; s.Error != "" || (s.Enabled && !s.Running && !s.Starting) {
 		d.add(Problem{Code: "sync_fails", Kind: s.ErrorKind, Reason: cmp.Or(s.Error, "not running")})
+	}
+	if w := c.SilentWitnesses; !w.Since.IsZero() {
+		code := "gateway_silent"
+		if w.Configured {
+			code = "witnesses_silent"
+		}
+		d.add(Problem{Code: code, Reason: "no answer from " + w.Addresses, Since: w.Since})
 	}
 	for _, p := range clusterProblems(c) {
 		d.add(Problem{Code: "cluster", Kind: p.Kind, About: p.About, Reason: p.Text, Since: p.Since})

@@ -79,6 +79,14 @@ var problemKinds = []ProblemKind{
 		Cure: `run "ipvsd doctor" there; after the repair, prove it with "ipvsd failover"`,
 	},
 	{Code: "sync_fails", Severity: Warning, Text: "sync", Cure: `run "ipvsd doctor"; until then, a failover can break connections`},
+	{
+		Code: "witnesses_silent", Severity: Warning, Text: "no witness answers, so this director may not take over",
+		Cure: "repair the network to them, or correct [cluster] witnesses",
+	},
+	{
+		Code: "required_hook_failed", Severity: Critical, Text: "the required hook %s has failed",
+		Cure: `the log has its output; it is repeated until it succeeds, or until "ipvsd failover" moves the group`,
+	},
 	{Code: "cluster", Severity: Warning, Text: "cluster"},
 	{Code: "more_problems", Severity: Warning, Text: "%d more problems", Cure: `run "ipvsd status" there`},
 
@@ -111,6 +119,13 @@ var problemKinds = []ProblemKind{
 	{Code: "on_trial", Severity: Info, Text: "the running configuration isn't confirmed", Cure: `run "ipvsd confirm" or "ipvsd rollback"`},
 	{Code: "doctor_findings", Severity: Info, Text: "ipvsd doctor has %s", Cure: "run it on this machine for reasons and solutions"},
 	{Code: "certificate_expires", Severity: Info, Text: "%s: %s: its certificate %s", Cure: "renew it"},
+	{Code: "hook_failed", Severity: Info, Text: "the hook %s has failed", Cure: "the log has its output"},
+	{Code: "notification_failed", Severity: Info, Text: "a notification by %s was not delivered", Cure: "check its settings and its server"},
+	{Code: "task_failed", Severity: Info, Text: "the task %s has failed"},
+	{
+		Code: "gateway_silent", Severity: Info, Text: "the gateway doesn't answer as a witness, so this director may not take over",
+		Cure: "repair the network to it, or set [cluster] witnesses",
+	},
 	{Code: "problems_unknown", Severity: Info, Text: "director %s doesn't report its problems", Cure: `run "ipvsd status" there`},
 }
 

@@ -31,6 +31,8 @@ type Status struct {
 
 	Crashes []Crash `json:"crashes,omitempty"` // side jobs that have panicked in the last 90 s
 
+	Failures []Failure `json:"-"` // Diagnose turns them into problems
+
 	Cluster *cluster.Status `json:"cluster,omitempty"` // the cluster as this director sees it; nil: no cluster is configured
 	Doctor  *Doctor         `json:"doctor,omitempty"`  // result of the daemon's latest `ipvsd doctor` run; nil: none has ended yet
 	Shadow  *Shadow         `json:"shadow,omitempty"`  // how the table differs from the kernel's; nil: the director runs without --shadow
@@ -41,6 +43,14 @@ type Crash struct {
 	Job    string    `json:"job"`    // api, dashboard, discovery, doctor, hooks, mail, metrics or webhook
 	Reason string    `json:"reason"` // message of the latest panic
 	Since  time.Time `json:"since"`  // time of the first one
+}
+
+// Failure is work whose last attempt has failed: a hook, a notification or another task.
+type Failure struct {
+	Code   string // of the problem
+	About  string // name of the hook, the kind of notification, or the task
+	Reason string
+	Since  time.Time // of the first failure in a row
 }
 
 // Config is the running configuration and the result of the last reload.

@@ -205,6 +205,34 @@ var problemDescriptions = map[string]problemDescription{
 		args:    []any{"{web-tls}", "{web1 (192.0.2.11:443)}", "expires soon"},
 		reason:  "valid until {2027-01-10 12:00}",
 	},
+	"witnesses_silent": {
+		meaning: "A takeover [needs a witness](cluster.md#who-may-be-active-quorum), and none in `witnesses` has answered for 8 s.",
+		reason:  "no answer from {192.0.2.1}",
+	},
+	"gateway_silent": {
+		meaning: "The same as `witnesses_silent`, if the file names no witnesses.",
+		reason:  "no answer from {192.0.2.1}",
+	},
+	"required_hook_failed": {
+		meaning: "The last run of the hook `active` has failed, and `[cluster.hooks]` has `required = true`.",
+		args:    []any{"active"},
+		reason:  "{group default}: {exit status 1}",
+	},
+	"hook_failed": {
+		meaning: "The last run of a hook [has failed](notices.md#when-a-hook-or-a-notification-fails).",
+		args:    []any{"reload"},
+		reason:  "file: {exit status 1}",
+	},
+	"notification_failed": {
+		meaning: "The last mail or request of the webhook [has failed](notices.md#when-a-hook-or-a-notification-fails).",
+		args:    []any{"webhook"},
+		reason:  "the server answers {502 Bad Gateway}",
+	},
+	"task_failed": {
+		meaning: "The director continues without [a task](#tasks) whose last attempt has failed.",
+		args:    []any{"maintenance_dir"},
+		reason:  "{open /run/maintenance: permission denied}",
+	},
 	"problems_unknown": {
 		meaning: "Another director is alive, but didn't answer in time, or is [not upgraded yet](install.md#upgrade).",
 		args:    []any{"lb2"},

@@ -45,7 +45,8 @@ func statusText(st status.Status, o Options) string {
 	r.addresses(st.Addresses)
 	r.cluster(&st)
 	r.shadow(st.Shadow)
-	r.problems(&st)
+	r.problems("Problems:", terminal.Red, DistinctProblems(&st))
+	r.problems("Notices:", terminal.Yellow, Notices(&st))
 	return r.out.String()
 }
 
@@ -263,18 +264,24 @@ func (r *renderer) list(title string, entries []cell) {
 }
 
 // problems prints the problems. The cure for a kind stands once.
-func (r *renderer) problems(st *status.Status) {
+func (r *renderer) problems(title string, style terminal.Style, problems []status.Problem) {
 	var list []cell
 	cures := map[string]bool{}
-	for _, p := range DistinctProblems(st) {
+	for _, p := range problems {
 		lines := terminal.Wrap(terminal.Clean(p.Text), r.opts.Width-4)
 		if p.Cure != "" && !cures[p.Cure] {
 			cures[p.Cure] = true
 			lines = append(lines, terminal.Fold(terminal.Clean(p.Cure), r.opts.Width-4)...)
 		}
-		list = append(list, cell{text: strings.Join(lines, "\n    "), style: terminal.Red})
+		list = append(list, cell{text: strings.Join(lines, "\n    "), style: style})
 	}
-	r.list("Problems:", list)
+	r.list(title, list)
+}
+
+// Notices returns the problems with the severity info that report a failure.
+func Notices(st *status.Status) []status.Problem {
+	noFailure := []string{"on_trial", "doctor_findings", "certificate_expires", "problems_unknown"}
+	return slices.DeleteFunc(slices.Clone(st.Notices), func(p status.Problem) bool { return slices.Contains(noFailure, p.Code) })
 }
 
 // DistinctProblems returns each problem once. The text of one that only other directors have begins with their names.

@@ -78,6 +78,9 @@ func (nt *Notifier) Forget(id checker.ID) {
 // Use applies the notification settings of the running configuration.
 func (nt *Notifier) Use(run facts.Running) {
 	nt.run = run
+	nt.hooks.SetPrograms(func(call notify.HookRun) notify.Program {
+		return hookProgram(run.Config, run.Virtuals[call.Service].Hooks, call.Event)
+	})
 	for key := range nt.sentVirtuals {
 		if _, ok := nt.run.Virtuals[key]; !ok {
 			delete(nt.sentVirtuals, key)
@@ -306,8 +309,8 @@ func (nt *Notifier) hookCall(n stateChange, s serviceSummary) notify.HookRun {
 		real = n.real.String()
 		call.Event, call.Object = "real_"+call.State, table.Pair{Service: key, Real: n.real}.String()
 	}
-	command := map[string]string{"real_up": h.RealUp, "real_down": h.RealDown, "virtual_up": h.VirtualUp, "virtual_down": h.VirtualDown}[call.Event]
-	call.Program = notify.HookProgram(nt.run.Config, command, nt.run.Config.Hooks.RetryPolicy)
+	call.Service = key
+	call.Program = hookProgram(nt.run.Config, h, call.Event)
 	call.Env = []string{
 		"IPVSD_STATE=" + call.State, "IPVSD_PHASE=" + string(n.phase), "IPVSD_REASON=" + n.reason,
 		"IPVSD_VIRTUAL=" + n.virtual.Name, "IPVSD_VIRTUAL_ADDRESS=" + address, "IPVSD_PROTOCOL=" + key.Protocol.String(),
@@ -317,6 +320,13 @@ func (nt *Notifier) hookCall(n stateChange, s serviceSummary) notify.HookRun {
 		"IPVSD_REAL_NAME=" + nt.run.Config.RealNames.Of(n.real),
 	}
 	return call
+}
+
+func hookProgram(cfg *config.Config, h config.VirtualHooks, event string) notify.Program {
+	command := map[string]string{
+		"real_up": h.RealUp, "real_down": h.RealDown, "virtual_up": h.VirtualUp, "virtual_down": h.VirtualDown, "reload": cfg.Hooks.Reload,
+	}[event]
+	return notify.HookProgram(cfg, command, cfg.Hooks.RetryPolicy)
 }
 
 func (nt *Notifier) mail(n stateChange, state notify.State, serving string) notify.Change {
@@ -340,7 +350,7 @@ func (nt *Notifier) Reload() {
 	nt.reloaded = true
 	nt.hooks.Enqueue(notify.HookRun{
 		Event: "reload", Object: "file", State: nt.run.Config.Hash,
-		Program: notify.HookProgram(nt.run.Config, nt.run.Config.Hooks.Reload, nt.run.Config.Hooks.RetryPolicy),
+		Program: hookProgram(nt.run.Config, config.VirtualHooks{}, "reload"),
 		Env:     []string{"IPVSD_FILE=" + nt.run.Config.File, "IPVSD_HASH=" + nt.run.Config.Hash, "IPVSD_NAME=" + nt.run.DirectorName()},
 	})
 }
