@@ -91,7 +91,10 @@ func (r *Reporter) configureMail() {
 		email.Repeat = 0
 	}
 	name, _ := os.Hostname() // only for the text
-	r.Mailer.Set(notify.MailSettings{Email: email, Director: name, Version: r.version, Sendmail: r.cfg.Ldirectord.Sendmail})
+	r.Mailer.Set(notify.MailSettings{
+		Email: email, Director: name, Version: r.version, Sendmail: r.cfg.Ldirectord.Sendmail,
+		PlainFallback: true, // ldirectord never uses STARTTLS
+	})
 	r.Mailer.SetRecipients(func(key table.ServiceKey, real netip.AddrPort) []string {
 		if r.reals[config.CheckID(table.Pair{Service: key, Real: real})] == nil && !r.isFallback(table.Pair{Service: key, Real: real}) {
 			return nil
