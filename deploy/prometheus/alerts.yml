@@ -172,9 +172,59 @@ groups:
           description: 'A setting of this machine is wrong for ipvsd, or a real server answers ARP for a virtual address. ipvsd doctor shows the reason and the fix.'
           runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsddoctorfinding
 
+      - alert: IpvsdRequiredHookFailed
+        expr: 'max by (job, director) (ipvsd_problems{code="required_hook_failed"}) > 0'
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the required hook fails on {{ $labels.director }}'
+          description: 'This director is active, but its hook active has not succeeded: clients may not reach it.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdrequiredhookfailed
+
+      - alert: IpvsdHookFailed
+        expr: 'max by (job, director) (ipvsd_problems{code="hook_failed"}) > 0'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'a hook has failed on {{ $labels.director }}'
+          description: 'ipvsd status on that director names the hook, and the log has its output.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdhookfailed
+
+      - alert: IpvsdNotificationFailed
+        expr: 'max by (job, director) (ipvsd_problems{code="notification_failed"}) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'mail or the webhook fails on {{ $labels.director }}'
+          description: 'A notification was not delivered, so the next outage may go unnoticed. ipvsd status on that director has the reason.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdnotificationfailed
+
+      - alert: IpvsdTaskFailed
+        expr: 'max by (job, director) (ipvsd_problems{code="task_failed"}) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'a task has failed on {{ $labels.director }}'
+          description: 'The director continues without it. ipvsd status on that director names the task and the reason.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdtaskfailed
+
+      - alert: IpvsdGatewaySilent
+        expr: 'max by (job, director) (ipvsd_problems{code="gateway_silent"}) > 0'
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: 'no gateway answers {{ $labels.director }}'
+          description: 'The gateway is its witness, so it would not serve after a start without the other director.'
+          runbook_url: file:///usr/share/doc/ipvsd/docs/alerts.md#ipvsdgatewaysilent
+
       # The expression leaves out the codes that have an alert of their own, and director_stopped, which an operator has asked for.
       - alert: IpvsdProblem
-        expr: 'max by (job, code) (ipvsd_problems{severity!="info", code!~"kernel_differs|kernel_unreadable|table_stale|file_refused|doctor|address_conflict|address_missing", code!~"no_holder|director_lost|director_stopped|files_differ|hash_tables_differ|lists_differ|would_not_serve|cannot_take_over|sync_fails|cluster|more_problems", code!~"not_serving|on_fallback|clients_fail|all_fail_open|fail_open|discovery_fails|discovery_vanished|real_down|real_down_here|real_flaps|real_unknown|check_overdue"}) > 0'
+        expr: 'max by (job, code) (ipvsd_problems{severity!="info", code!~"kernel_differs|kernel_unreadable|table_stale|file_refused|doctor|address_conflict|address_missing", code!~"no_holder|director_lost|director_stopped|files_differ|hash_tables_differ|lists_differ|would_not_serve|cannot_take_over|sync_fails|cluster|more_problems|required_hook_failed", code!~"not_serving|on_fallback|clients_fail|all_fail_open|fail_open|discovery_fails|discovery_vanished|real_down|real_down_here|real_flaps|real_unknown|check_overdue"}) > 0'
         for: 5m
         labels:
           severity: warning

@@ -105,6 +105,28 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdDoctorFinding",alertstate="firing"}', eval_time: 15m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdDoctorFinding",alertstate="firing"}', eval_time: 18m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdDoctorFinding",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",check="rp_filter"}', value: 1}]}
+  # Failed work: one alert for each, also if two directors show it; IpvsdProblem only for the witnesses
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="required_hook_failed",director="lb1",severity="critical"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="required_hook_failed",director="lb1",severity="critical"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="hook_failed",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="notification_failed",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="task_failed",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="gateway_silent",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="witnesses_silent",director="lb1",severity="warning"}', values: '1x70'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdRequiredHookFailed",alertstate="firing"}', eval_time: 15s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdRequiredHookFailed",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRequiredHookFailed",alertstate="firing",severity="critical",job="ipvsd-web",director="lb1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdHookFailed",alertstate="firing"}', eval_time: 15s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdHookFailed",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdHookFailed",alertstate="firing",severity="warning",job="ipvsd-web",director="lb1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdNotificationFailed",alertstate="firing"}', eval_time: 15s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdNotificationFailed",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdNotificationFailed",alertstate="firing",severity="warning",job="ipvsd-web",director="lb1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdTaskFailed",alertstate="firing"}', eval_time: 15s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdTaskFailed",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdTaskFailed",alertstate="firing",severity="warning",job="ipvsd-web",director="lb1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdGatewaySilent",alertstate="firing"}', eval_time: 15s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdGatewaySilent",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdGatewaySilent",alertstate="firing",severity="info",job="ipvsd-web",director="lb1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdProblem",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdProblem",alertstate="firing",severity="warning",job="ipvsd-web",code="witnesses_silent"}', value: 1}]}
   # IpvsdProblem: once for a problem that two directors show; not for one with its own alert, a planned one, or a notice
   - interval: 15s
     input_series:
