@@ -99,6 +99,13 @@ func (c *Cloud) Give(machine string) {
 	c.give(machine)
 }
 
+// GiveLate begins a move to a machine, which takes effect after the next query.
+func (c *Cloud) GiveLate(machine string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.late, c.next = 1, machine
+}
+
 func (c *Cloud) give(machine string) {
 	if c.holder == machine {
 		return

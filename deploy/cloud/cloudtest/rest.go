@@ -53,9 +53,10 @@ func (c *Cloud) describe(w http.ResponseWriter) {
 	}
 	droplet := "null"
 	if c.holder != "" {
-		droplet = fmt.Sprintf(`{"id":%s,"name":"lb","memory":1024,"region":{"slug":"fra1"}}`, c.holder)
+		// A droplet is locked during its own actions, such as a reboot. That says nothing about the address.
+		droplet = fmt.Sprintf(`{"id":%s,"name":"lb","memory":1024,"locked":true,"region":{"slug":"fra1"}}`, c.holder)
 	}
-	fmt.Fprintf(w, `{"reserved_ip":{"ip":%q,"region":{"name":"Frankfurt 1","slug":"fra1"},"droplet":%s,"locked":false}}`, c.public, droplet)
+	fmt.Fprintf(w, `{"reserved_ip":{"ip":%q,"region":{"name":"Frankfurt 1","slug":"fra1"},"droplet":%s,"locked":%t}}`, c.public, droplet, c.late > 0)
 }
 
 // wish returns the machine to which a request assigns the address.
