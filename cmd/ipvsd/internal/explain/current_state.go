@@ -17,8 +17,9 @@ func (s *explainer) problemsNow(match func(status.Problem) bool) {
 	if s.status == nil {
 		return
 	}
-	list := slices.DeleteFunc(render.DistinctProblems(s.status), func(p status.Problem) bool { return !match(p) })
+	list := render.DistinctProblems(s.status)
 	slices.SortStableFunc(list, func(a, b status.Problem) int { return cmp.Compare(a.Severity, b.Severity) }) // critical < warning
+	list = slices.DeleteFunc(append(list, render.Notices(s.status)...), func(p status.Problem) bool { return !match(p) })
 	const most = 10
 	told := map[string]bool{"": true}
 	for _, p := range list[:min(len(list), most)] {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -95,7 +96,7 @@ func (s *explainer) events(n int, none string, about func(event.Event) bool) {
 
 func (s *explainer) everything() {
 	if s.status != nil {
-		if len(s.status.Problems) == 0 {
+		if len(s.status.Problems)+len(render.Notices(s.status)) == 0 {
 			s.say("Now, at %s, nothing is wrong.", s.clock(s.now))
 		}
 		s.problemsNow(func(status.Problem) bool { return true })

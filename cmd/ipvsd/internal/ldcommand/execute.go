@@ -2,6 +2,7 @@ package ldcommand
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // executedByVar has the files whose execute= has led to this process, one in each line.
@@ -16,6 +19,8 @@ const executedByVar = "IPVSD_LDIRECTORD_EXECUTED_BY"
 
 // executeLimit is how long a daemon waits for other instances. The start of a supervised one never returns.
 const executeLimit = 5 * time.Second
+
+const executeDuty worker.Duty = "execute"
 
 var executedBy = sync.OnceValue(func() []string {
 	defer os.Unsetenv(executedByVar) // programs of the file may call ldirectord for any instance
@@ -42,6 +47,7 @@ type executed struct {
 func (x *executed) change(others []string, action string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	executeDuty.Forget()
 	var all sync.WaitGroup
 	for _, other := range x.others {
 		if !slices.Contains(others, other) {
@@ -55,6 +61,9 @@ func (x *executed) change(others []string, action string) {
 				failure = x.run(other, "start")
 			}
 			x.report(other, failure)
+			if failure != "" {
+				executeDuty.ReportFor(other, errors.New(other+": "+failure))
+			}
 		})
 	}
 	x.others = others

@@ -188,6 +188,7 @@ func (cf *cfDirector) Programmed(ctx context.Context, cfg *config.Config) {
 func (cf *cfDirector) PrepareDirector(cfg *config.Config, parts *director.Options) *config.Config {
 	parts.Kernel, parts.SNAT, parts.Firewall, parts.KeepZeroWeights = cf.reporter, nil, nil, true
 	parts.OnSuspension = cf.reporter.Suspension
+	parts.Failures = cf.reporter.Mailer.Failures
 	return withoutMail(cfg)
 }
 

@@ -64,6 +64,7 @@ func (w *Watch) RunClients(ctx context.Context) {
 		} else {
 			clients.Close()
 		}
+		worker.Duty("client_watch").Report(err)
 		if err != nil && err.Error() != logged && ctx.Err() == nil {
 			logged = err.Error()
 			w.Log.Warn("can't see whether clients are served", "err", err)
