@@ -34,6 +34,7 @@ type settings struct {
 	status, host, digest           string
 	record                         string
 	command                        string // words joined by NUL
+	client                         clientCertificate
 }
 
 // defaults apply without [virtual.check].
@@ -79,7 +80,10 @@ func (v *virtual) probe(r *real, n *node) []probe {
 	p.connectIP(r, n.last("connect_ip"))
 	p.dropRest(n, checkKept, checkWords)
 	switch n.key() {
-	case "HTTP_GET", "SSL_GET":
+	case "HTTP_GET":
+		return p.pages(in)
+	case "SSL_GET":
+		p.client = v.client
 		return p.pages(in)
 	case "SMTP_CHECK":
 		p.smtp(r)
@@ -294,6 +298,8 @@ func (p probe) keys(other settings, port uint16) (list emit.Inline) {
 		{"status", p.status, other.status},
 		{"virtualhost", p.host, other.host},
 		{"record", p.record, other.record},
+		{"client_cert", p.client.cert, other.client.cert},
+		{"client_key", p.client.key, other.client.key},
 	} {
 		add(k.key, k.mine, k.others, uses(k.key))
 	}

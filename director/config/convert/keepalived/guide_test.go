@@ -29,6 +29,7 @@ func TestMigrationGuide(t *testing.T) {
 		fates         []unsupported
 	}{
 		{"Other blocks", "", "top", topWords},
+		{"`SSL`", sslKept, "SSL", sslWords},
 		{"`global_defs`", globalKept, "global_defs", globalWords},
 		{"`vrrp_instance` and `vrrp_sync_group`", instanceKept + " " + syncKept, "vrrp_instance", instanceWords},
 		{"`vrrp_script`", scriptKept, "vrrp_script", scriptWords},

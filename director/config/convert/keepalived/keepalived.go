@@ -43,6 +43,7 @@ type importer struct {
 	realCount int // of all virtual servers that are written
 
 	initNotifies bool // rs_init_notifies
+	client       clientCertificate
 
 	alerts alerts
 	cut    bool // the files were not read to their end
@@ -100,6 +101,7 @@ func (im *importer) root(root *node) {
 	for _, n := range root.all("virtual_server_group") {
 		im.group(n)
 	}
+	im.client = im.readSSL(root.all("SSL"))
 	im.mail(vrrp.global)
 	im.initNotifies = enabled(inner(vrrp.global, "rs_init_notifies"))
 	for _, n := range root.body {
@@ -108,6 +110,8 @@ func (im *importer) root(root *node) {
 			im.service(n)
 		case "virtual_server_group":
 			im.leftover = append(im.leftover, n.comments()...) // the comments of its entries are written with the entries
+		case "SSL":
+			im.leftover = append(im.leftover, n.allComments()...)
 		case "global_defs", "vrrp_instance", "vrrp_sync_group", "vrrp_script", "vrrp_track_process":
 		default:
 			im.drop(n, topWords)

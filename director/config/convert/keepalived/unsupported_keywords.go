@@ -51,13 +51,19 @@ var topWords = []unsupported{
 		"move them to the machine's network configuration first"},
 	{"track_file vrrp_track_file", "write a [[cluster.track]] with file"},
 	{"bfd_instance", "ipvsd has no BFD; it detects a failed director by its own messages; for a gateway write a [[cluster.track]]"},
-	{"SSL", "keepalived verifies no certificate with it; to verify them write ca_file and verify in [virtual.check]"},
 	{"net_namespace net_namespace_ipvs namespace_with_ipsets", "start ipvsd in the network namespace: NetworkNamespacePath= in its systemd unit"},
 	{"garp_group", fixedARP},
 	{"linkbeat_interfaces linkbeat_use_polling", noPolling},
 	{"interface_up_down_delays", differs + "ipvsd doesn't wait when an interface loses its carrier, so a short loss causes a failover"},
 	{"instance", differs + "if several keepalived run on this machine, import all their files together; one ipvsd serves them all"},
 	{"use_pid_dir child_wait_time", ""},
+}
+
+const sslKept = "certificate key"
+
+var sslWords = []unsupported{
+	{"ca", "keepalived verifies no certificate with it; to verify them write ca_file and verify in [virtual.check]"},
+	{"password", "ipvsd can't read an encrypted key; decrypt it with openssl pkey, and name that file in client_key"},
 }
 
 var globalWords = []unsupported{
