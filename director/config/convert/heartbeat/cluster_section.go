@@ -27,6 +27,7 @@ func (im *importer) cluster() {
 	t := im.doc.Table("cluster")
 	t.Comment(im.comments...)
 	members := im.directors(t, vips)
+	im.furtherPaths()
 	t.Set("key_file", "/etc/ipvsd/cluster.key").Note("the same on all directors; \"ipvsd cluster keygen\" writes it")
 	failback := cmp.Or(im.failback, &line{words: []string{"auto_failback", "on"}})
 	word := strings.ToLower(failback.arg(0))
@@ -133,6 +134,19 @@ func (im *importer) peers(vips []netip.Addr) (list []netip.Addr) {
 		}
 	}
 	return list
+}
+
+// furtherPaths adds a note for each path on another interface than the first, unless its line has a note about that already.
+func (im *importer) furtherPaths() {
+	for _, p := range im.paths {
+		first := im.paths[0].iface
+		noted := slices.ContainsFunc(im.Notes, func(n convert.Note) bool { return n.File == p.l.File && n.Line == p.l.Line })
+		if p.iface == first || (noted && p.addr.IsValid()) {
+			continue
+		}
+		im.Info(p.l.Position, "%s: heartbeat has paths on both %s and %s; ipvsd uses one address of each director, the one in join. "+
+			"See \"When the active director loses one network\" in docs/cluster.md", p.l.words[0], first, p.iface)
+	}
 }
 
 // resolved returns the addresses of the nodes' names, if all of them can be
