@@ -85,7 +85,11 @@ func (m *maintenance) set(dir string) {
 }
 
 // setNames changes the names of the real servers.
-func (m *maintenance) setNames(names config.RealNames) {
+func (m *maintenance) setNames(cfg *config.Config) {
+	names := cfg.RealNames
+	if cfg.Ldirectord != nil { // its names are host names, and a file takes out all addresses and ports of a host
+		names = nil
+	}
 	if !maps.Equal(names, *m.names.Swap(&names)) {
 		m.wake.Set()
 	}

@@ -64,7 +64,7 @@ func NewManager(cfg *config.Config, log *slog.Logger) *Manager {
 		MayCut: always, Holds: func(table.ServiceKey) bool { return true },
 	}
 	m.configure(cfg, m.set)
-	m.maintenance.setNames(cfg.RealNames)
+	m.maintenance.setNames(cfg)
 	return m
 }
 
@@ -88,7 +88,7 @@ func (m *Manager) SetConfig(cfg *config.Config) {
 	set := m.follow(cfg)
 	m.configure(cfg, set)
 	m.replace(set)
-	m.maintenance.setNames(cfg.RealNames)
+	m.maintenance.setNames(cfg)
 	m.maintenance.set(cfg.Director.MaintenanceDir)
 }
 

@@ -78,6 +78,7 @@ func (p *parsed) plan(v *virtual) *checkChoice {
 	}
 	pl.neverPasses()
 	pl.differsFromLdirectord()
+	pl.remarkOnOtherTypes()
 	pl.times(mode)
 	return pl
 }
@@ -174,10 +175,7 @@ func (pl *checkChoice) differsFromLdirectord() {
 // two timeouts. Each is the default of the other, in an order that depends on
 // the check.
 func (pl *checkChoice) times(mode string) {
-	pl.interval, pl.fall = 10*time.Second, 1
-	if i := pl.either(pl.v, "checkinterval"); i != nil {
-		pl.interval = secondsOf(i.num)
-	}
+	pl.interval, pl.fall = pl.checkInterval(pl.v), 1
 	if i := pl.either(pl.v, "failurecount"); i != nil {
 		pl.fall = min(i.num, 65535)
 	}

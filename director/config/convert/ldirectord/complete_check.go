@@ -61,7 +61,7 @@ func (pl *checkChoice) completeCommand(real netip.AddrPort, s *checker.Spec) {
 		s.Command = strings.Join([]string{perl, "-e", perlBody, "--", strings.TrimPrefix(s.Command, perl+"\x00")}, "\x00")
 	}
 	s.Queue = "all" // scripts may rely on it, for example with one temporary file
-	if i := pl.global("fork"); i != nil && i.text == "yes" {
+	if pl.forks() {
 		s.Queue = pl.v.label()
 	}
 }

@@ -175,7 +175,7 @@ func TestSection(t *testing.T) {
 		{line: "ops=yes", note: "ignores it"},
 		{line: "ops=no"},
 		{line: "checktimeout=7", has: `timeout = "7s"`},
-		{line: "checkinterval=7", has: `interval = "7s"`},
+		{line: "checkinterval=7", has: `interval = "7s"`, note: "without fork=yes"},
 		{line: "failurecount=7", has: "fall = 7"},
 		{line: "quiescent=yes", has: "quiescent = true"},
 		{line: "cleanstop=yes"},

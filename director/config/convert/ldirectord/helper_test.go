@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "write the golden files anew")
 // hosts are the names that the tests know.
 var hosts = map[string]string{
 	"web01": "10.0.0.11", "my_web01": "10.0.0.21", "web02": "10.0.0.12", "www.example.org": "192.0.2.80",
-	"sql01": "10.0.0.1", "sql03": "10.0.0.3", "six": "2001:db8::11",
+	"sql01": "10.0.0.1", "sql03": "10.0.0.3", "six": "2001:db8::11", "alias": "10.0.0.11",
 }
 
 func testOptions() convert.Options {

@@ -15,7 +15,7 @@
 //   - write_virtual.go: name, scheduler, persistence, fallback; write_real_servers.go: ranges, weights, ports, and a
 //     server that is there twice; write_mail_and_hooks.go: also maintenancedir
 //   - write_general_sections.go: [director], the most common times in [check], and what counts if several files differ
-//   - unsupported.go: directives without a counterpart
+//   - unsupported.go: directives without a counterpart; dependent_lines.go: those whose effect depends on fork or checktype
 //
 // A director can also run with the old file. load.go converts it in memory, and adds what has no key, with
 // complete_check.go for the checks; notes.go decides which notes are errors then.
@@ -61,6 +61,7 @@ func build(files []*parsed, opts convert.Options) *builder {
 			b.plans = append(b.plans, p.plan(v))
 		}
 	}
+	b.hostNames = newHostNames(b.plans)
 	b.mostCommonTimes()
 	for _, p := range b.files {
 		b.notifications(p)
@@ -74,6 +75,7 @@ func build(files []*parsed, opts convert.Options) *builder {
 		w.write()
 	}
 	for _, p := range b.files {
+		b.remarkOnSharedChecks(p)
 		b.doc.End(trimmed(p.tail)...)
 	}
 	return b

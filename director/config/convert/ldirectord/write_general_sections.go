@@ -21,6 +21,8 @@ type builder struct {
 	names   map[string]bool
 	places  map[*emit.Table]convert.Position
 	common  checkChoice // the most common times of the checks
+
+	hostNames hostNames
 }
 
 func (b *builder) director(p *parsed) {

@@ -1,6 +1,7 @@
 package ldirectord
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -122,13 +123,17 @@ func (w *virtualWriter) real(r real) {
 	if port == w.v.number {
 		port = 0
 	}
-	address := withPort(r.addr, port)
+	name, namedPort := w.hostNames.assign(r, w.v)
+	address := withPort(r.addr, cmp.Or(namedPort, port))
 	if r.unusable {
 		e.Disable()
 		address, _, _ = strings.Cut(strings.ReplaceAll(r.full, "\t", " "), " ")
 		r.After = r.name + "=" + r.full
 	}
 	put(e, "address", address, r.item)
+	if name != "" {
+		e.Set("name", name)
+	}
 	weight, err := strconv.ParseUint(weightOf(r.server), 10, 16) // the largest one if it is out of range
 	if err != nil {
 		w.noteDropped(r.line, "weight %s is more than 65535|; the output has 65535|; ipvsd uses 65535", weightOf(r.server))
