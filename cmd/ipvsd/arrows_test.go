@@ -47,6 +47,7 @@ var arrows = map[string][]string{
 	"cmd/ipvsd/internal/ldcommand": {
 		"checker", "cluster/worker", "cmd/ipvsd/internal/control", "cmd/ipvsd/internal/daemon", "cmd/ipvsd/internal/instance",
 		"cmd/ipvsd/internal/interrupt", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/memory", "director", "director/config",
+		"director/config/convert", "director/config/convert/emit", "director/override",
 		"director/config/convert/ldirectord", "director/ipvs", "director/reload", "director/status", "director/table", "realserver/host",
 	},
 	"cmd/ipvsd/internal/ldlog": {
@@ -97,6 +98,7 @@ var arrows = map[string][]string{
 		"director/discovery", "director/firewall", "director/internal/ability", "director/internal/kernel/conns",
 		"director/internal/kernel/conntrack", "director/internal/kernel/counters", "director/internal/kernel/packet", "director/ipvs",
 		"director/member", "director/status", "director/sysctl", "director/table", "realserver", "realserver/host",
+		"director/internal/clients/watch",
 	},
 	"director/event": {"cluster/worker", "director/table", "realserver/host"},
 	"director/firewall": {

@@ -24,7 +24,7 @@ func newStatusCommand(e *env) *cobra.Command {
 --socket chooses one of them.
 
 WEIGHT is the one in the kernel; 0/1 is 0 now and 1 in the file (quiescent), -/1
-not in the kernel. ACTIVE are established connections, INACT all others. SINCE is
+not in the kernel. ACTIVE are open or opening connections, INACT all others. SINCE is
 how long the state has lasted, CHECK the time since the last check. A real server
 that an operator took out of service is draining, drained, disabled or in
 maintenance, and doesn't count as down. A narrow terminal gets fewer columns.

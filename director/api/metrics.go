@@ -244,7 +244,7 @@ var kernelFamilies = []family[status.Real]{
 		func(r *status.Real) uint64 { return uint64(r.Weight) },
 	},
 	{
-		"ipvsd_real_server_active_connections", gauge, "Established connections to the real server.", nil,
+		"ipvsd_real_server_active_connections", gauge, "Established connections and incomplete handshakes of the real server.", nil,
 		func(r *status.Real) uint64 { return uint64(r.Active) },
 	},
 	{

@@ -129,6 +129,10 @@ type Virtual struct {
 	Discovery *Discovery `json:"discovery,omitempty"` // the source in [virtual.discover]; nil: there is none
 
 	ClientsFail *ClientFailure `json:"clients_fail,omitempty"` // why clients fail although real servers are in service; nil: none are seen to fail
+
+	// StuckHandshakes lists up to 10 real servers that have never served a client, and on which a handshake got stuck in the last
+	// 10 minutes. Anybody can cause that with one SYN, so don't alert on it.
+	StuckHandshakes []ClientFailure `json:"stuck_handshakes,omitempty"`
 }
 
 // ClientFailure says that the connections of clients arrive at this director, but
@@ -212,7 +216,7 @@ type Real struct {
 	UpOn []string `json:"up_on,omitempty"`
 
 	InKernel bool      `json:"in_kernel"`            // whether the real server is in the kernel's table
-	Active   uint32    `json:"active_connections"`   // established connections, as the kernel counts them
+	Active   uint32    `json:"active_connections"`   // established connections and incomplete handshakes
 	Inactive uint32    `json:"inactive_connections"` // all other connections in the kernel's connection table
 	Counters Traffic   `json:"counters"`
 	Reason   string    `json:"reason"` // reason for the state
