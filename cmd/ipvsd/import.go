@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldcommand"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert"
@@ -45,6 +46,9 @@ files, except with --secrets.
 
 Several files become one; heartbeat's ha.cf, haresources and authkeys belong
 together. Host names are resolved, because ipvsd's file has addresses.
+
+With a file of ldirectord, FILE.toml is imported, too. If real servers are drained,
+disabled or changed by "ipvsd real", the commands that keep them so are printed.
 
 In a cluster ipvsd needs the addresses of all directors, which the files often
 don't have. --join writes them, so that the same output works on each director.
@@ -151,6 +155,7 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 		files[format] = append(files[format], f)
 	}
 	result := convertAll(files, opts)
+	overrides := ldcommand.CompleteImport(&result, files[convert.Ldirectord], opts)
 	switch moves := result.Doc.Table("cluster").Get("join") != nil; {
 	case !moves && len(result.Doc.Arrays("virtual")) == 0:
 		const text = "nothing was imported: no virtual service and no address was found"
@@ -179,6 +184,10 @@ func (e *env) importFiles(opts convert.Options, from convert.Format, secrets str
 	}
 	if slices.ContainsFunc(result.Notes, func(n convert.Note) bool { return n.Text == convert.NeedsRoot }) {
 		fmt.Fprint(e.stderr, runAsRoot)
+	}
+	if len(overrides) > 0 {
+		fmt.Fprintf(e.stderr, "\nTo keep these real servers as they are, run this as soon as ipvsd has started:\n\n%s\n",
+			strings.Join(overrides, "\n"))
 	}
 	if _, err := e.stdout.Write(result.TOML()); err != nil {
 		return err

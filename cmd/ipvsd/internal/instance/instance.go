@@ -45,6 +45,23 @@ func New(file string) Instance {
 	return i
 }
 
+// OfFile returns the instances that may have run the file at a path. A daemon may know it by a link in one of the usual places.
+func OfFile(path string) (list []Instance) {
+	target, _ := filepath.EvalSymlinks(path) // "" is no file
+	paths := []string{path, target, "/etc/" + defaultFile}
+	for _, pattern := range []string{configDir + "/*", configDir + "/conf/*"} {
+		found, _ := filepath.Glob(pattern) // the pattern is valid
+		paths = append(paths, found...)
+	}
+	for _, other := range paths {
+		abs, _ := filepath.Abs(other) // without a working directory, no relative file is found
+		if SameFile(path, other) && !slices.ContainsFunc(list, func(i Instance) bool { return i.Abs == abs }) {
+			list = append(list, Instance{File: other, Name: nameOf(other), Path: other, Abs: abs, Found: true})
+		}
+	}
+	return list
+}
+
 func nameOf(file string) string { return filepath.Base(cmp.Or(file, Program)) }
 
 // locate searches for a file as a process with the given root directory does.

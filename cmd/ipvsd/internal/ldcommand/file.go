@@ -72,7 +72,7 @@ func (cf *cfDirector) LoadAtStart(path string) (*config.Config, []config.Warning
 
 // read reads the configuration file, and the settings in the file beside it.
 func (cf *cfDirector) read(path string, starting bool) (*config.Config, []config.Warning, error) {
-	beside, besideErr := readBesideFile(path + ".toml")
+	beside, besideErr := readBesideFile(path+".toml", readSmallFile)
 	if besideErr == nil {
 		cf.beside = beside
 	}
@@ -91,15 +91,20 @@ func (cf *cfDirector) read(path string, starting bool) (*config.Config, []config
 	return cfg, warnings, err
 }
 
-// readBesideFile reads a file that has no other keys. It may be missing.
-func readBesideFile(path string) (file besideFile, _ error) {
+func readSmallFile(path string) ([]byte, error) {
 	f, err := host.ReadFile(path, host.ReadOptions{Limit: 64 << 10})
+	return f.Data, err
+}
+
+// readBesideFile reads a file that has no other keys. It may be missing.
+func readBesideFile(path string, read func(string) ([]byte, error)) (file besideFile, _ error) {
+	data, err := read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return file, nil
 	} else if err != nil {
 		return file, err
 	}
-	text, err := host.Text(f.Data)
+	text, err := host.Text(data)
 	if err != nil {
 		return file, err
 	}
