@@ -119,6 +119,7 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 	for i, virtual := range v.Config.Virtuals {
 		s.Virtuals = append(s.Virtuals, v.Virtual(virtual, have, now))
 		s.Virtuals[i].ClientsFail = d.watch.Failures()[virtual.Name]
+		s.Virtuals[i].StuckHandshakes = d.watch.StuckHandshakes(virtual.Name)
 	}
 	switch {
 	case d.opts.Cluster != nil:

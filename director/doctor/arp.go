@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ipvsd/ipvsd/director/internal/clients/watch"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -73,13 +74,7 @@ func (f *Facts) methodFlag(vip netip.Addr, server []string) string {
 	for _, v := range f.Config.Virtuals {
 		for _, r := range v.Reals {
 			if v.Service.Addr.Addr() == vip && r.Forward != table.DR && slices.Contains(server, r.Addr.Addr().String()) {
-				switch r.Tunnel.Type {
-				case table.TunnelGUE:
-					return fmt.Sprintf(" --method gue --port %d", r.Tunnel.Port)
-				case table.TunnelGRE:
-					return " --method gre"
-				}
-				return " --method " + r.Forward.String()
+				return watch.MethodFlag(r.Real)
 			}
 		}
 	}

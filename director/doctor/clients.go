@@ -4,6 +4,8 @@ import "cmp"
 
 const clientsCheck, changesCheck = "clients", "changes"
 
+const handshakeCheck = "handshake"
+
 // failingChanges repeats why the running director can't give the kernel what the configuration says.
 func failingChanges(f *Facts) []Finding {
 	if f.kernelError == "" {
@@ -23,6 +25,16 @@ func failingClients(f *Facts) (out []Finding) {
 		if c := v.ClientsFail; c != nil {
 			fix := cmp.Or(c.Repair, c.Cure) // earlier releases send only the cure
 			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: fix})
+		}
+	}
+	return out
+}
+
+// stuckHandshakes repeats the running director's hints about real servers that have never served.
+func stuckHandshakes(f *Facts) (out []Finding) {
+	for _, v := range f.running {
+		for _, s := range v.StuckHandshakes {
+			out = append(out, Finding{Object: v.Name, Reason: s.Reason, Fix: s.Cure})
 		}
 	}
 	return out

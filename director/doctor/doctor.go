@@ -67,6 +67,7 @@ func Checks() []Check {
 	return []Check{
 		{"file", Error, "the configuration has errors: a reload is refused, and with most of them a director doesn't start", false, fileMistakes},
 		{clientsCheck, Error, "the running director sees that the connections of clients arrive, but don't complete or get no answers", false, failingClients},
+		{handshakeCheck, Note, "a handshake got stuck on a real server that has never served: it may lack the VIP", false, stuckHandshakes},
 		{"kernel", Error, "the kernel is older than 4.18: a director doesn't recognize its own addresses after a crash", false, oldKernel},
 		{"module", Error, "the module ip_vs is not loaded: nothing is balanced", true, missingModule},
 		{"scheduler", Error, "this kernel lacks a configured scheduler or persistence engine: the virtual services that use it can't be created", false, missingScheduler},

@@ -86,6 +86,13 @@ func TestDiagnose(t *testing.T) {
 		},
 
 		{
+			"stuck handshake", func(f *Facts) {
+				f.running = []status.Virtual{{Name: "web", StuckHandshakes: []status.ClientFailure{{Reason: "got stuck", Cure: "set snat"}}}}
+			},
+			[]string{"handshake web: set snat"},
+			"got stuck",
+		},
+		{
 			"clients fail", func(f *Facts) {
 				f.running = []status.Virtual{{Name: "fine"}, {Name: "web", ClientsFail: &status.ClientFailure{Reason: "no answers", Cure: "set snat"}}}
 			},

@@ -64,7 +64,7 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID, running: a.Virtuals, kernelError: a.KernelError}
 	f.kernelErrorKind = a.KernelErrorKind
 	if a.Virtuals == nil {
-		f.Blind = append(f.Blind, clientsCheck, changesCheck)
+		f.Blind = append(f.Blind, clientsCheck, handshakeCheck, changesCheck)
 	}
 	f.discovered()
 	s.kernel(&f)

@@ -82,6 +82,9 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 	}
 	for _, v := range found.Services {
 		s.clientConnections(v)
+		s.stuckHandshakes(func(p place) bool {
+			return slices.ContainsFunc(v.Connections, func(c status.ClientConnections) bool { return p == place{v.Virtual, c.Real} })
+		})
 		s.nextConnection(v)
 		s.serversOfClient(v)
 	}

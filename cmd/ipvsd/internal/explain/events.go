@@ -96,10 +96,12 @@ func (s *explainer) events(n int, none string, about func(event.Event) bool) {
 
 func (s *explainer) everything() {
 	if s.status != nil {
-		if len(s.status.Problems)+len(render.Notices(s.status)) == 0 {
+		hasProblems := len(s.status.Problems)+len(render.Notices(s.status)) > 0
+		if !hasProblems && !slices.ContainsFunc(s.status.Virtuals, hasStuckHandshakes) {
 			s.say("Now, at %s, nothing is wrong.", s.clock(s.now))
 		}
 		s.problemsNow(func(status.Problem) bool { return true })
+		s.stuckHandshakes(func(place) bool { return true })
 		s.farmNow()
 	}
 	last := lastOfAll
@@ -142,6 +144,7 @@ func (s *explainer) explainObject() error {
 			return slices.ContainsFunc(named, func(v *status.Virtual) bool { return v.Name == p.Virtual })
 		})
 		for _, v := range named {
+			s.stuckHandshakes(func(p place) bool { return p.virtual == v.Name })
 			s.virtual(v.Name, v)
 		}
 		return nil
@@ -171,6 +174,7 @@ func (s *explainer) explainObject() error {
 		s.problemsNow(func(p status.Problem) bool {
 			return slices.ContainsFunc(found, func(at place) bool { return s.concerns(p, at) })
 		})
+		s.stuckHandshakes(func(p place) bool { return slices.Contains(found, p) })
 		for _, p := range found {
 			s.real(p)
 		}

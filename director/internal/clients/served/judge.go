@@ -80,6 +80,8 @@ type judge struct {
 	// and then at which destinations such a service, or one for all ports, has served.
 	learned   map[netip.AddrPort]table.ServiceKey
 	tableRead time.Time
+
+	first firstClients
 }
 
 // hasWork reports whether a round without clients can change the result.
@@ -93,6 +95,7 @@ func (j *judge) update(r round) {
 		j.mixed, j.floods = map[netip.AddrPort]time.Time{}, map[netip.AddrPort]time.Time{}
 	}
 	all := j.collect(r)
+	j.first.update(r, all)
 	if r.table.found != nil && j.counters != nil { // the first reading may have been for another program's clients
 		j.tableRead = r.now
 	}

@@ -40,6 +40,7 @@ type Watch struct {
 	routedAnswers    routedAnswers // only accessed by RunClients
 	trackingDrops    conntrack.Drops
 	clientFailures   atomic.Pointer[clientFailures]
+	stuck            atomic.Pointer[stuckHandshakes]
 	addressConflicts atomic.Pointer[addressConflicts]
 }
 
@@ -69,6 +70,7 @@ func (w *Watch) RunClients(ctx context.Context) {
 			logged = err.Error()
 			w.Log.Warn("can't see whether clients are served", "err", err)
 		}
+		w.stuck.Store(describeStuck(cfg, clients.Stuck()))
 		w.routedAnswers.update(found)
 		before, now := w.Failures(), clientFailures{}
 		for i := 0; len(found) > 0 && i < len(cfg.Virtuals); i++ {

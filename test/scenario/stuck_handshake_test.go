@@ -1,0 +1,46 @@
+package scenario
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// hangOnce has one client hang on a real server without the VIP.
+func hangOnce(forward string) func(*faultyFarm) {
+	return func(f *faultyFarm) {
+		f.server.Own("/etc")
+		f.sh(f.server, `mkdir -p /etc/systemd/system/a.wants; touch /etc/systemd/system/a.wants/NetworkManager.service
+			ip address flush to 192.168.0.105/32`)
+		f.run(webBy(forward, "192.168.0.101", ""))
+		time.Sleep(5 * time.Second) // the director begins to watch its clients within one round
+		if f.served() == nil {
+			f.T.Fatal("the client is served, want it to hang")
+		}
+		f.Await("a handshake is stuck", func(s status.Status) bool { return len(s.Virtuals[0].StuckHandshakes) > 0 })
+	}
+}
+
+// setUpServer runs the cure on the real server, and waits until the director has seen it serve.
+func setUpServer(f *faultyFarm, cure string) {
+	f.paste(f.server, cure)
+	f.Await("no handshake is stuck", func(s status.Status) bool { return f.served() == nil && len(s.Virtuals[0].StuckHandshakes) == 0 })
+}
+
+// TestStuckHandshake asks after the kernel has forgotten the connection, as an operator does who waits for curl to give up.
+func TestStuckHandshake(t *testing.T) {
+	f := newFaultyFarm(t, false)
+	hangOnce("dr")(f)
+	f.WantExit(0, "status")
+	says(t, f.WantExit(0, "explain", "192.168.0.1"), "ipvsd realserver setup")
+	time.Sleep(130 * time.Second)
+	for _, command := range []string{"doctor", "explain", "explain web", "explain 192.168.0.101"} {
+		got := f.WantExit(0, strings.Fields(command)...)
+		says(t, got, "ipvsd realserver setup --vip 192.168.0.105 --persist")
+		if strings.Contains(got, "nothing is wrong") {
+			t.Errorf("%s says that nothing is wrong, want only the hint:\n%s", command, got)
+		}
+	}
+}
