@@ -159,6 +159,12 @@ var cureCases = []cureCase{
 		byEditing("the real server lacks the VIP", "10.0.0.11", "192.168.0.101")(f, cure)
 		time.Sleep(15 * time.Second)
 	}},
+	{checks: "handshake", cause: hangOnce("dr"), apply: setUpServer},
+	{checks: "handshake", name: "tunnel", only: "IPv4", cause: hangOnce("tun"), apply: setUpServer},
+	{checks: "handshake", name: "nat", only: "IPv6", cause: hangOnce("nat"), apply: func(f *faultyFarm, cure string) {
+		f.RouteForNAT()
+		setUpServer(f, f.quoted(cure, `the gateway.*"(ipvsd .*)"`))
+	}},
 	{checks: "gateway", only: "IPv4", hurts: true, cause: func(f *faultyFarm) {
 		f.Host.SetSysctl("net.ipv4.ip_forward", "1")
 		f.asGateway("dr")
