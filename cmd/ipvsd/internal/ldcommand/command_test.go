@@ -34,7 +34,7 @@ func TestParseLdirectordArgs(t *testing.T) {
 
 func TestReadListen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ldirectord.cf.toml")
-	if got, err := readBesideFile(path); got != (besideFile{}) || err != nil {
+	if got, err := readBesideFile(path, readSmallFile); got != (besideFile{}) || err != nil {
 		t.Errorf("without a file: %v, %v", got, err)
 	}
 	for _, tt := range []struct{ text, want, err string }{
@@ -47,7 +47,7 @@ func TestReadListen(t *testing.T) {
 		if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := readBesideFile(path)
+		got, err := readBesideFile(path, readSmallFile)
 		if tt.err == "" && (got.HTTP.Listen != tt.want || err != nil) || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
 			t.Errorf("%q: %q, %v; want %q, %q", tt.text, got.HTTP.Listen, err, tt.want, tt.err)
 		}
