@@ -80,12 +80,27 @@ func (h *history) transition(t core.Transition) {
 	if t.To == core.Active {
 		h.claims[t.Group] = Failover{From: h.holders[t.Group], Reason: t.Reason.String()}
 	}
-	h.log.Info("group changed state", args...)
+	log := h.log.Info
+	if isUnplanned(t) {
+		log = h.log.Warn
+	}
+	log("group changed state", args...)
 	if from, to := roleOf(t.From), roleOf(t.To); t.From != 0 && from != to {
 		h.onRoleChange(RoleChange{
 			Group: t.Group, From: from, To: to, Time: h.start.Add(t.At), Term: t.Term, Holder: t.Holder, Reason: t.Reason.String(),
 		})
 	}
+}
+
+// isUnplanned reports whether a fault makes this director take a group over, or give it up.
+// Only the director that hands a group over knows why.
+func isUnplanned(t core.Transition) bool {
+	if t.To == core.Active {
+		return slices.Contains([]core.Code{core.HolderDead, core.HolderUnconfirmed, core.HolderGone}, t.Reason.Code)
+	}
+	planned := []core.Code{core.ByOperator, core.Stopping, core.Preempted, core.GroupRemoved}
+	withdrawn := t.Reason.Text == "an operator has withdrawn this director" // it has the code of a failed track
+	return t.From == core.Active && !withdrawn && !slices.Contains(planned, t.Reason.Code)
 }
 
 // stillActive calls the hook of an active director again. Another holder's hook may have changed something outside of the
@@ -143,10 +158,14 @@ func (h *history) note(n core.Note) {
 	if n.Group != "" {
 		now.text = n.Group + ": " + now.text
 	}
+	log := h.log.Warn
+	if n.Reason.Code == core.Skew { // each apply causes it; if it lasts, the problem files_differ is the warning
+		log = h.log.Info
+	}
 	if again && n.At-old.at < errorPause {
 		now.at = old.at
 	} else {
-		h.log.Warn("cluster note", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
+		log("cluster note", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
 	}
 	h.notes[key] = now
 }
