@@ -77,7 +77,7 @@ func (d *Director) KernelError() string { return d.snapshot.Load().kernel.Error 
 func (d *Director) Status(ctx context.Context) status.Status {
 	v := d.snapshot.Load()
 	have, err := d.counters.Read(ctx)
-	s := d.ownStatus(v, have, err)
+	s := d.ownStatus(v, v.Config.Virtuals, have, err)
 	if s.Cluster != nil {
 		d.problems.AddTo(&s)
 	}
@@ -85,12 +85,34 @@ func (d *Director) Status(ctx context.Context) status.Status {
 }
 
 // ownProblems doesn't read the kernel, because another director waits for them.
-func (d *Director) ownProblems() []status.Problem {
+func (d *Director) ownProblems() []status.Problem { return d.diagnosis().Problems }
+
+// diagnosis returns a status with all problems of this director. It has no counters, and lacks the virtual services
+// without a problem, so that a large farm needs no memory for it.
+func (d *Director) diagnosis() status.Status {
 	v := d.snapshot.Load()
-	return d.ownStatus(v, table.Have{State: v.Decision.Table()}, nil).Problems
+	have := table.Have{State: v.Decision.Table()}
+	now := time.Now()
+	alone := status.Status{Virtuals: make([]status.Virtual, 1), Cluster: &cluster.Status{}} // with a cluster, no host name is looked up
+	var troubled []config.Virtual
+	for _, virtual := range v.Config.Virtuals {
+		alone.Virtuals[0] = d.virtualStatus(v, virtual, have, now)
+		alone.Diagnose(now)
+		if len(alone.Problems)+len(alone.Notices) > 0 {
+			troubled = append(troubled, virtual)
+		}
+	}
+	return d.ownStatus(v, troubled, have, nil)
 }
 
-func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status {
+func (d *Director) virtualStatus(v *view, virtual config.Virtual, have table.Have, now time.Time) status.Virtual {
+	s := v.Virtual(virtual, have, now)
+	s.ClientsFail = d.watch.Failures()[virtual.Name]
+	s.StuckHandshakes = d.watch.StuckHandshakes(virtual.Name)
+	return s
+}
+
+func (d *Director) ownStatus(v *view, virtuals []config.Virtual, have table.Have, err error) status.Status {
 	s := status.Status{
 		Version: d.opts.Version,
 		PID:     os.Getpid(),
@@ -115,11 +137,9 @@ func (d *Director) ownStatus(v *view, have table.Have, err error) status.Status 
 		s.Kernel.ReadError = err.Error()
 	}
 	now := time.Now() // once, because it is a system call on machines without a vDSO clock
-	s.Virtuals = make([]status.Virtual, 0, len(v.Config.Virtuals))
-	for i, virtual := range v.Config.Virtuals {
-		s.Virtuals = append(s.Virtuals, v.Virtual(virtual, have, now))
-		s.Virtuals[i].ClientsFail = d.watch.Failures()[virtual.Name]
-		s.Virtuals[i].StuckHandshakes = d.watch.StuckHandshakes(virtual.Name)
+	s.Virtuals = make([]status.Virtual, 0, len(virtuals))
+	for _, virtual := range virtuals {
+		s.Virtuals = append(s.Virtuals, d.virtualStatus(v, virtual, have, now))
 	}
 	switch {
 	case d.opts.Cluster != nil:

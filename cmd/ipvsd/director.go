@@ -58,7 +58,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	daemon.PrepareStart(o.file, log)
 	loaded := interrupt.ExitAfterSignal(stop) // the file may be a pipe
 	defer loaded()
-	p := &daemon.Process{Log: log, File: o.file, Socket: o.socket, Format: daemon.OwnFormat{Log: log}, Version: version}
+	p := &daemon.Process{Log: log, File: o.file, Socket: o.socket, Format: daemon.OwnFormat{Log: log}, Version: version, LogProblems: true}
 	if isLdirectordFile(o.file) {
 		p.Format = ldcommand.NewFormat(o.file, log, e.ldirectordOptions())
 	}

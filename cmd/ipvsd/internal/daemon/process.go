@@ -45,6 +45,7 @@ type Process struct {
 	FileError    string         // why a reload would refuse Config
 	Format       Format
 	Version      string
+	LogProblems  bool // false for the command ldirectord, whose log keeps its lines
 
 	// Run sets the rest.
 	kernel   ipvs.Table
@@ -246,6 +247,14 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 		afterTable("addresses", func(context.Context) error { m.Programmed(); return nil })
 	}
 	runSideJob("doctor", func(ctx context.Context) error { return p.doctor.Run(ctx, d.Programmed()) })
+	if p.LogProblems {
+		runSideJob("log", func(ctx context.Context) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			defer context.AfterFunc(stop, cancel)() // an orderly stop is no problem
+			return d.LogProblems(ctx)
+		})
+	}
 	afterTable("notify", func(ctx context.Context) error { return notify(ctx, d, log) })
 	afterTable("start", func(ctx context.Context) error { p.Format.Programmed(ctx, d.Config()); return nil })
 

@@ -329,8 +329,12 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 		for _, pair := range news {
 			sum[f.Verdict(pair)]++
 		}
+		level, attrs := slog.LevelInfo, []any{"count", len(news)}
+		if sum[checker.Down] > 0 && rec.run.Config.Ldirectord == nil { // ldirectord's log has a line for each
+			level, attrs = slog.LevelWarn, append(attrs, "down", sum[checker.Down])
+		}
 		rec.Add(event.Event{
-			Level: slog.LevelInfo, Message: "real servers have new verdicts", Attrs: []any{"count", len(news)},
+			Level: level, Message: "real servers have new verdicts", Attrs: attrs,
 			WholeRound: true,
 			Kind:       event.Verdict,
 			Text:       fmt.Sprintf("%d real servers have new verdicts: %d up, %d down", len(news), sum[checker.Up], sum[checker.Down]),
