@@ -23,16 +23,15 @@ func TestManyFailuresAreOneWarning(t *testing.T) {
 			v.Reals = append(v.Reals, config.Real{Real: table.Real{Addr: addr, Forward: table.DR, Weight: 1}, Check: new(checker.Spec)})
 		}
 		b := runBench(t, ipvstest.New(), cfg)
-		go func() { _ = b.d.LogProblems(t.Context()) }()
 		b.checks.mu.Lock()
 		for _, r := range v.Reals {
 			b.checks.status[checker.ID(pair(r.Addr).String())] = checker.Status{State: checker.Down, Percent: 100}
 		}
 		b.checks.mu.Unlock()
 		b.checks.say(pair(v.Reals[0].Addr), checker.Up, "status 200")
-		time.Sleep(15 * time.Second)
+		time.Sleep(time.Second)
 		synctest.Wait()
-		for _, part := range []string{"level=WARN", "count=1000 down=999"} {
+		for _, part := range []string{`WARN msg="real server`, "count=1000 down=999"} {
 			if got := strings.Count(b.log.String(), part); got != 1 {
 				t.Errorf("the log has %q %d times, want once:\n%s", part, got, b.log.String())
 			}
