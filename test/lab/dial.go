@@ -71,9 +71,13 @@ func (h *Host) connect(ctx context.Context, network string, ap netip.AddrPort) (
 		return nil, err
 	}
 	f := os.NewFile(uintptr(fd), network)
+	began := time.Now()
 	err = os.NewSyscallError("connect", unix.Connect(fd, sa))
 	if errors.Is(err, unix.EINPROGRESS) {
 		err = awaitConnect(ctx, f)
+	}
+	if proto == unix.IPPROTO_TCP {
+		h.net.activity.recordHandshake(ap, began, err != nil)
 	}
 	if err != nil {
 		f.Close()

@@ -130,6 +130,7 @@ func (h *Host) DelAddr(ifname, cidr string) {
 }
 
 func (h *Host) addr(ifname, cidr string, do func(netlink.Link, *netlink.Addr) error) error {
+	h.net.activity.touch()
 	p, err := netip.ParsePrefix(cidr)
 	if err != nil {
 		return err
@@ -246,7 +247,10 @@ func ifnameOr(list []string) string {
 
 // Do runs f on a locked thread in the namespaces of the host: sockets that f makes belong to the host, and /proc/sys/net,
 // /proc/net and /sys are the host's. Goroutines that f starts are elsewhere.
-func (h *Host) Do(f func() error) error { return h.space.do(f) }
+func (h *Host) Do(f func() error) error {
+	h.net.activity.touch()
+	return h.space.do(f)
+}
 
 // Private gives the host an empty folder of its own at each path, for daemons that have the same path on every host.
 // The test reads it by [Host.Do].
@@ -330,6 +334,7 @@ func (h *Host) Sysctl(key string) string {
 // SetSysctl sets a sysctl of the host; keys outside of net.* are the whole lab's.
 func (h *Host) SetSysctl(key, value string) {
 	h.t.Helper()
+	h.net.activity.touch()
 	err := h.space.quick(func() error { return os.WriteFile(sysctlPath(key), []byte(value), 0) })
 	if err != nil {
 		h.t.Fatalf("lab: %s: sysctl %s=%s: %v", h.Name, key, value, err)

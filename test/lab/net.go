@@ -23,6 +23,8 @@ type Net struct {
 	t      T
 	fabric *space
 
+	activity *activity
+
 	mu      sync.Mutex
 	bridges map[string]int // name → index in the fabric
 	hosts   []*Host
@@ -42,7 +44,7 @@ func New(t T) *Net {
 	if err != nil {
 		t.Fatalf("lab: make the fabric: %v", err)
 	}
-	n := &Net{t: t, fabric: fabric, bridges: map[string]int{}}
+	n := &Net{t: t, fabric: fabric, activity: newActivity(), bridges: map[string]int{}}
 	t.Cleanup(fabric.close)
 	return n
 }

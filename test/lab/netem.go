@@ -34,6 +34,7 @@ func (h *Host) Heal(ifnames ...string) {
 
 func (h *Host) cable(what string, ifnames []string, do func(netlink.Link) error) {
 	h.t.Helper()
+	h.net.activity.touch()
 	for _, p := range h.portsOf(ifnames) {
 		if err := do(&netlink.Dummy{LinkAttrs: netlink.LinkAttrs{Index: p.bridge}}); err != nil {
 			h.t.Fatalf("lab: %s: %s %s: %v", h.Name, what, p.ifname, err)
@@ -90,6 +91,7 @@ func (h *Host) setFault(ifnames []string, change func(*fault)) {
 	for _, p := range h.portsOf(ifnames) {
 		was := p.fault
 		change(&p.fault)
+		h.net.activity.recordFault(p)
 		now := p.fault
 		err := netem(h.net.fabric.nl, p.bridge, was.lossIn, now.lossIn, was.delayIn, now.delayIn)
 		if err == nil {

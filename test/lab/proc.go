@@ -30,7 +30,10 @@ func (h *Host) Command(ctx context.Context, argv ...string) *Cmd {
 }
 
 // Start starts the process. It is forked by a thread that is in the host's namespaces and inherits them.
-func (c *Cmd) Start() error { return c.host.space.quick(c.Cmd.Start) }
+func (c *Cmd) Start() error {
+	c.host.net.activity.touch()
+	return c.host.space.quick(c.Cmd.Start)
+}
 
 // Run starts the process and waits for it.
 func (c *Cmd) Run() error {
@@ -129,6 +132,7 @@ func (p *Proc) Kill() {
 // Signal sends a signal to the process; a process that has ended is fine.
 func (p *Proc) Signal(sig os.Signal) {
 	p.host.t.Helper()
+	p.host.net.activity.touch()
 	if err := p.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		p.host.t.Fatalf("lab: %s: signal %v to %s: %v", p.host.Name, sig, p.cmd.Args[0], err)
 	}
