@@ -88,6 +88,7 @@ func (d *Director) Launch(flags ...string) *lab.Proc {
 	args := append([]string{"director"}, flags...)
 	d.Proc = d.Host.Start(d.Argv(args...)...)
 	LogOnFailure(d.T, d.Name, d.Proc)
+	propertyOf(d).add(d)
 	return d.Proc
 }
 

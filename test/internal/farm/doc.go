@@ -16,4 +16,7 @@
 //
 // A test with another network builds its hosts with package lab, and calls [NewDirector].
 // The helpers fail the test instead of returning errors. A failed test prints the logs of its directors.
+//
+// Each test also checks, without asking, that the directors report an outage of 15 s, and are silent while a healthy farm rests.
+// [Director.Except] is for what they can't see.
 package farm
