@@ -31,8 +31,8 @@ GRANT SELECT ON shop.* TO probe@'%', newer@'%', open@'%';
 		s.Database, s.Request, s.Receive = "shop", "SELECT id, state FROM health", "^2\tready$"
 	})
 	h.trials(
-		try{name: "ready", port: "sql", spec: checker.Spec{Type: checker.MySQL}},
-		try{name: "ready in TLS", port: "sql", spec: checker.Spec{Type: checker.MySQL, StartTLS: true, CAFile: h.ca}},
+		try{name: "ready", port: "sql", spec: checker.Spec{Type: checker.MySQL}, refusals: 1},
+		try{name: "ready in TLS", port: "sql", spec: checker.Spec{Type: checker.MySQL, StartTLS: true, CAFile: h.ca}, refusals: 1},
 		try{name: "login", port: "sql", spec: login},
 		try{name: "login by ed25519", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login = "newer" })},
 		try{name: "no password", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login, s.PasswordFile = "open", "" })},
@@ -58,7 +58,7 @@ func TestPostgreSQL(t *testing.T) {
 	h.folder("data", owner)
 	h.folder("run", owner)
 	h.runAs(owner, "initdb", "-D", "$dir/data", "-U", "admin", "--no-sync", "--no-locale", "-E", "UTF8")
-	h.give(h.file("data/pg_hba.conf", `host all modern,closed all scram-sha-256
+	h.give(h.file("data/pg_hba.conf", `host all modern,closed,ipvsd all scram-sha-256
 host all older all md5
 host all plain all password
 host all open all trust
@@ -123,7 +123,7 @@ auth_file = `+users+"\n"+settings+"\n"))
 	h.ready(t, []try{{name: "full", port: "full", spec: checker.Spec{Type: checker.Connect}}}) // trials waits only for healthy ones
 	ready := checker.Spec{Type: checker.PgSQL}
 	h.trials(
-		try{name: "trust", port: "trust", spec: ready},
+		try{name: "trust", port: "trust", spec: ready, refusals: 2},
 		try{name: "SCRAM", port: "scram", spec: ready},
 		try{name: "full", port: "full", spec: ready, bad: "no more connections"},
 	)
@@ -139,6 +139,7 @@ tls-key-file $key
 tls-ca-cert-file $ca
 tls-auth-clients no
 daemonize no
+loglevel verbose
 dir $dir
 save ""
 user default off
@@ -156,7 +157,7 @@ user probe on >$password +ping +info
 
 func TestMemcached(t *testing.T) {
 	h := newHost(t, "cache")
-	h.serve("memcached", "-u", "nobody", "-l", "127.0.0.1,::1", "-p", "${cache}", "-U", "${cache}", "-m", "8")
+	h.serve("memcached", "-u", "nobody", "-l", "127.0.0.1,::1", "-p", "${cache}", "-U", "${cache}", "-m", "8", "-v")
 	datagram := checker.Spec{Type: checker.UDP, Send: "hex:0007 0000 0001 0000 76657273696f6e 0d0a", Expect: "VERSION 1"}
 	text := checker.Spec{Type: checker.SimpleTCP, Send: "version\r\n", Expect: `^VERSION \d+`}
 	h.trials(

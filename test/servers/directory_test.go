@@ -84,7 +84,7 @@ dn: ou=closed,dc=example,dc=org
 objectClass: organizationalUnit
 ou: closed
 `))
-	h.serve("slapd", "-d", "0", "-f", conf, "-h", "ldap://127.0.0.1:${ldap} ldap://[::1]:${ldap} ldaps://127.0.0.1:${ldaps} ldaps://[::1]:${ldaps}")
+	h.serve("slapd", "-d", "stats", "-f", conf, "-h", "ldap://127.0.0.1:${ldap} ldap://[::1]:${ldap} ldaps://127.0.0.1:${ldaps} ldaps://[::1]:${ldaps}")
 	root := checker.Spec{Type: checker.LDAP}
 	bound := checker.Spec{Type: checker.LDAP, Request: "ou=closed,dc=example,dc=org", Login: "cn=probe,dc=example,dc=org", PasswordFile: h.secret()}
 	h.trials(

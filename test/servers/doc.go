@@ -4,6 +4,7 @@
 //
 //   - a right configuration is healthy, over IPv4 and IPv6, in the clear and in TLS;
 //   - a wrong login, a wrong answer, a wrong name in a certificate is not;
+//   - 20 good checks leave no more complaints in its log than Debian's ldirectord;
 //   - a server that has stopped thinking (SIGSTOP: the kernel goes on accepting
 //     connections for it) is unhealthy within the timeout, and healthy again
 //     when it goes on;

@@ -262,7 +262,7 @@ func (h *host) serve(name string, args ...string) {
 func (h *host) serveAs(owner, name string, args ...string) {
 	h.t.Helper()
 	cmd := h.command(owner, name, args...)
-	log, err := os.Create(filepath.Join(h.dir, filepath.Base(name)+".output"))
+	log, err := os.CreateTemp(h.dir, filepath.Base(name)+"-*.output")
 	must(h.t, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
@@ -272,11 +272,7 @@ func (h *host) serveAs(owner, name string, args ...string) {
 
 // tellLogs shows what the servers said.
 func (h *host) tellLogs() {
-	logs, _ := filepath.Glob(filepath.Join(h.dir, "*.output"))
-	more, _ := filepath.Glob(filepath.Join(h.dir, "*.log"))
-	for _, path := range append(logs, more...) {
-		if b, err := os.ReadFile(path); err == nil && len(b) > 0 {
-			h.t.Logf("%s:\n%s", filepath.Base(path), b[max(0, len(b)-4000):])
-		}
+	for path, text := range h.logs() {
+		h.t.Logf("%s:\n%s", filepath.Base(path), text[max(0, len(text)-4000):])
 	}
 }

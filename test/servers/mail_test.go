@@ -3,32 +3,19 @@
 package servers
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/checker"
 )
 
-func TestDovecot(t *testing.T) {
-	h := newHost(t, "imap", "imaps", "pop", "pops")
-	h.folder("run", "")
-	h.folder("mail", "nobody")
-	h.serve("dovecot", "-F", "-c", h.file("dovecot.conf", `base_dir = $dir/run
-state_dir = $dir/run
-log_path = $dir/dovecot.log
-listen = 127.0.0.1, ::1
-protocols = imap pop3
-ssl = yes
-ssl_cert = <$cert
+// The settings that differ between the versions of Dovecot. To save time, a login process serves many connections.
+const (
+	dovecot23 = `ssl_cert = <$cert
 ssl_key = <$key
 ssl_dh =
 disable_plaintext_auth = no
-auth_failure_delay = 0
-# With this socket, each login after a wrong password waits for seconds.
-service anvil {
-  unix_listener anvil-auth-penalty {
-    mode = 0
-  }
-}
+mail_location = maildir:$dir/mail
 passdb {
   driver = static
   args = user=probe password=$password
@@ -37,9 +24,63 @@ userdb {
   driver = static
   args = uid=nobody gid=nogroup home=$dir/mail
 }
+service imap-login {
+  service_count = 0
+}
+service pop3-login {
+  service_count = 0
+}
+`
+	dovecot24 = `dovecot_config_version = 2.4.0
+dovecot_storage_version = 2.4.0
+ssl_server_cert_file = $cert
+ssl_server_key_file = $key
+auth_allow_cleartext = yes
+mail_driver = maildir
+mail_path = $dir/mail
+passdb static {
+  password = $password
+}
+userdb static {
+  fields {
+    uid = nobody
+    gid = nogroup
+    home = $dir/mail
+  }
+}
+service imap-login {
+  restart_request_count = unlimited
+}
+service pop3-login {
+  restart_request_count = unlimited
+}
+`
+)
+
+func TestDovecot(t *testing.T) {
+	h := newHost(t, "imap", "imaps", "pop", "pops")
+	h.folder("run", "")
+	h.folder("mail", "nobody")
+	settings := dovecot24
+	if version, _ := h.command("", "dovecot", "--version").Output(); bytes.HasPrefix(version, []byte("2.3")) {
+		settings = dovecot23
+	}
+	h.serve("dovecot", "-F", "-c", h.file("dovecot.conf", settings+`base_dir = $dir/run
+state_dir = $dir/run
+log_path = $dir/dovecot.log
+listen = 127.0.0.1, ::1
+protocols = imap pop3
+ssl = yes
+mail_max_userip_connections = 100
+auth_failure_delay = 0
+# With this socket, each login after a wrong password waits for seconds.
+service anvil {
+  unix_listener anvil-auth-penalty {
+    mode = 0
+  }
+}
 first_valid_uid = 1
 first_valid_gid = 1
-mail_location = maildir:$dir/mail
 service imap-login {
   inet_listener imap {
     port = ${imap}
@@ -102,6 +143,8 @@ local_interfaces = <; 127.0.0.1 ; ::1
 tls_advertise_hosts = *
 tls_certificate = $cert
 tls_privatekey = $key
+tls_verify_certificates = $ca
+smtp_accept_max = 0
 spool_directory = $dir/spool
 log_file_path = $dir/log/%slog
 pid_file_path = $dir/spool/pid

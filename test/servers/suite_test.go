@@ -24,6 +24,8 @@ type try struct {
 	spec checker.Spec // its target is filled in
 	bad  string       // what the reason must hold; "": it must be healthy
 	only string       // "4": the server isn't there over IPv6
+
+	refusals int // lines that the server logs for each check because the check has no account
 }
 
 // The times of these tests, on a machine that is busy with other things.
@@ -58,6 +60,7 @@ func (h *host) trials(tries ...try) {
 	if h.t.Failed() {
 		return
 	}
+	h.t.Run("complaints", func(t *testing.T) { h.compareComplaints(t, good) })
 	h.t.Run("stopped", func(t *testing.T) { h.whileStopped(t, good) })
 	h.t.Run("gone", func(t *testing.T) { h.afterEnd(t, good) })
 }

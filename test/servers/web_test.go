@@ -17,6 +17,7 @@ func TestNginx(t *testing.T) {
 	h.file("www/index.html", "<html><body>Test Page</body></html>\n")
 	h.serve("nginx", "-e", "$dir/nginx.log", "-c", h.file("nginx.conf", `daemon off;
 user root;
+error_log $dir/nginx.log info;
 worker_processes 1;
 pid $dir/nginx.pid;
 events { worker_connections 64; }
@@ -73,8 +74,10 @@ func TestHAProxy(t *testing.T) {
 	h := newHost(t, "http", "h2c")
 	h.serve("haproxy", "-db", "-f", h.file("haproxy.cfg", `global
   maxconn 50
+  log stderr format raw daemon
 frontend web
   mode http
+  log global
   timeout client 5s
   bind 127.0.0.1:${http},[::1]:${http} accept-proxy
   bind 127.0.0.1:${h2c},[::1]:${h2c} accept-proxy proto h2
@@ -98,6 +101,21 @@ func TestOldTLS(t *testing.T) {
 	h.serve("openssl", "s_server", "-www", "-4", "-accept", "127.0.0.1:${https}", "-key", "$dir/old.key", "-cert", "$dir/old.pem",
 		"-tls1_2", "-cipher", "AES256-SHA")
 	h.trials(try{name: "page", port: "https", spec: checker.Spec{Type: checker.HTTPS, Insecure: true}, only: "4"})
+}
+
+func TestSHA1Certificate(t *testing.T) {
+	h := newHost(t, "https")
+	h.run("openssl", "req", "-x509", "-key", "$key", "-subj", "/CN=authority", "-out", "$dir/issuer.pem")
+	h.run("openssl", "req", "-x509", "-key", "$key", "-subj", "/CN=old", "-addext", "subjectAltName=IP:127.0.0.1",
+		"-CA", "$dir/issuer.pem", "-CAkey", "$key", "-sha1", "-out", "$dir/old.pem")
+	h.serve("openssl", "s_server", "-www", "-4", "-accept", "127.0.0.1:${https}", "-key", "$key", "-cert", "$dir/old.pem",
+		"-cipher", "DEFAULT@SECLEVEL=0")
+	unverified := try{name: "not verified", port: "https", spec: checker.Spec{Type: checker.HTTPS, Insecure: true}, only: "4"}
+	h.ready(t, []try{unverified})
+	verified := try{port: "https", spec: checker.Spec{Type: checker.HTTPS, CAFile: h.fill("$dir/issuer.pem")}}
+	if r, _ := h.once(verified, verified.addresses()[0], patience); !strings.Contains(r.Reason, "signed with SHA-1") {
+		t.Errorf("got %q, want that it names SHA-1", r.Reason)
+	}
 }
 
 func TestSquid(t *testing.T) {
@@ -144,7 +162,8 @@ local_enable=NO
 secure_chroot_dir=$dir/empty
 nopriv_user=nobody
 seccomp_sandbox=NO
-xferlog_enable=NO
+xferlog_enable=YES
+vsftpd_log_file=$dir/vsftpd.log
 ssl_enable=YES
 allow_anon_ssl=YES
 force_local_data_ssl=NO
