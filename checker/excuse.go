@@ -26,12 +26,13 @@ func (s *schedule) excuse(j *sharedCheck, r *Result) {
 	}
 }
 
-// countAnswer reports whether j is silent again, although most checks of its type got an answer in between.
-// Drops on this machine would hit all of them alike.
+// countAnswer reports whether j is silent for the third time in a row, although most checks of its type got an answer in between.
+// Drops on this machine would hit all of them alike. But in a nearly full table, they often hit one check twice.
 func (s *schedule) countAnswer(j *sharedCheck, silent bool) (standsOut bool) {
 	kind := j.spec.Type
+	alone := silent && j.silent && s.answered[kind] > j.balance
+	standsOut, j.alone = alone && j.alone, alone
 	if silent {
-		standsOut = j.silent && s.answered[kind] > j.balance
 		s.answered[kind]--
 	} else {
 		s.answered[kind]++

@@ -23,6 +23,7 @@ type sharedCheck struct {
 
 	silent  bool // its latest run got no answer
 	balance int  // schedule.answered after that run
+	alone   bool // the run before was silent, too, and most other checks got an answer in between
 
 	at         time.Duration // time of the next run, relative to schedule.begun
 	turn       entry         // entry in schedule.turns for the next run

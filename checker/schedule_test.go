@@ -438,6 +438,18 @@ func TestSilenceCountsWhileOthersAnswer(t *testing.T) {
 	}
 }
 
+func TestTwoSilencesDoNotStandOut(t *testing.T) {
+	s := New(Options{}).newSchedule(t.Context())
+	defer s.close()
+	unlucky, other := &sharedCheck{spec: &Spec{}}, &sharedCheck{spec: &Spec{}}
+	for i, run := range "--+--+--!!" { // +: an answer; -: none; !: none, which stands out
+		s.countAnswer(other, false)
+		if got, want := s.countAnswer(unlucky, run != '+'), run == '!'; got != want {
+			t.Errorf("run %d stands out: %t, want %t", i, got, want)
+		}
+	}
+}
+
 func TestCommandsAreBounded(t *testing.T) {
 	f := newFakes()
 	turn(t, Options{Probe: f.probe, Commands: 3}, func(c *Checker) {
