@@ -99,7 +99,7 @@ func isUnplanned(t core.Transition) bool {
 		return slices.Contains([]core.Code{core.HolderDead, core.HolderUnconfirmed, core.HolderGone}, t.Reason.Code)
 	}
 	planned := []core.Code{core.ByOperator, core.Stopping, core.Preempted, core.GroupRemoved}
-	withdrawn := t.Reason.Text == "an operator has withdrawn this director" // it has the code of a failed track
+	withdrawn := t.Withdrawn && t.Reason.Code == core.Degraded
 	return t.From == core.Active && !withdrawn && !slices.Contains(planned, t.Reason.Code)
 }
 

@@ -89,6 +89,8 @@ type Transition struct {
 	Holder   string // the director that holds the group, as far as is known; "": none
 	Reason   Reason
 	Phases   Phases // of the failover, if To is Active
+
+	Withdrawn bool // an operator has withdrawn this director, which has the Reason of a failed track
 }
 
 // Decision reports why a group does not act. It is returned only when the reason

@@ -322,6 +322,7 @@ func (g *group) to(s State, r Reason) bool {
 func (g *group) report(from State, r Reason) {
 	g.waitReason, g.reportedWait = r, r
 	t := Transition{Group: g.name, From: from, To: g.state, At: g.c.now, Term: g.highestTerm, Holder: g.holder(), Reason: r}
+	t.Withdrawn = g.withdrawn
 	if g.state.Holds() {
 		t.Term, t.Phases = g.term, g.phases
 	}
