@@ -77,7 +77,9 @@ func (d *Director) KernelError() string { return d.snapshot.Load().kernel.Error 
 func (d *Director) Status(ctx context.Context) status.Status {
 	v := d.snapshot.Load()
 	have, err := d.counters.Read(ctx)
+	ready := v.isReady(d.opts.Checks) // first, so that a ready status has all verdicts
 	s := d.ownStatus(v, v.Config.Virtuals, have, err)
+	s.Ready = ready
 	if s.Cluster != nil {
 		d.problems.AddTo(&s)
 	}
@@ -118,7 +120,6 @@ func (d *Director) ownStatus(v *view, virtuals []config.Virtual, have table.Have
 		PID:     os.Getpid(),
 		Started: d.started,
 		Active:  true,
-		Ready:   v.isReady(d.opts.Checks),
 		Config:  v.config,
 		Kernel:  v.kernel,
 

@@ -9,32 +9,44 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/peers/problems"
 	"github.com/ipvsd/ipvsd/director/internal/round/report"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// A diagnosis reads the state of each real server, so a larger farm gets fewer of them.
+// A scan of the virtual services reads the state of each real server, so a larger farm gets fewer of them.
 const (
-	diagnosisPausePerReal = 20 * time.Millisecond
-	maxDiagnosisPause     = 8 * time.Second
-	namesInterval         = time.Minute // between two comparisons with the other directors
+	scanPausePerReal = 150 * time.Millisecond
+	maxScanPause     = 30 * time.Second
+	namesInterval    = time.Minute // between two comparisons with the other directors
 )
 
 // LogProblems logs when the problems of this director begin and end, until ctx ends. It returns nil.
 func (d *Director) LogProblems(ctx context.Context) error {
 	log := report.NewProblemLog(d.opts.Log)
 	namesAgreed := time.Now()
-	for pause := report.ProblemInterval; worker.Sleep(ctx, pause); {
-		s := d.diagnosis()
+	var nextScan time.Time
+	var ofVirtuals []status.Problem // as of the last scan
+	for worker.Sleep(ctx, report.ProblemInterval) {
+		v := d.snapshot.Load()
 		now := time.Now()
+		var s status.Status
+		if now.Before(nextScan) {
+			s = d.ownStatus(v, nil, table.Have{}, nil)
+			s.Problems = append(s.Problems, ofVirtuals...)
+		} else {
+			s = d.diagnosis()
+			ofVirtuals = slices.DeleteFunc(slices.Concat(s.Problems, s.Notices), func(p status.Problem) bool {
+				return p.Virtual == "" || !log.Covers(p)
+			})
+			nextScan = now.Add(min(time.Duration(len(v.Checks))*scanPausePerReal, maxScanPause))
+		}
 		var names []status.Problem
 		if s.Cluster != nil && now.Sub(namesAgreed) >= namesInterval {
 			if names = d.otherNames(s); len(names) == 0 {
 				namesAgreed = now
 			}
 		}
-		pause = report.ProblemInterval
-		if undecided := log.Update(slices.Concat(s.Problems, s.Notices, names), now); !undecided {
-			reals := time.Duration(len(d.snapshot.Load().Checks))
-			pause = min(pause+reals*diagnosisPausePerReal, maxDiagnosisPause)
+		if undecided := log.Update(slices.Concat(s.Problems, s.Notices, names), now); undecided {
+			nextScan = now
 		}
 	}
 	return nil

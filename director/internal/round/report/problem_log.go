@@ -10,7 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
-// ProblemInterval is the time until the next update of a ProblemLog that is undecided.
+// ProblemInterval is the time between two updates of a ProblemLog.
 const ProblemInterval = 2 * time.Second
 
 const (
@@ -89,8 +89,14 @@ func (l *ProblemLog) Update(problems []status.Problem, now time.Time) (undecided
 	return undecided
 }
 
+// Covers reports whether this log writes any line about a problem.
+func (l *ProblemLog) Covers(p status.Problem) bool {
+	source := loggedAtSource(p)
+	return !source.begin || !source.end
+}
+
 func (l *ProblemLog) remember(p status.Problem, now time.Time) {
-	if source := loggedAtSource(p); source.begin && source.end {
+	if !l.Covers(p) {
 		return
 	}
 	key := keyOf(p)
