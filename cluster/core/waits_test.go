@@ -80,7 +80,7 @@ func TestWaitsAreThoseOfTheElection(t *testing.T) {
 }
 
 func TestManualShowsWaits(t *testing.T) {
-	const page, head = "../../docs/cluster.md", "| wait, in ms | `standard` | `fast` | `relaxed` |\n|---|---|---|---|"
+	const page, head = "../../docs/timers.md", "| wait, in ms | `standard` | `fast` | `relaxed` |\n|---|---|---|---|"
 	want := ""
 	for _, w := range waits {
 		want += fmt.Sprintf("\n| %s | %d | %d | %d |", w.what, w.standard, w.fast, w.relaxed)
