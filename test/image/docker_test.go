@@ -12,7 +12,7 @@ import (
 
 const (
 	containerPage = root + "/docs/container.md"
-	installPage   = root + "/docs/install.md"
+	upgradePage   = root + "/docs/upgrade.md"
 	composeFile   = root + "/deploy/container/compose.yaml"
 )
 
@@ -45,7 +45,7 @@ func TestDockerSingleDirector(t *testing.T) {
 }
 
 // TestDockerUpgrade upgrades a cluster of release 0.5 under traffic. The standby first gets only the new image, and serves with
-// its old files. Then each director follows the notes in install.md.
+// its old files. Then each director follows the notes in upgrade.md.
 func TestDockerUpgrade(t *testing.T) {
 	n, client := newFarm(t)
 	first, second := startOldCluster(t, n)
@@ -99,7 +99,7 @@ func (d *dockerHost) followUpgradeNotes() {
 	d.copy(built("first.tar"), "ipvsd_oci.tar")
 	d.copy(composeFile, "compose.yaml")
 	d.follow(containerPage, "load")
-	d.follow(installPage, "manage", "accept_local")
+	d.follow(upgradePage, "manage", "accept_local")
 	d.follow(containerPage, "restart")
 	d.awaitNoProblem()
 

@@ -37,12 +37,12 @@ func startWithQdiscs(c *farm.Cluster) {
 	}
 }
 
-// followUpgradeNote runs the commands of docs/install.md whose block has this name.
+// followUpgradeNote runs the commands of docs/upgrade.md whose block has this name.
 func followUpgradeNote(d *farm.Director, name string) {
 	d.T.Helper()
-	block := regexp.MustCompile("(?s)```sh name=" + name + "\n(.*?)```").FindStringSubmatch(farm.ReadFile(d.T, "../../docs/install.md"))
+	block := regexp.MustCompile("(?s)```sh name=" + name + "\n(.*?)```").FindStringSubmatch(farm.ReadFile(d.T, "../../docs/upgrade.md"))
 	if block == nil {
-		d.T.Fatalf("docs/install.md has no block %s", name)
+		d.T.Fatalf("docs/upgrade.md has no block %s", name)
 	}
 	d.Host.Run("sh", "-ec", block[1])
 }
