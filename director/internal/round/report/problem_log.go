@@ -219,6 +219,10 @@ var linesOfSources = map[string]sourceLines{
 	"doctor":          {begin: true, end: true}, // doctor found a problem
 	"doctor_findings": {begin: true, end: true},
 
+	"hook_failed":         {begin: true}, // hook failed
+	"notification_failed": {begin: true}, // mail not sent; webhook not sent
+	"task_failed":         {begin: true}, // each task has its own
+
 	"files_differ":       {end: true},              // cluster note cleared
 	"hash_tables_differ": {begin: true, end: true}, // hash tables differ
 	"lists_differ":       {begin: true, end: true}, // discovered real servers differ
