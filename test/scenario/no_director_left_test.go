@@ -8,7 +8,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
-// TestNoDirectorLeft does what docs/operations.md says for the case that no director runs:
+// TestNoDirectorLeft does what docs/troubleshooting.md says for the case that no director runs:
 // the machine of a stopped director serves with the address added by hand, and a web server
 // can be the director.
 func TestNoDirectorLeft(t *testing.T) {

@@ -30,7 +30,8 @@ func TestGuide(t *testing.T) {
 	w := newWalk(t, furtherDirectors...)
 	w.env = append(w.env, "COLUMNS=80") // the output of a terminal
 	var last []*block
-	for _, page := range []string{"docs/tutorial.md", "docs/operations.md", "docs/guide.md"} {
+	pages := []string{"docs/tutorial.md", "docs/troubleshooting.md", "docs/operations.md", "docs/schedulers.md", "docs/guide.md"}
+	for _, page := range pages {
 		var now []*block
 		for _, b := range readPage(t, page) {
 			if b.last {
