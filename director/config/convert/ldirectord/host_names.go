@@ -38,13 +38,14 @@ func (n hostNames) add(pl *checkChoice, host string) {
 
 // assign returns the name of a real server, or "". If its address has several names, each port gets that of its first
 // line, and onlyPort is that port.
-func (n hostNames) assign(r real, v *virtual) (name string, onlyPort uint16) {
+func (n hostNames) assign(r real, pl *checkChoice) (name string, onlyPort uint16) {
 	names := n.ofAddress[r.addr]
 	if len(names) == 1 {
 		return names[0], 0
 	}
-	server := netip.AddrPortFrom(r.addr, r.here(v))
-	if server.Port() == 0 || !slices.Contains(names, r.from) {
+	server := netip.AddrPortFrom(r.addr, r.here(pl.v))
+	wholeHosts := pl.global("maintenancedir") != nil // a file there must take out all ports of a host
+	if wholeHosts || server.Port() == 0 || !slices.Contains(names, r.from) {
 		return "", 0
 	}
 	n.ofPort[server] = cmp.Or(n.ofPort[server], r.from)

@@ -18,6 +18,8 @@ func TestHostNames(t *testing.T) {
 		"\treal=web01:80 gate\n" + second + "\treal=alias gate\n": {"web01", "web01"},
 		"\treal=web01:80 gate\nvirtual=1\n\treal=alias gate\n":    {"web01", ""},
 		"virtual6=[2001:db8::1]:80\n\treal6=six:80 gate\n":        {"six"},
+
+		"\treal=web01:80 masq\n\treal=alias:81 masq\nmaintenancedir=/etc/x\n": {"", ""},
 	} {
 		bothWays(t, first+text, func(t *testing.T, cfg *config.Config, _ string) {
 			var got []string

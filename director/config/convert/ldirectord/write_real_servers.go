@@ -123,7 +123,7 @@ func (w *virtualWriter) real(r real) {
 	if port == w.v.number {
 		port = 0
 	}
-	name, namedPort := w.hostNames.assign(r, w.v)
+	name, namedPort := w.hostNames.assign(r, w.checkChoice)
 	address := withPort(r.addr, cmp.Or(namedPort, port))
 	if r.unusable {
 		e.Disable()
