@@ -31,7 +31,7 @@ func (s *schedule) set(watches []Watch) {
 	}
 	s.all = all
 	s.sweep()
-	s.env.closer.expect(s.jobs)
+	s.env.budget.expect(s.jobs)
 	s.watched.Store(&all)
 	s.signalChange()
 }

@@ -64,7 +64,7 @@ func afterGoodCheck(t *testing.T, spec Spec, serve func(net.Conn)) *recorded {
 
 func TestGoodCheckClosesNormally(t *testing.T) {
 	const head = "* HTTP/1.1 200 OK\r\n"
-	long := "* " + strings.Repeat("x", 2*maxBody)
+	long := "* " + strings.Repeat("x", maxBody+maxBody/2)
 	lateBanner := func(c net.Conn) {
 		_, _ = io.Copy(io.Discard, c)
 		play(c, []string{"> 220-mail", "> 220 ready"})
@@ -132,27 +132,23 @@ func TestGoodCheckSendsGoAway(t *testing.T) {
 }
 
 func TestCloseAtHighRates(t *testing.T) {
-	for _, tt := range []struct {
-		checks     int // each runs 100 times a second
-		ldirectord bool
-		want       error
-	}{{2, false, io.EOF}, {3, false, unix.ECONNRESET}, {3, true, io.EOF}} {
+	for interval, want := range map[time.Duration]error{3 * time.Second: io.EOF, tick: unix.ECONNRESET} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		target := standIn(t, "127.0.0.1:0", func(c net.Conn) {
 			_, err := c.Read(make([]byte, 1))
 			cancel(err)
 		})
 		var watches []Watch
-		for i := range tt.checks {
-			spec := &Spec{Type: Connect, Target: target, Interval: tick, Timeout: time.Minute, Ldirectord: tt.ldirectord}
+		for i := range 3 {
+			spec := &Spec{Type: Connect, Target: target, Interval: interval, Timeout: time.Minute}
 			spec.Source = netip.AddrFrom4([4]byte{127, 0, 0, byte(1 + i)})
 			watches = append(watches, Watch{ID: ID(fmt.Sprint(i)), Spec: spec})
 		}
 		c := New(Options{})
 		c.Set(watches)
 		_ = c.Run(ctx)
-		if got := context.Cause(ctx); !errors.Is(got, tt.want) {
-			t.Errorf("%d checks, ldirectord %t: the server got %v, want %v", tt.checks, tt.ldirectord, got, tt.want)
+		if got := context.Cause(ctx); !errors.Is(got, want) {
+			t.Errorf("three checks every %v: the server got %v, want %v", interval, got, want)
 		}
 	}
 }

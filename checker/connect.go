@@ -28,7 +28,7 @@ func (p *connectProbe) check(ctx context.Context, t *transcript) Result {
 	if err != nil {
 		return failed(err, connecting, p.spec.Timeout)
 	}
-	if p.env.closer.resets(p.spec) {
+	if p.env.budget.resets(p.spec) {
 		s.linger()
 	}
 	_ = s.Close()
@@ -51,7 +51,6 @@ type ratioProbe struct {
 func newRatioProbe(spec *Spec, whole probe, with buildContext) (probe, error) {
 	light := Spec{Type: Connect, Protocol: "tcp", Target: spec.Target, Mark: spec.Mark, Via: spec.Via, Source: spec.Source, Interval: spec.Interval, Timeout: spec.Timeout}
 	light.ProxyProtocol = spec.ProxyProtocol
-	light.Ldirectord = spec.Ldirectord
 	if spec.Datagrams() {
 		light.Protocol = "udp"
 	}

@@ -270,7 +270,7 @@ func (s *schedule) finishAsync(f *asyncRun, r Result, stack []byte) {
 	switch {
 	case f.phase == reading: // the server closes first, for the reason given at awaitClose
 		s.awaitCloseAsync(f)
-	case r.OK && !s.env.closer.resets(f.job.spec):
+	case r.OK && !s.env.budget.resets(f.job.spec):
 		_ = unix.Shutdown(f.fd, unix.SHUT_WR)
 		s.awaitCloseAsync(f)
 	default:

@@ -38,6 +38,7 @@ type env struct {
 	vrfs  vrfs
 
 	closer closer
+	budget closeBudget
 }
 
 func newEnv() *env {

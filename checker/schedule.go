@@ -148,6 +148,7 @@ func (s *schedule) fire() {
 		s.serve() // if this process was paused, answers may be waiting that arrived in time
 	}
 	now := s.now()
+	s.env.budget.review(now)
 	s.due = s.turns.advance(int64(now/tick), s.due[:0])
 	for _, e := range s.due {
 		switch f := e.run; {

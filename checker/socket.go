@@ -95,7 +95,7 @@ func (e *env) open(ctx context.Context, protocol int, spec *Spec, target netip.A
 	case protocol == unix.IPPROTO_UDP:
 	case spec.Mark == 0:
 		s.closer = &e.closer
-	case protocol == unix.IPPROTO_TCP && !e.closer.resets(spec):
+	case protocol == unix.IPPROTO_TCP && !e.budget.resets(spec):
 		s.closer, s.marked = &e.closer, d
 	default:
 		s.linger() // in place of releasePort

@@ -35,7 +35,7 @@
 //   - validate.go: refuses settings that a type doesn't have, invalid patterns, and programs and files that can't be
 //     used; read_secret.go: password files. director/config/health_check.go has the default interval and timeout
 //   - between_checks.go, syn.go: what the director sends to a real server between two checks
-//   - socket.go, nonblocking.go, read_limit.go, closer.go: the connections of the checks
+//   - socket.go, nonblocking.go, read_limit.go, closer.go, close_budget.go: the connections of the checks
 package checker
 
 import (
