@@ -156,6 +156,6 @@ real = [{ address = "192.168.0.101" }]
 		t.Errorf("the connection on which the client sends first: %v", err)
 	}
 	if pushes(downServer, downClient) == nil {
-		t.Error("the connection on which the server sends first survives, but docs/cluster.md says that it doesn't")
+		t.Error("the connection on which the server sends first survives, but docs/connection-sync.md says that it doesn't")
 	}
 }
