@@ -11,7 +11,13 @@ import (
 // installPage returns the commands of docs/install.md whose block has this name.
 func installPage(t *testing.T, name string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/install.md")
+	return namedBlock(t, "docs/install.md", name)
+}
+
+// namedBlock returns the code block of a page that has name=NAME after its language.
+func namedBlock(t *testing.T, path, name string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../../" + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +26,7 @@ func installPage(t *testing.T, name string) string {
 			return block[3]
 		}
 	}
-	t.Fatalf("docs/install.md has no block %s", name)
+	t.Fatalf("%s has no block %s", path, name)
 	return ""
 }
 
