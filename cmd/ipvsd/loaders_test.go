@@ -21,12 +21,14 @@ var mayLoad = map[string]string{
 	"internal/initfile/init.go writeFarm": "the text is its own",
 	"import.go writeSecrets":              "it compares a file with the text that it would write",
 
+	"internal/ldcommand/conversion.go addOverrides": "importReader has read the text, and OtherMachine opens no file that it names",
+
 	// A daemon that root starts stays root, see docs/security.md.
 	"internal/daemon/format.go LoadAtStart":           "daemon",
 	"config.go isLdirectordFile":                      "daemon",
 	"internal/daemon/late_address.go awaitOwnAddress": "daemon",
 	"internal/ldcommand/file.go read":                 "daemon",
-	"internal/ldcommand/file.go readBesideFile":       "daemon",
+	"internal/ldcommand/file.go readSmallFile":        "daemon",
 	"internal/daemon/process.go noteOtherFile":        "daemon",
 	"internal/ldcommand/command.go checkSyntax":       "the file of a daemon",
 	"internal/ldcommand/command.go load":              "the file of a daemon",
