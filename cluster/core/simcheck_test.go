@@ -229,6 +229,9 @@ func (k *check) seeFree(w *world, g int) {
 		if w.proxy.on {
 			limit += sum(w.plan.timers, waitSwitch)
 		}
+		if w.proxy.on && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.core == nil && n.addrs[g].alone }) {
+			limit += examineMachine // the kernel of a director that was never heard has answered until now
+		}
 		if since := max(s.at, k.touched, w.listeningEnds()); w.now-since > limit {
 			k.fail(w, "nobody holds %s for %s", w.groups[g], w.now-since)
 		}

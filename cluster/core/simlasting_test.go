@@ -286,11 +286,19 @@ func lastingSchedule(w *world, damages []damage) string {
 	if w.plan.n > 2 && !slices.ContainsFunc(w.nodes, h.intact) {
 		w.run(w.now + vainTry)
 	}
-	w.check.calm = true
+	w.check.calm = !slices.ContainsFunc(w.nodes, (*node).delaysVainClaim)
 	for end := w.now + lastingCalm; w.now < end && w.check.failed == ""; w.run(w.now + time.Second) {
 		h.expectService()
 	}
 	return w.check.failed
+}
+
+// delaysVainClaim reports whether a cut-off director without a quorum has yet to claim a group, because it took over too often.
+func (n *node) delaysVainClaim() bool {
+	if n.w.plan.quorum != None || !n.runs() || !n.silent[outer] {
+		return false
+	}
+	return slices.ContainsFunc(n.core.groups, func(g *group) bool { return g.waitReason.Code == HolderSilent })
 }
 
 // keepsLongLifetime reports whether only the kernel serves a VIP of a process that knew of no other director.
