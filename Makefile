@@ -52,6 +52,7 @@ lint: deps-lint
 	shellcheck .ci/run deploy/deps deploy/before-start deploy/secure-directories test/lab/debian-kernel test/lab/fetch-kernel test/releases/exported-names
 	shellcheck deploy/install-pages deploy/in-debian13 deploy/repository deploy/one-director $(addprefix deploy/ldirectord/,daemons preinst postinst prerm postrm etc/init.d/ldirectord)
 	shellcheck --shell bash test/ansible/testdata/server.sh test/packages/install/testdata/go-install.sh
+	shellcheck test/internal/farm/planted-faults
 	shellcheck --shell sh --exclude SC2317 realserver/restore.sh
 	flake8 --max-line-length 140 deploy/ansible test/ansible
 	mypy --strict --cache-dir /dev/null $$(find deploy/ansible -name '*.py')
