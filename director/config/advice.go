@@ -77,12 +77,12 @@ func severalValues(path, key string, v any) string {
 	switch strings.Replace(join(path, key), "pool.real", "virtual.real", 1) {
 	case "virtual.address":
 		if meant := withPortList(joinValues(v)); meant != "" {
-			return fmt.Sprintf("several ports are one text; write address = %q", meant)
+			return fmt.Sprintf("several ports go in one string; write address = %q", meant)
 		}
 		return "a virtual service has one address; write a [[virtual]] for each, with the same pool"
 	case "virtual.pool":
 		if isAddress(fmt.Sprint(list[0])) {
-			return "these are addresses, not the name of a [[pool]]; the key for them is real"
+			return "these are addresses, not the name of a [[pool]]; write real = [...] instead of pool"
 		}
 		return "a virtual service has one pool; name one of them, or a new [[pool]] that has the real servers of all"
 	case "virtual.real.port":
@@ -122,11 +122,11 @@ func wantTables(path string, keys []tableKey, table map[string]any) string {
 		return fmt.Sprintf("the name is not a part of the header; write [[%s]], and name = %q below it", path, name)
 	case []any:
 		if path == "pool" {
-			return fmt.Sprintf("a name is not a key; write [[pool]], and below it name = %q and this list as real", name)
+			return fmt.Sprintf("a pool's name can't be a key; write [[pool]], and below it name = %q and real = [...]", name)
 		}
 	case string:
 		if strings.HasSuffix(path, ".real") && isAddress(v) {
-			return fmt.Sprintf("a name is not a key; "+namedForm, name, v)
+			return fmt.Sprintf("a real server's name can't be a key; "+namedForm, name, v)
 		}
 	}
 	return double

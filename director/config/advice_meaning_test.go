@@ -100,9 +100,9 @@ func TestAdviceInWords(t *testing.T) {
 		{web + `real = { address = "192.0.2.11" }`, "put [ ] around"},
 		{web + `real = ["fd0o:1::11"]`, "is not an IPv6 address"},
 		{web + `pool = ["web", "db"]`, "a virtual service has one pool"},
-		{web + `pool = ["192.0.2.11", "192.0.2.12"]`, "the key for them is real"},
+		{web + `pool = ["192.0.2.11", "192.0.2.12"]`, "write real = [...] instead"},
 		{"[[virtual]]\naddress = [\"192.0.2.10:80\", \"192.0.2.9:80\"]\nreal = [\"192.0.2.11\"]", "write a [[virtual]] for each"},
-		{whole + "[pool]\nweb = [\"192.0.2.11\"]", `name = "web" and this list as real`},
+		{whole + "[pool]\nweb = [\"192.0.2.11\"]", `name = "web" and real = [...]`},
 
 		// A key of the same name in an unrelated table means something else.
 		{whole + "[webhook]\nurl = \"https://example.org/\"\nheaders = { A = \"b\" }", "put a token into its URL"},

@@ -44,9 +44,11 @@ func (b *checkReader) goesToVIP(c *check) bool {
 	case identified(b.virtual.Service) && b.virtual.Service.Protocol == 0:
 		b.keyErrorf(c.raw, "path", "virtual service %q is a firewall mark and has no address to check; %s", b.virtual.Name, instead)
 	case !c.spec.Connects() && c.spec.Type == checker.Connect:
-		b.keyErrorf(c.raw, "path", "a check of type \"connect\" is a ping for udp, as in virtual service %q, and can't carry a firewall mark; use type dns, radius, sip or udp, or %s", b.virtual.Name, instead)
+		b.keyErrorf(c.raw, "path", "a check of type \"connect\" is a ping for udp, as in virtual service %q, "+
+			"and can't go through the VIP; use type dns, radius, sip or udp, or %s", b.virtual.Name, instead)
 	case !c.spec.Connects():
-		b.keyErrorf(c.raw, "path", "a check of type %q, as in virtual service %q, can't carry a firewall mark; use a type that connects, such as \"connect\", or %s", c.spec.Type, b.virtual.Name, instead)
+		b.keyErrorf(c.raw, "path", "a check of type %q, as in virtual service %q, can't go through the VIP; use a type that connects, "+
+			"such as \"connect\", or %s", c.spec.Type, b.virtual.Name, instead)
 	default:
 		return identified(b.virtual.Service)
 	}
@@ -59,7 +61,8 @@ func (b *checkReader) goesToVIP(c *check) bool {
 func (b *checkReader) viaVirtual(c check, real *Real, spec *checker.Spec) {
 	switch {
 	case real.Addr.Addr().Is4() != b.virtual.Service.Addr.Addr().Is4():
-		b.keyErrorf(c.raw, "path", "real server %s has another address family than its virtual service %q, so a check can't take the path of clients' packets; write path = \"direct\" in its [virtual.check]", real.Addr, b.virtual.Name)
+		b.keyErrorf(c.raw, "path", "real server %s has a different address family than its virtual service %q, so a check can't take "+
+			"the path of clients' packets; write path = \"direct\" in its [virtual.check]", real.Addr, b.virtual.Name)
 		return
 	case real.Forward == table.NAT && spec.Datagrams():
 		b.keyErrorf(c.raw, "path", "real server %s has forward = \"nat\", and the kernel sends the same udp client port to the same real server for 5 minutes, so another real server could answer a check; write path = \"direct\" in the [virtual.check] of %q", real.Addr, b.virtual.Name)

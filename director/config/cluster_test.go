@@ -131,8 +131,10 @@ func TestClusterFiles(t *testing.T) {
 			active = ["DIR/script", "arg"]
 			[[cluster.track]]
 			command = "DIR/script"`, nil},
-		{"no key", `key_file = "DIR/none"`, []string{`f:5: key_file: DIR/none does not exist; "ipvsd cluster keygen" writes a key, and all directors need the same one`}},
-		{"a folder", `key_file = "DIR"`, []string{`f:5: key_file: DIR is not a file; "ipvsd cluster keygen" writes one`}},
+		{"no key", `key_file = "DIR/none"`, []string{`f:5: key_file: DIR/none does not exist; copy the cluster key from another director, ` +
+			`or create the first one with "ipvsd cluster keygen -o DIR/none"`}},
+		{"a folder", `key_file = "DIR"`, []string{`f:5: key_file: DIR is not a regular file; ` +
+			`create a cluster key with "ipvsd cluster keygen -o FILE"`}},
 		{"below a file", `key_file = "DIR/key/x"`, []string{`f:5: key_file: DIR/key/x: not a directory; give the user that ipvsd runs as read permission`}},
 		{"programs", `
 			key_file = "DIR/key"
@@ -194,8 +196,9 @@ func TestSignalsProcess(t *testing.T) {
 		weight  int64
 		want    []string // in the warning; none: no warning
 	}{
-		{"/usr/bin/killall\x00-0\x00haproxy", 0, []string{"runs killall as the user ipvsd", "no director can hold the addresses", `process = "NAME"`}},
-		{"/usr/bin/env\x00killall\x00-0\x00haproxy", 20, []string{"runs killall as the user ipvsd", "no address moves"}},
+		{"/usr/bin/killall\x00-0\x00haproxy", 0, []string{"runs killall as the user ipvsd",
+			"no director can be active", `process = "NAME"`}},
+		{"/usr/bin/env\x00killall\x00-0\x00haproxy", 20, []string{"runs killall as the user ipvsd", "there is no failover"}},
 		{"/bin/sh\x00-c\x00kill -0 `cat /run/haproxy.pid`", 0, []string{"runs kill as"}},
 		{"/bin/sh\x00-c\x00/bin/pidof nginx || exit 1", 0, nil},
 		{"/usr/local/bin/check-ps\x00-v", 0, nil},

@@ -26,7 +26,7 @@ func checkSharedGroups(r *diagnostics, raw *rawFile, cfg *Config) {
 		v := &cfg.Virtuals[i]
 		if group, ok := shared[v.Service.Addr.Addr()]; ok {
 			v.HeldByAll = true
-			s := sharedService{r, tables[v.Line], *v, fmt.Sprintf("all directors have this address (group %q)", group)}
+			s := sharedService{r, tables[v.Line], *v, fmt.Sprintf("all directors have this VIP (group %q)", group)}
 			s.checkHashing()
 			s.checkForwarding(cfg.Cluster)
 		}
@@ -73,10 +73,12 @@ func (s sharedService) checkHashing() {
 	case s.Service.Scheduler != "mh":
 		s.fail("scheduler", `%q: %s, and only with "mh" they choose the same real server for a connection; write scheduler = "mh" and %s`, s.Service.Scheduler, s.because, write)
 	case s.Service.RefusesClients():
-		s.fail("scheduler_flags", `"mh-fallback" is missing: %s, and without it each refuses the clients of a real server that is down; write %s`, s.because, write)
+		s.fail("scheduler_flags", `"mh-fallback" is missing: %s, and without this flag each refuses the clients of a real server that `+
+			`is down; write %s`, s.because, write)
 	}
 	if !s.Quiescent {
-		s.fail("quiescent", "%s; removing a real server that is down would move clients of the others, on each director at another time; write quiescent = true", s.because)
+		s.fail("quiescent", "%s; removing a real server that is down would move clients of the others, at a different time on each "+
+			"director; write quiescent = true", s.because)
 	}
 	switch {
 	case s.Service.Timeout == 0:
@@ -86,7 +88,8 @@ func (s sharedService) checkHashing() {
 		s.fail("persistence", `%s, and they don't know each other's persistent clients; leave it out. "mh" without "mh-port" keeps a client on the same real server`, s.because)
 	}
 	if slices.ContainsFunc(s.Reals, func(r Real) bool { return r.AnyCheck(checker.Spec.RequestsWeight) }) {
-		s.fail("check", "%s, and a check that sets weights would change them on each director at another time; write another type", s.because)
+		s.fail("check", "%s, and a check that sets weights would change them at a different time on each director; "+
+			"use a different check type", s.because)
 	}
 	if s.Pool.Damping.MaxFailures > 0 {
 		s.fail("damping", "%s, and each counts only the failures that it sees itself; leave it out", s.because)
@@ -107,11 +110,14 @@ func (s sharedService) checkForwarding(cluster *Cluster) {
 	for _, real := range s.Reals {
 		switch {
 		case cluster.includes(real.Addr.Addr()):
-			s.errorf(real.Line, "address: %s is also a director, and %s, so it would balance the packets that it gets once more; write another machine", real.Addr.Addr(), s.because)
+			s.errorf(real.Line, "address: %s is also a director, and %s, so it would balance forwarded packets a second time; "+
+				"use a machine that is not a director", real.Addr.Addr(), s.because)
 		case real.Forward == table.NAT && !s.SNAT.Enabled:
-			s.errorf(real.Line, `forward: %s, and with "nat" answers must pass through the same one as the request; write forward = "dr" or "tun"`, s.because)
+			s.errorf(real.Line, `forward: %s, and with "nat" replies must pass through the same director as the request; `+
+				`write forward = "dr" or "tun"`, s.because)
 		case real.Forward == table.NAT:
-			s.warnf(s.raw.lineOf("snat"), `snat: %s; a connection breaks when the routers send it to another one, because the real server then sees another address; write forward = "dr" or "tun" to avoid that`, s.because)
+			s.warnf(s.raw.lineOf("snat"), `snat: %s; a connection breaks when the routers send it to a different director, `+
+				`because its source address changes; write forward = "dr" or "tun" to avoid that`, s.because)
 		}
 	}
 }

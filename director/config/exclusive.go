@@ -9,7 +9,7 @@ func (b *virtualReader) exclusive() bool {
 	}
 	for _, key := range []string{"fallback", "min_up", "slow_start", "fail_open", "damping"} {
 		if b.raw.has(key) {
-			b.fail(key, "exclusive = true alone decides which real server gets the clients; leave it out")
+			b.fail(key, "can't be combined with exclusive = true, which chooses the real server itself; leave it out")
 		}
 	}
 	if i := slices.IndexFunc(b.Reals, func(r Real) bool { return r.Tier > 1 }); i >= 0 {
@@ -21,7 +21,7 @@ func (b *virtualReader) exclusive() bool {
 // checkOneService refuses exclusive = true in a table that stands for several virtual services, because each would choose its own writer.
 func checkOneService(r *diagnostics, raw *rawVirtual, services int) {
 	if raw.Exclusive && services > 1 {
-		r.keyErrorf(raw, "exclusive", "needs one address, port and protocol, and this table has %d; "+
+		r.keyErrorf(raw, "exclusive", "needs a single address, port and protocol, but this [[virtual]] has %d combinations; "+
 			"write one, or mark the packets of all in the firewall and write fwmark", services)
 	}
 }
@@ -38,7 +38,7 @@ func checkWritersInCluster(r *diagnostics, cfg *Config) {
 		})
 		if len(groups) != 1 || groups[0].Holders == AllHolders {
 			r.errorf(v.Line, "exclusive: several directors can get the clients of this virtual service, and each would choose its own writer; "+
-				"give its address to a group with one holder. With fwmark, that must be the only group")
+				"put its VIP in a group with holders = \"one\". With fwmark, that must be the only group")
 		}
 	}
 }

@@ -198,7 +198,7 @@ real = [{ address = "192.0.2.11" }, { address = "192.0.2.12" }]
 		t.Fatal(err)
 	}
 	tests := []struct{ name, file, want string }{
-		{"not there", "none.toml", `none.toml: no such file; write it`},
+		{"not there", "none.toml", `none.toml: no such file; create it`},
 		{"directory", ".", `: this is a directory; name the file in it`},
 		{"below a file", "secret.toml/x", `secret.toml/x: not a directory`},
 		{"certificate", "missing-ca.toml", `missing-ca.toml:4: ca_file: `},

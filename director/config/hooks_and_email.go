@@ -68,7 +68,7 @@ func (r *diagnostics) checkRetryPolicy(t *position, p RetryPolicy) {
 func (r *diagnostics) neverRun(t *position, why string, keys ...string) {
 	for _, key := range keys {
 		if t.has(key) {
-			r.warnf(t.lineOf(key), "%s: it never runs, because %s", key, why)
+			r.warnf(t.lineOf(key), "%s: this hook never runs, because %s", key, why)
 		}
 	}
 }

@@ -16,7 +16,8 @@ func TestTooManyRealServers(t *testing.T) {
 		reals = append(reals, fmt.Sprintf(`{ address = "10.0.0.%d" }`, i+1))
 	}
 	_, _, err := Parse("f", []byte("\n[[virtual]]\naddress = \"192.0.2.1:1000-1999\"\nreal = ["+strings.Join(reals, ", ")+"]\n"))
-	if err == nil || !strings.HasPrefix(err.Error(), "f:2: with this virtual service, the file has more than 200,000 real servers") {
+	if err == nil || !strings.HasPrefix(err.Error(),
+		"f:2: with this virtual service, the configuration has more than 200,000 real servers") {
 		t.Errorf("got %v", err)
 	}
 }

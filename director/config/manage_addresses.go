@@ -23,9 +23,9 @@ func checkLeftAddresses(r *diagnostics, raw *rawFile) {
 	const cure = "but manage_addresses = false in %s leaves that to another program; remove one of the two"
 	at := r.at(raw.get("director").lineOf("manage_addresses"))
 	if raw.Cluster != nil {
-		r.errorf(raw.get("cluster").line, "[cluster] moves the addresses between directors, "+cure, at)
+		r.errorf(raw.get("cluster").line, "[cluster] moves the VIPs between directors, "+cure, at)
 	}
 	for i := range raw.VIPs {
-		r.errorf(raw.get("vip").item(i).line, "[[vip]] adds an address, "+cure, at)
+		r.errorf(raw.get("vip").item(i).line, "[[vip]] adds a VIP, "+cure, at)
 	}
 }

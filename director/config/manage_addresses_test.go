@@ -21,8 +21,8 @@ func TestManageAddresses(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	for table, want := range map[string]string{
-		"[[vip]]\naddress = \"192.0.2.10\"\ninterface = \"eth0\"\n": "a:3: [[vip]] adds an address, but manage_addresses = false in line 2",
-		"[cluster]\njoin = [\"192.0.2.1\", \"192.0.2.2\"]\n":        "a:3: [cluster] moves the addresses between directors, but",
+		"[[vip]]\naddress = \"192.0.2.10\"\ninterface = \"eth0\"\n": "a:3: [[vip]] adds a VIP, but manage_addresses = false in line 2",
+		"[cluster]\njoin = [\"192.0.2.1\", \"192.0.2.2\"]\n":        "a:3: [cluster] moves the VIPs between directors, but",
 	} {
 		if _, _, err := Parse("a", []byte(key+table+virtual)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got %v", want, err)

@@ -35,7 +35,7 @@ func fillFromPools(r *diagnostics, raw *rawFile) {
 		case isAddress(*v.Pool):
 			r.keyErrorf(v, "pool", "%q is an address, not the name of a [[pool]]; write real = [%[1]q] instead", *v.Pool)
 		case len(pools) == 0:
-			r.keyErrorf(v, "pool", "the file has no [[pool]]; write one with name = %q and real = [\"192.0.2.11\"]", *v.Pool)
+			r.keyErrorf(v, "pool", "the configuration has no [[pool]]; write one with name = %q and real = [\"192.0.2.11\"]", *v.Pool)
 		default:
 			r.keyErrorf(v, "pool", "no [[pool]] has the name %q; %s", *v.Pool, didYouMean(*v.Pool, slices.Sorted(maps.Keys(pools))))
 		}

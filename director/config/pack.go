@@ -23,7 +23,7 @@ func Unpack(path string, packed json.RawMessage) (*Config, []Warning, error) {
 	here.starting = true
 	r := newDiagnostics(path, here)
 	if err := json.Unmarshal(packed, &r.packed); err != nil || len(r.packed) == 0 {
-		return nil, nil, errors.New("the copy of the file is damaged")
+		return nil, nil, errors.New("the copy of the configuration is damaged")
 	}
 	return r.read(r.packed[0].Text, true)
 }

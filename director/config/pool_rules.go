@@ -101,11 +101,13 @@ func (b *poolReader) checkPercent() {
 	}
 	switch {
 	case b.virtual.Discover != nil:
-		b.keyErrorf(first, "weight", "[virtual.discover] finds weights that are numbers, so the weights in the file can't be percentages; write a number")
+		b.keyErrorf(first, "weight", "[virtual.discover] supplies weights as plain numbers, so the configured weights can't be "+
+			"percentages; write a number")
 	case sum > 100:
 		b.keyErrorf(first, "weight", "the weights of this virtual service add up to %d%%; the maximum is 100%%", sum)
 	case slices.Contains(unweightedSchedulers, b.virtual.Service.Scheduler) && !b.isInvalid(b.raw, "scheduler"):
-		b.keyErrorf(first, "weight", "scheduler = %q doesn't distribute connections by weight; write scheduler = \"wlc\" or \"wrr\", or a number", b.virtual.Service.Scheduler)
+		b.keyErrorf(first, "weight", "scheduler = %q doesn't distribute connections by weight; write scheduler = \"wlc\" or \"wrr\", "+
+			"or a weight that is not a percentage", b.virtual.Service.Scheduler)
 	}
 }
 
@@ -129,7 +131,7 @@ func (b *poolReader) checkBuckets() {
 	scheduler := b.virtual.Service.Scheduler
 	if n, buckets := len(b.virtual.Reals), pool.Buckets(scheduler); buckets > 0 && n > buckets {
 		b.warnf(b.raw.lineOf("scheduler"), "scheduler: %q has %d buckets, so %d of the %d real servers get no clients; %s",
-			scheduler, buckets, n-buckets, n, `use fewer, or another scheduler ("mh" has 4093)`)
+			scheduler, buckets, n-buckets, n, `use fewer real servers, or a different scheduler ("mh" has 4093)`)
 	}
 }
 
@@ -163,7 +165,7 @@ func (b *poolReader) slowStart() time.Duration {
 	case d < minSlowStart || d > maxSlowStart:
 		b.keyErrorf(b.raw, "slow_start", "%q is out of range; write \"0s\" for none, or \"1s\" to \"1h\"", d)
 	case !b.check.Checked():
-		b.keyErrorf(b.raw, "slow_start", "with check type %q no real server ever comes up; leave it out", b.check)
+		b.keyErrorf(b.raw, "slow_start", "with check type %q no real server ever changes from down to up; leave it out", b.check)
 	case b.isInvalid(b.raw, "scheduler"):
 	case slices.Contains(unweightedSchedulers, scheduler):
 		b.keyErrorf(b.raw, "slow_start", "scheduler = %q doesn't distribute connections by weight; write scheduler = \"wlc\" or \"wrr\", or leave it out", scheduler)
@@ -191,10 +193,12 @@ func (b *poolReader) failOpen() pool.FailOpen {
 	case !b.check.Checked():
 		b.keyErrorf(b.raw, "fail_open", "with check type %q no real server ever fails; leave it out", b.check)
 	case !b.isInvalid(raw, "within") && f.Within < spread:
-		b.keyErrorf(raw, "within", "%q is too short: with a check every %s and a timeout of %s it can take %q to detect that all have failed; write that or more",
+		b.keyErrorf(raw, "within", "%q is too short: with a check every %s and a timeout of %s it can take %q to detect that all real "+
+			"servers have failed; write at least that time",
 			f.Within, slowest.Interval, slowest.Timeout, spread)
 	case !b.isInvalid(raw, "hold") && !b.isInvalid(raw, "within") && f.Hold < f.Within:
-		b.keyErrorf(raw, "hold", "%q is shorter than within = %q, so fail_open would start again at once; write that or more", f.Hold, f.Within)
+		b.keyErrorf(raw, "hold", "%q is shorter than within = %q, so fail_open would start again at once; "+
+			"make hold at least as long as within", f.Hold, f.Within)
 	}
 	return f
 }
@@ -218,7 +222,8 @@ func (b *poolReader) damping() pool.Damping {
 		b.keyErrorf(raw, "within", "%q is too short: a real server can't go down more than %d times in it with a check every %s; write %q or more",
 			d.Within, d.MaxFailures, interval, interval*time.Duration(d.MaxFailures))
 	case !b.isInvalid(raw, "calm") && d.StableTime < interval:
-		b.keyErrorf(raw, "calm", "%q is shorter than the check interval of %s, so it would have no effect; write that or more", d.StableTime, interval)
+		b.keyErrorf(raw, "calm", "%q is shorter than the check interval of %s, so it would have no effect; "+
+			"write at least the interval", d.StableTime, interval)
 	}
 	return d
 }

@@ -108,7 +108,8 @@ func (b *clusterReader) track(at *position, t *Track) bool {
 		switch {
 		case !at.has(key):
 		case t.Kind != "":
-			b.keyErrorf(at, key, "and there is %s in %s; write a [[cluster.track]] for each", t.Kind, b.at(at.lineOf(string(t.Kind))))
+			b.keyErrorf(at, key, "can't be combined with %s in %s; "+
+				"write a [[cluster.track]] for each", t.Kind, b.at(at.lineOf(string(t.Kind))))
 		default:
 			t.Kind = TrackKind(key)
 		}
@@ -133,7 +134,8 @@ func (b *clusterReader) track(at *position, t *Track) bool {
 	b.limit(at, "weight", t.Weight, 0, 254)
 	switch {
 	case t.Kind == TrackGateway && t.Weight == 0:
-		b.warnf(at.lineOf("weight"), "weight: 0 means that no director can hold the addresses while the gateway itself is down; write %d, so that it only lowers the priority", sharedFaultWeight)
+		b.warnf(at.lineOf("weight"), "weight: 0 means that no director can be active while the gateway itself is down; "+
+			"write %d, so that it only lowers the priority", sharedFaultWeight)
 	case t.Kind == TrackInterface && !at.has("weight"):
 		t.Weight = 0
 	case t.Kind == TrackFile && !at.has("weight"):
@@ -160,9 +162,9 @@ func SignalsProcess(command string, weight int64) string {
 	if m == nil {
 		return ""
 	}
-	effect := "this track always fails, on every director, so no address moves when the process ends"
+	effect := "this tracked condition always fails, on every director, so there is no failover when the process ends"
 	if weight == 0 {
-		effect = "this track always fails, and with weight = 0 no director can hold the addresses"
+		effect = "this tracked condition always fails, and with weight = 0 no director can be active"
 	}
 	return fmt.Sprintf("ipvsd's systemd unit runs %s as the user ipvsd, which can't signal processes of other users: %s; "+
 		`to look for a process, write process = "NAME" instead of command, with the whole name that "ps -e" shows`, m[1], effect)
@@ -173,7 +175,7 @@ func (b *clusterReader) checkProcess(at *position, name string) {
 	case name == "" || strings.ContainsAny(name, "/\x00"):
 		b.keyErrorf(at, "process", "%q is not a program's name; write the one that \"ps -e\" shows, such as process = \"haproxy\"", name)
 	case b.here != nil && checker.ProcessesHidden("/proc"):
-		b.warnf(at.lineOf("process"), "process: /proc hides the processes of other users, so this track has no result; "+
+		b.warnf(at.lineOf("process"), "process: /proc hides the processes of other users, so ipvsd can't check this tracked condition; "+
 			"for ipvsd.service, write ProtectProc=default in a drop-in, and mount /proc without hidepid")
 	}
 }
@@ -234,7 +236,7 @@ func (r *diagnostics) trackCheck(into *checker.Spec, v any, at *position) string
 		case key == "path":
 			problems = append(problems, "path: is only for real servers; leave it out")
 		default:
-			problems = append(problems, key+": write it beside check, in the [[cluster.track]]")
+			problems = append(problems, key+": write it directly in the [[cluster.track]], not inside check")
 		}
 	}
 	protocol := table.TCP

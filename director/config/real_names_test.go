@@ -85,7 +85,7 @@ func TestWarningsOfTheShortForm(t *testing.T) {
 	for text, want := range map[string]string{
 		pool + "[[vip]]\naddress = '192.0.2.10'":            "1: no virtual service uses this pool",
 		"[[pool]]\nname = 'web'\nreal = []\n" + virtual:     "6: pool: it has no real server",
-		pool + virtual + "check.type = 'http'":              `4: check: it goes to each port, and type = "http" doesn't fit port 443`,
+		pool + virtual + "check.type = 'http'":              `4: check: it runs on each port, and type = "http" is wrong for port 443`,
 		pool + virtual + "check = {type='http', port=80}":   "",
 		pool + virtual + "discover.dns = 'web.example.org'": "",
 	} {
@@ -102,7 +102,8 @@ func TestPoolCountsForTheLimit(t *testing.T) {
 	for i := range 201 {
 		text += fmt.Sprintf("'10.0.0.%d',", i+1)
 	}
-	if _, _, err := Parse("f", []byte(text+"]")); !strings.Contains(fmt.Sprint(err), "f:1: with this virtual service, the file has more than 200,000") {
+	if _, _, err := Parse("f", []byte(text+"]")); !strings.Contains(fmt.Sprint(err),
+		"f:1: with this virtual service, the configuration has more than 200,000") {
 		t.Error(err)
 	}
 }

@@ -60,7 +60,7 @@ func (c *Config) WithReals(changes []RealChange) (*Config, []Refusal) {
 	}
 	for key, list := range byService {
 		for _, ch := range list {
-			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is not a virtual service of the file", key)})
+			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is not a virtual service in the configuration", key)})
 		}
 	}
 	if viaVIP { // checkServices writes the marks into the checks
@@ -109,13 +109,16 @@ func (c *Config) change(v *Virtual, changes []RealChange) []Refusal {
 			}
 			delete(removed, addr)
 		case v.Fallback != nil && v.Fallback.Addr == addr:
-			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is the fallback of %s; only the file can make it a real server, too", addr, v.Name)})
+			refused = append(refused, Refusal{ch, fmt.Sprintf(
+				"%s is the fallback of %s; to make it a real server too, add it to the configuration file", addr, v.Name)})
 		case c.syncs() && table.FamilyOf(addr.Addr()) != v.Service.Family:
-			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is not %s as %s, and %s", addr.Addr(), v.Service.Family, v.Name, otherFamilySynced)})
+			refused = append(refused, Refusal{ch, fmt.Sprintf("%s is not %s like virtual service %s, "+
+				"and %s", addr.Addr(), v.Service.Family, v.Name, otherFamilySynced)})
 		case len(v.checks) == 0: // a program has made it, not the loader
 			refused = append(refused, Refusal{ch, fmt.Sprintf("%s has no check for new real servers", v.Name)})
 		case percent:
-			refused = append(refused, Refusal{ch, fmt.Sprintf("the weights of %s are percentages, which add up to 100%%; write %s into the file", v.Name, addr)})
+			refused = append(refused, Refusal{ch, fmt.Sprintf("the weights of %s are percentages, which add up to 100%%; "+
+				"add %s to the configuration file", v.Name, addr)})
 		default:
 			real, problem := reader.added(v.Line, ch)
 			if problem != "" {

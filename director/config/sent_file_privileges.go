@@ -115,7 +115,7 @@ func NewPrivileges(present *Config, sent []byte) Errors {
 		case passesCapabilities:
 			what = "capabilities for programs"
 		}
-		text := fmt.Sprintf("%s: another director can't introduce %s here; %s", u.key, what, cure)
+		text := fmt.Sprintf("%s: for security, a configuration sent by another director can't add %s; %s", u.key, what, cure)
 		out = append(out, Problem{File: present.File, Line: u.line, Text: text})
 	}
 	slices.SortFunc(out, func(a, b Problem) int { return cmp.Or(a.Line-b.Line, cmp.Compare(a.Text, b.Text)) })

@@ -38,7 +38,7 @@ func warnPitfalls(r *diagnostics, cfg *Config) {
 		}
 		if v.Service.Timeout > 0 && cfg.Cluster != nil && slices.ContainsFunc(v.Reals, cfg.Cluster.isDirectRealServer) {
 			r.warnf(v.Line, `persistence: a real server is a director, too, so a client that connects during a failover can move to `+
-				`another server for good; without persistence, scheduler = "mh" with scheduler_flags = ["mh-fallback"] brings it back`)
+				`another server permanently; without persistence, scheduler = "mh" with scheduler_flags = ["mh-fallback"] brings it back`)
 		}
 		for _, real := range v.Reals {
 			if v.Service.Family == table.IPv6 && real.Addr.Addr().Is4() && real.Forward == table.Tun && real.Tunnel == (table.Tunnel{}) {
@@ -76,8 +76,8 @@ func warnTrackStoppedByHook(r *diagnostics, c *Cluster) {
 	for _, t := range c.Tracks {
 		isTracked := func(word string) bool { return strings.TrimSuffix(path.Base(word), ".service") == t.Process }
 		if t.Process != "" && slices.ContainsFunc(words, isTracked) {
-			r.warnf(t.Line, "process: the hook standby stops %q, so this track fails on every standby, and none takes over when the "+
-				"program crashes; let it run on all directors, or leave the track out", t.Process)
+			r.warnf(t.Line, "process: the standby hook stops %q, so this tracked condition fails on every standby, "+
+				"and none takes over when the program crashes; let it run on all directors, or remove this [[cluster.track]]", t.Process)
 		}
 	}
 }

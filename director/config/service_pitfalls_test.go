@@ -32,8 +32,8 @@ func TestPitfalls(t *testing.T) {
 		{"persistent on others", sticky + two, ""},
 		{"IPv6 in IPv4", web6 + `real = ["192.0.2.11"]`, "4: address: an IPv4 real server"},
 		{"IPv6 in IPv6", web6 + `real = ["2001:db8::11"]`, ""},
-		{"tracked and stopped", cluster + `standby = ["/usr/bin/systemctl", "stop", "nginx.service"]`, "4: process: the hook standby"},
-		{"by an init script", cluster + `standby = ["/etc/init.d/nginx", "stop"]`, "4: process: the hook standby"},
+		{"tracked and stopped", cluster + `standby = ["/usr/bin/systemctl", "stop", "nginx.service"]`, "4: process: the standby hook"},
+		{"by an init script", cluster + `standby = ["/etc/init.d/nginx", "stop"]`, "4: process: the standby hook"},
 		{"tracked and reloaded", cluster + `standby = ["/usr/bin/systemctl", "reload", "nginx.service"]`, ""},
 		{"another program is stopped", cluster + `standby = ["/usr/bin/systemctl", "stop", "nginx-exporter"]`, ""},
 	} {

@@ -56,8 +56,8 @@ func ownPlaces(text []byte, whole bool) (ownParts, Errors) {
 			}
 			n := max(table.lineOf(key), 1)
 			if name, _, _ := strings.Cut(lines[n-1], "="); strings.TrimSpace(name) != key || whole && !valid(lines[n-1]+"\n") {
-				const format = "%s belongs to one director; write it on a line of its own below %s, with its whole value, " +
-					"so that the others can keep theirs"
+				const format = "%s is a per-director setting; write it and its whole value on a line of its own below %s, " +
+					"so that each director can keep its own value"
 				problems = append(problems, Problem{Line: n, Text: fmt.Sprintf(format, key, header(at.table))})
 			}
 			place := ownPlace{at.table, at.group, key}
@@ -89,7 +89,7 @@ func ownPlaces(text []byte, whole bool) (ownParts, Errors) {
 func KeepOwnSettings(present, sent []byte) (text []byte, lines []int, err error) {
 	mine, problems := ownPlaces(present, true)
 	if len(problems) > 0 {
-		return nil, nil, fmt.Errorf("line %d of this director's present file: %s", problems[0].Line, problems[0].Text)
+		return nil, nil, fmt.Errorf("line %d of this director's current configuration file: %s", problems[0].Line, problems[0].Text)
 	}
 	theirs, problems := ownPlaces(sent, true)
 	if len(problems) > 0 {
@@ -102,7 +102,7 @@ func KeepOwnSettings(present, sent []byte) (text []byte, lines []int, err error)
 		return at.group != "" && theirs.lines[ownPlace{table: at.table, group: at.group}] == 0
 	})
 	if len(problems) > 0 || !reflect.DeepEqual(kept.values, mine.values) {
-		return nil, nil, Errors{{Text: "this director can't keep its own settings in this file; " +
+		return nil, nil, Errors{{Text: "this director can't merge its per-director settings into this configuration; " +
 			"write [cluster], [cluster.sync], [[group]], [director] and [http] as headers, with one key on each line"}}
 	}
 	return text, lines, nil

@@ -26,14 +26,17 @@ func TestKeepOwnSettings(t *testing.T) {
 			"",
 		},
 		{"none has any", "[check]\nfall = 1\n", "[check]\nfall = 2\n", "[check]\nfall = 2\n", ""},
-		{"not on lines of their own", "[check]\n", "cluster = { join = [], name = \"lb1\" }\n", "", "name belongs to one director; write it on a line of its own below [cluster]"},
-		{"dotted", "[check]\n", "director.state_dir = \"/etc\"\n", "", "state_dir belongs to one director"},
-		{"quoted", "[check]\n", "[director]\n\"state_dir\" = \"/etc\"\n", "", "state_dir belongs to one director"},
-		{"several lines", "[check]\n", "[director]\nstate_dir = '''\nclean_stop = true\n# '''\n", "", "with its whole value"},
-		{"several lines here", "[cluster]\nname = '''\nlb2'''\n", "[cluster]\n", "", "line 2 of this director's present file: name belongs"},
-		{"end of a text", "[check]\n", "http = { a = '''\nlisten = 1 # ''', listen = ':1' }\n", "", "can't keep its own settings"},
+		{"not on lines of their own", "[check]\n", "cluster = { join = [], name = \"lb1\" }\n", "", "name is a per-director setting; " +
+			"write it and its whole value on a line of its own below [cluster]"},
+		{"dotted", "[check]\n", "director.state_dir = \"/etc\"\n", "", "state_dir is a per-director setting"},
+		{"quoted", "[check]\n", "[director]\n\"state_dir\" = \"/etc\"\n", "", "state_dir is a per-director setting"},
+		{"several lines", "[check]\n", "[director]\nstate_dir = '''\nclean_stop = true\n# '''\n", "", "and its whole value"},
+		{"several lines here", "[cluster]\nname = '''\nlb2'''\n", "[cluster]\n", "",
+			"line 2 of this director's current configuration file: name is a per-director"},
+		{"end of a text", "[check]\n", "http = { a = '''\nlisten = 1 # ''', listen = ':1' }\n", "", "can't merge its per-director settings"},
 		{"too deep", "[check]\n", "a = " + strings.Repeat("[", 1<<20), "", "nested more than"},
-		{"list in a line", "[check]\n", "group = [{ name = \"a\", priority = 1 }]\n", "", "priority belongs to one director; write it on a line of its own below [[group]]"},
+		{"list in a line", "[check]\n", "group = [{ name = \"a\", priority = 1 }]\n", "", "priority is a per-director setting; " +
+			"write it and its whole value on a line of its own below [[group]]"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -48,10 +48,11 @@ func TestUnservable(t *testing.T) {
 		{"network of a [[vip]]", web + real("192.0.2.0") + subnet, ":3: address: in 192.0.2.0/25"},
 		{"255 in a larger subnet", virtual("10.1.0.255:80") + one, ""},
 
-		{"check of the VIP", web + real("192.0.2.11", `check = { address = "192.0.2.10" }`), ":3: check: it connects to this virtual service"},
+		{"check of the VIP", web + real("192.0.2.11", `check = { address = "192.0.2.10" }`),
+			":3: check: it connects to the virtual service itself"},
 		{"check through the VIP", web + "check = { path = \"vip\" }\n" + one, ""},
 		{"check from loopback", web + "check = { source = \"127.0.0.1\" }\n" + one, ":4: check: no packet from"},
-		{"no body", web + "check = { type = \"http\", status = 204, receive = \"ok\" }\n" + one, ":4: check: an answer with status 204"},
+		{"no body", web + "check = { type = \"http\", status = 204, receive = \"ok\" }\n" + one, ":4: check: a response with status 204"},
 		{"http to 443", virtual("192.0.2.10:443") + "check = { type = \"http\" }\n" + one + real("192.0.2.12"), `:1: check: type = "http"`},
 		{"http to 80 for 443", virtual("192.0.2.10:443") + "check = { type = \"http\", port = 80 }\n" + one, ""},
 		{"https to 80", web + "check = { type = \"https\" }\n" + one, `:1: check: type = "https" uses TLS`},

@@ -28,7 +28,7 @@ func warnUnused(r *diagnostics, raw *rawFile, cfg *Config) {
 	r.warnUnusedRetries(raw.get("hooks"), cfg.Hooks.RetryPolicy, hasHooks)
 	if c := cfg.Cluster; c != nil {
 		if hooks := raw.get("cluster").get("hooks"); c.Hooks.Required { // it uses retry_interval even with retries = 0
-			r.unusedIf(c.Hooks.Active == "", hooks, "required", "without the hook active")
+			r.unusedIf(c.Hooks.Active == "", hooks, "required", "without an \"active\" hook")
 		} else {
 			r.warnUnusedRetries(hooks, c.Hooks.RetryPolicy, c.Hooks != RoleHooks{RetryPolicy: c.Hooks.RetryPolicy})
 		}
@@ -59,15 +59,15 @@ func (r *diagnostics) warnUnusedEmail(t *position, cfg *Config, defaults Email) 
 	hasRecipients := len(e.To) > 0 || slices.ContainsFunc(cfg.Virtuals, func(v Virtual) bool { return len(v.Email) > 0 })
 	prepared := e.From != "" || e.SMTP != defaults.SMTP || e.Login != "" || e.Repeat > 0
 	if t != nil && !hasRecipients && (prepared || len(t.keys) == 0) {
-		r.warnf(t.line, "[email] has no recipient in to, so no mail is sent")
+		r.warnf(t.line, "[email] has no recipient in \"to\", so no mail is sent")
 	}
-	r.unusedIf(e.RoleChanges && len(e.To) == 0, t, "role_changes", "without recipients in to")
-	r.unusedIf(e.Repeat > 0 && !slices.Contains(e.Only, Running), t, "repeat", `without "running" in only`)
+	r.unusedIf(e.RoleChanges && len(e.To) == 0, t, "role_changes", `without recipients in "to"`)
+	r.unusedIf(e.Repeat > 0 && !slices.Contains(e.Only, Running), t, "repeat", `unless the list "only" contains "running"`)
 }
 
 func (r *diagnostics) warnUnusedRetries(t *position, p RetryPolicy, hasProgram bool) {
 	if p != defaultRetryPolicy && !hasProgram {
-		r.warnf(t.line, "there is no hook to which the timeout and the retries of this table apply")
+		r.warnf(t.line, "the timeout and retry settings have no effect, because there is no hook that uses them")
 	}
 	r.unusedIf(p.Retries == 0 && p.RetryInterval != defaultRetryPolicy.RetryInterval, t, "retry_interval", "with retries = 0")
 }
@@ -90,7 +90,7 @@ func (r *diagnostics) warnUnusedByScheduler(v *Virtual) {
 		unread = table.Sched3
 	}
 	if v.Service.Flags&unread != 0 && slices.Contains(schedulers, name) {
-		r.warnf(v.Line, "scheduler_flags: one of them has no effect with scheduler = %q", name)
+		r.warnf(v.Line, "scheduler_flags: one of the flags has no effect with scheduler = %q", name)
 	}
 	if name != "rr" && name != "lc" && name != "dh" {
 		return

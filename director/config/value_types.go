@@ -38,7 +38,7 @@ func wantText(key string, v any) string {
 		return fmt.Sprintf("a number must be text here; put it in quotes: %s = \"…\"", key)
 	case []any:
 		if len(v) == 1 && reflect.TypeOf(v[0]).Kind() == reflect.String {
-			return fmt.Sprintf("a list must be one text here; write %s", example(key, fmt.Sprintf("%s = %q", key, v[0])))
+			return fmt.Sprintf("this must be one string, not a list; write %s", example(key, fmt.Sprintf("%s = %q", key, v[0])))
 		}
 	}
 	return fmt.Sprintf("%s must be text; write %s = \"…\"", show(v), key)
@@ -213,7 +213,7 @@ func (h *headers) read(key string, v any) string {
 		text, ok := table[name].(string)
 		switch {
 		case name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }): // RFC 9110
-			return fmt.Sprintf("%q is not the name of a header; letters, digits and hyphens are", name)
+			return fmt.Sprintf("%q is not the name of a header; use letters, digits and hyphens", name)
 		case !ok:
 			return fmt.Sprintf("%s: %s is not text; write the header's value in quotes", name, show(table[name]))
 		case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):

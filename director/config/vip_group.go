@@ -28,7 +28,7 @@ const (
 
 func (h *Holders) read(key string, v any) string {
 	if readWord(h, key, v, OneHolder, AllHolders) != "" {
-		return fmt.Sprintf(`%s: write "one", or "all" for addresses that routers spread over all directors`, show(v))
+		return fmt.Sprintf(`%s: write "one", or "all" for VIPs that routers spread over all directors`, show(v))
 	}
 	return ""
 }
@@ -67,7 +67,7 @@ func readGroups(r *diagnostics, raw *rawFile, cluster *Cluster, vips []netip.Add
 	}
 	if cluster == nil {
 		if len(list) > 0 && !raw.has("cluster") {
-			r.warnf(list[0].Line, "without [cluster] there is a single director, which holds all addresses; this [[group]] has no effect")
+			r.warnf(list[0].Line, "without [cluster] there is a single director, which has all VIPs; this [[group]] has no effect")
 		}
 		return nil
 	}
@@ -90,7 +90,7 @@ func checkGroupName(r *diagnostics, t *position, name string, names map[string]i
 	case p != "":
 		r.keyErrorf(t, "name", "%s", p)
 	case name == DefaultGroup:
-		r.keyErrorf(t, "name", "%q is reserved for the group of all addresses that are in no [[group]]; write another name", name)
+		r.keyErrorf(t, "name", "%q is reserved for the group of all VIPs that are in no [[group]]; write a different name", name)
 	case was:
 		r.keyErrorf(t, "name", "%q is already the name of the group in %s; give each its own", name, r.at(line))
 	default:
@@ -117,7 +117,7 @@ func readGroupVIPs(r *diagnostics, t *position, all []netip.Addr, isVIP map[neti
 		}
 	}
 	if len(list) == 0 && !r.isInvalid(t, "vips") {
-		r.keyErrorf(t, "vips", "no address; write the addresses that move together, such as vips = [\"192.0.2.10\"]")
+		r.keyErrorf(t, "vips", "no address; write the VIPs that move together, such as vips = [\"192.0.2.10\"]")
 	}
 	return list
 }

@@ -34,10 +34,10 @@ func checkVIPInterfaces(r *diagnostics, raw *rawFile, cfg *Config) {
 			r.keyErrorf(t, "interface", "missing, and %v, such as interface = \"eth0\"", err)
 		case name == "":
 		case len(fit) == 0:
-			r.warnf(t.line, "interface: missing, and no interface has a subnet with %s, so it follows the default route to %s; "+
-				"write interface = %q if that is right", addr, name, name)
+			r.warnf(t.line, "interface: missing, and no interface has a subnet with %s, "+
+				"so the VIP goes on %s, which has the default route; write interface = %q if that is right", addr, name, name)
 		case len(fit) > 1:
-			r.warnf(t.line, "interface: missing, and the subnets of %s fit %s equally well, so it goes on %s now; "+
+			r.warnf(t.line, "interface: missing, and the subnets of %s fit %s equally well, so the VIP goes on %s now; "+
 				"write interface = %q if that is right", words(fit), addr, name, name)
 		}
 	}

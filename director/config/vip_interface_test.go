@@ -33,8 +33,9 @@ func TestVIPWithoutInterface(t *testing.T) {
 		{address: "10.1.0.1/24"},   // the smaller subnet, and not in another VRF
 		{address: "172.17.0.1/24"}, // only one VRF has it
 		{address: "192.0.2.3"},     // the machine's own
-		{address: "10.2.0.1/24", warning: `the subnets of eth1 and eth2 fit 10.2.0.1 equally well, so it goes on eth1 now`},
-		{address: "203.0.113.1", warning: "no interface has a subnet with 203.0.113.1, so it follows the default route to eth0"},
+		{address: "10.2.0.1/24", warning: `the subnets of eth1 and eth2 fit 10.2.0.1 equally well, so the VIP goes on eth1 now`},
+		{address: "203.0.113.1", warning: "no interface has a subnet with 203.0.113.1, " +
+			"so the VIP goes on eth0, which has the default route"},
 		{address: "203.0.113.1/24", problem: "no interface has a subnet with 203.0.113.1: set its interface"},
 		{address: "198.51.100.9/24", problem: "no interface has a subnet with 198.51.100.9"}, // only the VIP itself
 		{address: "2001:db8:1::1", problem: "there is no default route"},

@@ -116,7 +116,8 @@ func withoutURLs(p Problem, urls []urlInFile) string {
 	for _, u := range urls {
 		for i := 0; u.line == p.Line && i+piece <= len(u.rest); i++ {
 			if strings.Contains(p.Text, u.rest[i:i+piece]) {
-				return `this line has a mistake, and its URL may be a secret; a webhook is written as url = "https://…" below [webhook]`
+				return `this line has an error, which is not shown because the URL may be a secret; ` +
+					`a webhook is written as url = "https://…" below [webhook]`
 			}
 		}
 	}
