@@ -94,7 +94,7 @@ func parseWeights(source, line string, strict bool) Result {
 	why = sample([]byte(why))
 	switch {
 	case unknown && (!known || strict):
-		return bad(source + quote(shortened(line)) + `; known are up, ready, drain, maint, down, fail, stopped and "75%"`)
+		return bad(source + quote(shortened(line)) + `; expected one of up, ready, drain, maint, down, fail, stopped and "75%"`)
 	case !known:
 		return bad(source + "nothing")
 	case down != "":

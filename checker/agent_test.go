@@ -31,10 +31,10 @@ func TestAgentSays(t *testing.T) {
 		{"stopped", false, 0, "the agent answers stopped"},
 		{"", false, 0, "the agent answers nothing"},
 		{"# hello", false, 0, "the agent answers nothing"},
-		{"75", false, 0, `the agent answers "75"; known are up, ready, drain, maint, down, fail, stopped and "75%"`},
-		{"-1%", false, 0, `the agent answers "-1%"; known are up, ready, drain, maint, down, fail, stopped and "75%"`},
-		{"99999%", false, 0, `the agent answers "99999%"; known are up, ready, drain, maint, down, fail, stopped and "75%"`},
-		{"HTTP/1.1 200 OK", false, 0, `the agent answers "HTTP/1.1 200 OK"; known are up, ready, drain, maint, down, fail, stopped and "75%"`},
+		{"75", false, 0, `the agent answers "75"; expected one of up, ready, drain, maint, down, fail, stopped and "75%"`},
+		{"-1%", false, 0, `the agent answers "-1%"; expected one of up, ready, drain, maint, down, fail, stopped and "75%"`},
+		{"99999%", false, 0, `the agent answers "99999%"; expected one of up, ready, drain, maint, down, fail, stopped and "75%"`},
+		{"HTTP/1.1 200 OK", false, 0, `the agent answers "HTTP/1.1 200 OK"; expected one of up, ready, drain, maint, down, fail, stopped and "75%"`},
 	} {
 		r := parseWeightLine("the agent answers ", tt.line)
 		if r.OK != tt.ok || r.HasWeight != tt.ok || r.Percent != tt.percent || r.Reason != tt.reason {

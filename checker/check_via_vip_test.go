@@ -147,7 +147,7 @@ func TestMarkedSource(t *testing.T) {
 		spec.Target, spec.Via = netip.MustParseAddrPort("127.0.0.1:9"), netip.MustParseAddrPort("127.0.0.2:0")
 		spec.Mark, spec.Timeout = 1, time.Second
 		r := Once(t.Context(), spec, new(strings.Builder))
-		if !r.Void || !strings.Contains(r.Reason, "no address towards 127.0.0.2 but the virtual one, 127.0.0.1") {
+		if !r.Void || !strings.Contains(r.Reason, "only source address toward 127.0.0.2 is the VIP 127.0.0.1") {
 			t.Errorf("%s: got %+v", spec.Type, r)
 		}
 	}

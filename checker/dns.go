@@ -46,7 +46,7 @@ func (v *problems) dns(s Spec) {
 		v.add("request", "%v", err)
 	}
 	if t, ok := dns.StringToType[s.Record]; !ok || t == dns.TypeNone || t == dns.TypeOPT || t >= 128 && t < 256 {
-		v.add("record", `%q is no type of record to ask for; write "A", "AAAA", "MX", "NS", "SOA", "TXT", …`, s.Record)
+		v.add("record", `%q is not a DNS record type; write "A", "AAAA", "MX", "NS", "SOA", "TXT", …`, s.Record)
 	}
 }
 
@@ -59,7 +59,7 @@ func dnsQuestion(s *Spec) (*dns.Msg, error) {
 		}
 	}
 	if _, ok := dns.IsDomainName(name); !ok || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return nil, fmt.Errorf("%q is no name to ask for", name)
+		return nil, fmt.Errorf("%q is not a valid DNS name", name)
 	}
 	return new(dns.Msg).SetQuestion(dns.Fqdn(name), dns.StringToType[s.Record]), nil
 }
@@ -181,7 +181,7 @@ func (p *dnsProbe) packet() (uint16, []byte, error) {
 
 const (
 	errNotDNS    = unexpectedReply("not a DNS answer")
-	errOtherDNS  = unexpectedReply("the answer to another query")
+	errOtherDNS  = unexpectedReply("an answer to a different query")
 	errTruncated = unexpectedReply("a truncated answer")
 )
 

@@ -130,7 +130,7 @@ func TestDNS(t *testing.T) {
 			serve: func(q []byte) [][]byte { return append(other(q), found(q)...) },
 		},
 		datagramTrial{
-			name: "another question's", with: func(s *Spec) { s.Timeout = quickTimeout }, reason: "timeout after 300ms while waiting for the answer; received the answer to another query",
+			name: "another question's", with: func(s *Spec) { s.Timeout = quickTimeout }, reason: "timeout after 300ms while waiting for the answer; received an answer to a different query",
 			serve: dnsReply(func(q *dns.Msg) *dns.Msg {
 				q.Question[0].Name = "a.example.org."
 				return zone("a.example.org. A 192.0.2.2")(q)

@@ -18,7 +18,7 @@ func TestFile(t *testing.T) {
 		{"weight", "50%\nmore\n", Result{OK: true, HasWeight: true, Percent: 50, Reason: "FILE has 50%"}},
 		{"down", "down # disk full", Result{Reason: "FILE has down: disk full"}},
 		{"empty", "", Result{OK: true, HasWeight: true, Percent: 100, Reason: "FILE has up"}},
-		{"wrong", "half\n", Result{Reason: `FILE has "half"; known are up, ready, drain, maint, down, fail, stopped and "75%"`}},
+		{"wrong", "half\n", Result{Reason: `FILE has "half"; expected one of up, ready, drain, maint, down, fail, stopped and "75%"`}},
 		{"missing", "", Result{OK: true, HasWeight: true, Percent: 100, Reason: "FILE does not exist: full weight"}},
 		{"directory", "", Result{Void: true, Reason: "read FILE: is a directory"}},
 	} {

@@ -27,7 +27,7 @@ func (v *problems) ftp(s Spec) {
 		v.password(s)
 	}
 	if s.Receive != "" && s.Request == "" {
-		v.add("receive", "needs request, the file to fetch that must match it")
+		v.add("receive", "needs request, the file to fetch and compare with this pattern")
 	}
 	v.oneLine("request", s.Request)
 }

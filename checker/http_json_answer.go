@@ -52,7 +52,7 @@ func jsonPath(text string) []string {
 func (v *problems) json(s Spec) {
 	if s.JSONField == "" {
 		if s.JSONValue != "" {
-			v.add("json_value", "needs json_field, the field that must have it")
+			v.add("json_value", "needs json_field, the field that must have this value")
 		}
 		return
 	}

@@ -248,7 +248,7 @@ func TestMySQLReady(t *testing.T) {
 		}
 	}
 	refused := mysqlErr(1045, "Access denied for user 'ipvsd'@'host' (using password: NO)")
-	const ready = "accepts logins (not this one)"
+	const ready = "accepts logins (the check's test login was refused, which is fine)"
 	base := Spec{Type: MySQL}
 	tryAll(t, base, []trial{
 		{name: "refuses the user", serve: answers(refused), ok: true, reason: ready},

@@ -22,7 +22,7 @@ var oracleKind = kind{
 
 func (v *problems) oracle(s Spec) {
 	if strings.ContainsFunc(s.Database, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`()=\"'`, r) }) {
-		v.add("database", `%q is no service name; write it as the listener has it, such as "orders.example.org"`, s.Database)
+		v.add("database", `%q is not a service name; write it as the listener has it, such as "orders.example.org"`, s.Database)
 	}
 }
 
@@ -202,7 +202,7 @@ var tnsReasons = map[int]string{
 	1189:  "the listener could not authenticate us",
 	12505: "the listener doesn't know the SID",
 	12514: "the listener doesn't know the service",
-	12516: "no handler for the service has room",
+	12516: "all handlers for the service are at their limit",
 	12518: "the listener couldn't pass the connection to a handler",
 	12519: "no handler for the service is free",
 	12520: "no handler of the requested type",

@@ -182,8 +182,8 @@ func TestPgSQLReady(t *testing.T) {
 	tryAll(t, base, []trial{
 		{name: "asks for a password", serve: pgServer{asks: "md5"}.serve, ok: true, reason: "accepts logins"},
 		{name: "trusts", serve: pgServer{}.serve, ok: true, reason: "accepts logins"},
-		{name: "not this user", serve: fails("28000"), ok: true, reason: "accepts logins (not this one: 28000)"},
-		{name: "not this database", serve: fails("3D000"), ok: true, reason: "accepts logins (not this one: 3D000)"},
+		{name: "not this user", serve: fails("28000"), ok: true, reason: "accepts logins (the check's test login was refused, which is fine: 28000)"},
+		{name: "not this database", serve: fails("3D000"), ok: true, reason: "accepts logins (the check's test login was refused, which is fine: 3D000)"},
 		{name: "starting", serve: fails("57P03"), reason: "accepts no logins: no (57P03)"},
 		{name: "too many", serve: fails("53300"), reason: "accepts no logins: no (53300)"},
 		{name: "half", serve: hears("R\x00\x00"), reason: "connection closed in the middle of the answer to the login"},

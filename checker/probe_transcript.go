@@ -66,7 +66,7 @@ func (t *transcript) verdict(r Result) {
 	word := "down"
 	switch {
 	case r.Void:
-		word = "no verdict"
+		word = "no result"
 	case r.OK:
 		word = "up"
 	}

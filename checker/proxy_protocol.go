@@ -8,7 +8,7 @@ import (
 
 func (v *problems) proxyProtocol(s Spec) {
 	if s.ProxyProtocol != "" && s.ProxyProtocol != "v1" && s.ProxyProtocol != "v2" {
-		v.add("proxy_protocol", `%q is no version of the PROXY protocol; write "v1" or "v2"`, s.ProxyProtocol)
+		v.add("proxy_protocol", `%q is not a version of the PROXY protocol; write "v1" or "v2"`, s.ProxyProtocol)
 	}
 }
 

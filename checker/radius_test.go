@@ -101,11 +101,11 @@ func TestRADIUS(t *testing.T) {
 		},
 		{name: "another secret", serve: reply(radiusServer{secret: "other"}.answer), with: quick, reason: "timeout after 300ms …"},
 		{
-			name: "forged", with: quick, reason: "timeout after 300ms while waiting for the answer; received an answer signed with another secret",
+			name: "forged", with: quick, reason: "timeout after 300ms while waiting for the answer; received an answer signed with a different secret",
 			serve: with(func(s *radiusServer) { s.spoil = func(a []byte) []byte { a[0] = 2; a[5] ^= 1; return a } }),
 		},
 		{
-			name: "forged inside", with: quick, reason: "timeout after 300ms while waiting for the answer; received an answer signed with another secret",
+			name: "forged inside", with: quick, reason: "timeout after 300ms while waiting for the answer; received an answer signed with a different secret",
 			serve: reply(func(q []byte) []byte {
 				a := radiusServer{secret: "s3cret", sign: true}.reply(q, 2)
 				a[22] ^= 1 // in the Message-Authenticator; the rest is made anew

@@ -75,7 +75,7 @@ func (s *session) redisAnswer() string {
 		case err != nil || n < -1:
 			s.refuse(line)
 		case n == -1:
-			s.fail(unexpectedReply("there is no such value"))
+			s.fail(unexpectedReply("the answer is nil (no such value)"))
 		case n > maxDialog:
 			s.fail(errLongDialog)
 		default:

@@ -77,7 +77,7 @@ func unhex(text string) (b []byte, ok bool, _ error) {
 	}
 	b, err := hex.DecodeString(strings.Join(strings.Fields(digits), ""))
 	if err != nil || len(b) == 0 {
-		return nil, true, fmt.Errorf(`%q is no hex; write two digits for each byte, such as "hex:0d 0a"`, text)
+		return nil, true, fmt.Errorf(`%q is not valid hex; write two digits for each byte, such as "hex:0d 0a"`, text)
 	}
 	return b, true, nil
 }

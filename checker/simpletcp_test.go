@@ -134,7 +134,7 @@ func TestRedis(t *testing.T) {
 		{name: "loading", serve: script("< *1", "< $4", "< PING", "> -LOADING Redis is loading the dataset in memory"), reason: "answer to PING: LOADING Redis is loading the dataset in memory"},
 		{name: "master", with: wants, serve: script(ping, info, "> $26", "> # Replication\r\nrole:master", quit), ok: true, reason: `PONG, INFO replication answered, has "role:master"`},
 		{name: "replica", with: wants, serve: script(ping, info, "> $10", "> role:slave", quit), reason: `the answer to INFO replication lacks "role:master"`},
-		{name: "no such value", with: func(s *Spec) { s.Request = "GET x" }, serve: script(ping, "< *2", "< $3", "< GET", "< $1", "< x", "> $-1"), reason: "there is no such value"},
+		{name: "no such value", with: func(s *Spec) { s.Request = "GET x" }, serve: script(ping, "< *2", "< $3", "< GET", "< $1", "< x", "> $-1"), reason: "the answer is nil (no such value)"},
 		{name: "a list", with: func(s *Spec) { s.Request = "ROLE" }, serve: script(ping, "< *1", "< $4", "< ROLE", "> *3"), reason: "the answer to ROLE is a list, which can't be matched; ask for a text, such as INFO"},
 		{name: "huge", with: wants, serve: script(ping, info, "> $99999999"), reason: "the answer is longer than 256 KiB"},
 		{name: "nonsense length", with: wants, serve: script(ping, info, "> $-5"), reason: "answer to INFO: $-5"},

@@ -39,10 +39,10 @@ func (v *problems) sip(s Spec) {
 	v.status(s)
 	odd := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`<>"`, r) }
 	if s.Request != "" && (!strings.HasPrefix(s.Request, "sip:") && !strings.HasPrefix(s.Request, "sips:") || strings.ContainsFunc(s.Request, odd)) {
-		v.add("request", `%q is no SIP address to ask; write "sip:user@example.org" or "sip:example.org"`, s.Request)
+		v.add("request", `%q is not a SIP address; write "sip:user@example.org" or "sip:example.org"`, s.Request)
 	}
 	if user, host, ok := strings.Cut(s.Login, "@"); s.Login != "" && (!ok || user == "" || host == "" || strings.ContainsFunc(s.Login, odd)) {
-		v.add("login", `%q is no SIP user; write "user@example.org"`, s.Login)
+		v.add("login", `%q is not a SIP user; write "user@example.org"`, s.Login)
 	}
 }
 
@@ -198,7 +198,7 @@ func (a sipAnswer) status() string {
 
 const (
 	errNotSIP   = unexpectedReply("not a SIP answer")
-	errOtherSIP = unexpectedReply("the answer to another request")
+	errOtherSIP = unexpectedReply("an answer to a different request")
 )
 
 // read reads one answer from r, without its body.

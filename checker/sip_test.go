@@ -82,7 +82,7 @@ func TestSIP(t *testing.T) {
 	quick := func(s *Spec) { s.Timeout = quickTimeout }
 	trials = append(trials,
 		datagramTrial{name: "only trying", serve: sipReplies("SIP/2.0 100 Trying"), with: quick, reason: "timeout after 300ms while waiting for the answer; received only SIP status 100 Trying"},
-		datagramTrial{name: "another's answer", with: quick, reason: "timeout after 300ms while waiting for the answer; received the answer to another request", serve: func(q []byte) [][]byte {
+		datagramTrial{name: "another's answer", with: quick, reason: "timeout after 300ms while waiting for the answer; received an answer to a different request", serve: func(q []byte) [][]byte {
 			return sipReplies("SIP/2.0 200 OK")(bytes.Replace(q, []byte("Call-ID: "), []byte("Call-ID: x"), 1))
 		}},
 		datagramTrial{name: "half a head", serve: func(q []byte) [][]byte {

@@ -40,7 +40,8 @@ func (v *problems) udp(s Spec) {
 		v.add("send", "is too long for one packet; %d characters at most", maxSend)
 	}
 	if s.Expect == "" {
-		v.add("expect", `check type "udp" needs an expected answer, because a port without an answer looks like a closed one; write expect = "." for any answer, or use type ping`)
+		v.add("expect", `check type "udp" needs an expected answer, because silence doesn't show that the port is open; `+
+			`write expect = "." for any answer, or use type ping`)
 	}
 }
 

@@ -57,19 +57,19 @@ func (v *problems) add(field, format string, args ...any) {
 
 func (v *problems) times(s Spec) {
 	if s.Interval <= 0 {
-		v.add("interval", `%s is no interval; write a duration above zero, such as "10s"`, s.Interval)
+		v.add("interval", `%s is not a valid interval; write a duration above zero, such as "10s"`, s.Interval)
 	}
 	if s.Timeout <= 0 {
-		v.add("timeout", `%s is no timeout; write a duration above zero, such as "5s"`, s.Timeout)
+		v.add("timeout", `%s is not a valid timeout; write a duration above zero, such as "5s"`, s.Timeout)
 	}
 	if s.Ratio < 0 {
-		v.add("connect_ratio", "%d is no count; write how many checks only connect after each full one", s.Ratio)
+		v.add("connect_ratio", "%d is negative; write the number of connect-only checks after each full check", s.Ratio)
 	}
 }
 
 func (v *problems) target(k *kind, s Spec) {
 	if addr := s.Target.Addr(); !addr.IsValid() || addr.IsUnspecified() || addr.IsMulticast() {
-		v.add("address", "%s is no address that can be checked", addr)
+		v.add("address", "%s is not an address that can be checked", addr)
 	}
 	switch s.Protocol {
 	case "", "tcp", "udp", "sctp":
@@ -201,9 +201,9 @@ func patternReason(pattern string, err error) string {
 	switch {
 	case strings.HasPrefix(e.Expr, "(?=") || strings.HasPrefix(e.Expr, "(?!") || strings.HasPrefix(e.Expr, "(?<"):
 		e.Expr = e.Expr[:3]
-		what = "look-around (" + e.Expr + ") isn't in RE2, the kind of pattern used here; write what must be there, or use an external check"
+		what = "look-around (" + e.Expr + ") isn't in RE2, ipvsd's regexp syntax; match the expected text itself, or use an external check"
 	case e.Code == syntax.ErrInvalidEscape && len(e.Expr) == 2 && e.Expr[1] >= '1' && e.Expr[1] <= '9':
-		what = "back-references (" + e.Expr + ") aren't in RE2, the kind of pattern used here; write the text again"
+		what = "back-references (" + e.Expr + ") aren't in RE2, ipvsd's regexp syntax; repeat the text instead"
 	case e.Code == syntax.ErrMissingParen || e.Code == syntax.ErrUnexpectedParen:
 		what += `; a parenthesis that is meant as text is written \( or \)`
 	case e.Code == syntax.ErrMissingRepeatArgument:

@@ -60,15 +60,15 @@ func TestValidate(t *testing.T) {
 		{"unknown type", with("frobnicate", func(*Spec) {}), []string{`type: unknown check type "frobnicate"; one of ` + strings.Join(Types(), ", ")}},
 
 		{"times", with(Connect, func(s *Spec) { s.Interval, s.Timeout = 0, -time.Second }), []string{
-			`interval: 0s is no interval; write a duration above zero, such as "10s"`,
-			`timeout: -1s is no timeout; write a duration above zero, such as "5s"`,
+			`interval: 0s is not a valid interval; write a duration above zero, such as "10s"`,
+			`timeout: -1s is not a valid timeout; write a duration above zero, such as "5s"`,
 		}},
 		{"no port", with(Connect, func(s *Spec) { s.Target = netip.MustParseAddrPort("10.0.0.11:0") }), []string{
 			`port: check type "connect" needs a port to check; set port in [virtual.check] or give the real server one`,
 		}},
 		{"no port, udp", with(Connect, func(s *Spec) { s.Protocol, s.Target = "udp", netip.MustParseAddrPort("10.0.0.11:0") }), nil},
 		{"no port, ping", with(Ping, func(s *Spec) { s.Target = netip.MustParseAddrPort("10.0.0.11:0") }), nil},
-		{"address", with(Ping, func(s *Spec) { s.Target = netip.MustParseAddrPort("0.0.0.0:80") }), []string{"address: 0.0.0.0 is no address that can be checked"}},
+		{"address", with(Ping, func(s *Spec) { s.Target = netip.MustParseAddrPort("0.0.0.0:80") }), []string{"address: 0.0.0.0 is not an address that can be checked"}},
 		{"protocol", with(Connect, func(s *Spec) { s.Protocol = "dccp" }), []string{`protocol: unknown protocol "dccp"; one of tcp, udp, sctp`}},
 
 		{"keys of another type", with(Connect, func(s *Spec) { s.Receive, s.CAFile, s.Command = "x", "/ca", "/bin/true" }), []string{
@@ -82,29 +82,29 @@ func TestValidate(t *testing.T) {
 		}},
 
 		{"request", http(func(s *Spec) { s.Request = "http://a.example/x" }), []string{`request: "http://a.example/x" must begin with "/": write the path only, and the host as virtualhost`}},
-		{"blank in request", http(func(s *Spec) { s.Request = "/a b" }), []string{`request: "/a b" holds a blank or a control character; write %20 for a blank`}},
-		{"smuggled request", http(func(s *Spec) { s.Request = "/a\r\nHost: b" }), []string{`request: "/a\r\nHost: b" holds a blank or a control character; write %20 for a blank`}},
+		{"blank in request", http(func(s *Spec) { s.Request = "/a b" }), []string{`request: "/a b" contains a space or a control character; write %20 for a space`}},
+		{"smuggled request", http(func(s *Spec) { s.Request = "/a\r\nHost: b" }), []string{`request: "/a\r\nHost: b" contains a space or a control character; write %20 for a space`}},
 		{"method", http(func(s *Spec) { s.Method = "get" }), []string{`method: "get": HTTP methods are written in capitals: GET`}},
-		{"no method", http(func(s *Spec) { s.Method = "GET /" }), []string{`method: "GET /" is no HTTP method; GET, HEAD or POST`}},
+		{"no method", http(func(s *Spec) { s.Method = "GET /" }), []string{`method: "GET /" is not an HTTP method; write GET, HEAD or POST`}},
 		{"HEAD with receive", http(func(s *Spec) { s.Method, s.Receive = "HEAD", "x" }), []string{`receive: an answer to HEAD has no body to match; use method GET`}},
-		{"status", http(func(s *Spec) { s.Status = "2xx" }), []string{`status: "2xx" is no status code; write "200-299"`}},
+		{"status", http(func(s *Spec) { s.Status = "2xx" }), []string{`status: "2xx" is not a status code; write "200-299"`}},
 		{"status order", http(func(s *Spec) { s.Status = "299-200" }), []string{`status: status range "299-200" is reversed; write "200-299"`}},
-		{"status word", http(func(s *Spec) { s.Status = "200,ok" }), []string{`status: "ok" is no status code; write codes and ranges such as "200-299,304"`}},
-		{"virtual host", http(func(s *Spec) { s.VirtualHost = "http://a.example/" }), []string{`virtualhost: "http://a.example/" is no host name; write "www.example.org" or "www.example.org:8080", without scheme and path`}},
+		{"status word", http(func(s *Spec) { s.Status = "200,ok" }), []string{`status: "ok" is not a status code; write codes and ranges such as "200-299,304"`}},
+		{"virtual host", http(func(s *Spec) { s.VirtualHost = "http://a.example/" }), []string{`virtualhost: "http://a.example/" is not a host name; write "www.example.org" or "www.example.org:8080", without scheme and path`}},
 		{"headers", http(func(s *Spec) { s.Headers = "X-A b\nHost: c\nX-D: \x01" }), []string{
-			`headers: "X-A b" is no header; write "Name: value"`,
+			`headers: "X-A b" is not a header; write "Name: value"`,
 			`headers: Host can't be set here; use virtualhost`,
 			`headers: "X-D: \x01" holds a control character`,
 		}},
 
-		{"look-ahead", http(func(s *Spec) { s.Receive = "a(?!b)" }), []string{`receive: pattern "a(?!b)": look-around ((?!) isn't in RE2, the kind of pattern used here; write what must be there, or use an external check`}},
-		{"look-behind", http(func(s *Spec) { s.Receive = "(?<=a)b" }), []string{`receive: pattern "(?<=a)b": look-around ((?<) isn't in RE2, the kind of pattern used here; write what must be there, or use an external check`}},
-		{"back-reference", http(func(s *Spec) { s.Receive = `(a)\1` }), []string{`receive: pattern "(a)\1": back-references (\1) aren't in RE2, the kind of pattern used here; write the text again`}},
+		{"look-ahead", http(func(s *Spec) { s.Receive = "a(?!b)" }), []string{`receive: pattern "a(?!b)": look-around ((?!) isn't in RE2, ipvsd's regexp syntax; match the expected text itself, or use an external check`}},
+		{"look-behind", http(func(s *Spec) { s.Receive = "(?<=a)b" }), []string{`receive: pattern "(?<=a)b": look-around ((?<) isn't in RE2, ipvsd's regexp syntax; match the expected text itself, or use an external check`}},
+		{"back-reference", http(func(s *Spec) { s.Receive = `(a)\1` }), []string{`receive: pattern "(a)\1": back-references (\1) aren't in RE2, ipvsd's regexp syntax; repeat the text instead`}},
 		{"parenthesis", http(func(s *Spec) { s.Receive = "a(b" }), []string{"receive: pattern \"a(b\": missing closing ): `a(b`; a parenthesis that is meant as text is written \\( or \\)"}},
 		{"star", http(func(s *Spec) { s.Receive = "*a" }), []string{"receive: pattern \"*a\": missing argument to repetition operator: `*`; a character that is meant as text is written with a backslash"}},
 
 		{"TLS version", https(func(s *Spec) { s.MinTLS = 0x0300 }), []string{`min_tls: unknown version 0x300; one of "1.0", "1.1", "1.2", "1.3"`}},
-		{"server name", https(func(s *Spec) { s.ServerName = "a.example:443" }), []string{`server_name: "a.example:443" is no host name; write "www.example.org"`}},
+		{"server name", https(func(s *Spec) { s.ServerName = "a.example:443" }), []string{`server_name: "a.example:443" is not a host name; write "www.example.org"`}},
 		{"CA file", https(func(s *Spec) { s.CAFile = "ca.pem" }), []string{`ca_file: "ca.pem" isn't an absolute path; begin with "/"`}},
 		{"CA file of no use", https(func(s *Spec) { s.CAFile, s.Insecure = "/ca.pem", true }), []string{`ca_file: is of no use with verify = false; leave out one of the two`}},
 

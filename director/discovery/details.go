@@ -41,7 +41,7 @@ func appendMessage(messages []string, text string) []string {
 	case len(messages) > maxMessages || slices.Contains(messages, text):
 		return messages
 	case len(messages) == maxMessages:
-		text = "there are more messages like these"
+		text = "more messages like these are not shown"
 	}
 	return append(slices.Clip(messages), text)
 }

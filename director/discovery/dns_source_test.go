@@ -130,7 +130,7 @@ func TestTargets(t *testing.T) {
 		}
 		return []netip.Addr{netip.MustParseAddr("10.0.1.1")}, nil
 	}
-	want := "skipped: gone.test. has no IPv4 address | skipped: the address of unknown.example.: SERVFAIL for unknown.example."
+	want := "skipped: gone.test. has no IPv4 address | skipped: cannot resolve unknown.example.: SERVFAIL for unknown.example."
 	if n := f.ask(t); n != 251 || strings.Join(f.list.Problems, " | ") != want {
 		t.Errorf("%d real servers, %q, error %q", n, f.list.Problems, f.list.Error)
 	}

@@ -91,9 +91,9 @@ func costlyLists() []costlyList {
 		{"pairs.yml", "[" + x(`&a !t "":&b !t b,`, items) + good + "}]", "", 50},
 		{"deep.yml", x("[", items), "yaml: exceeded max depth", 50},
 		{"deep blocks.yml", x("- ", 9000), "line 1: an unexpected list", 50},
-		{"aliases.yml", "[&a {targets: [" + x("~,", items/2) + "]}" + x(",*a", items/2) + "]", "the aliases", 50},
-		{"merges.yml", laughs, "the aliases", 10},
-		{"circle.yml", "- &a {<<: *a}", "the aliases", 1},
+		{"aliases.yml", "[&a {targets: [" + x("~,", items/2) + "]}" + x(",*a", items/2) + "]", "the YAML aliases", 50},
+		{"merges.yml", laughs, "the YAML aliases", 10},
+		{"circle.yml", "- &a {<<: *a}", "the YAML aliases", 1},
 		{"tags.yml", "%TAG !e! " + x("t", 100_000) + "\n---\n[" + x("!e!a a,", 1000) + "]", "the list has the directive", 1},
 		{"one anchor.yml", "*" + x("a", yaml), "yaml: unknown anchor", 45},
 	}

@@ -75,7 +75,7 @@ type yamlReader struct {
 	steps int // how many more nodes may be visited; aliases lead to the same ones again
 }
 
-var errAliases = errors.New("the aliases in the list repeat too much; write it without them")
+var errAliases = errors.New("the YAML aliases make the list too large; write it without them")
 
 func resolve(n *yaml.Node) *yaml.Node {
 	if n != nil && n.Alias != nil {

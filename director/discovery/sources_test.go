@@ -81,9 +81,9 @@ func TestFormats(t *testing.T) {
 		{`[` + one + `}, {"hosts": ["10.0.0.2"]}]`, `error: line 1: unknown key "hosts"` + likeExample},
 		{`[` + one + `, "label": {"tier": 2}}]`, `error: line 1: unknown key "label"` + likeExample},
 		{`[` + one + `, "lables": {"tier": 2}}]`, `error: line 1: unknown key "lables"` + likeExample},
-		{`[` + one + `, "weight": 0}]`, `error: line 1: weight belongs below labels` + likeExample},
-		{`[` + one + `, "Tier": 2}]`, `error: line 1: Tier belongs below labels` + likeExample},
-		{`[` + one + `, "targets": []}]`, `error: line 1: targets is set a second time; begin a new element for it`},
+		{`[` + one + `, "weight": 0}]`, `error: line 1: weight belongs inside labels` + likeExample},
+		{`[` + one + `, "Tier": 2}]`, `error: line 1: Tier belongs inside labels` + likeExample},
+		{`[` + one + `, "targets": []}]`, `error: line 1: targets is set a second time; begin a new list element for it`},
 		{`[` + one + `, "labels": {"weight": 1, "WEIGHT": 2}}]`, `error: line 1: the label weight is set a second time`},
 
 		// A mistake in a value only affects its entry.
@@ -105,11 +105,11 @@ func TestFormats(t *testing.T) {
 		// 127.0.0.1 is an address of this machine.
 		{
 			`[{"targets": ["127.0.0.1:80", "192.0.2.99:80"], "labels": {"ipvsd_local": "172.18.0.2:80"}}]`,
-			"172.18.0.2:80 192.0.2.99:80 | 127.0.0.1:80 is on this machine, where its address is 172.18.0.2:80",
+			"172.18.0.2:80 192.0.2.99:80 | 127.0.0.1:80 is on this machine, so 172.18.0.2:80 is used instead (label ipvsd_local)",
 		},
 		{
 			`[{"targets": ["127.0.0.1:80", "192.0.2.99:80"], "labels": {"ipvsd_local": "none"}}]`,
-			"127.0.0.1:80/0/1 192.0.2.99:80 | 127.0.0.1:80 has weight 0, because IPVS can't reach that port on its own machine",
+			"127.0.0.1:80/0/1 192.0.2.99:80 | 127.0.0.1:80 is on this machine, where IPVS can't reach that port, so it gets weight 0",
 		},
 	} {
 		for _, name := range []string{"list.json", "list.yml"} {

@@ -59,7 +59,8 @@ func (o *Lister) get(ctx context.Context, path, query string, answer any) error 
 		err = fmt.Errorf("no answer within %s", requestTimeout)
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		err = errors.New("the server has no TLS; if everything may be sent unencrypted, also a token, begin api with http://")
+		err = errors.New("the server doesn't use TLS; to send everything unencrypted, including a token, " +
+			"begin the setting api with http://")
 	}
 	if err != nil {
 		sent := "/" + strings.TrimPrefix(u.Path, "/")
@@ -129,7 +130,7 @@ func fetch(t http.RoundTripper, q *http.Request) ([]byte, error) {
 func decode(data []byte, answer any) error {
 	err := json.Unmarshal(data, answer)
 	if err != nil && !errors.Is(err, errTooMany) {
-		return fmt.Errorf("the answer is not that of this kind of API: %.80q", data)
+		return fmt.Errorf("the answer is not in the format of this source's API: %.80q", data)
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func (o *Lister) aws(ctx context.Context, l *list) error {
 	for _, i := range members {
 		switch {
 		case i.LifecycleState == "" || !instanceID.MatchString(i.InstanceID):
-			l.skip(fmt.Sprintf("instance %.64q", i.InstanceID), "it has no state, or that is no ID")
+			l.skip(fmt.Sprintf("instance %.64q", i.InstanceID), "it has no state, or its ID is not valid")
 			l.doubtful = true
 		case i.LifecycleState == "InService":
 			ids = append(ids, i.InstanceID)

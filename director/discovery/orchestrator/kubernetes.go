@@ -91,6 +91,6 @@ func addNode(l *list, n kubeNode, families []string, port int) {
 		}
 	}
 	if len(added) == 0 {
-		l.skip(name, "it has no InternalIP in a family of the service")
+		l.skip(name, "it has no InternalIP in an address family of the service")
 	}
 }

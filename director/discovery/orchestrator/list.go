@@ -34,7 +34,7 @@ func appendMessage(messages []string, text string) []string {
 	case len(messages) > maxMessages || slices.Contains(messages, text):
 		return messages
 	case len(messages) == maxMessages:
-		return append(messages, "there are more messages like these")
+		return append(messages, "more messages like these are not shown")
 	}
 	return append(messages, text)
 }
@@ -100,7 +100,7 @@ func (l *list) encode() ([]byte, error) {
 	if n := len(l.skipped); n > 0 {
 		groups[0].Labels["ipvsd_problem"] = l.skipped[0]
 		if n > 1 {
-			groups[0].Labels["ipvsd_problem"] += "; the log of ipvsd discover names more"
+			groups[0].Labels["ipvsd_problem"] += "; the log of `ipvsd discover` has more problems"
 		}
 	}
 	data, err := json.MarshalIndent(groups, "", "  ")

@@ -75,7 +75,7 @@ func (o *Lister) Follow(ctx context.Context, file string) {
 			if stays := os.Remove(file); stays != nil && !errors.Is(stays, fs.ErrNotExist) {
 				err = fmt.Errorf("%w; %w", err, stays)
 			}
-			o.report("no list: " + err.Error())
+			o.report("cannot update the list of real servers: " + err.Error())
 		}
 		select {
 		case <-time.After(o.interval):

@@ -311,7 +311,7 @@ func TestAPIWithoutScheme(t *testing.T) {
 		http.Error(w, "got <"+r.Header.Get("Authorization")+">", http.StatusNotFound)
 	}))
 	defer server.Close()
-	const refused = "begin api with http://"
+	const refused = "begin the setting api with http://"
 	for lines, want := range map[string]string{
 		"api=HOST":          "got <>",
 		"api=HOST/v1":       "GET /v1/v1/service/web from",

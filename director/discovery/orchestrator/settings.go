@@ -96,7 +96,7 @@ func parseSettings(path, text string, warn func(text string)) (settings, error) 
 		}
 	}
 	if s.token != "" && s.tokenFile != "" {
-		return s, fmt.Errorf("%s:%d: there is already token; remove one of the two", path, lines["token_file"].number)
+		return s, fmt.Errorf("%s:%d: token and token_file are both set; remove one of the two", path, lines["token_file"].number)
 	}
 	s.completeAPI()
 	for _, name := range slices.Sorted(maps.Keys(lines)) {
