@@ -115,7 +115,7 @@ func DirectorAddress(a netip.Addr) bool {
 func VIP(host, mask string) (p netip.Prefix, problem string) {
 	a, err := netip.ParseAddr(host)
 	if a = a.Unmap(); err != nil || !HostAddress(a) {
-		return p, fmt.Sprintf("%q can't be a virtual address", host)
+		return p, fmt.Sprintf("%q can't be a VIP", host)
 	}
 	bits, ok := MaskBits(cmp.Or(mask, strconv.Itoa(a.BitLen())), a.BitLen())
 	p = netip.PrefixFrom(a, bits)

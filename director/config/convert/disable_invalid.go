@@ -31,7 +31,7 @@ func DisableInvalid(doc *emit.Document, tell func(t *emit.Table, what string)) {
 			if strings.HasSuffix(t.Name(), ".check") && !t.Disabled() {
 				t.DisableKeys()
 				t.Set("type", "off")
-				tell(t, p.Text+`; the check is in the output as a comment, and type = "off" instead of it`)
+				tell(t, p.Text+`; the check is in the output as a comment, replaced by type = "off" (always down)`)
 				continue
 			}
 			t.Disable()

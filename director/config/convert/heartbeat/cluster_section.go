@@ -73,7 +73,8 @@ func (im *importer) vips() []netip.Addr {
 				}
 			}
 			if a.iface == "" {
-				im.Dropped(m.l.Position, "an address has no interface, and heartbeat chose it by the routes; check that %s in the output is right", usual)
+				im.Dropped(m.l.Position, "a VIP has no interface, and heartbeat chose it by the routes; "+
+					"check that %s in the output is right", usual)
 			}
 		}
 	}
@@ -126,7 +127,7 @@ func (im *importer) peers(vips []netip.Addr) (list []netip.Addr) {
 		case !p.addr.IsValid():
 			continue
 		case slices.Contains(vips, p.addr):
-			im.Dropped(p.l.Position, "ucast: %s is a virtual address and not a director's own", p.addr)
+			im.Dropped(p.l.Position, "ucast: %s is a VIP, not a director's own address", p.addr)
 		case len(list) > 0 && (p.iface != iface || p.addr.Is6() != list[0].Is6()):
 			im.Dropped(p.l.Position, "ucast: ipvsd uses one address of each director; join has those on %s", iface)
 		case !slices.Contains(list, p.addr):
@@ -181,7 +182,7 @@ func (im *importer) priority(t *emit.Table, back bool) {
 		return
 	}
 	self := nodes[0]
-	t.Set("priority", high).Note(fmt.Sprintf("the addresses return to %s if the other directors have %d", self, low))
+	t.Set("priority", high).Note(fmt.Sprintf("the VIPs return to %s if the other directors have priority %d", self, low))
 	if len(nodes) == 1 {
 		im.Info(im.first, "haresources prefers %s: to keep that, write priority = %d in [cluster] of the other directors", self, low)
 	}
@@ -205,7 +206,8 @@ func (im *importer) priority(t *emit.Table, back bool) {
 			continue
 		}
 		g.Set("priority", low).Note(fmt.Sprintf("write %[2]d on %[1]s", node, high))
-		im.Dropped(at.Position, "haresources prefers %[1]s for some addresses: on %[1]s write priority = %[2]d in their [[group]], and %[3]d in [cluster]", node, high, low)
+		im.Dropped(at.Position, "haresources prefers %[1]s for some VIPs: on %[1]s write priority = %[2]d in their [[group]], "+
+			"and %[3]d in [cluster]", node, high, low)
 	}
 }
 
@@ -238,7 +240,7 @@ func (im *importer) witnesses(t *emit.Table, taken []netip.Addr) {
 	var list []string
 	for _, p := range im.pings {
 		if slices.Contains(taken, p.addr) {
-			im.Dropped(p.l.Position, "%s: %s is a director's own address or a virtual one", p.l.words[0], p.addr)
+			im.Dropped(p.l.Position, "%s: %s is a director's own address or a VIP, so it can't be a witness", p.l.words[0], p.addr)
 			continue
 		}
 		if len(im.nodes) > 2 {
@@ -262,6 +264,6 @@ func (im *importer) sync(t *emit.Table) {
 	on := slices.ContainsFunc(im.moves, func(m resourceGroup) bool { return m.sync })
 	k := t.Table("sync").Set("enabled", on)
 	if !on {
-		k.Note("as before, without LVSSyncDaemonSwap; true keeps connections over a failover")
+		k.Note("off, as there was no LVSSyncDaemonSwap; true keeps connections in a failover")
 	}
 }

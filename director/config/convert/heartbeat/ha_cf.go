@@ -37,8 +37,8 @@ var directives = strings.Fields("node ucast bcast mcast mcast6 udp autojoin ping
 // need them, and what to do instead.
 var unsupported = map[string]string{
 	"serial":        "directors communicate over the network only",
-	"stonith":       "ipvsd has no fencing; the kernel removes a failed director's addresses when their lifetime ends",
-	"stonith_host":  "ipvsd has no fencing; the kernel removes a failed director's addresses when their lifetime ends",
+	"stonith":       "ipvsd has no fencing; the kernel removes a failed director's VIPs when their lifetime ends",
+	"stonith_host":  "ipvsd has no fencing; the kernel removes a failed director's VIPs when their lifetime ends",
 	"quorum_server": "write quorum and witnesses in [cluster]",
 }
 
@@ -72,7 +72,7 @@ func (im *importer) directive(l line) {
 		}
 	case "crm", "pacemaker":
 		if !slices.Contains([]string{"no", "off", "false"}, strings.ToLower(l.arg(0))) {
-			im.Dropped(l.Position, "%s: the cluster resource manager has the resources, so the virtual addresses aren't in these files; to keep it, %s",
+			im.Dropped(l.Position, "%s: the cluster resource manager has the resources, so the VIPs aren't in these files; to keep it, %s",
 				key, leaveAddresses)
 		}
 	default:

@@ -46,7 +46,8 @@ func (im *importer) resources(f convert.File) {
 			}
 		}
 		if len(others) > 0 {
-			im.Dropped(l.Position, "%s: ipvsd moves addresses only; to move this with them, keep heartbeat: %s", strings.Join(others, " "), leaveAddresses)
+			im.Dropped(l.Position, "%s: ipvsd moves only VIPs; to move this resource with them, "+
+				"keep heartbeat: %s", strings.Join(others, " "), leaveAddresses)
 		}
 		im.moves = append(im.moves, m)
 	}
@@ -82,18 +83,18 @@ func (im *importer) resource(m *resourceGroup, word string) bool {
 		im.mailTo(m.l, arg)
 	case "SendArp":
 		if host, _, _ := strings.Cut(arg, "/"); !slices.ContainsFunc(m.vips, func(a address) bool { return a.ip.Addr().String() == host }) {
-			im.Dropped(m.l.Position, "%s: ipvsd announces only the addresses that it moves; write a [[vip]] for this one", word)
+			im.Dropped(m.l.Position, "%s: ipvsd sends gratuitous ARP only for its own VIPs; write a [[vip]] for this address", word)
 			break
 		}
 		fallthrough
 	case "Delay":
 		im.Unneeded(m.l.Position, script)
 	case "Route":
-		im.Dropped(m.l.Position, `%s: write it to the [[vip]], such as routes = ["198.51.100.0/24 via 192.0.2.1"]`, word)
+		im.Dropped(m.l.Position, `%s: add it to the [[vip]], such as routes = ["198.51.100.0/24 via 192.0.2.1"]`, word)
 	case "IPsrcaddr":
 		host, _, _ := strings.Cut(arg, "/")
 		im.Dropped(m.l.Position,
-			`IPsrcaddr: the file doesn't have the gateway; write routes = ["default via GATEWAY src %s"] to the [[vip]]`, host)
+			`IPsrcaddr: haresources doesn't name the gateway; add routes = ["default via GATEWAY src %s"] to the [[vip]]`, host)
 	default:
 		return false
 	}
@@ -107,7 +108,7 @@ func (im *importer) mailTo(l line, arg string) {
 	for text := range strings.SplitSeq(list, ",") {
 		switch a, ok := convert.MailAddress(text); {
 		case !ok:
-			im.Dropped(l.Position, "MailTo: %q is not an address for mail", text)
+			im.Dropped(l.Position, "MailTo: %q is not a mail address", text)
 		case slices.Contains(im.mail, a):
 		case len(im.mail) == most:
 			im.Dropped(l.Position, "MailTo: %s gets no mail; the maximum is %d addresses", a, most)

@@ -90,7 +90,8 @@ func (im *importer) run(r rule) error {
 	case "set":
 		return im.timeouts(r)
 	case "start-daemon", "stop-daemon":
-		return errors.New("ipvsd runs the sync daemons in a [cluster], and leaves them alone without one; /etc/default/ipvsadm can start them")
+		return errors.New("with a [cluster], ipvsd runs connection sync itself; without one, " +
+			"start the sync daemons in /etc/default/ipvsadm")
 	}
 	key, err := im.serviceKey(r)
 	if err != nil {
@@ -184,7 +185,8 @@ func (im *importer) endpoint(r rule, text, protocol string, v6 bool) (netip.Addr
 		if addr = im.lookup(name, v6); !addr.IsValid() {
 			return netip.AddrPort{}, fmt.Errorf("%q can't be resolved; \"ipvsadm-save -n\" writes addresses instead of names", name)
 		}
-		im.Info(r.Position, "the output has the first address that this name has now; \"ipvsadm-save -n\" writes those of the kernel")
+		im.Info(r.Position, "the output has the first address that this name resolves to now; "+
+			"\"ipvsadm-save -n\" prints the addresses in the IPVS table")
 	}
 	return netip.AddrPortFrom(addr, uint16(port)), nil
 }

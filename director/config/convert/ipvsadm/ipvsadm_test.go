@@ -56,7 +56,7 @@ var examples = []struct{ rules, has, lacks, lost string }{
 	{rules: service80 + server80 + " -z", lacks: "virtual.real", lost: `x:2: "-z" is not known`},
 	{rules: service80 + "-a -t 192.0.2.1:80 -r gone:http", lost: `x:2: "gone" can't be resolved`},
 	{rules: "-A -t 192.0.2.1:0", has: "# [[virtual]]", lost: "x:1: address: "},
-	{rules: "--start-daemon master", lost: "x:1: ipvsd runs the sync daemons"},
+	{rules: "--start-daemon master", lost: "x:1: with a [cluster], ipvsd runs connection sync"},
 }
 
 func TestConvert(t *testing.T) {

@@ -167,7 +167,7 @@ func (im *importer) repeats(block, n *node) bool {
 	ignored := before != nil && (slices.Contains(firstCounts, n.key()) ||
 		n.key() == "state" && before.arg(0) == "MASTER" || n.key() == "weight" && block.key() == "vrrp_track_process")
 	if ignored && !slices.Equal(n.words, before.words) {
-		im.noteDropped(n, "keepalived uses the one in line %d and ignores this one; so does the output", before.Line)
+		im.noteDropped(n, "keepalived uses the value in line %d and ignores this line; so does the output", before.Line)
 	}
 	return ignored
 }
@@ -182,7 +182,8 @@ func (im *importer) condition(block, n *node) bool {
 	_, err := netip.ParseAddr(n.key())
 	single := err != nil && len(n.words) > 1 && !slices.Contains(repeated, n.key())
 	if before := block.last(n.key()); single && before != nil && before.cond != "" {
-		im.Dropped(n.Position, "@%s: the output has %s from line %d; this line is for another configuration id", n.cond, n.key(), before.Line)
+		im.Dropped(n.Position, "@%s: the output has %s from line %d; "+
+			"this line is for a different configuration id", n.cond, n.key(), before.Line)
 		return false
 	}
 	im.Dropped(n.Position, "@%s: this line is for one configuration id only; the output has it for all directors", n.cond)

@@ -208,7 +208,8 @@ func (p *probe) portless(r *real) {
 	case "external", "on":
 	default:
 		if r.port == 0 && p.port == 0 {
-			p.noteDropped(p.n, "neither the virtual service nor the real server has a port to connect to; the output pings the real server instead")
+			p.noteDropped(p.n, "neither the virtual service nor the real server has a port to connect to; "+
+				"the imported check pings the real server instead")
 			p.settings = settings{typ: "ping", address: p.address, interval: p.interval, timeout: p.timeout, fall: p.fall, status: defaults.status}
 		}
 	}
@@ -257,7 +258,7 @@ func (v *virtual) check(reals []*real) []probe {
 			set(t, inner([]*node{p.n, best.n, v.n}, origin[k.Key]...), k.Key, k.Value)
 		}
 		if k := t.Get("verify"); k != nil {
-			k.Note("as keepalived, which accepts any certificate; true verifies it")
+			k.Note("keepalived accepts any certificate; true verifies it")
 		}
 		t.Comment(p.n.allComments()...)
 	}

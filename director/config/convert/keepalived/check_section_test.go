@@ -49,7 +49,7 @@ func TestCheck(t *testing.T) {
 		{name: "name", conf: "DNS_CHECK {\ntype aaaa\nname example.org\n}", want: "request = \"example.org\"\nrecord = \"AAAA\""},
 		{name: "no name", conf: "DNS_CHECK {\ntype ANY\nname a..b\n}", want: "request = \".\"\nrecord = \"SOA\"", lost: []string{`"ANY"`, `"a..b"`}},
 		{name: "UDP_CHECK", conf: "UDP_CHECK {\npayload Ab12f 3 456\nrequire_reply\n}", want: "type = \"udp\"\nsend = \"hex:ab120f034506\"\nexpect = \".\""},
-		{name: "reply", conf: "UDP_CHECK {\npayload 01\nrequire_reply 0a0b\nmin_reply_length 2\n}", want: `expect = "hex:0a0b"`, told: "keepalived compares the beginning", lost: []string{"min_reply_length"}},
+		{name: "reply", conf: "UDP_CHECK {\npayload 01\nrequire_reply 0a0b\nmin_reply_length 2\n}", want: `expect = "hex:0a0b"`, told: "keepalived compares only the beginning", lost: []string{"min_reply_length"}},
 		{name: "masked reply", conf: "UDP_CHECK {\npayload 01\nrequire_reply 0aXx\n}", want: `expect = "."`, lost: []string{"any answer"}},
 		{name: "no payload", conf: "UDP_CHECK {\nrequire_reply 0a\n}", want: `send = "hex:00"`, lost: []string{"random bytes"}},
 		{name: "no reply", conf: "UDP_CHECK {\npayload 01\n}", want: `type = "ping"`, lost: []string{"pings the real server instead"}},
@@ -94,11 +94,11 @@ func TestChecks(t *testing.T) {
 		},
 		{name: "digest of one", conf: real("1", http("/\ndigest "+strings.Repeat("A", 32))) + real("2", http("/")), want: `check = { digest = "" }`},
 		{name: "source of one", conf: real("1", "TCP_CHECK {\nbindto 10.0.0.9\n}") + real("2", "TCP_CHECK { }"), want: `check = { source = "10.0.0.9" }`, not: "source"},
-		{name: "quiescent", conf: real("1", "inhibit_on_failure\n"+http("/")) + real("2", http("/")) + real("3", http("/")), want: "quiescent = false", lost: []string{"inhibit_on_failure: ipvsd has one quiescent"}},
+		{name: "quiescent", conf: real("1", "inhibit_on_failure\n"+http("/")) + real("2", http("/")) + real("3", http("/")), want: "quiescent = false", lost: []string{"inhibit_on_failure: ipvsd's quiescent"}},
 		{name: "outer times", conf: "delay_loop 7\nretry 2\n" + real("1", "connect_timeout 2\n"+http("/")), want: "interval = \"7s\"\ntimeout = \"2s\"\nfall = 2"},
 		{name: "twice", conf: real("1", http("/")) + real("1", http("/")), want: "# [[virtual.real]]", lost: []string{"the same real server as in line 4"}},
 		{name: "no address", conf: real("x", http("/")) + real("1", http("/")), want: "# [[virtual.real]]", lost: []string{"not the address"}},
-		{name: "ipv6", conf: "real_server 2001:db8::1 80 {\n}\n" + real("1", http("/")), want: "# [[virtual.real]]", lost: []string{"another address family"}},
+		{name: "ipv6", conf: "real_server 2001:db8::1 80 {\n}\n" + real("1", http("/")), want: "# [[virtual.real]]", lost: []string{"a different address family"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.run(t, "virtual_server 192.0.2.10 80 {\nprotocol TCP\nlb_kind NAT\n"+c.conf+"}\n")

@@ -19,6 +19,6 @@ func (ns *notes) readSSL(blocks []*node) clientCertificate {
 			"write client_cert and client_key in [virtual.check]")
 		return clientCertificate{}
 	}
-	ns.noteDropped(key, "https checks have it as client_key; make sure that the user ipvsd can read it and the certificate")
+	ns.noteDropped(key, "https checks use this file as client_key; make sure that the user ipvsd can read it and the certificate")
 	return clientCertificate{cert.arg(0), key.arg(0)}
 }

@@ -41,7 +41,7 @@ func (im *importer) timeouts(n *node) {
 func (c *cluster) sync() {
 	t := c.t.Table("sync")
 	n, instance := c.syncDaemon()
-	const mixed = "the kernel can't sync while a real server has another address family than its virtual service"
+	const mixed = "the kernel can't sync connections while a real server has a different address family than its virtual service"
 	switch {
 	case c.mixed:
 		t.Set("enabled", false).Note(mixed)
@@ -50,7 +50,7 @@ func (c *cluster) sync() {
 		}
 		return
 	case n == nil:
-		t.Set("enabled", false).Note("as before, without lvs_sync_daemon; true keeps connections over a failover")
+		t.Set("enabled", false).Note("off, as there was no lvs_sync_daemon; true keeps connections in a failover")
 		return
 	}
 	set(t, n, "enabled", true)

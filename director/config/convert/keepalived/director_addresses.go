@@ -54,7 +54,7 @@ func (im *importer) oneFamily(n *node, list []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(list, func(a netip.Addr) bool {
 		other := a.Is6() != list[0].Is6()
 		if other {
-			im.noteDropped(n, "%s has another address family than the other directors' addresses, so it isn't in join", a)
+			im.noteDropped(n, "%s has a different address family than the other directors' addresses, so it isn't in join", a)
 		}
 		return other
 	})
@@ -92,7 +92,7 @@ func (c *cluster) director(n *node, text string) (netip.Addr, bool) {
 	case !convert.DirectorAddress(a):
 		why = "can't be a director's address"
 	case c.virtuals[a] != nil || slices.Contains(c.vips, a):
-		why = "is a virtual address and not a director's own"
+		why = "is a VIP, not a director's own address"
 	default:
 		return a, true
 	}

@@ -16,7 +16,8 @@ func (c *cluster) noteLightTracks(tracks []track) {
 	for _, t := range tracks {
 		needed := trackweight.Successor(priority, int(t.weight), preempt)
 		if t.weight > 0 && needed > min(priority, usualPriority) {
-			c.note(t.n, "with a weight of %d, this track alone moves the addresses only if another director's keepalived.conf has "+
+			c.note(t.n, "with a weight of %d, a failure of this condition alone causes a failover only if another director's "+
+				"keepalived.conf has "+
 				"priority %d or more; if none has, raise the weight", t.weight, needed)
 		}
 	}

@@ -37,7 +37,7 @@ func (im *importer) mail(globals []*node) {
 			from = block
 			for _, e := range block.body {
 				if a, ok := convert.MailAddress(e.text); !ok {
-					im.noteDropped(block, "%q is not an address for mail", e.text)
+					im.noteDropped(block, "%q is not a mail address", e.text)
 				} else if !slices.Contains(to, a) {
 					to = append(to, a)
 				}
@@ -56,7 +56,7 @@ func (im *importer) mail(globals []*node) {
 			if a, ok := convert.MailAddress(strings.TrimSpace(strings.TrimPrefix(n.text, n.key()))); ok {
 				set(im.doc.Table("email"), n, "from", a)
 			} else {
-				im.noteDropped(n, "%q is not an address for mail", n.arg(0))
+				im.noteDropped(n, "%q is not a mail address", n.arg(0))
 			}
 		}
 		if n := g.last("smtp_server"); n != nil {
@@ -119,7 +119,8 @@ func (v *virtual) email() {
 	case !told(v.n, v.alerts.virtual) && len(silent) == len(all):
 		set(v.t, v.n.last("smtp_alert"), "email", "off")
 	case len(silent) > 0:
-		v.noteDropped(silent[0], "keepalived sends no mail about it; ipvsd's mail about a virtual service covers all of its real servers")
+		v.noteDropped(silent[0], "keepalived sends no mail about this real server; "+
+			"ipvsd's mail about a virtual service covers all of its real servers")
 	}
 }
 
@@ -196,7 +197,7 @@ func (v *virtual) realHook(reals []*real, key, word string) {
 		}
 		b.WriteString(" esac")
 		if b.Len() > maxHookText {
-			v.noteDropped(first, "too many different programs; write a single one to %s in [virtual.hooks] that reads IPVSD_REAL", key)
+			v.noteDropped(first, "too many different programs; set %s in [virtual.hooks] to a single program that reads IPVSD_REAL", key)
 			return
 		}
 		v.hook(first, key, []string{"/bin/sh", "-c", b.String()})

@@ -50,11 +50,11 @@ func TestMail(t *testing.T) {
 		keyword
 	}{
 		{"notification_email_from Director <lb1@example.org>\nsmtp_server mail.example.org 2525\nsmtp_helo_name x\n" + to, reals(""), keyword{name: "all", want: "to = [\"a@example.org\", \"root@localhost\"]\nfrom = \"Director <lb1@example.org>\"\nsmtp = \"mail.example.org:2525\"", not: "email", told: "smtp_helo_name"}},
-		{"notification_email {\na b\n}\nnotification_email_from x y\nsmtp_server a/b\n", "", keyword{name: "none", not: "[email]", lost: []string{`"a b" is not an address`, "notification_email_from: ", `"a/b" is not a mail server`}}},
+		{"notification_email {\na b\n}\nnotification_email_from x y\nsmtp_server a/b\n", "", keyword{name: "none", not: "[email]", lost: []string{`"a b" is not a mail address`, "notification_email_from: ", `"a/b" is not a mail server`}}},
 		{"notification_email {\n" + strings.Repeat("a@x.org\nb@x.org\n", 2) + manyAddresses() + "}\n", "", keyword{name: "many", want: "[email]", lost: []string{"103 addresses; the maximum is 100"}}},
 		{"smtp_server 2001:db8::25 x\n" + to, "", keyword{name: "ipv6", want: `smtp = "[2001:db8::25]:25"`, lost: []string{`"x" is not a number`}}},
 		{to, "smtp_alert off\n" + reals("smtp_alert off"), keyword{name: "off", want: `email = "off"`}},
-		{to, "smtp_alert\n" + reals("smtp_alert no"), keyword{name: "not of all", not: "email", lost: []string{"real_server: keepalived sends no mail about it"}}},
+		{to, "smtp_alert\n" + reals("smtp_alert no"), keyword{name: "not of all", not: "email", lost: []string{"real_server: keepalived sends no mail about this real server"}}},
 		{"smtp_alert off\n" + to, reals(""), keyword{name: "off for all", want: `email = "off"`}},
 		{"smtp_alert off\nsmtp_alert_checker on\n" + to, reals(""), keyword{name: "but for checkers", not: "email"}},
 		{"smtp_alert off\n" + to, reals("smtp_alert true", ""), keyword{name: "on for one", not: "email", lost: []string{"sends no mail"}}},

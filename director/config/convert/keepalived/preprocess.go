@@ -104,7 +104,7 @@ func (s *source) plainQuotes(l statement, line string) string {
 	if m == nil {
 		return line
 	}
-	s.im.Info(l.Position, "keepalived takes typographic quotes for a part of the value; they were read as \"")
+	s.im.Info(l.Position, "keepalived treats typographic quotes as part of the value; the import read them as \"")
 	return m[1] + `"` + m[2] + `"` + m[3]
 }
 

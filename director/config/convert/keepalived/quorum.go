@@ -7,7 +7,7 @@ import "slices"
 // needs the same number of real servers whichever of them are up.
 func (v *virtual) minUp(reals []*real, fallback bool) {
 	if h := v.n.last("hysteresis"); h != nil && h.arg(0) != "0" {
-		v.noteDropped(h, "min_up has no hysteresis; write rise and fall in [virtual.check], or damping, against flapping real servers")
+		v.noteDropped(h, "min_up has no hysteresis; if real servers flap, set rise and fall in [virtual.check], or damping")
 	}
 	n := v.n.last("quorum")
 	if n == nil {
@@ -23,7 +23,7 @@ func (v *virtual) minUp(reals []*real, fallback bool) {
 	}
 	quorum := v.number(n, 0, 1, 1, 1<<31-1)
 	if quorum > total && total > 0 {
-		v.note(n, "more than the weights of all real servers; the output has %d, as keepalived does", total)
+		v.note(n, "more than the total weight of all real servers; the output has %d, as keepalived does", total)
 		quorum = total
 	}
 	slices.Sort(weights)
@@ -31,7 +31,8 @@ func (v *virtual) minUp(reals []*real, fallback bool) {
 	slices.Reverse(weights)
 	least := minServers(weights, quorum)
 	if most != least {
-		v.noteDropped(n, "keepalived adds weights, and min_up counts real servers: %d to %d of them reach this weight; the output has %d", least, most, max(least, 1))
+		v.noteDropped(n, "keepalived sums weights, but min_up counts real servers: this quorum takes %d to %d of them; "+
+			"the output has %d", least, most, max(least, 1))
 	}
 	switch {
 	case least <= 1:
@@ -41,7 +42,9 @@ func (v *virtual) minUp(reals []*real, fallback bool) {
 		set(v.t, n, "min_up", least)
 		return
 	case v.n.last("quorum_up", "quorum_down") != nil:
-		v.noteDropped(n, "without a sorry_server it only decides when keepalived runs quorum_up and quorum_down; ipvsd runs them when no real server is up; with a fallback or a second tier min_up can be %d", least)
+		v.noteDropped(n, "without a sorry_server it only decides when keepalived runs quorum_up and quorum_down; "+
+			"ipvsd runs them when the first real server comes up or the last goes down; "+
+			"min_up = %d needs a fallback or a second tier", least)
 	default:
 		v.note(n, "it has no effect without a sorry_server, and min_up needs a fallback")
 	}

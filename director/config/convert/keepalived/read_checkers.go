@@ -123,7 +123,7 @@ func (ns *notes) pattern(n, options *node) string {
 		s = "(?" + flags + ")" + s
 	}
 	if problem := convert.PatternProblem(s); problem != "" {
-		ns.noteDropped(n, "%s; the output accepts any answer", problem)
+		ns.noteDropped(n, "%s; the imported check accepts any answer", problem)
 		return ""
 	}
 	return s
@@ -181,7 +181,8 @@ func (p *probe) udp() {
 	reply := p.n.last("require_reply")
 	if reply == nil {
 		p.typ, p.port = "ping", 0
-		p.noteDropped(p.n, "without require_reply keepalived accepts that no answer comes, which ipvsd doesn't; the output pings the real server instead")
+		p.noteDropped(p.n, "without require_reply keepalived passes a server that doesn't answer, and ipvsd can't; "+
+			"the imported check pings the real server instead")
 		return
 	}
 	p.typ, p.send, p.expect = "udp", "hex:00", "."
@@ -189,16 +190,17 @@ func (p *probe) udp() {
 		if h, ok := hexWords(n.words[1:]); ok && h != "" {
 			p.send = "hex:" + h
 		} else {
-			p.noteDropped(n, "not valid as hexadecimal bytes; the output sends one byte 00")
+			p.noteDropped(n, "not valid as hexadecimal bytes; the imported check sends one zero byte")
 		}
 	} else {
-		p.noteDropped(p.n, "keepalived sends random bytes; the output sends one byte 00")
+		p.noteDropped(p.n, "keepalived sends random bytes; the imported check sends one zero byte")
 	}
 	if h, ok := hexWords(reply.words[1:]); !ok {
-		p.noteDropped(reply, "ipvsd can't ignore parts of an answer's bytes; the output accepts any answer")
+		p.noteDropped(reply, "ipvsd can't ignore parts of an answer's bytes; the imported check accepts any answer")
 	} else if h != "" {
 		p.expect = "hex:" + h
-		p.note(reply, "ipvsd accepts an answer that has all these bytes anywhere; keepalived compares the beginning, and of a shorter answer only what there is")
+		p.note(reply, "ipvsd looks for these bytes anywhere in the answer; keepalived compares only the beginning, "+
+			"and accepts a shorter answer if it matches so far")
 	}
 }
 

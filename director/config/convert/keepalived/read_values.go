@@ -153,10 +153,12 @@ func (ns *notes) commandLine(n *node) []string {
 		return nil
 	}
 	if user := words[2]; user != "" && user != "root" {
-		ns.noteDropped(n, "%q is not passed to the program, as in keepalived; if it is no user but an argument, put both into one pair of quotes", user)
+		ns.noteDropped(n, "%q is not passed to the program, as in keepalived; if it is an argument and not a user name, "+
+			"put it and the program into one pair of quotes", user)
 	}
 	if noProgram().MatchString(line) {
-		ns.noteDropped(n, "only a shell can run this line, so keepalived 2 disables it; the output runs it with /bin/bash: check that you want that")
+		ns.noteDropped(n, "only a shell can run this line, so keepalived 2 disables it; ipvsd will run it with /bin/bash: "+
+			"check that you want that")
 		return []string{"/bin/bash", "-c", line}
 	}
 	if syntax := shellSyntax().FindString(quotedText().ReplaceAllString(line, "")); syntax != "" {

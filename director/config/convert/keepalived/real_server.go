@@ -117,7 +117,7 @@ func (v *virtual) address(n *node, m method) *real {
 	}
 	r.text = r.addr.String()
 	if r.addr.Is6() != v.ipv6 && m.forward != "tun" {
-		r.bad = r.text + " has another address family than the virtual service, which the kernel allows with TUN only"
+		r.bad = r.text + " has a different address family than the virtual service, which the kernel allows with TUN only"
 	}
 	r.port = v.to.port
 	switch {

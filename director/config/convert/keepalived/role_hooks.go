@@ -33,14 +33,15 @@ func (c *cluster) hooks() {
 		}
 		argv, together := roleCommand(list)
 		if len(argv[len(argv)-1]) > maxHookText {
-			c.noteDropped(list[0].n, "too many different programs; write a single one to %s in [cluster.hooks] that reads IPVSD_GROUP", r.key)
+			c.noteDropped(list[0].n, "too many different programs; set %s in [cluster.hooks] to a single program that reads "+
+				"IPVSD_GROUP", r.key)
 			continue
 		}
 		several = several || together && r.key != "stop" // which is never repeated
 		set(c.t.Table("hooks"), list[0].n, r.key, argv)
 	}
 	if several {
-		c.t.Table("hooks").Set("retries", 0).Note("as keepalived; a retry would also repeat the programs that succeeded")
+		c.t.Table("hooks").Set("retries", 0).Note("as in keepalived; a retry would also repeat the programs that succeeded")
 	}
 }
 
@@ -66,12 +67,14 @@ func (c *cluster) programsOf(u *failoverUnit, word, state string) (list []rolePr
 			switch {
 			case state == "STOP":
 			case c.grouped && u.group == "":
-				c.noteDropped(n, "the addresses of %s are no [[group]], so it has no role of its own; this program isn't in the output", u.name)
+				c.noteDropped(n, "%s has no [[group]] in the output, so it has no role of its own; "+
+					"this program isn't in the output", u.name)
 				continue
 			case c.grouped:
 				p.group = u.group
 			case len(c.units) > 1:
-				c.note(n, "at most one instance or sync group has addresses, so all have the same role, and this program runs each time")
+				c.note(n, "at most one instance or sync group has VIPs, so all have the same role, "+
+					"and this program runs whenever the director enters this state")
 			}
 			c.Dropped(n.Position, convert.NeedsRoot)
 			list = append(list, p)

@@ -43,7 +43,7 @@ func TestRoleHooks(t *testing.T) {
 			t.Errorf("%q for %s: %q, %v; want %q", argv, c.group, out, err, c.want)
 		}
 	}
-	if notes := string(printed(r.Notes)); hooks.Retries != 0 || !strings.Contains(notes, "the addresses of EMPTY are no [[group]]") {
+	if notes := string(printed(r.Notes)); hooks.Retries != 0 || !strings.Contains(notes, "EMPTY has no [[group]]") {
 		t.Errorf("%d retries; %s", hooks.Retries, notes)
 	}
 }

@@ -32,11 +32,11 @@ func (c *cluster) routesAndRules() {
 				switch {
 				case len(block.body) == 0 || len(own) > 0:
 				case len(c.written) == 0:
-					c.noteDropped(block, "in ipvsd they move with an address, and the file has none; write them to a [[vip]]")
+					c.noteDropped(block, "in ipvsd they belong to a VIP, and this file has none; add them to a [[vip]]")
 					continue
 				default:
 					vips = c.written[:1]
-					c.note(block, "in ipvsd they move with an address; the output has them at %s", vips[0].addr)
+					c.note(block, "in ipvsd they belong to a VIP; the output has them in the [[vip]] of %s", vips[0].addr)
 				}
 				for _, e := range block.body {
 					c.routeOrRule(block, e, vips, byAddr)

@@ -37,7 +37,7 @@ func TestRoutesAndRules(t *testing.T) {
 			want: `routes = ["10.1.0.0/16 dev eth1"]` + "\n# not in routes: 10.0.0.0/8 via 192.0.2.1 or 192.0.2.2", not: "rules",
 			lost: []string{`"or" is not known`, "rt_tables"},
 		},
-		{name: "no address", conf: routes("default via 192.0.2.9"), want: `routes = ["default via 192.0.2.9"]`, told: "with an address"},
+		{name: "no address", conf: routes("default via 192.0.2.9"), want: `routes = ["default via 192.0.2.9"]`, told: "belong to a VIP"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.run(t, block("vrrp_instance VI", "interface eth0\nunicast_src_ip 192.0.2.3\n"+block("unicast_peer", "192.0.2.4")+c.conf))

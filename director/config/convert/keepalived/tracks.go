@@ -56,7 +56,7 @@ func (c *cluster) tracks() []track {
 				}
 				used[d] = true
 				if d.order > n.order {
-					c.noteDropped(e, "its %s is below %s, so keepalived ignores it; so does the output", k.keyword, n.arg(0))
+					c.noteDropped(e, "its %s is defined after %s, so keepalived ignores it; so does the output", k.keyword, n.arg(0))
 					continue
 				}
 				weight, ok := c.trackWeight(d.last("weight"), 0, k.weight)
@@ -116,7 +116,7 @@ func (c *cluster) hasVIP(iface string) bool {
 // trackedIn has the block of an instance that refers to each kind of definition.
 var trackedIn = map[string]string{"vrrp_script": "track_script", "vrrp_track_process": "track_process"}
 
-const notAllTrack = "not every vrrp_instance tracks it, but in ipvsd a track applies to the whole director"
+const notAllTrack = "not every vrrp_instance tracks it, but in ipvsd a tracked condition applies to the whole director"
 
 // allTrack reports whether each unit has a block with this keyword that lists the name.
 func (c *cluster) allTrack(keyword, name string) bool {
@@ -135,7 +135,7 @@ func (ns *notes) trackWeight(n *node, i int, def int64) (weight int64, ok bool) 
 			weight = ns.number(n, i, weight, -254, 254)
 			i++
 		case "reverse":
-			ns.noteDropped(n, "ipvsd can't reverse the result of a track; not imported")
+			ns.noteDropped(n, "ipvsd can't reverse the result of a tracked condition; not imported")
 			return 0, false
 		case "noreverse", "no_reverse":
 		default:
@@ -155,11 +155,12 @@ func (c *cluster) addTrack(list []track, block *node, t track, def int64) []trac
 	switch {
 	case weight == 0 || t.script != nil && t.script.key() == "vrrp_track_process":
 	case c.priorityOf(block) == 255:
-		c.noteDropped(t.n, "with priority 255 keepalived ignores a track that has a weight; so does the output")
+		c.noteDropped(t.n, "with priority 255 keepalived ignores a tracked condition that has a weight; so does the output")
 		return list
 	case !c.syncIgnoresWeights(block):
 	case t.iface == "":
-		c.noteDropped(t.n, "in a sync group without sync_group_tracking_weight keepalived ignores a track that has a weight; so does the output")
+		c.noteDropped(t.n, "in a sync group without sync_group_tracking_weight keepalived ignores a tracked condition that has a "+
+			"weight; so does the output")
 		return list
 	default:
 		c.note(t.n, "in a sync group without sync_group_tracking_weight keepalived takes this weight as 0; so does the output")
@@ -171,7 +172,8 @@ func (c *cluster) addTrack(list []track, block *node, t track, def int64) []trac
 	case i < 0:
 		return append(list, t)
 	case list[i].weight != t.weight:
-		c.noteDropped(t.n, "in ipvsd a track applies to the whole director; the output has the weight in line %d", list[i].n.Line)
+		c.noteDropped(t.n, "in ipvsd a tracked condition applies to the whole director; "+
+			"the output has the weight in line %d", list[i].n.Line)
 	}
 	return list
 }

@@ -12,19 +12,20 @@ const differs = "note: "
 
 // Texts about settings whose loss can cause an outage.
 const (
-	noVirtualMAC = "ipvsd creates no interface: an address gets the MAC address of the active director, so neighbors that ignore " +
-		"gratuitous ARP or have a static entry lose it in a failover; check those, and whatever names keepalived's interface " +
+	noVirtualMAC = "ipvsd has no virtual MAC: a VIP gets the MAC address of the active director, so neighbors that ignore " +
+		"gratuitous ARP or have a static entry lose it in a failover; check those, and everything that uses keepalived's interface " +
 		"(dev, firewall rules, sysctls, scripts)"
-	fixedARP = differs + "ipvsd announces an address several times in the first 4 s and then every 60 s; " +
-		"try a failover if a switch or router needs it later, more often or more slowly"
-	silentLonger = "ipvsd replaces a silent director sooner; if machines or network pause for longer, " +
+	fixedARP = differs + "ipvsd sends gratuitous ARP several times in the first 4 s and then every 60 s; " +
+		"test a failover if a switch or router needs it later, more often or more slowly"
+	silentLonger = "ipvsd fails over sooner when adverts stop; if your machines or network can pause for longer, " +
 		"write profile = \"relaxed\" in [cluster]"
 	noPolling = "ipvsd relies on the kernel's carrier; if the driver reports none, write a [[cluster.track]] with gateway"
 )
 
 const (
 	noScripts = "ipvsd runs programs as its own user"
-	asRouted  = "the kernel's routes choose how a check is sent; write source = \"ADDRESS\" in [virtual.check], or path = \"vip\" in [virtual.check] to check through the virtual address, as clients connect"
+	asRouted  = "checks follow the routing table; write source = \"ADDRESS\" in [virtual.check], " +
+		"or path = \"vip\" in [virtual.check] to check through the VIP, as clients connect"
 )
 
 // Keywords of each block that are converted; see
@@ -55,7 +56,8 @@ var topWords = []unsupported{
 	{"garp_group", fixedARP},
 	{"linkbeat_interfaces linkbeat_use_polling", noPolling},
 	{"interface_up_down_delays", differs + "ipvsd doesn't wait when an interface loses its carrier, so a short loss causes a failover"},
-	{"instance", differs + "if several keepalived run on this machine, import all their files together; one ipvsd serves them all"},
+	{"instance", differs + "if several keepalived processes run on this machine, import all their files together; " +
+		"one ipvsd serves them all"},
 	{"use_pid_dir child_wait_time", ""},
 }
 
@@ -77,9 +79,9 @@ var globalWords = []unsupported{
 	{"vrrp_garp_* vrrp_gna_*", fixedARP},
 	{"vrrp_down_timer_adverts", silentLonger},
 	{"linkbeat_use_polling", noPolling},
-	{"vrrp_startup_delay", "ipvsd has no delay; if the network needs time after a boot, " +
+	{"vrrp_startup_delay", "ipvsd has no startup delay; if the network needs time after a boot, " +
 		"write ExecStartPre=/bin/sleep SECONDS to a drop-in of its systemd unit"},
-	{"vrrp_priority vrrp_rt_priority vrrp_no_swap", differs + "ipvsd runs with the usual priority; on a busy machine write Nice= and " +
+	{"vrrp_priority vrrp_rt_priority vrrp_no_swap", differs + "ipvsd runs with normal CPU priority; on a busy machine write Nice= and " +
 		"MemorySwapMax=0 to a drop-in of its systemd unit, or profile = \"relaxed\" in [cluster]"},
 	{"nftables_ipvs*", "each address and port of a group becomes a [[virtual]] with its own persistence; " +
 		"if clients must stay on one real server across them, mark the packets in your firewall and write a [[virtual]] with fwmark"},
@@ -92,19 +94,19 @@ var globalWords = []unsupported{
 }
 
 var instanceWords = []unsupported{
-	{"no_accept", "ipvsd can't block packets to the virtual addresses; the active director accepts them"},
+	{"no_accept", "ipvsd can't block packets to the VIPs; the active director accepts them"},
 	{"track_file", "write a [[cluster.track]] with file"},
 	{"track_bfd", "ipvsd has no BFD; write a [[cluster.track]] with gateway"},
 	{"use_vmac* vmac_xmit_base use_ipvlan", noVirtualMAC},
-	{"vrf", differs + "ipvsd uses the VRF in which this director has its address of join, and for a virtual address that of its interface; " +
+	{"vrf", differs + "directors communicate in the VRF of their address in join, and a VIP is in the VRF of its interface; " +
 		"real servers in a VRF need a rule, see docs/addresses.md"},
 	{"garp_*", fixedARP},
 	{"down_timer_adverts", silentLonger},
 	{"linkbeat_use_polling", noPolling},
-	{"dont_track_primary", "a director gives up an address whose interface has no carrier; " +
-		"if that is a direct cable between the directors, put the address on another interface"},
+	{"dont_track_primary", "a director gives up a VIP whose interface has no carrier; " +
+		"if that is a direct cable between the directors, put the VIP on a different interface"},
 	{"lvs_sync_daemon_inteface", "keepalived 2.2 ignores this old spelling; did you mean lvs_sync_daemon_interface?"},
-	{"notify_deleted", "ipvsd runs no hook when a reload removes addresses, except for reload in [hooks]"},
+	{"notify_deleted", "ipvsd runs no hook when a reload removes VIPs, except for reload in [hooks]"},
 	{"notify_master_rx_lower_pri", "[cluster.hooks] has active, standby, fault and stop only"},
 	{"notify_priority_changes", "ipvsd has no notify FIFO"},
 	{"state virtual_router_id version strict_mode native_ipv6 accept mcast_dst_ip unicast_ttl check_unicast_src unicast_fault_no_peer " +
@@ -113,7 +115,8 @@ var instanceWords = []unsupported{
 }
 
 var scriptWords = []unsupported{
-	{"init_fail", differs + "a track counts only from its first result, so a starting director may be active until the script has failed"},
+	{"init_fail", differs + "ipvsd ignores the script until its first result, " +
+		"so a starting director may be active until the script fails"},
 }
 
 var processWords = []unsupported{
@@ -136,7 +139,8 @@ var realWords = []unsupported{
 
 var checkWords = []unsupported{
 	{"bind_if bind_port fwmark", asRouted},
-	{"misc_dynamic", "write dynamic_weight = true in [virtual.check], and weight = 100 in its real servers for the same numbers"},
+	{"misc_dynamic", "write dynamic_weight = true in [virtual.check], " +
+		"and weight = 100 in its real servers to get the same weights as with keepalived"},
 	{"user", noScripts},
 	{"warmup log_all_failures http_protocol fast_recovery enable_sni tls_compliant", ""},
 }

@@ -26,7 +26,8 @@ var (
 func (s *source) define(l statement, cond, name string, body []statement) {
 	if cond != "" {
 		if _, was := s.vars[name]; was {
-			s.im.Dropped(l.Position, "@%s: $%s already has a value, which the output uses; this one is for another configuration id", cond, name)
+			s.im.Dropped(l.Position, "@%s: $%s already has a value, which the output uses; "+
+				"this one is for a different configuration id", cond, name)
 			return
 		}
 		s.im.Dropped(l.Position, "@%s: this value of $%s is for one configuration id only; the output has it for all directors", cond, name)

@@ -59,7 +59,7 @@ func (v *virtual) write() {
 		if v.protocol == "udp" || v.to.mark != 0 {
 			set(v.t, ops, "one_packet", true)
 		} else {
-			v.noteDropped(ops, "only udp is scheduled packet by packet")
+			v.noteDropped(ops, "one-packet scheduling works only with udp")
 		}
 	}
 	reals := v.reals()
@@ -252,7 +252,7 @@ func (v *virtual) persistence() {
 		if bits, ok := convert.MaskBits(mask.arg(0), map[bool]int{false: 32, true: 128}[v.ipv6]); ok {
 			set(v.t, mask, "persistence_netmask", bits)
 		} else {
-			v.noteDropped(mask, "%q is not a netmask for this virtual service; the output has persistence for single clients", mask.arg(0))
+			v.noteDropped(mask, "%q is not a netmask for this virtual service; the output has persistence per client address", mask.arg(0))
 		}
 	}
 	switch {
@@ -279,7 +279,8 @@ func (v *virtual) quiescent(reals []*real) {
 	all := with > 0 && 2*with >= len(reals) || len(reals) == 0 && enabled(own)
 	for _, r := range reals {
 		if quiescent(r) != all {
-			v.noteDropped(cmp.Or(r.n.last("inhibit_on_failure"), r.n), "ipvsd has one quiescent for all real servers of a virtual service; the output has the value that most of them use, not this one's")
+			v.noteDropped(cmp.Or(r.n.last("inhibit_on_failure"), r.n), "ipvsd's quiescent (inhibit_on_failure) applies to the "+
+				"whole virtual service; the output has the value of most real servers, not this server's")
 		}
 	}
 	set(v.t, own, "quiescent", all)
@@ -296,7 +297,7 @@ func (v *virtual) fallback(reals []*real) bool {
 	inline := emit.Inline{{Key: "address", Value: cmp.Or(r.text, n.arg(0))}, {Key: "forward", Value: m.forward}}
 	for _, other := range reals {
 		if r.bad == "" && other.bad == "" && other.addr == r.addr && other.port == r.port && other.method.forward != m.forward {
-			r.bad = "this is also a real server of the same virtual service, with another lvs_method"
+			r.bad = "this is also a real server of the same virtual service, with a different lvs_method"
 		}
 	}
 	if r.bad == "" && r.addr.Is6() != v.ipv6 && v.to.bad == "" {

@@ -79,7 +79,7 @@ func TestVirtual(t *testing.T) {
 		{name: "engine", conf: "protocol UDP\npersistence_timeout 60\npersistence_engine sip", want: `persistence_engine = "sip"`},
 		{name: "engine of tcp", conf: "persistence_timeout 60\npersistence_engine sip", not: "persistence_engine", lost: []string{"with udp only"}},
 		{name: "ops", conf: "protocol UDP\nops", want: "protocol = \"udp\"\none_packet = true"},
-		{name: "ops of tcp", conf: "ops", not: "one_packet", lost: []string{"only udp"}},
+		{name: "ops of tcp", conf: "ops", not: "one_packet", lost: []string{"only with udp"}},
 		{name: "sctp", conf: "protocol SCTP", want: `protocol = "sctp"`},
 		{name: "unknown protocol", conf: "protocol DCCP", want: `protocol = "tcp"`, lost: []string{`"DCCP"`}},
 		{name: "sorry_server", conf: "sorry_server 10.0.0.9 80", want: `fallback = { address = "10.0.0.9", forward = "nat" }`},

@@ -64,8 +64,9 @@ func (c *cluster) write() {
 		delete(others, a)
 	}
 	for _, n := range others {
-		c.Dropped(n.Position, "the address is in no virtual_ipaddress, but in ipvsd it moves to the active director; "+
-			"if it is a director's own address, give the service another one; otherwise remove it from the directors' network configuration")
+		c.Dropped(n.Position, "this address is in no virtual_ipaddress, but ipvsd makes it a VIP that only the active director has; "+
+			"if it is a director's own address, give the service a different one; "+
+			"otherwise remove it from the directors' network configuration")
 	}
 	c.electionVIP()
 	c.routesAndRules()
@@ -190,14 +191,14 @@ func (c *cluster) priorities(tracks []track) {
 	}
 	set(c.t, first.instances[0].last("priority"), "priority", raised(first.priority))
 	if bonus > 0 {
-		c.t.Get("priority").Note(fmt.Sprintf("%d, plus %d that keepalived adds while no track fails", first.priority, bonus))
+		c.t.Get("priority").Note(fmt.Sprintf("%d, plus %d that keepalived adds while no tracked condition fails", first.priority, bonus))
 	}
 	if c.grouped = len(units) > 1; c.grouped {
 		c.writeGroups(units, raised)
 	}
 	for _, u := range c.units {
 		if u.group == "" && u.priority != first.priority {
-			c.noteDropped(u.instances[0], "it is no [[group]], so it has the priority of [cluster]")
+			c.noteDropped(u.instances[0], "it has no [[group]] in the output, so it gets the priority in [cluster]")
 		}
 	}
 }
@@ -213,7 +214,7 @@ func (c *cluster) writeGroups(units []*failoverUnit, raised func(priority int64)
 	for _, u := range units {
 		g := convert.AddGroup(&c.doc, names, "vip-"+u.vips[0].String(), u.vips, u.sync.comments()...)
 		if g == nil {
-			c.noteDropped(u.instances[0], "there are too many groups; the addresses of the remaining instances move together")
+			c.noteDropped(u.instances[0], "there are too many groups; the VIPs of the remaining instances move together")
 			continue
 		}
 		u.group, _ = g.Get("name").Note(u.name).Value().(string)
@@ -248,10 +249,10 @@ func (c *cluster) preempt() {
 	for _, n := range c.instances[1:] {
 		ownNo, own := c.preemption(n)
 		if (ownNo == nil) != (no == nil) {
-			c.noteDropped(n, "ipvsd has one preempt for all addresses; the output has that of the first vrrp_instance")
+			c.noteDropped(n, "ipvsd has one preempt setting for all VIPs; the output has that of the first vrrp_instance")
 		}
 		if own != nil && own.arg(0) != d.arg(0) {
-			c.noteDropped(own, "ipvsd has one for all addresses; the output has that of the first vrrp_instance")
+			c.noteDropped(own, "ipvsd has one value for all VIPs; the output has that of the first vrrp_instance")
 		}
 	}
 }
@@ -264,7 +265,7 @@ func (c *cluster) preemption(n *node) (no, delay *node) {
 	delay = n.last("preempt_delay")
 	ignore := func(statement *node, why string) *node {
 		if statement != nil {
-			c.note(statement, "it has no effect %s, in keepalived neither", why)
+			c.note(statement, "keepalived ignores it %s; so does the output", why)
 		}
 		return nil
 	}
@@ -386,7 +387,7 @@ func (c *cluster) vip(u *failoverUnit, e *node, iface string, family int, seen m
 		case "preferred_lft":
 			if value != "0" && strings.Contains(e.key(), ":") {
 				c.noteDropped(e, "preferred_lft %s: the director's own connections don't use an IPv6 VIP as their source; "+
-					"write a route with src to routes", value)
+					"to change that, add a route with src to routes in the [[vip]]", value)
 			}
 		case "peer":
 			c.noteDropped(e, "peer %s: ipvsd sets no peer addresses", value)

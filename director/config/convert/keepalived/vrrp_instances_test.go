@@ -12,10 +12,10 @@ func TestInstance(t *testing.T) {
 		{name: "examples are free", conf: "virtual_ipaddress {\n192.0.2.1\n192.0.2.3\n}", want: `join = ["192.0.2.2:7946", "192.0.2.4:7946"]`, lost: []string{"--join"}},
 		{
 			name: "bad peers", conf: "unicast_peer {\n192.0.2.10\nfe80::1\nx\n127.0.0.1\n2001:db8::1\n2001:db8::2\n192.0.2.9\n}\n" + address,
-			want: `join = ["[2001:db8::1]:7946", "[2001:db8::2]:7946", "[2001:db8::3]:7946"]`, lost: []string{"192.0.2.10\" is a virtual", "fe80::1\" can't", "\"x\" is not", "127.0.0.1\" can't", "192.0.2.9 has another address family"},
+			want: `join = ["[2001:db8::1]:7946", "[2001:db8::2]:7946", "[2001:db8::3]:7946"]`, lost: []string{"192.0.2.10\" is a VIP", "fe80::1\" can't", "\"x\" is not", "127.0.0.1\" can't", "192.0.2.9 has a different address family"},
 		},
 		{name: "priority", conf: peers + "priority 7", want: "priority = 7"},
-		{name: "of a master", conf: peers + "state MASTER\nnopreempt\npreempt_delay 3", want: "priority = 255\npreempt = true", not: "preempt_delay", told: "no effect with state MASTER"},
+		{name: "of a master", conf: peers + "state MASTER\nnopreempt\npreempt_delay 3", want: "priority = 255\npreempt = true", not: "preempt_delay", told: "ignores it with state MASTER"},
 		{name: "nopreempt", conf: peers + "nopreempt\npreempt_delay 3", want: "preempt = false", not: "preempt_delay", told: "not needed in ipvsd: preempt_delay"},
 		{name: "preempt_delay", conf: peers + "preempt_delay 300", want: `preempt_delay = "5m"`},
 		{name: "advert_int", conf: peers + "advert_int 0.05", want: `profile = "fast"`},
@@ -52,7 +52,7 @@ func TestInstance(t *testing.T) {
 		{name: "typographic quotes", conf: peers + "notify_master “/bin/moved a” user", want: `active = ["/bin/moved", "a"]`, told: "typographic", lost: []string{"need root"}},
 		{name: "Latin-1", conf: peers + "notify_master /bin/gr\xfcn", lost: []string{"isn't UTF-8"}},
 		{name: "use_vmac", conf: peers + "use_vmac\nuse_ipvlan", lost: []string{"use_vmac: ", "use_ipvlan: "}},
-		{name: "vrf", conf: peers + "vrf blue", told: "note: vrf: ipvsd uses the VRF"},
+		{name: "vrf", conf: peers + "vrf blue", told: "note: vrf: directors communicate in the VRF"},
 		{name: "garp", conf: peers + "garp_master_delay 10", told: "note: garp_master_delay: "},
 		{name: "garp off", conf: peers + "garp_master_refresh 0", told: "not needed in ipvsd: garp_master_refresh"},
 		{name: "alias", conf: peers + "track_interface {\neth1:0\n}", want: `interface = "eth1"`, told: "label"},
@@ -72,7 +72,7 @@ func TestCluster(t *testing.T) {
 		{name: "one priority", conf: instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")), want: "[[group]]"},
 		{
 			name: "address of the machines", conf: instance("A", vip("192.0.2.11")) + "virtual_server 192.0.2.10 80 {\nprotocol TCP\n" + reals("") + "}\n",
-			lost: []string{".conf:12: the address is in no virtual_ipaddress"},
+			lost: []string{".conf:12: this address is in no virtual_ipaddress"},
 		},
 		{name: "priorities", conf: instance("A", vip("192.0.2.10")) + instance("B x", vip("192.0.2.11")+"priority 50"), want: "[[group]]\nname = \"vip-192.0.2.10\"\nvips = [\"192.0.2.10\"]\npriority = 100\nname = \"vip-192.0.2.11\"\nvips = [\"192.0.2.11\"]\npriority = 50"},
 		{
@@ -84,7 +84,7 @@ func TestCluster(t *testing.T) {
 			want: "name = \"vip-192.0.2.10\"\nvips = [\"192.0.2.10\", \"192.0.2.11\"]\nname = \"vip-192.0.2.12\"",
 		},
 		{name: "old sync group", conf: "vrrp_sync_group S {\nA\nB\n}\n" + instance("A", vip("192.0.2.10")) + instance("B", vip("192.0.2.11")), not: "[[group]]"},
-		{name: "preempt", conf: instance("A", "") + instance("B", "nopreempt"), want: "preempt = true", lost: []string{"for all addresses"}},
+		{name: "preempt", conf: instance("A", "") + instance("B", "nopreempt"), want: "preempt = true", lost: []string{"for all VIPs"}},
 		{
 			name: "script", conf: "vrrp_script s {\nscript \"/bin/check 1\"\ninterval 5\nweight -20\n}\n" + instance("A", "track_script {\ns\n}"),
 			want: "command = [\"/bin/check\", \"1\"]\nweight = 20\ninterval = \"5s\"\ntimeout = \"5s\"\nrise = 1\nfall = 1", lost: []string{"need root"},

@@ -122,7 +122,8 @@ func (p *parsed) read(i *item, v *virtual) {
 	case i.bad:
 		p.noteDropped(i.line, "%s: %s has no effect|; it was left out", i.name, value)
 	case i.refused && i.name == "service" && i.text == unknownService:
-		p.noteDropped(i.line, "service: ldirectord rejects %s, which is none of its services|; the output only connects to the real servers", value)
+		p.noteDropped(i.line, "service: ldirectord rejects %s, which is none of its services|; "+
+			"the imported check only connects to the real servers", value)
 	case i.refused:
 		p.remark(i.line, "%s: ldirectord rejects the form of this value: quotes, spaces, capitals or a comment|; it was read as %s|; %s", i.name, text, s.cure(i))
 	case i.misread != "":

@@ -133,9 +133,9 @@ func TestSection(t *testing.T) {
 		{line: "service=nntp", has: `type = "nntp"`},
 		{line: `service="nntp" x`, has: `type = "nntp"`},
 		{line: "service=HTTPS", has: `type = "https"`, note: "ldirectord rejects", refused: true},
-		{line: "service=ssh", has: "type = \"connect\"                 # was service=ssh", note: "none of its services; the output only connects", lost: true, refused: true},
+		{line: "service=ssh", has: "type = \"connect\"                 # was service=ssh", note: "none of its services; the imported check only connects", lost: true, refused: true},
 		{line: "service=", note: "ldirectord rejects", lost: true, refused: true},
-		{line: "service=ssh\n\tprotocol=udp", has: `type = "ping"`, note: "none of its services; the output only connects", lost: true, refused: true},
+		{line: "service=ssh\n\tprotocol=udp", has: `type = "ping"`, note: "none of its services; the imported check only connects", lost: true, refused: true},
 		{line: "service=none", has: `type = "on"`, note: "never checks"},
 		{line: "checkport=8080", has: "port = 8080"},
 		{line: "checkport=65536", note: "ldirectord rejects", lost: true, refused: true},
@@ -285,8 +285,8 @@ func TestVirtual(t *testing.T) {
 		{line: "virtual6=[2001:db8:0::1]:80", has: `address = "[2001:db8::1]:80"`},
 		{line: "virtual=192.0.2.1:0", has: `# address = "192.0.2.1:0"`, note: "port 0", lost: true},
 		{line: "virtual=192.0.2.1:70000", has: `# address = "192.0.2.1:70000"`, note: "is not a port of tcp", lost: true, refused: true},
-		{line: "virtual=192.0.2.1:053", has: `type = "on"`, note: "no service of port 053"},
-		{line: "virtual=192.0.2.1:9999", has: `type = "on"`, note: "no service of port 9999"},
+		{line: "virtual=192.0.2.1:053", has: `type = "on"`, note: "no default service for port 053"},
+		{line: "virtual=192.0.2.1:9999", has: `type = "on"`, note: "no default service for port 9999"},
 		{line: "virtual=nosuch:80", has: `# address = "nosuch:80"`, note: "can't be resolved", lost: true, refused: true},
 		{line: "virtual=", has: "# [[virtual]]", note: "is not an address", lost: true, refused: true},
 		{line: `virtual="192.0.2.1:80"`, has: `address = "192.0.2.1:80"`, note: "without quotes", refused: true},
@@ -327,7 +327,7 @@ func TestUnchecked(t *testing.T) {
 		{globals + virtual, "[check]\ntimeout = \"3s\"\ninterval = \"15s\""},
 		{globals + virtual + "\tservice=none\n", "[check]\ntimeout = \"3s\"\ninterval = \"15s\""},
 		{globals, "[check]\ntimeout = \"3s\"\ninterval = \"15s\""},
-		{globals + virtual + "\tcheckinterval=7\n\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", "type = \"on\"                      # never checked by ldirectord: it knows no service of port 8080\n  interval = \"7s\""},
+		{globals + virtual + "\tcheckinterval=7\n\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", "type = \"on\"                      # never checked by ldirectord: no default service for port 8080\n  interval = \"7s\""},
 	} {
 		if out := string(imported(t, c.text, testOptions()).TOML()); !strings.Contains(out, c.has) {
 			t.Errorf("%s\nwant %s in\n%s", c.text, c.has, out)
@@ -355,7 +355,7 @@ func TestUnknownService(t *testing.T) {
 	if out := string(r.TOML()); strings.Count(out, "type = \"ping\"                    # was service=pingpong\n") != 2 {
 		t.Error(out)
 	}
-	if got := notes(r); got != "x:3: service: ldirectord rejects \"pingpong\", which is none of its services; the output only connects to the real servers (also line 8)\n" {
+	if got := notes(r); got != "x:3: service: ldirectord rejects \"pingpong\", which is none of its services; the imported check only connects to the real servers (also line 8)\n" {
 		t.Error(got)
 	}
 }

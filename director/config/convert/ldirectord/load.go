@@ -188,8 +188,8 @@ func (b *builder) findPrograms(p *parsed) {
 		switch {
 		case err == nil:
 		case strings.ContainsAny(i.text, blanks): // the arguments may have a secret
-			p.cannotRun(i.line, "checkcommand: ldirectord reads all of it as the path of one program, and there is none; "+
-				"put the command and its arguments into a script, and name that")
+			p.cannotRun(i.line, "checkcommand: ldirectord reads the whole value as the path of one program, which doesn't exist; "+
+				"put the command and its arguments into a script, and write its path here")
 		default:
 			p.cannotRun(i.line, "checkcommand: the check can't be run: %s", strings.TrimPrefix(err.Error(), "exec: "))
 		}

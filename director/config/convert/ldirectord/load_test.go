@@ -60,7 +60,7 @@ func TestLoadRefuses(t *testing.T) {
 		"\treal=224.0.0.1 gate\n":                            "x.cf:4: address: ",
 		"virtual=192.0.2.1:http\n\tservice=http\n":           "x.cf:4: address: 192.0.2.1:80/tcp is already the virtual service in line 2",
 		"\tchecktype=external\n\tcheckcommand=/none\n":       "x.cf:5: checkcommand: the check can't be run",
-		"\tchecktype=external\n\tcheckcommand=true -x\n":     "x.cf:5: checkcommand: ldirectord reads all of it as the path",
+		"\tchecktype=external\n\tcheckcommand=true -x\n":     "x.cf:5: checkcommand: ldirectord reads the whole value as the path",
 		"\tservice=oracle\n\tlogin=\"a\"\n\trequest=\"b\"\n": "x.cf:2: ldirectord logs in to Oracle",
 	} {
 		cfg, _, err := loadText(web + more)

@@ -157,7 +157,7 @@ func (p *parsed) real(i *item, v *virtual) (server, bool) {
 // because that has the clients now.
 func (p *parsed) asLdirectord(line int, strict, meant server) server {
 	if strict.request == "" && strings.HasPrefix(meant.request, "/") {
-		p.remark(line, "ldirectord ignores the rest of the line from a request on that begins with /, and so does ipvsd; leave out the /")
+		p.remark(line, "ldirectord ignores a request that begins with / and the rest of the line, and so does ipvsd; leave out the /")
 		return strict
 	}
 	if !same(strict, meant) {

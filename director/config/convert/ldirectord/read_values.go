@@ -216,7 +216,8 @@ func checkType(value, full string, in where) reading {
 	if n := run(value, digits); n != "" {
 		r := number(0)(n, n, in)
 		if plain := unquote(value); plain != n {
-			r.misread = fmt.Sprintf("ldirectord reads %q as the number %s because of the digit: it makes a negotiate check after so many connects", shorten(plain), r.text)
+			r.misread = fmt.Sprintf("ldirectord reads %q as the number %s because of the digit: "+
+				"it runs one negotiate check after that many connect checks", shorten(plain), r.text)
 			r.instead = ". So does the output"
 		}
 		return r

@@ -23,7 +23,7 @@ func (p *parsed) remarkOn(line int, about string, a address) {
 		p.remark(line, "%sldirectord reads %s as the address %s, because numbers may be left out, octal or hexadecimal|; so does the output",
 			about, a.odd, a.Addr)
 	case a.named:
-		p.remark(line, "|%sipvsd needs addresses; the output has the one that this name has now", about)
+		p.remark(line, "|%sipvsd needs addresses; the output has the address that this name resolves to now", about)
 	}
 }
 

@@ -191,7 +191,8 @@ func (w *virtualWriter) receive(t *emit.Table, i *item, perl string) {
 	text := asUTF8(i.bytes(perl))
 	re2, problem := pattern(text, slices.Contains([]checker.Type{checker.HTTP, checker.HTTPS, checker.HTTPProxy, checker.FTP}, w.kind))
 	if problem != "" {
-		w.cannotRun(i.line, "receive: %s|; the output accepts any answer until you write another pattern|; write another pattern", problem)
+		w.cannotRun(i.line, "receive: %s|; the imported check accepts any answer until you change the pattern|; "+
+			"change the pattern", problem)
 		put(t, key, perl, i).Disable().Note("not a valid regular expression (RE2)")
 		return
 	}
@@ -230,7 +231,8 @@ func (w *virtualWriter) logins(c *emit.Table) {
 		i.After = ""
 		put(c, s.key, path, i)
 		if !w.opts.SecretsWritten {
-			w.noteDropped(i.line, "|%s: ipvsd reads secrets from files; import with --secrets DIR, which writes them, or write the file that %s in the output names, mode 0600", s.name, s.key)
+			w.noteDropped(i.line, "|%s: ipvsd reads secrets from files; import with --secrets DIR, which writes them, "+
+				"or create the file yourself (see %s in the output), with mode 0600", s.name, s.key)
 		}
 	}
 }
@@ -294,7 +296,8 @@ func (w *virtualWriter) command(c *emit.Table) {
 		words = []string{text}
 	}
 	if len(words) > 1 {
-		w.remark(i.line, "checkcommand: ldirectord reads all of it as the path of one program, which doesn't exist, and counts the servers as down; the output has a program with arguments")
+		w.remark(i.line, "checkcommand: ldirectord reads the whole value as the path of one program, which doesn't exist, "+
+			"and counts the servers as down; the output has a program with arguments")
 	}
 	if !strings.HasPrefix(words[0], "/") {
 		words = append([]string{"/usr/bin/env"}, words...)
@@ -313,11 +316,13 @@ func (w *virtualWriter) certificate(c *emit.Table) {
 			return
 		}
 		if c.Get("virtualhost") != nil {
-			w.remark(w.v.line, "ldirectord verifies a certificate, but not the name in it; the output also verifies that it has the name in virtualhost")
+			w.remark(w.v.line, "ldirectord verifies a certificate, but not the name in it; "+
+				"the imported check also verifies that it has the name in virtualhost")
 			return
 		}
-		c.Set("verify", false).Note("better true, with server_name")
-		w.noteDropped(w.v.line, "ldirectord verifies a certificate, but not the name in it; ipvsd verifies both or nothing, and the file has no name, so the output has verify = false. Better write server_name and verify = true there")
+		c.Set("verify", false).Note("safer: true, with server_name")
+		w.noteDropped(w.v.line, "ldirectord verifies a certificate, but not the name in it; ipvsd verifies both or nothing, "+
+			"and no virtualhost gives the name, so the output has verify = false. It is safer to set server_name and verify = true there")
 	}
 }
 

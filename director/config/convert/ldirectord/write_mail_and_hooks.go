@@ -19,7 +19,9 @@ func (b *builder) notifications(p *parsed) {
 	if i := p.global("maintenancedir"); i != nil {
 		if strings.HasPrefix(i.text, "/") {
 			b.once(p, "director", "maintenance_dir", i.text, i)
-			p.remark(i.line, "|maintenancedir: files named after addresses work as before. For a file named after a host, ldirectord looks up the name of each real server's address, with or without its domain; ipvsd looks up the addresses of the file's name, once a minute. A port in a file's name is the one in the kernel's table")
+			p.remark(i.line, "|maintenancedir: files named after addresses work as before. For a file named after a host, "+
+				"ldirectord looks up the name of each real server's address, with or without its domain; "+
+				"ipvsd looks up the addresses of the file's name, once a minute. A port in a file's name is the one in the IPVS table")
 		} else {
 			p.noteDropped(i.line, "maintenancedir: %q doesn't begin with /|; it was left out", i.text)
 		}
@@ -77,7 +79,7 @@ func (b *builder) mailSetting(p *parsed, i *item) {
 			return
 		}
 		if i.num < 10 {
-			p.remark(i.line, "emailalertfreq: ipvsd repeats a mail every 10 s at the most|, and so does the output")
+			p.remark(i.line, "emailalertfreq: ipvsd repeats a mail at most every 10 s|; the output has 10 s")
 		}
 		b.once(p, "email", "repeat", secondsOf(max(i.num, 10)), i)
 	case "emailalertstatus":
@@ -117,7 +119,8 @@ func (b *builder) callback(p *parsed) {
 	if len(strings.Fields(i.text)) > 1 {
 		p.remark(i.line, "callback: ldirectord never runs it with arguments; ipvsd does")
 	}
-	p.noteDropped(i.line, "callback: ipvsd runs it after a reload, as the user ipvsd and with the path of ipvsd's file as its argument; check that it still works")
+	p.noteDropped(i.line, "callback: ipvsd runs it after a reload, "+
+		"as the user ipvsd and with the path of ipvsd's configuration file as its argument; check that it still works")
 	b.once(p, "hooks", "reload", append(shell(i.text), config.DefaultFile), i)
 }
 

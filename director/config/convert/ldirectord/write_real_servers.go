@@ -164,7 +164,8 @@ func (w *virtualWriter) ownTexts(e *emit.Table, r real) {
 	case r.request == "" && r.receive == "":
 		return
 	case !w.takes("request"):
-		w.remark(r.line, "a check of type %q has no request|; the real server's own was left out|; the real server's own has no effect", string(w.kind))
+		w.remark(r.line, "a check of type %q has no request|; this real server's request was left out|; "+
+			"this real server's request has no effect", string(w.kind))
 		return
 	}
 	w.setRequest(e, r.item, w.request(r.item, r.request, true))
@@ -178,10 +179,12 @@ func (w *virtualWriter) thresholds(e *emit.Table, r real) {
 	upper, _ := strconv.ParseUint(r.upper, 10, 31)
 	switch {
 	case lower > 0 && upper == 0:
-		w.remark(r.line, "ipvsadm refuses a lower threshold without an upper one, so ldirectord never adds this server|; it was left out|; ipvsd adds it without the threshold")
+		w.remark(r.line, "ipvsadm refuses a lower threshold without an upper one, so ldirectord never adds this server|; "+
+			"the threshold was left out|; ipvsd adds it without the threshold")
 		lower = 0
 	case lower > upper:
-		w.noteDropped(r.line, "the lower threshold %d is above the upper one, %d|; it was left out|; it has no effect", lower, upper)
+		w.noteDropped(r.line, "the lower threshold %d is above the upper one, %d|; the lower threshold was left out|; "+
+			"it has no effect", lower, upper)
 		lower = 0
 	}
 	if upper > 0 {

@@ -152,7 +152,8 @@ func (w *virtualWriter) fallback(reals []real) {
 		return
 	}
 	if v.host == "" && !own {
-		w.remark(i.line, "%s: ldirectord can't use it for a firewall mark, because it calls ipvsadm without an address|; the output has it for the firewall mark in line %d, too|; ipvsd uses it for that in line %[2]d", name, v.line)
+		w.remark(i.line, "%s: ldirectord can't use it for a firewall mark, because it calls ipvsadm without an address|; "+
+			"the output has it for the firewall mark in line %d, too|; ipvsd uses it for the firewall mark in line %[2]d", name, v.line)
 	}
 	addr, forward := i.sorry.addr.Addr, methods[i.sorry.forward]
 	port, _ := w.servicePort(i.sorry.port, v.protocol)
@@ -163,7 +164,8 @@ func (w *virtualWriter) fallback(reals []real) {
 		port = 0
 	}
 	if slices.ContainsFunc(reals, func(r real) bool { return r.addr == addr && (r.port == port || r.port|port == v.number) }) {
-		w.noteDropped(i.line, "%s: %s is a real server of the same virtual service|; it was left out|, so it is no fallback there", name, addr)
+		w.noteDropped(i.line, "%s: %s is a real server of the same virtual service|; it was left out|, "+
+			"so it isn't used as the fallback there", name, addr)
 		return
 	}
 	put(w.t, "fallback", emit.Inline{{Key: "address", Value: withPort(addr, port)}, {Key: "forward", Value: forward}}, i)
