@@ -14,13 +14,13 @@ import (
 )
 
 func newClusterCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Manage the key that the directors share"}
+	c := &cobra.Command{Use: "cluster", Short: "Manage the cluster key, the secret that the directors share"}
 	var out string
 	keygen := &cobra.Command{
 		Use:   "keygen",
-		Short: "Create a key: 32 random bytes in base64",
-		Long: `Prints a new key, or writes it to a file that only its owner may read: the user
-ipvsd, if the package created that user. All directors need the same key.
+		Short: "Create a cluster key: 32 random bytes in base64",
+		Long: `Prints a new cluster key, or writes it to a file that only its owner may read: the
+user ipvsd, if the package created that user. All directors need the same key.
 "ipvsd cluster rotate" changes it while the cluster runs.
 
 To change it by hand, do each step on all directors before the next one: add the
@@ -54,7 +54,7 @@ func newRotateCommand(e *env) *cobra.Command {
 	var request api.RotateRequest
 	c := &cobra.Command{
 		Use:   "rotate",
-		Short: "Change the key of all directors, without an outage",
+		Short: "Change the cluster key on all directors, without an outage",
 		Long: `Makes the director on this machine create a new key and send it to all others: all
 install it beside the old one, then all use it, then all remove the old one, in
 memory and in their key files. Each step waits until every director in [cluster]
@@ -76,7 +76,7 @@ management system. Exit status: 0 changed, 1 not changed, or not on all director
 			return printRotation(e.stdout, &a)
 		},
 	}
-	c.Flags().BoolVar(&request.Anew, "anew", false, "abandon an unfinished rotation and start another one")
+	c.Flags().BoolVar(&request.Anew, "anew", false, "abandon an unfinished rotation and start a new one")
 	socketFlag(c, &socket)
 	return c
 }
@@ -92,6 +92,6 @@ func printRotation(w io.Writer, a *gossip.Rotation) error {
 	if !a.Done {
 		return fmt.Errorf("cluster rotate: %s", a.StoppedAt)
 	}
-	_, err := fmt.Fprintf(w, "all directors use the new key, fingerprint %s, and no other\n", a.Key)
+	_, err := fmt.Fprintf(w, "all directors use the new key, fingerprint %s, and no other key\n", a.Key)
 	return err
 }

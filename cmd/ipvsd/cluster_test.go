@@ -20,7 +20,7 @@ func TestPrintRotation(t *testing.T) {
 	}
 	want := `ready    loadb2           done
 install  loadb2           doesn't answer
-all directors use the new key, fingerprint 0a0b0c0d, and no other
+all directors use the new key, fingerprint 0a0b0c0d, and no other key
 `
 	if out.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)

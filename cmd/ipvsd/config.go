@@ -18,17 +18,17 @@ import (
 )
 
 func newConfigCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "config", Short: "Check the file, import another program's, or print all keys"}
+	c := &cobra.Command{Use: "config", Short: "Check or import a configuration, or print all settings"}
 	var file string
 	var other bool
 	check := &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration file; print every error with its line",
 		Long: `Reads and validates the file, and prints every error as FILE:LINE: what is wrong.
-It also checks that the keys and programs that the file names exist on this
-machine: as root, with the rights that ipvsd.service gives to the director.
---other-machine skips these, to check a file for another machine. If another user
-can change the file, root gives up its rights for those of that user.`,
+It also checks that the key files and programs that it names exist on this
+machine. Run as root, it does so with the privileges of ipvsd.service.
+--other-machine skips this, to check a file for a different machine. If another
+user can change the file, root drops its privileges and runs as that user.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f := readConfig(file)
@@ -49,7 +49,7 @@ can change the file, root gives up its rights for those of that user.`,
 			}
 			content := table.Count(len(cfg.Virtuals), "virtual service") + ", " + table.Count(reals, "real server")
 			if len(cfg.Virtuals) == 0 && len(cfg.VIPs) > 0 {
-				content = fmt.Sprintf("no virtual services, only addresses: %d", len(cfg.VIPs))
+				content = fmt.Sprintf("no virtual services, only VIPs: %d", len(cfg.VIPs))
 			}
 			fmt.Fprintf(e.stdout, "%s: fine: %s\n", file, content)
 			if cfg.Note != nil {
@@ -59,10 +59,10 @@ can change the file, root gives up its rights for those of that user.`,
 		},
 	}
 	fileFlag(check, &file)
-	check.Flags().BoolVar(&other, "other-machine", false, "the file is for another machine: don't look for its keys and programs here")
+	check.Flags().BoolVar(&other, "other-machine", false, "the file is for a different machine: don't look for key files and programs here")
 	reference := &cobra.Command{
 		Use:   "reference",
-		Short: "Print a file with every key, its default and its meaning",
+		Short: "Print every setting with its default and its meaning",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := e.stdout.Write(config.Reference())

@@ -27,11 +27,11 @@ nor the network of this machine. Kernel modules that it loads stay loaded.
 
 The client opens a connection every 20 ms and keeps another one open all the time.
 Meanwhile one web server is killed and the test page of another is broken, and both
-are repaired. Then a planned failover moves the address to the other director, whose
+are repaired. Then a planned failover moves the VIP to the other director, whose
 machine fails and returns. After each step and at the end the demo prints what the
 client saw. It takes less than a minute.
 
-With --scale, several directors serve the same address at the same time, behind a
+With --scale, several directors serve the same VIP at the same time, behind a
 router (BIRD). One is added, one withdrawn, one killed, and one cut off.
 
 Exit status: 0 everything worked as expected, 1 something didn't.`,

@@ -22,10 +22,10 @@ func newDirectorCommand(e *env) *cobra.Command {
 		Use:   "director",
 		Short: "Run the daemon, which checks real servers and controls IPVS",
 		Long: `Runs in the foreground and logs to standard error. Signals:
-  SIGHUP           read the file again; if it has errors, the running one stays
-  SIGTERM, SIGINT  stop: remove the virtual addresses, so that another director takes
-                   them; the kernel's table stays unless [director] clean_stop = true
-  SIGUSR2          stop for a restart: addresses and table stay, and traffic continues`,
+  SIGHUP           reload the configuration; if it has errors, the running one stays
+  SIGTERM, SIGINT  stop: remove the VIPs, so that another director takes them; the
+                   IPVS table stays unless [director] clean_stop = true
+  SIGUSR2          stop for a restart: VIPs and IPVS table stay, and traffic continues`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.shadow {
@@ -38,7 +38,8 @@ func newDirectorCommand(e *env) *cobra.Command {
 	socketFlag(c, &o.socket)
 	c.Flags().StringVar(&o.logFormat, "log-format", "text", "text or json")
 	c.Flags().StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
-	c.Flags().BoolVar(&o.shadow, "shadow", false, "change nothing; report how the table would differ from that of a running ldirectord or keepalived")
+	c.Flags().BoolVar(&o.shadow, "shadow", false,
+		"change nothing; report how the IPVS table would differ from that of a running ldirectord or keepalived")
 	return c
 }
 
@@ -54,7 +55,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	if err != nil {
 		return err
 	}
-	stderr.dropped = func(lines int) { log.Warn("log lines dropped, because the log did not accept them", "lines", lines) }
+	stderr.dropped = func(lines int) { log.Warn("log lines dropped, because writing to the log was blocked", "lines", lines) }
 	daemon.PrepareStart(o.file, log)
 	loaded := interrupt.ExitAfterSignal(stop) // the file may be a pipe
 	defer loaded()

@@ -17,8 +17,8 @@ func newDiscoverCommand(e *env) *cobra.Command {
 it is stopped, and removes FILE while the orchestrator fails. The director then keeps
 its real servers. An entry that can't be used is skipped and reported.
 
-SETTINGS has a NAME=VALUE on each line. Only root and the caller may be able to
-change it. docs/discovery.md describes all settings.
+SETTINGS has a NAME=VALUE on each line. It must be writable only by root and the
+caller. docs/discovery.md describes all settings.
 
   source=docker       label, port in the container; host, network, protocol, socket
   source=swarm        label, port in the container; protocol, socket

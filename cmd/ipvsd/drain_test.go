@@ -112,37 +112,37 @@ func TestWaitDrained(t *testing.T) {
 	}{
 		{
 			"to the end", status.StateDrained, time.Hour,
-			"1 of 2 real servers drained, 5 established connections left, cut in 1m0s\n" +
-				"1 of 2 real servers drained, 3 established connections left, cut in 59s\n" +
-				"1 of 2 real servers drained, 1 established connection left, cut in 58s\n" +
-				"2 of 2 real servers drained, 0 established connections left\ndrained after 3s\n", "",
+			"1 of 2 real servers drained, 5 active connections left, cut in 1m0s\n" +
+				"1 of 2 real servers drained, 3 active connections left, cut in 59s\n" +
+				"1 of 2 real servers drained, 1 active connection left, cut in 58s\n" +
+				"2 of 2 real servers drained, 0 active connections left\ndrained after 3s\n", "",
 		},
 		{
 			"enabled meanwhile", status.StateUp, time.Hour,
-			"1 of 2 real servers drained, 5 established connections left, cut in 1m0s\n" +
-				"1 of 2 real servers drained, 3 established connections left, cut in 59s\n" +
-				"1 of 2 real servers drained, 1 established connection left, cut in 58s\n",
+			"1 of 2 real servers drained, 5 active connections left, cut in 1m0s\n" +
+				"1 of 2 real servers drained, 3 active connections left, cut in 59s\n" +
+				"1 of 2 real servers drained, 1 active connection left, cut in 58s\n",
 			"drain: 192.0.2.11:80 of web is up: another command changed that meanwhile",
 		},
 		{
 			"interrupted", status.StateDrained, 1500 * time.Millisecond,
-			"1 of 2 real servers drained, 5 established connections left, cut in 1m0s\n" +
-				"1 of 2 real servers drained, 3 established connections left, cut in 59s\n" +
+			"1 of 2 real servers drained, 5 active connections left, cut in 1m0s\n" +
+				"1 of 2 real servers drained, 3 active connections left, cut in 59s\n" +
 				"the drain continues; \"ipvsd status\" shows it\n", "exit status 1",
 		},
 		{
 			"restarted meanwhile", "away", time.Hour,
-			"1 of 2 real servers drained, 5 established connections left, cut in 1m0s\n" +
-				"1 of 2 real servers drained, 3 established connections left, cut in 59s\n" +
-				"1 of 2 real servers drained, 1 established connection left, cut in 58s\n" +
+			"1 of 2 real servers drained, 5 active connections left, cut in 1m0s\n" +
+				"1 of 2 real servers drained, 3 active connections left, cut in 59s\n" +
+				"1 of 2 real servers drained, 1 active connection left, cut in 58s\n" +
 				"waiting for the director: no director is running\n" +
-				"2 of 2 real servers drained, 0 established connections left\ndrained after 20s\n", "",
+				"2 of 2 real servers drained, 0 active connections left\ndrained after 20s\n", "",
 		},
 		{
 			"away for long", "gone", time.Hour,
-			"1 of 2 real servers drained, 5 established connections left, cut in 1m0s\n" +
-				"1 of 2 real servers drained, 3 established connections left, cut in 59s\n" +
-				"1 of 2 real servers drained, 1 established connection left, cut in 58s\n" +
+			"1 of 2 real servers drained, 5 active connections left, cut in 1m0s\n" +
+				"1 of 2 real servers drained, 3 active connections left, cut in 59s\n" +
+				"1 of 2 real servers drained, 1 active connection left, cut in 58s\n" +
 				"waiting for the director: no director is running\n",
 			"the drain continues, but its progress can't be read: no director is running",
 		},
@@ -184,7 +184,7 @@ func TestWaitDrained(t *testing.T) {
 			})
 		})
 	}
-	if _, _, lost := drainProgress(&status.Status{}, reals, time.Now()); !strings.Contains(lost, "removed from the file") {
+	if _, _, lost := drainProgress(&status.Status{}, reals, time.Now()); !strings.Contains(lost, "removed from the configuration") {
 		t.Errorf("of an empty file: %q", lost)
 	}
 }

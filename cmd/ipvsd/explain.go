@@ -26,22 +26,22 @@ func newExplainCommand(e *env) *cobra.Command {
 		Use:   "explain [REAL | VIRTUAL | CLIENT | failover | reload]",
 		Short: "Explain what is wrong now, what happened, and what happens next",
 		Long: `Begins with what is wrong now. For a real server or a virtual service, the last
-changes in the director's journal follow: the cause, what changed in the kernel
+changes in the director's event log follow: the cause, what changed in the kernel
 and how soon, the current state, and what will happen next.
 
   ipvsd explain                  what is wrong, and the last changes; --since
-                                 has all of them, with the kernel's changes
+                                 shows all, with the changes in the IPVS table
   ipvsd explain 192.168.0.101    a real server, in all its virtual services;
                                  its name, address, address:port or host name
   ipvsd explain web              a virtual service: its name, address or mark
   ipvsd explain 203.0.113.7      a client, by any other address or address:port: its
                                  real server, why, for how long, its connections
-  ipvsd explain failover         which director took over the addresses, and each
+  ipvsd explain failover         which director took over the VIPs, and each
                                  phase of the failover
   ipvsd explain reload           what the last reload changed, or why it was refused
 
-If no director is running, the command reads the journal on disk, in the file's
-state_dir. Of several instances of "ipvsd ldirectord", each that has an answer gives it.
+If no director is running, the command reads the event log in the configuration's
+state_dir. If several instances of "ipvsd ldirectord" run, it asks all of them.
 
 Exit status: 0 explained, 1 nothing is known about it.`,
 		Args: cobra.MaximumNArgs(1),
@@ -70,9 +70,9 @@ Exit status: 0 explained, 1 nothing is known about it.`,
 	}
 	fileFlag(c, &file)
 	c.Flags().DurationVar(&since, "since", 0, "everything that happened within this time (default: the last change)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON: the sentences and the journal entries that they are based on")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON: the sentences and the events that they are based on")
 	c.Flags().BoolVar(&asClient, "client", false, "explain the address as a client, although it is that of a server")
-	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to search the kernel's connections for a client")
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to search the connection table for a client")
 	socketFlag(c, &socket)
 	return c
 }

@@ -22,24 +22,24 @@ func newFailoverCommand(e *env) *cobra.Command {
 	var request api.FailoverRequest
 	c := &cobra.Command{
 		Use:   "failover",
-		Short: "Move the virtual addresses to another director",
-		Long: `Moves the virtual addresses to another director by a planned failover: the new
-director adds them before the old one removes them. Can be run on any director.
-It waits up to a minute for a director that is still receiving the connections.
-If connections would break, it says why, and moves 5 s later unless you stop it.
+		Short: "Move the VIPs to another director (planned failover)",
+		Long: `Moves the VIPs to another director by a planned failover: the new active director
+adds them before the old one removes them. You can run it on any director. It waits
+up to a minute for connection sync to catch up. If connections would break, it says
+why, and fails over 5 s later unless you stop it.
 
---lossless is for scripts. It moves only to a director that is known to have all
-connections of the virtual services, also with --force. It refuses if sync is off,
-for a virtual service with snat, and for a file without virtual services, because
-connections to programs on the director itself never move.
+--lossless is for scripts. It fails over only to a director that is known to have
+all connections of the virtual services, even with --force. It refuses if connection
+sync is off, if a virtual service has snat, or if there is no virtual service,
+because connections to programs on the director itself never move.
 
-It refuses a director that is known not to serve a virtual service that is served
-now. After the move it watches new clients for a few seconds, and prints what it
-saw. If they were served before and fail now, the addresses go back. --force
-does neither, and doesn't wait for clients.
+The command refuses a director that is known to be unable to serve a virtual service
+that works now. After the failover it watches new clients for a few seconds, and
+prints the result. If clients were served before and fail now, the VIPs move back.
+--force skips both tests, and doesn't wait for clients.
 
-The addresses then stay there in spite of preempt, until a new fault or --unpin.
-A fault that all directors had counts as new when another one is rid of it.
+The VIPs are then pinned: they stay there in spite of preempt, until a new fault or
+--unpin. A fault that all directors had counts as new when another director recovers.
 Exit status: 0 moved, 1 not moved or moved back, with the reason.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,9 +49,9 @@ Exit status: 0 moved, 1 not moved or moved back, with the reason.`,
 			return failover(cmd.Context(), e, api.NewClient(socket), request)
 		},
 	}
-	c.Flags().StringVar(&request.To, "to", "", "the director that takes them (default: the best)")
-	c.Flags().StringVar(&request.Group, "group", "", "move only this group of addresses")
-	c.Flags().BoolVar(&request.Force, "force", false, "move them although the other director would serve less")
+	c.Flags().StringVar(&request.To, "to", "", "the director that takes the VIPs (default: the best standby)")
+	c.Flags().StringVar(&request.Group, "group", "", "move only this group of VIPs")
+	c.Flags().BoolVar(&request.Force, "force", false, "fail over even if a virtual service would stop working")
 	c.Flags().BoolVar(&request.Lossless, "lossless", false, "move nothing if connections could break")
 	c.Flags().BoolVar(&unpin, "unpin", false, "move nothing, but let preempt apply again after a failover")
 	for _, other := range []string{"to", "group", "force", "lossless"} {
@@ -65,7 +65,7 @@ func unpinAddresses(ctx context.Context, e *env, client *api.Client) error {
 	if err := client.Post(ctx, "/v1/failover/unpin", struct{}{}, new(struct{})); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(e.stdout, "no address is pinned to its director; preempt applies if it is set")
+	_, err := fmt.Fprintln(e.stdout, "no VIP is pinned to its director; preempt applies if it is set")
 	return err
 }
 
@@ -81,7 +81,7 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 		for _, name := range slices.Sorted(maps.Keys(warnings)) {
 			fmt.Fprintln(e.stderr, "warning:", terminal.Clean(warnings[name]))
 		}
-		fmt.Fprintf(e.stderr, "moving in %.0f s; Ctrl-C leaves the addresses where they are\n", timeToCancel.Seconds())
+		fmt.Fprintf(e.stderr, "moving in %.0f s; Ctrl-C leaves the VIPs where they are\n", timeToCancel.Seconds())
 		if !worker.Sleep(ctx, timeToCancel) {
 			return ctx.Err()
 		}
@@ -99,9 +99,9 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 	moves := func(g cluster.GroupStatus) bool {
 		return !g.Shared() && g.Holder != request.To && (request.Group == "" || request.Group == g.Name)
 	}
-	outcome := "a director held the addresses all the time"
+	outcome := "a director held the VIPs all the time"
 	if a.Downtime > 0 {
-		outcome = fmt.Sprintf("no director held the addresses for %.0f ms", 1000*a.Downtime)
+		outcome = fmt.Sprintf("no director held the VIPs for %.0f ms", 1000*a.Downtime)
 	} else if request.To != "" && len(before.Groups) > 0 && !slices.ContainsFunc(before.Groups, moves) {
 		outcome = "nothing had to move"
 	}

@@ -18,7 +18,7 @@ func newFirewallCommand(e *env) *cobra.Command {
 		Use:   "firewall",
 		Short: "Print the rules that the director's firewall needs; change nothing",
 		Long: `Prints the rules that open the ports of the virtual services, of the cluster and of
-the connection sync, and that let the answers of real servers with nat pass. For
+the connection sync, and that let the replies of real servers with nat pass. For
 nftables they are a file for "nft -f", for the others a shell script. Docker's rules
 are in iptables. "ipvsd doctor" says which rules are missing.`,
 		Example: "  ipvsd firewall --format ufw | sudo sh\n  sudo ipvsd firewall --format nftables | sudo nft -f -",

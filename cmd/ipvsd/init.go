@@ -13,18 +13,18 @@ func newInitCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init [--vip ADDRESS:PORT --real A,B --join A,B] [-o FILE]",
 		Short: "Write a first configuration file, and print the next steps",
-		Long: `Writes a short file for a web farm with direct routing, and prints the commands
-that set up the real servers and start the directors. It asks for what the flags
-don't say; with --vip and --real it asks nothing. It compares the addresses with
+		Long: `Writes a short configuration for web servers with direct routing, and prints the
+commands that set up the real servers and start the directors. It asks for missing
+values; with --vip and --real it asks nothing. It compares the addresses with
 this machine's interfaces, starts nothing, and never overwrites a file.
 
 Ports 80 and 8080 get an HTTP check, 443 and 8443 an HTTPS check, 3306 a MySQL
-check, and others a check that connects. Without a port, a virtual address has
+check, and others a check that connects. Without a port, a VIP gets
 port 80. Write a real server as NAME=ADDRESS to give it a name, which commands
 such as drain then take.
 
-Run it on one director only: the others get a copy of its file and of its key. The
-key is /etc/ipvsd/cluster.key, or cluster.key beside the file if this user can't
+Run it on one director only: the others get a copy of its file and of the cluster
+key. That is /etc/ipvsd/cluster.key, or cluster.key beside the file if this user can't
 write to /etc/ipvsd. A key that is there already is used.`,
 		Example: `  ipvsd init
   ipvsd init --vip 192.168.0.105:80,443 \

@@ -10,7 +10,7 @@ import (
 func newLdirectordCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use:                   instance.Program + " [-d] [FILE] ACTION",
-		Short:                 "Start, stop or ask a daemon for ldirectord.cf, as ldirectord does",
+		Short:                 "Start, stop or query a daemon for ldirectord.cf, as ldirectord does",
 		Long:                  ldcommand.Help,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,

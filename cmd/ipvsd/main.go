@@ -174,7 +174,7 @@ func newRootCommand(e *env) *cobra.Command {
 // otherNames has advice for the commands that users of other daemons try.
 var otherNames = map[string]string{
 	"reload":  `"ipvsd apply" loads the changed file, and prints its errors`,
-	"check":   `"ipvsd config check" checks the file, and "ipvsd probe" the real servers`,
+	"check":   `"ipvsd config check" checks the configuration, and "ipvsd probe" the real servers`,
 	"start":   `run "systemctl start ipvsd", or "ipvsd director" for the foreground`,
 	"stop":    `run "systemctl stop ipvsd"`,
 	"restart": `run "systemctl restart ipvsd"; "ipvsd apply" is enough to load a changed file`,
@@ -183,7 +183,7 @@ var otherNames = map[string]string{
 	"undrain":    `"ipvsd enable" ends a drain`,
 	"undisable":  `"ipvsd enable" brings a real server back`,
 	"unwithdraw": `"ipvsd announce" ends a withdrawal`,
-	"unannounce": `"ipvsd withdraw" keeps the addresses away from a director`,
+	"unannounce": `"ipvsd withdraw" keeps the VIPs away from a director`,
 }
 
 // unknownCommand returns an error if a group of commands is followed by an unknown name.

@@ -31,19 +31,20 @@ func newPlanCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "plan",
 		Short: "Print what the director would change in the kernel; change nothing",
-		Long: `Compares the kernel's table with the file and prints each step in ipvsadm's syntax,
-with the active connections that it cuts or lets finish. If a director is running,
-the results of its checks count; otherwise the real servers in the kernel's table
+		Long: `Compares the IPVS table with the configuration file and prints each step in ipvsadm's
+syntax, with the active connections that it cuts or lets finish. If a director is
+running, its check results are used; otherwise the real servers in the IPVS table
 keep their weights, as when a director starts.
 
 Checks that differ from those of the running director are run once, and printed
-with their results. Root runs them with the director's rights. If another user can
-change the file, checks that need those rights are printed as unknown.
-If no director answers, or it doesn't send its facts, no check is tried, and a
-warning says so.
+with their results. Root runs them with the director's privileges. If another user
+can change the file, checks that need those privileges are printed as unknown.
+
+If no director answers, or it doesn't send its internal state, no check is run, and
+a warning says so.
 
 Exit status: 0 nothing to do, 2 some steps, or a changed check fails or can't be
-tried, 1 error, or the director would refuse the file.`,
+run, 1 error, or the director would refuse the configuration.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, p, err := e.plan(cmd.Context(), readConfig(file), socket)
@@ -119,7 +120,7 @@ func readMachineNow(ctx context.Context, kernel *ipvs.Table, socket string) (now
 		now.timeouts, err = kernel.Timeouts(ctx)
 	}
 	if err != nil {
-		return now, fmt.Errorf("read the kernel's table and the director's state: %v", err)
+		return now, fmt.Errorf("read the IPVS table and the director's state: %v", err)
 	}
 	err = now.askDirector(ctx, socket)
 	return now, err
@@ -139,8 +140,8 @@ func (now *machineNow) askDirector(ctx context.Context, socket string) error {
 	}
 	now.status = &st
 	if err := client.Post(ctx, "/v1/facts", struct{}{}, &now.facts); err != nil { // releases before 0.4 have only the status
-		now.warning = fmt.Sprintf("the running director didn't send its facts, so the weights are estimated from its status, "+
-			"no changed check was tried, and \"ipvsd apply\" may refuse the file: %v", err)
+		now.warning = fmt.Sprintf("the running director didn't send its internal state, so the weights are estimated from its status, "+
+			"no changed check was tried, and \"ipvsd apply\" may refuse the configuration: %v", err)
 	}
 	return nil
 }
@@ -296,14 +297,14 @@ func writePlan(w io.Writer, cfg *config.Config, p plan) {
 		fmt.Fprintln(w, p.SNAT)
 	}
 	if p.changed {
-		fmt.Fprintln(w, "# The changes of \"ipvsd real\" count, too; \"ipvsd status\" shows them.")
+		fmt.Fprintln(w, "# The plan includes the changes made with \"ipvsd real\"; \"ipvsd status\" shows them.")
 	}
 	if p.standby {
 		fmt.Fprintln(w, "# This director is a standby and a real server, so only its own real server has weight here.")
 	}
 	if len(p.Steps) == 0 {
 		if p.SNAT == "" && len(p.Checks) == 0 {
-			fmt.Fprintln(w, "Nothing to do: the kernel's table is as wanted.")
+			fmt.Fprintln(w, "Nothing to do: the IPVS table is in sync.")
 		}
 		return
 	}

@@ -19,14 +19,15 @@ func newProbeCommand(e *env) *cobra.Command {
 		Short: "Run health checks now and print what was sent and received",
 		Long: `Runs the check of one real server, or of all real servers of a virtual service,
 once, from this machine, and prints what was sent and received. VIRTUAL is a name or
-address from the file; REAL is a name or an address, with or without port. Changes
-nothing: the result doesn't count for the real server's state.
+address from the configuration; REAL is a name or an address, with or without port.
+Changes nothing: the result doesn't affect the real server's state.
 
-The running director runs the check, with its running file, for users who may use
-its control socket. If none is running, or with --config, this command reads the
-file and runs the check itself; then checks with path = "vip" need a director that
-has added their virtual services to the kernel's table. Root runs the check with the
-director's rights or, if another user can change the file, with that user's.
+The running director runs the check, with its running configuration, for users who
+may use its control socket. If none is running, or with --config, this command reads
+the configuration file and runs the check itself; then checks with path = "vip" need
+a director that has added their virtual services to the IPVS table. Root runs the
+check with the director's privileges or, if another user can change the file, as
+that user.
 Exit status: 0 healthy, 2 not healthy, 1 error.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -9,8 +9,8 @@ import (
 
 const changesReal = `
 VIRTUAL is the virtual service's name, address:port or mark. REAL is an address,
-address:port, or a name that the file gives it; an address without a port has that
-of the virtual service.
+address:port, or its name in the configuration; an address without a port gets the
+port of the virtual service.
 
 The change applies on all directors of the cluster at once, and is kept over
 reloads, restarts and failovers. Exit status: 0 done, 1 not done, with the reason.`
@@ -18,22 +18,22 @@ reloads, restarts and failovers. Exit status: 0 done, 1 not done, with the reaso
 func newRealCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "real",
-		Short: "Add, change and remove real servers without changing the file",
+		Short: "Add, change or remove real servers without editing files",
 		Args:  cobra.NoArgs,
 	}
 	c.AddCommand(
 		newChangeRealCommand(e, override.AddReal, "Add a real server to a virtual service",
 			`The real server gets the checks and settings of its virtual service, and connections
-as soon as its check succeeds. One that the file has and "ipvsd real remove" has
-removed comes back. Only root and the owner of the file can add one that the file
-does not have. When you write it into the file later, the file counts.
+as soon as its check succeeds. This also undoes "ipvsd real remove". Only root and
+the owner of the configuration file can add a real server that is not in that file.
+If you add it to the file later, the settings there apply.
 `+changesReal),
 		newChangeRealCommand(e, override.SetReal, "Change the weight of a real server",
-			`Without --weight, the real server has the weight in the file again.
+			`Without --weight, the real server gets its configured weight again.
 `+changesReal),
 		newChangeRealCommand(e, override.RemoveReal, "Remove a real server from a virtual service",
 			`The real server gets no new connections, and its present ones may continue for
-[director] removal_grace, while its check passes. "ipvsd drain" lets them finish before.
+[director] removal_grace, while its check passes. "ipvsd drain" first lets them finish.
 `+changesReal),
 	)
 	return c
@@ -59,7 +59,7 @@ func newChangeRealCommand(e *env, action override.Action, short, long string) *c
 		},
 	}
 	if action != override.RemoveReal {
-		c.Flags().Uint32Var(&weight, "weight", 0, "its share of the connections, from 0 to 65535 (default: as in the file, or 1)")
+		c.Flags().Uint32Var(&weight, "weight", 0, "its share of the connections, from 0 to 65535 (default: as configured, or 1)")
 	}
 	c.Flags().StringVar(&q.Reason, "reason", "", "the reason, which the status shows")
 	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")

@@ -23,7 +23,7 @@ func newReloadProcessCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			pid, err := strconv.Atoi(args[0])
 			if err != nil || pid <= 0 {
-				return fmt.Errorf("%q is no process ID", args[0])
+				return fmt.Errorf("%q is not a process ID", args[0])
 			}
 			line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 			if err != nil {

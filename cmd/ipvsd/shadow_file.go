@@ -71,7 +71,7 @@ func (s *shadowFile) reload(ctx context.Context) (*config.Config, []config.Warni
 
 func (s *shadowFile) refuseOthers(writers host.Writers) error {
 	if others := writers.Except(s.writers); s.asRoot && len(others) > 0 {
-		return fmt.Errorf("%s, which was not so at the start; restart the shadow, so that it gives up its rights", others[0])
+		return fmt.Errorf("%s, which was not so at the start; restart the shadow, so that it drops its privileges", others[0])
 	}
 	return nil
 }
@@ -122,7 +122,8 @@ func (s *shadowFile) parseKeepalived(ctx context.Context, file convert.File) (*c
 	for _, name := range result.CheckUsers {
 		u, err := user.Lookup(cmp.Or(name, "keepalived_script"))
 		if err != nil && name != "" {
-			return nil, nil, warnings, fmt.Errorf("%s: a MISC_CHECK runs as the user %q, whom this machine lacks", s.path, host.Excerpt(name))
+			return nil, nil, warnings, fmt.Errorf("%s: a MISC_CHECK runs as the user %q, who doesn't exist on this machine",
+				s.path, host.Excerpt(name))
 		}
 		if err == nil && u.Uid != "0" {
 			writers = append(writers, host.Writer{Kind: host.User, ID: rights.AccountOf(u).UID, Path: "a MISC_CHECK of " + s.path})

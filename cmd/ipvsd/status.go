@@ -23,8 +23,9 @@ func newStatusCommand(e *env) *cobra.Command {
 		Long: `Shows the state of the running director, and of each instance of "ipvsd ldirectord".
 --socket chooses one of them.
 
-WEIGHT is the one in the kernel; 0/1 is 0 now and 1 in the file (quiescent), -/1
-not in the kernel. ACTIVE are open or opening connections, INACT all others. SINCE is
+WEIGHT is the weight in the IPVS table: 0/1 means 0 now and 1 configured (quiescent),
+-/1 not in the table. ACTIVE counts established connections and unfinished
+handshakes, INACT all others. SINCE is
 how long the state has lasted, CHECK the time since the last check. A real server
 that an operator took out of service is draining, drained, disabled or in
 maintenance, and doesn't count as down. A narrow terminal gets fewer columns.
@@ -33,16 +34,17 @@ maintenance, and doesn't count as down. A narrow terminal gets fewer columns.
 --watch is like top(1): s changes the order, / types a filter (Enter keeps it, Esc
 removes it), arrows, space and b scroll, q quits.
 
-With a [cluster] the output also has its directors, which of them holds each group
-of addresses and in which election it won that, and when each phase of the last failover to this director ended, in
-milliseconds since the last message from the failed one. An address with the state
-elsewhere is on another director, as expected.
+With a [cluster] the output also lists the directors, and for each group of VIPs the
+active director (HOLDER) and a number that grows with each failover (ELECTION). For
+the last failover to this director it shows when each phase ended, in milliseconds
+since the last advert from the failed director. A VIP with the state elsewhere is on
+another director, as expected.
 
 The problems at the end are those of all directors; those of another one begin
 with its name. Exit status: 0 no problem, or only that another director is
 stopped; 1 this director isn't running, doesn't answer or can't be asked; 2 a problem:
-something is down, clients fail, a reload was refused, or the files of the directors
-differ.
+something is down, clients fail, a reload was refused, or the directors'
+configurations differ.
 
 --nagios prints one line with performance data for Nagios, Icinga and Checkmk, and
 has their exit statuses: 0 OK, 1 WARNING (redundancy is gone), 2 CRITICAL (clients

@@ -16,31 +16,32 @@ import (
 
 func newWithdrawCommand(e *env) *cobra.Command {
 	q := override.DirectorRequest{Wish: override.Withdraw}
-	c := e.newDirectorRequestCommand(&q, "withdraw [DIRECTOR]", "Keep the virtual addresses away from a director, for maintenance",
-		`Takes the virtual addresses from a director: this one, unless another one is named.
+	c := e.newDirectorRequestCommand(&q, "withdraw [DIRECTOR]", "Keep the VIPs away from a director, for maintenance",
+		`Takes the VIPs from a director: this one, unless you name a different one.
 It stays withdrawn, also after a restart and with preempt, until "ipvsd announce".
 All directors show it in "ipvsd status".
 
-Addresses that one director holds move as with "ipvsd failover". If that is refused
-or undone, the director is not withdrawn. If the last other director dies, a withdrawn
-one takes them rather than nobody, until another one is back.
+If the director is active, the VIPs move as with "ipvsd failover". If that failover
+is refused or undone, the director is not withdrawn. If all other directors fail, a
+withdrawn one still takes the VIPs, until another one is back.
 
-If the file has groups with holders = "all", only these are withdrawn, unless --group
-names another. Routers then send their clients to the other directors. The director
-continues to forward what still arrives. The last director with these addresses is
-only withdrawn with --last.
-Exit status: 0 the addresses are gone there, 1 they are not, with the reason.`)
-	c.Flags().BoolVar(&q.Last, "last", false, "withdraw it even if no other director has the addresses")
-	c.Flags().BoolVar(&q.Force, "force", false, "move the addresses although the other director would serve less")
+If there are groups with holders = "all", only these are withdrawn, unless --group
+names a different one. Routers then send their clients to the other directors. The
+director continues to forward what still arrives. The last director with these VIPs
+is only withdrawn with --last.
+
+Exit status: 0 the director no longer has the VIPs, 1 it still has, with the reason.`)
+	c.Flags().BoolVar(&q.Last, "last", false, "withdraw it even if no other director has the VIPs")
+	c.Flags().BoolVar(&q.Force, "force", false, "move the VIPs even if a virtual service would stop working")
 	return c
 }
 
 func newAnnounceCommand(e *env) *cobra.Command {
 	q := override.DirectorRequest{Wish: override.Announce}
 	return e.newDirectorRequestCommand(&q, "announce [DIRECTOR]", "Bring a withdrawn director back into service",
-		`Ends "ipvsd withdraw" for a director: this one, unless another one is named. It adds
-the addresses of groups with holders = "all" as soon as it can serve them, and prints
-why if it can't yet. Other addresses return with preempt or "ipvsd failover".`)
+		`Ends "ipvsd withdraw" for a director: this one, unless you name a different one. It
+adds the VIPs of groups with holders = "all" as soon as it is ready to serve them, and
+prints why if it isn't yet. Other VIPs return with preempt or "ipvsd failover".`)
 }
 
 func (e *env) newDirectorRequestCommand(q *override.DirectorRequest, use, short, long string) *cobra.Command {
@@ -74,7 +75,7 @@ func (e *env) newDirectorRequestCommand(q *override.DirectorRequest, use, short,
 		},
 		ValidArgsFunction: completeFirst(&socket, directorNames),
 	}
-	c.Flags().StringVar(&q.Group, "group", "", "only for this group of addresses")
+	c.Flags().StringVar(&q.Group, "group", "", "only for this group of VIPs")
 	c.Flags().StringVar(&q.Reason, "reason", "", "the reason, which the status shows")
 	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	socketFlag(c, &socket)
@@ -89,7 +90,7 @@ func printHoldings(w io.Writer, a *override.DirectorResponse) {
 		if len(g.Holders) > 1 {
 			have = "have"
 		}
-		fmt.Fprintf(w, "group %s (%s): %s %s the addresses\n", g.Group, strings.Join(g.Addresses, ", "), terminal.Clean(holders), have)
+		fmt.Fprintf(w, "group %s (%s): %s %s the VIPs\n", g.Group, strings.Join(g.Addresses, ", "), terminal.Clean(holders), have)
 	}
 	if a.Clients != "" {
 		fmt.Fprintln(w, terminal.Clean(a.Clients))

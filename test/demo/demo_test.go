@@ -109,7 +109,7 @@ func TestSummary(t *testing.T) {
 What the client saw
   requests         214 in 4.0 s, each on a new connection
   failed           1, on the way to a server or director that had just failed
-  late             31, answered after more than 500 ms: TCP had to ask again
+  late             31, answered after more than 500 ms: TCP had to retransmit
   longest outage   702 ms between two good answers
   answered by      web1 213
   held connection  alive: 40 lines answered by web3, longest silence 766 ms

@@ -25,7 +25,7 @@ func (p *player) checkStatus(d *director, v view) {
 // checkStates reports a problem if the director or a web server is not in the expected state.
 func (p *player) checkStates(v view) {
 	if !v.Active {
-		p.problem("%s gave up the address without need: %s", p.holder.name, v.group().Reason)
+		p.problem("%s gave up the VIP without need: %s", p.holder.name, v.group().Reason)
 	}
 	for _, w := range p.net.webs {
 		want := status.StateDown
@@ -61,9 +61,9 @@ func (p *player) wrongHolder() string {
 	for _, d := range p.net.lbs {
 		switch has := d.hasVIP(); {
 		case has && d != p.holder:
-			return fmt.Sprintf("%s has the address, which %s should have", d.name, p.holder.name)
+			return fmt.Sprintf("%s has the VIP, which %s should have", d.name, p.holder.name)
 		case !has && d == p.holder:
-			return d.name + " should have the address, but doesn't"
+			return d.name + " should have the VIP, but doesn't"
 		}
 	}
 	return ""

@@ -222,10 +222,10 @@ func (t *printer) network(ctx context.Context, f *network) {
 		t.line(terminal.Plain, textIndent+l)
 	}
 	t.line(terminal.Plain, "")
-	t.say("On each web server, once. Its answers go to the client directly, not by way of a director:")
+	t.say("On each web server, once. Its replies go to the client directly, not by way of a director:")
 	t.command("web1", "ipvsd realserver setup --vip "+vip, f.setup)
 	t.line(terminal.Plain, "")
-	t.say("On one director, once: a key and a file. The other one gets a copy of both:")
+	t.say("On one director, once: a cluster key and a configuration file. The other one gets a copy of both:")
 	t.command("loadb1", "ipvsd cluster keygen -o "+keyPath, f.keygen)
 	t.command("loadb1", "cat "+configPath, configFile)
 	t.read(ctx)
@@ -259,7 +259,7 @@ func (t *printer) summary(results []*stepResult, r lab.Report, held lab.HoldRepo
 	t.pair("failed", failed(results, r))
 	late := "0"
 	if r.Late > 0 {
-		late = fmt.Sprintf("%d, answered after more than %d ms: TCP had to ask again", r.Late, lateAfter.Milliseconds())
+		late = fmt.Sprintf("%d, answered after more than %d ms: TCP had to retransmit", r.Late, lateAfter.Milliseconds())
 	}
 	t.pair("late", late)
 	longest := "none"

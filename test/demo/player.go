@@ -153,7 +153,7 @@ func (p *player) startDirectors(ctx context.Context) bool {
 	}
 	v, err := p.holder.status(ctx)
 	p.net.must(err)
-	p.out.good(fmt.Sprintf("Both are ready after %s. %s takes the address: %s.", seconds(time.Since(start)), p.holder.name, v.group().Reason))
+	p.out.good(fmt.Sprintf("Both are ready after %s. %s takes the VIP: %s.", seconds(time.Since(start)), p.holder.name, v.group().Reason))
 	for end := time.Now().Add(effectWithin); time.Now().Before(end) && ctx.Err() == nil; {
 		if _, err := p.net.client.Get(p.net.webURL(), time.Second); err == nil {
 			return true
@@ -239,7 +239,7 @@ func (p *player) observe(ctx context.Context, d time.Duration) {
 func (p *player) awaitRequests(res *stepResult) {
 	for _, w := range res.back {
 		if !p.load.WaitFor(func(lab.Report) bool { return p.load.Since(res.start, w.name) > 0 }, requestDeadline) {
-			p.problem("%s is in again and gets no requests", w.name)
+			p.problem("%s is back in service but gets no requests", w.name)
 		}
 	}
 }

@@ -128,7 +128,7 @@ func (p *player) scaleSteps(one, two, three, four *director) []step {
 		},
 		{
 			title: "ipvsd is killed on another director",
-			note:  "The kernel forwards without it. After 10 s, the kernel removes the address, because no process renews it.",
+			note:  "The kernel forwards without it. After 10 s, the kernel removes the VIP, because no process renews it.",
 			row:   three.name + ": ipvsd killed",
 			play: func(ctx context.Context, res *stepResult) bool {
 				p.out.event(terminal.Plain, "on "+three.name+": kill -9 for ipvsd")
@@ -138,7 +138,7 @@ func (p *player) scaleSteps(one, two, three, four *director) []step {
 		},
 		{
 			title: "The machine of a third director fails",
-			note:  "It can't announce that. The router notices it by BFD, and a client repeats a lost packet after a second.",
+			note:  "It gives no warning. The router detects the failure by BFD, and a client retransmits a lost packet after a second.",
 			row:   two.name + ": machine dead",
 			play: func(ctx context.Context, res *stepResult) bool {
 				p.out.event(terminal.Plain, "on "+two.name+": the cable is cut, and kill -9 for ipvsd")
@@ -224,14 +224,14 @@ func (t *printer) routedNetwork(ctx context.Context, f *network) {
 		t.line(terminal.Plain, textIndent+l)
 	}
 	t.line(terminal.Plain, "")
-	t.say("On each web server, once. Its answers go to the client directly, not by way of a director:")
+	t.say("On each web server, once. Its replies go to the client directly, not by way of a director:")
 	t.command("web1", "ipvsd realserver setup --vip "+f.vip, f.setup)
 	t.line(terminal.Plain, "")
-	t.say("On all directors, the same key and the same file:")
+	t.say("On all directors, the same cluster key and the same configuration file:")
 	t.command("loadb1", "cat "+configPath, f.config)
 	t.read(ctx)
 	t.line(terminal.Plain, "")
-	t.say("BIRD announces the address to the router. Its file comes with ipvsd:")
+	t.say("BIRD announces the VIP to the router. Its file comes with ipvsd:")
 	t.command("loadb1", "cp /usr/share/doc/ipvsd/examples/bird-director.conf /etc/bird/bird.conf", "")
 	t.read(ctx)
 }

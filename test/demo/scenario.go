@@ -54,7 +54,7 @@ func (p *player) steps(first, second *director) []step {
 	steps := []step{
 		{
 			title: "An ordinary day",
-			note:  "The client opens a connection every 20 ms and holds one to chat; " + first.name + " distributes them.",
+			note:  "The client opens a connection every 20 ms and keeps one open to the chat service; " + first.name + " distributes them.",
 			row:   "an ordinary day",
 			play: func(_ context.Context, res *stepResult) bool {
 				res.result = first.name + " is active"
@@ -96,14 +96,14 @@ func (p *player) steps(first, second *director) []step {
 		},
 		{
 			title: "Planned work: a failover to the other director",
-			note:  "The new director adds the address before the old one removes it, and it knows the connections.",
+			note:  "The new director adds the VIP before the old one removes it, and it knows the connections.",
 			row:   "ipvsd failover",
 			play:  func(ctx context.Context, res *stepResult) bool { return p.plannedFailover(ctx, res, first, second) },
 			slack: moveSlack,
 		},
 		{
 			title:   "The machine of the active director fails",
-			note:    "It can't announce that. The other director has to detect the failure and to confirm it.",
+			note:    "It gives no warning. The other director has to detect the failure and to confirm it.",
 			row:     second.name + ": machine dead",
 			play:    func(ctx context.Context, res *stepResult) bool { return p.directorFails(ctx, res, first, second) },
 			observe: longLook,
@@ -113,7 +113,7 @@ func (p *player) steps(first, second *director) []step {
 		},
 		{
 			title: "The failed director returns",
-			note:  "A healthy active director keeps its role, so no address moves.",
+			note:  "A healthy active director keeps its role, so the VIP doesn't move.",
 			row:   second.name + ": back",
 			play:  func(ctx context.Context, res *stepResult) bool { return p.directorReturns(ctx, res, first, second) },
 		},
@@ -261,11 +261,11 @@ func (p *player) awaitAddressExpiry(ctx context.Context, d *director) bool {
 			return false
 		}
 		if time.Now().After(end) {
-			p.problem("the kernel of %s, whose ipvsd is dead, still has the address", d.name)
+			p.problem("the kernel of %s, whose ipvsd is dead, still has the VIP", d.name)
 			return false
 		}
 	}
-	p.out.event(terminal.Plain, "the kernel of "+d.name+" has removed the address by itself, because no process renews it")
+	p.out.event(terminal.Plain, "the kernel of "+d.name+" has removed the VIP by itself, because no process renews it")
 	return true
 }
 

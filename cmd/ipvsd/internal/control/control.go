@@ -49,13 +49,13 @@ func ReloadBySignal(ctx context.Context, socket string, signal func(syscall.Sign
 	for now, pause := before, 10*time.Millisecond; err == nil; pause = min(2*pause, time.Second) {
 		switch was, is := before.Config.Reloads, now.Config.Reloads; {
 		case is["refused"] > was["refused"] && now.Config.Error != "":
-			return errors.New("reload refused, the running file stays:\n" + now.Config.Error)
+			return errors.New("reload refused, the running configuration stays:\n" + now.Config.Error)
 		case is["ok"] > was["ok"] && now.Kernel.Error != "":
-			return errors.New("the file is loaded, but a change of the kernel fails: " + now.Kernel.Error)
+			return errors.New("the configuration is loaded, but a change in the kernel fails: " + now.Kernel.Error)
 		case is["ok"] > was["ok"]:
 			return nil
 		case time.Now().After(end):
-			return fmt.Errorf("the director has not read its file within %v; see \"ipvsd explain reload\"", reload.Timeout)
+			return fmt.Errorf("the director has not reloaded its configuration within %v; see \"ipvsd explain reload\"", reload.Timeout)
 		}
 		time.Sleep(pause)
 		now, err = client.Status(ctx)

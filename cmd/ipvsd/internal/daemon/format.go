@@ -45,7 +45,7 @@ func (OwnFormat) Begin(ctx context.Context, _ *config.Config, _ table.Kernel) (c
 func (f OwnFormat) PrepareDirector(cfg *config.Config, _ *director.Options) *config.Config {
 	if cfg.Cluster == nil {
 		if err := member.RemoveResetFilters(); err != nil {
-			f.Log.Warn("filters of an earlier standby may be left", "err", err)
+			f.Log.Warn("cannot remove the packet filters that this director may have set as a standby", "err", err)
 		}
 	}
 	return cfg

@@ -44,7 +44,7 @@ func (p *Process) Load(stop context.Context, report func(*config.Config, []confi
 	}
 	p.Config = cfg
 	if unusable != nil {
-		p.Log.Error("starting in spite of these errors, because they don't concern the traffic; a reload is refused until they are fixed")
+		p.Log.Error("starting in spite of configuration errors, because they don't affect traffic; a reload is refused until they are fixed")
 		p.FileError = unusable.Error()
 	}
 	return nil

@@ -16,9 +16,9 @@ import (
 // loops respond (WATCHDOG=1 in sd_notify(3)).
 func notify(ctx context.Context, d *director.Director, log *slog.Logger) error {
 	if cause := d.KernelError(); cause != "" {
-		log.Warn("started, but a change of the kernel fails", "err", cause)
+		log.Warn("started, but a change in the kernel fails", "err", cause)
 	} else {
-		log.Info("ready: the kernel's table is as wanted")
+		log.Info("ready: the IPVS table is in sync")
 	}
 	notifySystemd(systemd.SdNotifyReady)
 	every := 10 * time.Second

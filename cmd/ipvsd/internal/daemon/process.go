@@ -259,7 +259,7 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 	afterTable("start", func(ctx context.Context) error { p.Format.Programmed(ctx, d.Config()); return nil })
 
 	if p.reloader.Run(ctx, stop) {
-		log.Info("stopping for a restart, addresses and table stay")
+		log.Info("stopping for a restart, VIPs and IPVS table stay")
 		if m != nil {
 			m.FinishMoves(ctx)
 		}
@@ -270,7 +270,7 @@ func (p *Process) runLoops(ctx context.Context, cancel context.CancelCauseFunc, 
 		p.Format.Stopping()
 		stopping, done := context.WithTimeout(ctx, 5*time.Second)
 		if err := p.release(stopping); err != nil {
-			log.Warn("releasing the addresses failed", "err", err)
+			log.Warn("cannot release the VIPs", "err", err)
 		}
 		done()
 	}
@@ -303,6 +303,7 @@ func noteOtherFile(w io.Writer, running *config.Config) {
 		differs = err != nil || onDisk.IncludedHash != running.IncludedHash
 	}
 	if differs {
-		fmt.Fprintf(w, "note: the file on disk differs from the running one, which this uses; to try it, add -c %s\n\n", running.File)
+		fmt.Fprintf(w, "note: this uses the running configuration, but the file on disk differs; to try that file, add -c %s\n\n",
+			running.File)
 	}
 }

@@ -61,7 +61,7 @@ func (s Shadow) Run(stop context.Context) error {
 	}
 	have, err := kernel.ReadState(stop)
 	if err != nil {
-		return fmt.Errorf("read the kernel's table: %w", err)
+		return fmt.Errorf("read the IPVS table: %w", err)
 	}
 	start := table.State{} // as at a real switch, the director adopts what the kernel has
 	for _, v := range cfg.Virtuals {
@@ -80,7 +80,7 @@ func (s Shadow) Run(stop context.Context) error {
 		Kernel: d.Table, Checks: checks, Log: log, Version: s.Version, Journal: journal, Discovery: lists,
 	})
 	server.Handle(shadowCommands(d))
-	log.Info("starting as a shadow: all changes are made to a table in memory", "version", s.Version, "file", cfg.File, "pid", os.Getpid())
+	log.Info("starting in shadow mode: nothing is changed in the kernel", "version", s.Version, "file", cfg.File, "pid", os.Getpid())
 
 	ctx, cancel := signal.NotifyContext(stop, syscall.SIGUSR2) // the unit's signal for a restart
 	defer cancel()
@@ -109,7 +109,7 @@ func refuseCheckPath(context.Context, checker.Spec) error {
 
 // shadowCommands refuses the commands that change something: an operator must not believe that a server is drained.
 func shadowCommands(d *shadow.Director) api.Commands {
-	const refusal = "this director runs with --shadow and changes nothing; SIGHUP makes it read its file again"
+	const refusal = "this director runs with --shadow and changes nothing; SIGHUP makes it reload its configuration"
 	noReload := func(context.Context, reload.Request) (reload.Result, error) {
 		return reload.Result{Error: refusal}, nil
 	}
@@ -153,7 +153,7 @@ func (s Shadow) followFile(ctx context.Context, d *shadow.Director) error {
 		}
 		loaded = s.Read()
 		if cfg, _, err := s.Reload(ctx); err != nil {
-			d.Log.Error("reload refused, the running file stays", "why", why, "err", err)
+			d.Log.Error("reload refused, the running configuration stays", "why", why, "err", err)
 			d.RejectReload(ctx, err, why)
 		} else {
 			d.Log.Info("reload", "why", why, "hash", cfg.Hash)

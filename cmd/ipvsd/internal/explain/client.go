@@ -77,7 +77,7 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 		s.say("This director is a standby at %s, and knows only synchronized connections; ask the active one.", s.clock(s.now))
 	}
 	if found.Incomplete != "" {
-		s.say("The search ended after %d entries of the kernel's table (%s), so connections and persistence may be missing; "+
+		s.say("The search ended after %d entries of the connection table (%s), so connections and persistence may be missing; "+
 			"--timeout gives it more time.", found.Read, found.Incomplete)
 	}
 	for _, v := range found.Services {
@@ -96,7 +96,7 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 
 // stateHints say what the less obvious states of TCP and SCTP mean for a client.
 var stateHints = map[string]string{
-	"SYN_RECV":  "the handshake is not complete: if that lasts, the real server doesn't answer, or its answer gets lost",
+	"SYN_RECV":  "the handshake is not complete: if that lasts, the real server doesn't answer, or its reply gets lost",
 	"FIN_WAIT":  "closed",
 	"TIME_WAIT": "closed",
 	"CLOSE":     "reset or closed",
@@ -111,7 +111,7 @@ func (s *explainer) clientConnections(v status.ClientService) {
 		if c.Count > len(c.Ports) {
 			ports += " …"
 		}
-		line := fmt.Sprintf("%d %s on %s, from port %s, kept for %v more without packets",
+		line := fmt.Sprintf("%d %s on %s, from port %s, expiring in %v if idle",
 			c.Count, c.State, s.realLabel(place{v.Virtual, c.Real}), ports, inSeconds(c.Seconds))
 		if hint := stateHints[c.State]; hint != "" {
 			line += " (" + hint + ")"
@@ -139,18 +139,18 @@ func (s *explainer) nextConnection(v status.ClientService) {
 			who = "all clients of " + p.Network
 		}
 		s.say("Persistence keeps %s on %s for %v more, until %s. "+
-			"Each new connection renews that for %v, and it doesn't end while there is one.",
+			"Each new connection renews that for %v, and it doesn't expire while a connection exists.",
 			who, p.Real, inSeconds(p.Seconds), s.clock(s.now.Add(inSeconds(p.Seconds))), inSeconds(v.Timeout))
 		return
 	case v.Why == status.ByHash && v.Next == "" && v.Skipped == "":
-		s.say("Its next connection is refused: no real server has a weight.")
+		s.say("Its next connection is refused: no real server has a weight above 0.")
 		return
 	case v.Why == status.ByHash && v.Next == "":
 		s.say("Its next connection is refused: the hash of its address (%s) chooses %s, which has weight 0, and no other takes over.",
 			v.Scheduler, v.Skipped)
 		return
 	case v.Why == status.ByHash && v.Skipped != "":
-		s.say("Its next connection goes to %s, as long as %s has weight 0, which the hash of its address (%s) chooses first.",
+		s.say("Its next connection goes to %s, as long as %s has weight 0; the hash of its address (%s) prefers that one.",
 			v.Next, v.Skipped, v.Scheduler)
 	case v.Why == status.ByHash:
 		s.say("Its next connection goes to %s by the hash of its address (%s), until real servers or weights change.", v.Next, v.Scheduler)
@@ -158,7 +158,7 @@ func (s *explainer) nextConnection(v status.ClientService) {
 		s.say("The hash of its address and port (%s) chooses the real server; ask for ADDRESS:PORT to see which.", v.Scheduler)
 	case v.Why == status.ByUnknownHash:
 		s.say("The hash of its address (%s) chooses the real server. This director can't compute which: "+
-			"a real server has had weight 0 since before its start, or it is a 32-bit program.", v.Scheduler)
+			"a real server has had weight 0 since before ipvsd started, or ipvsd is a 32-bit build.", v.Scheduler)
 	case v.Why == status.ByEngine:
 		s.say("The persistence engine chooses the real server by the content of its packets, not by its address.")
 		return

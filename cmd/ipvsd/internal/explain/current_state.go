@@ -69,7 +69,7 @@ func (s *explainer) realNow(virtual, addr string) {
 	}
 	r := FindReal(s.status, virtual, addr)
 	if r == nil {
-		s.say("At %s the running file has no %s in %s any more.", s.clock(s.now), addr, virtual)
+		s.say("At %s the running configuration no longer has %s in %s.", s.clock(s.now), addr, virtual)
 		return
 	}
 	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), virtual, render.StateWords(r.State))
@@ -78,21 +78,21 @@ func (s *explainer) realNow(virtual, addr string) {
 	}
 	switch {
 	case s.status.Kernel.ReadError != "":
-		text += "; the kernel can't be read: " + open(s.status.Kernel.ReadError)
+		text += "; the IPVS table can't be read: " + open(s.status.Kernel.ReadError)
 	case !r.InKernel:
-		text += ", and not in the kernel's table"
+		text += ", and not in the IPVS table"
 	case r.Weight == r.Configured || r.State == status.StateFallback || r.State == status.StateLeaving:
 		text += fmt.Sprintf(", with weight %d and %s", r.Weight, table.Count(int(r.Active), "active connection"))
 	default:
-		text += fmt.Sprintf(", with weight %d of the file's %d and %s", r.Weight, r.Configured, table.Count(int(r.Active), "active connection"))
+		text += fmt.Sprintf(", with weight %d (configured: %d) and %s", r.Weight, r.Configured, table.Count(int(r.Active), "active connection"))
 	}
 	s.say("%s.", text)
 	if strings.HasPrefix(r.Source, "ipvsd ") {
-		s.say("An operator has changed the file's real servers at %s: %s.", s.when(r.Added), open(r.Source))
+		s.say("An operator added or changed it by a command at %s: %s.", s.when(r.Added), open(r.Source))
 	} else if r.Source != "" {
-		text = fmt.Sprintf("It is not in the file, but was found at %s by %s", s.when(r.Added), r.Source)
+		text = fmt.Sprintf("It is not in the configuration, but was discovered at %s by %s", s.when(r.Added), r.Source)
 		if !r.Until.IsZero() {
-			text += "; it has vanished from there with most of the others, and stays until " + s.when(r.Until)
+			text += "; it vanished from that source together with most other servers, so it is kept until " + s.when(r.Until)
 		}
 		s.say("%s.", text)
 	}
@@ -116,7 +116,7 @@ func (s *explainer) next(r *status.Real) {
 	case len(r.UpOn) > 0:
 		s.say("Only this director sees it down: %s.", reason)
 	case r.WeightReason != "":
-		s.say("Its weight at %s is not the file's: %s.", s.clock(s.now), reason)
+		s.say("Its weight at %s is not the configured one: %s.", s.clock(s.now), reason)
 	}
 	c := &r.Check
 	failing := r.Verdict == status.StateUp && c.Streak < 0
@@ -143,9 +143,9 @@ func (s *explainer) nextHeld(r *status.Real) {
 	case status.StateMaintenance:
 		next = "it comes back when the file " + r.Hold.File + " is removed"
 	case status.StateDraining:
-		next = "it is out once its connections have ended"
+		next = "it is removed from the IPVS table once its connections have ended"
 	}
-	s.say("Held back since %s: %s; %s.", s.when(r.Since), open(r.Reason), next)
+	s.say("Out of rotation since %s: %s; %s.", s.when(r.Since), open(r.Reason), next)
 }
 
 // virtualNow explains which real servers serve a virtual service, and why others do not.
@@ -195,7 +195,7 @@ func (s *explainer) discoveryNow(d *status.Discovery) {
 		text += ", last read at " + s.when(d.Read)
 	}
 	if d.Held > 0 {
-		text += fmt.Sprintf("; %d of them vanished at once and stay for a minute", d.Held)
+		text += fmt.Sprintf("; %d of them vanished at the same time and are kept for a minute", d.Held)
 	}
 	if d.Error != "" {
 		text += fmt.Sprintf("; it has failed since %s: %s", s.when(d.Failed), open(d.Error))
@@ -207,11 +207,11 @@ func (s *explainer) discoveryNow(d *status.Discovery) {
 var (
 	groupStates = map[string]string{
 		"init":      "starting",
-		"suspect":   "checking whether its holder has failed",
+		"suspect":   "checking whether the active director has failed",
 		"candidate": "a candidate for it",
 		"voting":    "asking for votes to take it over",
 		"releasing": "handing it over",
-		"fault":     "unable to hold it",
+		"fault":     "unable to be active for it",
 	}
 	memberStates = map[string]string{"left": "stopped", "suspect": "not answering"}
 )
@@ -223,9 +223,9 @@ func (s *explainer) clusterNow() {
 	}
 	c := s.status.Cluster
 	for _, g := range c.Groups {
-		holder, term := cmp.Or(g.HeldBy(), "no director")+" holds", ""
+		holder, term := cmp.Or(g.HeldBy(), "no director")+" has the VIPs of", ""
 		if len(g.Holders) > 1 {
-			holder = g.HeldBy() + " hold"
+			holder = g.HeldBy() + " have the VIPs of"
 		}
 		if !g.Shared() {
 			term = fmt.Sprintf(", after election %d", g.Term)

@@ -46,9 +46,9 @@ const (
 // explain builds the sentences. It returns an error if the question cannot be answered.
 func (s *explainer) explain() error {
 	if s.status == nil {
-		s.say("No director is running at %s; this is from its journal in %s.", s.clock(s.now), s.dir)
+		s.say("No director is running at %s; this is from its event log in %s.", s.clock(s.now), s.dir)
 		if s.skipped > 0 {
-			s.say("Journal lines that can't be read at %s and are left out: %d.", s.clock(s.now), s.skipped)
+			s.say("At %s, unreadable lines of the event log were skipped: %d.", s.clock(s.now), s.skipped)
 		}
 	}
 	if client, ok := ParseClient(s.about); ok && s.asClient {
@@ -125,9 +125,9 @@ func (s *explainer) noEvents(what string) {
 	case s.since > 0:
 		s.say("%s since %s.", what, s.when(s.now.Add(-s.since)))
 	case len(s.entries) > 0:
-		s.say("%s since the journal begins, at %s.", what, s.when(s.entries[0].Time))
+		s.say("%s since the event log began, at %s.", what, s.when(s.entries[0].Time))
 	default:
-		s.say("%s until %s; the journal is empty.", what, s.clock(s.now))
+		s.say("%s until %s; the event log is empty.", what, s.clock(s.now))
 	}
 }
 
@@ -275,7 +275,7 @@ func (s *explainer) virtual(name string, now *status.Virtual) {
 	if now != nil {
 		s.virtualNow(now)
 	} else if s.status != nil {
-		s.say("At %s the running file has no %s any more.", s.clock(s.now), name)
+		s.say("At %s the running configuration no longer has %s.", s.clock(s.now), name)
 	}
 }
 
@@ -316,9 +316,9 @@ func (s *explainer) steps(e event.Event) {
 	switch c := e.Weight; {
 	case c == nil || e.Kind != event.Verdict: // the event's text already says it
 	case c.After < 0:
-		text = "it went out of the kernel's table"
+		text = "it was removed from the IPVS table"
 	case c.Before < 0:
-		text = fmt.Sprintf("it came into the kernel's table with weight %d", c.After)
+		text = fmt.Sprintf("it was added to the IPVS table with weight %d", c.After)
 	default:
 		text = fmt.Sprintf("its weight in the kernel went from %d to %d", c.Before, c.After)
 	}
@@ -333,32 +333,33 @@ func (s *explainer) steps(e event.Event) {
 func (s *explainer) reload() {
 	list := s.choose(1, func(e event.Event) bool { return e.Kind == event.Reload })
 	if len(list) == 0 {
-		s.noEvents("The file has not been read again")
+		s.noEvents("The configuration has not been reloaded")
 	}
 	for _, e := range list {
 		lines := slices.Clip(e.Details)
 		if e.More > 0 && len(e.Steps) == 0 {
 			lines = append(lines, fmt.Sprintf("and %d more", e.More))
 		}
-		result := "taken over: " + table.Count(len(e.Details), "change")
+		result := "applied: " + table.Count(len(e.Details), "change")
 		if e.After == event.Refused {
 			result = "refused: " + table.Count(len(e.Details), "error")
 		} else if len(lines) == 0 {
-			result = "taken over; it means the same as before"
+			result = "applied; no setting has changed"
 		}
-		s.quote(lines, "At %s the file was read again (%s) and %s.", s.when(e.Time), open(e.Cause), result)
+		s.quote(lines, "At %s the configuration was read again (%s) and %s.", s.when(e.Time), open(e.Cause), result)
 		s.steps(e)
 	}
 	if s.status == nil {
 		return
 	}
 	c := &s.status.Config
-	text := fmt.Sprintf("Now, at %s, the file runs that was loaded at %s, with the hash %.12s", s.clock(s.now), s.when(c.Loaded), c.Hash)
+	text := fmt.Sprintf("Now, at %s, the running configuration is the one loaded at %s, with the hash %.12s",
+		s.clock(s.now), s.when(c.Loaded), c.Hash)
 	if c.Error != "" {
-		text += "; the last change of the file is not in effect"
+		text += "; the last configuration change is not in effect"
 	}
 	s.say("%s.", text)
 	if t := c.Trial; t != nil {
-		s.say("It is on trial: unless it is confirmed by `ipvsd confirm`, the director goes back to the previous file at %s.", s.when(t.Deadline))
+		s.say("It is not confirmed yet: unless you run `ipvsd confirm`, it is rolled back at %s.", s.when(t.Deadline))
 	}
 }

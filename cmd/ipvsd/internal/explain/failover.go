@@ -28,11 +28,11 @@ func (s *explainer) failover() error {
 	switch {
 	case last >= 0:
 	case s.status != nil && s.status.Cluster == nil:
-		return errors.New("explain failover: this director is alone, its file has no [cluster]; its addresses: `ipvsd status`")
+		return errors.New("explain failover: this director is alone, its configuration has no [cluster]; `ipvsd status` shows its VIPs")
 	case len(s.entries) == 0:
-		return errors.New("explain failover: the journal is empty")
+		return errors.New("explain failover: the event log is empty")
 	default:
-		s.noEvents("No address has moved")
+		s.noEvents("No VIP has moved")
 		s.clusterNow()
 		return nil
 	}
@@ -93,17 +93,17 @@ func (s *explainer) phases(e event.Event) (list []moment) {
 	if p.LastHeard.IsZero() {
 		list = []moment{{zero, func() { s.say("At %s this director took group %s: %s.", s.when(e.Time), e.Group, open(e.Cause)) }}}
 	} else {
-		holder := cmp.Or(p.From, "The former holder")
+		holder := cmp.Or(p.From, "The previous director")
 		list = []moment{{zero, func() {
-			s.say("%s, which held group %s, was last heard at %s, %s.", holder, e.Group, s.exact(zero), s.relative(zero))
+			s.say("%s, which was active for group %s, was last heard at %s, %s.", holder, e.Group, s.exact(zero), s.relative(zero))
 		}}}
 		since = "the last advert"
 		if p.Suspected > 0 {
-			add(p.Suspected, holder+" was suspected", "")
+			add(p.Suspected, holder+" was suspected to have failed", "")
 		}
 		add(p.Decided, "This director decided to take over", ": "+open(e.Cause))
 	}
-	add(p.AddressUp, "The addresses were up", "")
-	add(p.Announced, "The first announcement to the neighbors went out", "")
+	add(p.AddressUp, "The VIPs were added", "")
+	add(p.Announced, "The first gratuitous ARP or neighbor advertisement was sent", "")
 	return list
 }

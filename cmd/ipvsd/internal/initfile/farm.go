@@ -41,7 +41,7 @@ func (f *farm) parseHost(text string) (netip.AddrPort, error) {
 		return a, errors.New(host.Excerpt(err.Error()))
 	}
 	if a.Addr().IsLinkLocalUnicast() {
-		return a, fmt.Errorf("%s is link-local, so it is valid on one cable only; write another address", a.Addr())
+		return a, fmt.Errorf("%s is link-local, so it is valid on one link only; write a different address", a.Addr())
 	}
 	for _, h := range f.machine.Subnets(a.Addr()) {
 		if what := config.NetworkOrBroadcast(netip.PrefixFrom(a.Addr(), h.Addr.Bits())); what != "" {
@@ -91,9 +91,9 @@ func (f *farm) vipWarning(a netip.Addr) string {
 	case a.IsLoopback(): // the file's own warnings cover it
 	case f.isOwn(a):
 		return fmt.Sprintf("%s is this machine's own address. It can't move to another director, and real servers that have it, too, "+
-			"can't answer this machine's checks; take an unused address", a)
+			"can't answer this machine's checks; choose an unused address", a)
 	case slices.ContainsFunc(f.machine.Defaults, func(d vip.Default) bool { return d.Gateway == a }):
-		return fmt.Sprintf("%s is the address of this machine's gateway; take an unused address", a)
+		return fmt.Sprintf("%s is the address of this machine's gateway; choose an unused address", a)
 	case err != nil:
 		return err.Error()
 	case len(f.machine.Subnets(a)) == 0:
@@ -113,9 +113,9 @@ func (f *farm) setReals(list []string) (warnings []string, err error) {
 		services := slices.DeleteFunc(slices.Clone(f.services), func(s netip.AddrPort) bool { return s.Addr().Is6() != a.Addr().Is6() })
 		switch {
 		case len(services) == 0:
-			return nil, fmt.Errorf("%s and the virtual address %s have different IP versions; direct routing needs the same", a.Addr(), f.vips()[0])
+			return nil, fmt.Errorf("%s and the VIP %s have different IP versions; direct routing needs the same version", a.Addr(), f.vips()[0])
 		case slices.Contains(f.vips(), a.Addr()):
-			return nil, fmt.Errorf("%s is the virtual address; write the real server's own address", a.Addr())
+			return nil, fmt.Errorf("%s is the VIP; write the real server's own address", a.Addr())
 		case a.Port() != 0 && !slices.ContainsFunc(services, func(s netip.AddrPort) bool { return s.Port() == a.Port() }):
 			return nil, fmt.Errorf("%s: direct routing can't change the port; let the server listen on port %d and leave the port out, "+
 				"or use NAT as in %s", a, services[0].Port(), natExample)
@@ -257,7 +257,7 @@ func (f *farm) ownAddresses() string {
 
 // vipAdvice shows the form of an answer. Which address is unused, only the operator knows.
 func (f *farm) vipAdvice() string {
-	const advice = "Take an unused address of the\nreal servers' network, such as "
+	const advice = "Choose an unused address of the\nreal servers' network, such as "
 	for _, h := range f.own() {
 		if b := h.Addr.Addr().AsSlice(); len(b) == 4 && !h.Addr.IsSingleIP() {
 			return fmt.Sprintf(advice+"%d.%d.%d.X:80, or %[1]d.%d.%d.X:80,443.", b[0], b[1], b[2])

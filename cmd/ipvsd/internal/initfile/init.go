@@ -89,7 +89,7 @@ func choosePaths(output, service string) (farmPaths, error) {
 	case info != nil:
 		return p, existsError(file)
 	case errors.Is(closed, fs.ErrPermission):
-		return p, fmt.Errorf("no permission to write to %s; run as root, or name another file with -o", dir)
+		return p, fmt.Errorf("no permission to write to %s; run as root, or name a different file with -o", dir)
 	case closed != nil:
 		return p, fmt.Errorf("can't write to %s: %w", dir, closed)
 	}
@@ -97,7 +97,7 @@ func choosePaths(output, service string) (farmPaths, error) {
 }
 
 func existsError(file string) error {
-	return fmt.Errorf("%s exists, and init never overwrites a file; edit it, move it away, or name another with -o", file)
+	return fmt.Errorf("%s exists, and init never overwrites a file; edit it, move it away, or name a different file with -o", file)
 }
 
 // interview fills in the farm from the flags, and from answers where a needed flag is missing.
@@ -183,7 +183,7 @@ func (o Options) writeFarm(f *farm) (cfg *config.Config, err error) {
 			if _, _, err := gossip.ReadKeyFile(f.paths.key); err != nil {
 				return nil, err
 			}
-			wrote = "kept " + f.paths.key + ", which was there\n"
+			wrote = "kept " + f.paths.key + ", which already existed\n"
 		}
 	}
 	text, load := f.text(), config.Rights{}.LoadText

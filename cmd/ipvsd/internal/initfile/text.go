@@ -166,7 +166,7 @@ func (f *farm) printSteps(w io.Writer, here surroundings) error {
 		for _, a := range others {
 			copies = append(copies, p.copyTo(a, service)...)
 		}
-		step("Install ipvsd on "+listOf(others)+". Then, on this machine, copy the file and the key", copies...)
+		step("Install ipvsd on "+listOf(others)+". Then, on this machine, copy the file and the cluster key", copies...)
 	}
 	chown := "chown " + rights.DirectorUser + ": " + shellWord(p.service) // a copy belongs to root
 	if !f.elsewhere {
@@ -189,9 +189,9 @@ func (f *farm) printSteps(w io.Writer, here surroundings) error {
 		}
 		step("On each other director ("+listOf(others)+"), which needs a host name of its own, start it", commands...)
 	}
-	fmt.Fprintf(&b, "\nThen \"ipvsd status\" shows the farm. Run \"%s\" on each director:\n"+
+	fmt.Fprintf(&b, "\nThen \"ipvsd status\" shows the servers. Run \"%s\" on each director:\n"+
 		"it finds closed ports and wrong settings.\n", doctor)
-	b.WriteString("Try the virtual address from another machine: on the active director,\ncurl to it hangs.\n")
+	b.WriteString("Test the VIP from another machine: on the active director,\ncurl to it hangs.\n")
 	switch {
 	case !service:
 		fmt.Fprintf(&b, "This director runs in the foreground, as root. The service reads only %s.\n", p.service)

@@ -51,7 +51,7 @@ to ipvsd with the name ldirectord does the same.
 
 FILE is searched in /etc/ha.d, in /etc/ha.d/conf, and then as it is written; the
 default is ldirectord.cf. Each file has a daemon of its own. ACTION is one of:
-  start         start the daemon; return when the kernel's table is programmed
+  start         start the daemon; return when the IPVS table is programmed
   stop          end the daemon, which removes its virtual services
   restart       replace the daemon, also the original one; traffic continues
   try-restart   restart, if the daemon is running
@@ -60,7 +60,7 @@ default is ldirectord.cf. Each file has a daemon of its own. ACTION is one of:
 
 With -d or --debug the daemon stays in the foreground and logs to standard
 error. For metrics and the dashboard, write listen = "127.0.0.1:9117" below
-[http] into a file with the name of FILE and .toml, such as
+[http] in FILE.toml, such as
 /etc/ha.d/ldirectord.cf.toml.
 
 Exit status: 0 done; 1 failed, no such file, or a stale pid file; 2 the file has

@@ -57,7 +57,7 @@ func (c *conversion) addSettings(doc *emit.Document, path string, opts convert.O
 		settings.Table("director").Set("watch_between_checks", *watch).Note("from " + path)
 	}
 	for _, key := range doc.Append(&settings) {
-		c.Dropped(at, "%s: another file has another value, which is in the output", key)
+		c.Dropped(at, "%s: another file has a different value, and the output uses that one", key)
 	}
 }
 

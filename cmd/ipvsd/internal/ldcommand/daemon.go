@@ -88,13 +88,13 @@ func (c *ldirectordCall) detach() int {
 	text, err := io.ReadAll(answers)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		fmt.Fprintf(c.Stderr, "ldirectord %s: the daemon runs, but has not programmed the table within %v\n", c.action, startLimit)
+		fmt.Fprintf(c.Stderr, "ldirectord %s: the daemon runs, but has not programmed the IPVS table within %v\n", c.action, startLimit)
 		return 0
 	case err != nil:
 		return c.exit(err)
 	case len(text) == 0:
 		defer reportCrashToSystemd()
-		return c.exit(fmt.Errorf("the daemon has ended at once: %v", cmd.Wait()))
+		return c.exit(fmt.Errorf("the daemon exited during its start: %v", cmd.Wait()))
 	case text[0] != 0:
 		_ = cmd.Wait() // so that a status that follows says "stopped"
 	}

@@ -88,13 +88,13 @@ func (r *renderer) lastFailover(group string, f *cluster.Failover) {
 func Differences(m *cluster.Member) []string {
 	var list []string
 	if m.Skew {
-		list = append(list, "its file differs")
+		list = append(list, "its configuration differs")
 	}
 	if m.OtherHashTables {
-		list = append(list, "its hash tables differ")
+		list = append(list, "its scheduler hash tables differ")
 	}
 	if m.OtherRealServers {
-		list = append(list, "it discovered other real servers")
+		list = append(list, "it discovered different real servers")
 	}
 	return list
 }
@@ -108,7 +108,7 @@ func (r *renderer) memberRow(m *cluster.Member) []cell {
 	}
 	for _, w := range m.WouldServe {
 		if w.Value == cluster.No && !w.Fault {
-			why = append(why, "would not serve "+w.Group)
+			why = append(why, "is not ready to serve "+w.Group)
 		}
 	}
 	problem := cell{text: cmp.Or(strings.Join(why, "; "), "-"), style: s}
@@ -172,10 +172,10 @@ func phases(f *cluster.Failover) string {
 		text = fmt.Sprintf("last heard 0 ms, suspected %.0f ms, decided %.0f ms", 1000*f.Suspected, 1000*f.Decided)
 	}
 	if f.AddressUp > 0 {
-		text += fmt.Sprintf(", address up %.0f ms", 1000*f.AddressUp)
+		text += fmt.Sprintf(", VIPs added %.0f ms", 1000*f.AddressUp)
 	}
 	if f.Announced > 0 {
-		text += fmt.Sprintf(", announced %.0f ms", 1000*f.Announced)
+		text += fmt.Sprintf(", ARP/NA sent %.0f ms", 1000*f.Announced)
 	}
 	return text
 }

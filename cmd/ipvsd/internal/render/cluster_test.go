@@ -47,8 +47,8 @@ func TestClusterProblems(t *testing.T) {
 
 func TestPhases(t *testing.T) {
 	for want, f := range map[string]cluster.Failover{
-		"last heard 0 ms, suspected 301 ms, decided 604 ms, address up 606 ms, announced 607 ms": statustest.LastFailover,
-		"decided 0 ms, address up 2 ms, announced 3 ms":                                          {AddressUp: .0021, Announced: .0034},
+		"last heard 0 ms, suspected 301 ms, decided 604 ms, VIPs added 606 ms, ARP/NA sent 607 ms": statustest.LastFailover,
+		"decided 0 ms, VIPs added 2 ms, ARP/NA sent 3 ms":                                          {AddressUp: .0021, Announced: .0034},
 		"decided 0 ms": {},
 	} {
 		if got := phases(&f); got != want {

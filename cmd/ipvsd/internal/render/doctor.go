@@ -26,7 +26,7 @@ type DoctorReport struct {
 }
 
 // localClientsNote replaces a long note that nearly every healthy director has.
-const localClientsNote = `programs on the active director itself, such as curl, can't connect to it; test from another machine. ` +
+const localClientsNote = `programs on the active director itself, such as curl, can't connect to the VIP; test from another machine. ` +
 	`If they must, see "ipvsd doctor -v"`
 
 // DoctorFlags are the flags of `ipvsd doctor` that change its text.
@@ -69,12 +69,12 @@ func (r *renderer) examination(x DoctorReport, o DoctorFlags) {
 			r.labelled("", terminal.Plain, f.Reason)
 		}
 		for line := range strings.Lines(f.Fix) {
-			r.labelledLines("cure", terminal.Plain, terminal.Fold(terminal.Clean(line), r.opts.Width-labelWidth))
+			r.labelledLines("fix", terminal.Plain, terminal.Fold(terminal.Clean(line), r.opts.Width-labelWidth))
 		}
 	}
 	for _, s := range x.Skipped {
 		r.newline()
-		r.labelled("unseen", terminal.Yellow, s)
+		r.labelled("skipped", terminal.Yellow, s)
 	}
 	tally := ""
 	for _, s := range []doctor.Severity{doctor.Error, doctor.Warning, doctor.Note} {

@@ -33,15 +33,15 @@ error    forwarding: net.ipv4.ip_forward
          is 0,?[2J not 1: answers of
          real servers pass through the
          director
-cure     echo \
+fix      echo \
            ` + strings.TrimPrefix(cure, "echo ") + `
 
 note     tunnel-mtu: eth1
          small
-cure     one
-cure     two
+fix      one
+fix      two
 
-unseen   clock: not permitted
+skipped  clock: not permitted
 
 1 error, 1 note; ` + "`ipvsd doctor --fix`\nfixes 1 of them" + `
 What was fixed lasts until the next boot. To keep it:

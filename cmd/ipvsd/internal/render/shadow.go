@@ -15,14 +15,14 @@ import (
 
 // differenceKinds has the words for each kind of difference, in the order of the summary.
 var differenceKinds = []struct{ kind, words string }{
-	{status.OutSooner, "out sooner with ipvsd"},
-	{status.OutLater, "out later with ipvsd"},
-	{status.InSooner, "back sooner with ipvsd"},
-	{status.InLater, "back later with ipvsd"},
-	{status.DiffersOut, "out only with ipvsd"},
+	{status.OutSooner, "removed sooner by ipvsd"},
+	{status.OutLater, "removed later by ipvsd"},
+	{status.InSooner, "restored sooner by ipvsd"},
+	{status.InLater, "restored later by ipvsd"},
+	{status.DiffersOut, "removed only by ipvsd"},
 	{status.DiffersIn, "in service only with ipvsd"},
-	{status.DiffersWeight, "another weight"},
-	{status.DiffersSettings, "other settings"},
+	{status.DiffersWeight, "different weight"},
+	{status.DiffersSettings, "different settings"},
 }
 
 // Shadow writes the summary of a director with --shadow.
@@ -55,17 +55,17 @@ func (r *renderer) shadow(s *status.Shadow) {
 			})
 		}
 	}
-	r.labelled("shadow", terminal.Plain, fmt.Sprintf("compared with the kernel's table for %s: %s, %d of them open",
+	r.labelled("shadow", terminal.Plain, fmt.Sprintf("compared with the IPVS table for %s: %s, %d of them open",
 		r.age(s.Since), table.Count(ended+s.Differing, "difference"), s.Differing))
 	if t := s.Totals[status.OutSooner]; t.Count > 0 {
-		r.labelled("", terminal.Green, "dead real servers would have been out "+lasted(t.Seconds/float64(t.Count))+" sooner on average")
+		r.labelled("", terminal.Green, "ipvsd would have removed failed real servers "+lasted(t.Seconds/float64(t.Count))+" sooner on average")
 	}
 	if t := s.Totals[status.OutLater]; t.Count > 0 {
-		r.labelled("", terminal.Yellow, fmt.Sprintf("%s a real server would have been out later, by %s on average",
+		r.labelled("", terminal.Yellow, fmt.Sprintf("%s ipvsd would have removed a real server later, by %s on average",
 			table.Count(int(t.Count), "time"), lasted(t.Seconds/float64(t.Count))))
 	}
 	if len(s.NotInFile) > 0 {
-		r.labelled("", terminal.Yellow, "not compared, because the file doesn't have them: "+config.JoinNames(s.NotInFile))
+		r.labelled("", terminal.Yellow, "not compared, because they are not in the configuration: "+config.JoinNames(s.NotInFile))
 	}
 	if ended > 0 {
 		r.newline()

@@ -28,7 +28,7 @@ func (o *sortOrder) Type() string { return "ORDER" }
 
 func (o *sortOrder) Set(text string) error {
 	if !slices.Contains(orders, sortOrder(text)) {
-		return fmt.Errorf("%q is none of file, trouble, load, name", text)
+		return fmt.Errorf("%q is not one of file, trouble, load, name", text)
 	}
 	*o = sortOrder(text)
 	return nil

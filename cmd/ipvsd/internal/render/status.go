@@ -93,14 +93,14 @@ func (r *renderer) head(st *status.Status) {
 
 	r.labelled("file", terminal.Plain, fmt.Sprintf("%s, loaded %s ago", st.Config.File, r.age(st.Config.Loaded)))
 	if t := st.Config.Trial; t != nil {
-		r.labelled("", terminal.Yellow, fmt.Sprintf("on trial since %s applied it: without \"ipvsd confirm\" within %s, the previous file is loaded again",
+		r.labelled("", terminal.Yellow, fmt.Sprintf("applied by %s, not confirmed yet: run \"ipvsd confirm\" within %s, or it is rolled back",
 			t.By, t.Deadline.Sub(r.opts.Now).Round(time.Second)))
 	}
 	for _, note := range st.Config.Notes {
 		r.labelled("", terminal.Yellow, note)
 	}
 	if st.Config.Error != "" {
-		r.labelled("", terminal.Yellow, "the last change of the file is not in effect:")
+		r.labelled("", terminal.Yellow, "the last configuration change is not in effect:")
 		for line := range strings.Lines(st.Config.Error) {
 			r.labelled("", terminal.Yellow, line)
 		}
@@ -113,7 +113,7 @@ func (r *renderer) head(st *status.Status) {
 	}
 
 	if onlyAddresses(st) {
-		r.labelled("virtual", terminal.Plain, "no virtual services, only addresses")
+		r.labelled("virtual", terminal.Plain, "no virtual services, only VIPs")
 		return
 	}
 	services, servers := Tally(st)
@@ -135,10 +135,10 @@ func Role(st *status.Status) string {
 		}
 	}
 	if st.Shadow != nil {
-		return "shadow (its table is only in memory)"
+		return "shadow (changes nothing)"
 	}
 	if len(st.Addresses) > 0 && st.Addresses[0].Unmanaged {
-		return "addresses left to another program"
+		return "VIPs managed by another program"
 	}
 	if st.Active {
 		return "active"
@@ -147,14 +147,14 @@ func Role(st *status.Status) string {
 }
 
 func (r *renderer) kernel(k *status.Kernel) {
-	text := "as wanted " + r.age(k.Synced) + " ago"
+	text := "IPVS table in sync, checked " + r.age(k.Synced) + " ago"
 	if k.Synced.IsZero() {
-		text = "not programmed yet"
+		text = "IPVS table not programmed yet"
 	} else if k.Error != "" {
-		text = "last " + text
+		text = "IPVS table last in sync " + r.age(k.Synced) + " ago"
 	}
 	if k.Foreign > 0 {
-		text += ", " + table.Count(k.Foreign, "virtual service") + " of others left alone"
+		text += ", " + table.Count(k.Foreign, "virtual service") + " not managed by ipvsd"
 	}
 	r.labelled("kernel", terminal.Plain, text)
 	if k.Error != "" {
@@ -164,7 +164,7 @@ func (r *renderer) kernel(k *status.Kernel) {
 		r.labelled("", terminal.Red, "weights and connections unknown: "+k.ReadError)
 	}
 	if drift := driftText(k.Drifts); drift != "" {
-		r.labelled("drift", terminal.Plain, drift+", repaired since the start")
+		r.labelled("drift", terminal.Plain, "outside changes repaired since the start: "+drift)
 	}
 }
 
@@ -214,7 +214,7 @@ func (r *renderer) addresses(list []status.Address) {
 		case a.State == status.AddressAdded:
 			text = "added by ipvsd " + r.age(a.Since) + " ago"
 		case a.State == status.AddressOwn:
-			text = "the host's own"
+			text = "this machine's own address"
 		case a.Holder != "":
 			text += ": on " + a.Holder
 		}
@@ -241,7 +241,7 @@ func (r *renderer) held(st *status.Status) {
 			}
 		}
 	}
-	r.list("Held back:", list)
+	r.list("Maintenance:", list)
 }
 
 // list writes the first of many entries below a title.

@@ -83,7 +83,7 @@ func (r *renderer) virtualRow(v *status.Virtual) []cell {
 	if d := v.Discovery; d != nil {
 		source := cell{text: fmt.Sprintf("read %s ago: %s", r.age(d.Read), d.Source), style: terminal.Dim}
 		if d.Error != "" {
-			source = cell{text: fmt.Sprintf("fails for %s: %s", r.age(d.Failed), d.Source), style: terminal.Yellow}
+			source = cell{text: fmt.Sprintf("discovery failing for %s: %s", r.age(d.Failed), d.Source), style: terminal.Yellow}
 		}
 		source.text = strings.Join(append([]string{source.text}, d.Notes...), "; ")
 		row = append(row, source)
@@ -160,7 +160,7 @@ func (r *renderer) certificate(real *status.Real) (text string, soon bool) {
 	if left < 0 {
 		return "cert expired " + r.age(*until) + " ago", true
 	}
-	return "cert ends in " + Span(left), left < 14*24*time.Hour
+	return "cert expires in " + Span(left), left < 14*24*time.Hour
 }
 
 // The severities of states, from the best to the worst.

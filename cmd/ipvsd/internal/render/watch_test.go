@@ -107,7 +107,7 @@ func TestWatchScreen(t *testing.T) {
 			answers <- answer{err: errors.New("no director is running"), at: statustest.Now}
 			screen.wait(t, "not up to date: no director is running")
 			answers <- answer{status: statustest.States()["all-up"].Status, at: statustest.Now}
-			screen.wait(t, "as wanted 1s ago")
+			screen.wait(t, "in sync, checked 1s ago")
 
 			if _, err := master.WriteString(quit); err != nil {
 				t.Fatal(err)

@@ -119,7 +119,7 @@ func (a *Author) Limited() bool { return a != nil && !a.IsDirector() && a.runnin
 func (a *Author) String() string {
 	w := a.Writers[len(a.Writers)-1]
 	return fmt.Sprintf("%s, so this command has only the rights of the user %s; "+
-		"for root's rights, read the file, and name a copy that only root can change", w, a.Name)
+		"for root's rights, review the file, and use a copy that only root can change", w, a.Name)
 }
 
 // ReadAsAuthor reads a file. If root reads one that others can change, it does so with their rights, so that a link

@@ -78,7 +78,7 @@ func (d *Director) compare(ctx context.Context) {
 	defer d.mu.Unlock()
 	if err != nil {
 		if d.err != err.Error() {
-			d.Log.Error("reading the kernel's table failed, nothing is compared", "err", err)
+			d.Log.Error("cannot read the IPVS table, nothing is compared", "err", err)
 		}
 		d.err = err.Error()
 		return
@@ -86,7 +86,7 @@ func (d *Director) compare(ctx context.Context) {
 	now := time.Now()
 	if d.err = ""; d.since.IsZero() {
 		d.since = now
-		d.Log.Info("comparing with the kernel's table")
+		d.Log.Info("comparing with the IPVS table in the kernel")
 	}
 	virtuals := sync.OnceValue(func() map[string]status.Virtual {
 		byService := map[string]status.Virtual{}
@@ -118,9 +118,9 @@ func why(v status.Virtual, real string) string {
 	i := slices.IndexFunc(v.Reals, func(r status.Real) bool { return r.Address == real })
 	switch {
 	case real == "":
-		return "the file says so"
+		return "as configured"
 	case i < 0:
-		return "the file doesn't have this real server, or it is the fallback and not needed"
+		return "this real server is not in the configuration, or it is the fallback and not needed"
 	}
 	r := v.Reals[i]
 	text := r.State

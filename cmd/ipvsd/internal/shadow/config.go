@@ -14,7 +14,7 @@ func Harmless(cfg *config.Config) (*config.Config, error) {
 	case len(cfg.Virtuals) == 0:
 		return nil, errors.New("it has no virtual service, so there is nothing to compare")
 	case len(cfg.CheckServices) > 0:
-		return nil, errors.New(`checks with path = "vip" need entries in the kernel's table; for --shadow, write path = "direct"`)
+		return nil, errors.New(`checks with path = "vip" need entries in the IPVS table; for --shadow, write path = "direct"`)
 	}
 	c := *cfg
 	c.Hooks, c.Email.To, c.Webhook, c.Sysctl.Manage = config.Hooks{}, nil, config.Webhook{}, false
