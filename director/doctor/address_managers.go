@@ -27,14 +27,14 @@ func addressPrograms(f *Facts) (out []Finding) {
 		}
 	}
 	for name, list := range pids {
-		fix := "if it has the virtual addresses, set manage_addresses = false in [director]"
+		fix := "if that program manages the VIPs, set manage_addresses = false in [director]"
 		if f.Config.Cluster != nil || len(f.Config.VIPs) > 0 {
 			fix += ", and remove [cluster] and [[vip]]"
 		}
 		out = append(out, Finding{
 			Object: name,
-			Reason: "runs here (pid " + strings.Join(list, ", ") + "); if it moves an address that the director has added, " +
-				"the director adds it again, and two machines answer for it",
+			Reason: "runs here (pid " + strings.Join(list, ", ") + "); if it moves a VIP that the director has added, " +
+				"the director adds it again, and two machines have the VIP",
 			Fix: fix,
 		})
 	}

@@ -26,6 +26,10 @@ func arpAnswers(f *Facts) (out []Finding) {
 		add := func(reason, fix string) {
 			out = append(out, Finding{Object: a.Addr.String() + " on " + a.Interface, Reason: reason, Fix: fix})
 		}
+		asked := "ARP"
+		if a.Addr.Is6() {
+			asked = "neighbor solicitations"
+		}
 		var directors, strangers []string // MAC addresses, with the names of the directors
 		var named []string                // addresses of those directors
 		isNamed := func(who string) bool { return slices.Contains(named, who) }
@@ -39,21 +43,23 @@ func arpAnswers(f *Facts) (out []Finding) {
 				named = append(named, f.Who[m]...)
 				directors = append(directors, fmt.Sprintf("%s (%s)", m, who))
 			default:
-				add(fmt.Sprintf("real server %s answers for it from %s", who, m), "on "+who+": "+f.setupCommand(a.Addr, f.Who[m]))
+				add(fmt.Sprintf("real server %s answers %s for this VIP from %s, so clients can bypass the director", who, asked, m),
+					"on "+who+": "+f.setupCommand(a.Addr, f.Who[m]))
 			}
 		}
 		switch all := slices.Concat(directors, strangers); {
 		case len(all) == 0, len(all) == 1 && !f.holds(a.Addr) && f.Config.Cluster != nil:
 			// the director that holds the address answers, as it should
 		case f.holds(a.Addr) && len(directors) > 0:
-			add("this machine has it, but another director also answers for it: "+directors[0],
-				"see `ipvsd status` on both; most often the network between them is broken")
+			add("this machine has the VIP, but another director also answers "+asked+" for it (split brain): "+directors[0],
+				"run `ipvsd status` on both; the usual cause is a network partition")
 		case f.holds(a.Addr), len(all) == 1:
-			add("another machine answers for it: "+all[0],
-				"find it (the switch's MAC table has its port) and remove the address there, or, if it is a real server, run ipvsd realserver setup there")
+			add("another machine answers "+asked+" for this VIP: "+all[0],
+				"find that machine (the switch's MAC table has its port) and remove the VIP there; "+
+					"if it is a real server, run there: "+f.setupCommand(a.Addr, nil))
 		default:
-			add("several machines answer for it: "+strings.Join(all, ", "),
-				"`ipvsd status` on the directors shows which of them holds it; remove it from the others")
+			add("several machines answer "+asked+" for this VIP: "+strings.Join(all, ", "),
+				"`ipvsd status` on the directors shows which one is active; remove the VIP from the other machines")
 		}
 	}
 	return out

@@ -11,7 +11,7 @@ func failingChanges(f *Facts) []Finding {
 	if f.kernelError == "" {
 		return nil
 	}
-	x := Finding{Object: "kernel", Reason: f.kernelError, Fix: "remove that cause; the director tries again by itself"}
+	x := Finding{Object: "kernel", Reason: f.kernelError, Fix: "fix the cause of this error; the director retries automatically"}
 	if f.kernelErrorKind == "snat" {
 		x.Object, x.Fix = "snat", "snat needs a kernel with nftables and NAT (modprobe nft_chain_nat); or do without snat, "+
 			"and make the director the gateway of the real servers"

@@ -37,7 +37,7 @@ func clockSkew(f *Facts) (out []Finding) {
 		}
 		out = append(out, Finding{
 			Object: addr.String(),
-			Reason: fmt.Sprintf("the clock of this director is %.1f s %s this machine's (ICMP timestamps, ± %.3f s)",
+			Reason: fmt.Sprintf("the clock of that director is %.1f s %s this machine's (ICMP timestamps, ± %.3f s)",
 				s.Offset.Abs().Seconds(), word, s.Error.Seconds()),
 			Fix: "`chronyc tracking` or `timedatectl timesync-status` on both shows which clock is wrong",
 		})

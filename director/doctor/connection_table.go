@@ -55,21 +55,23 @@ func longChains(f *Facts) []Finding {
 	if f.table.Chain() < longChain {
 		return nil
 	}
-	return []Finding{f.table.resize()}
+	effect := fmt.Sprintf("that slows down forwarding, because each packet searches a chain of %.1f entries", f.table.Chain())
+	return []Finding{f.table.resize(effect)}
 }
 
 func smallHashTable(f *Facts) []Finding {
 	if t := f.table; t.Buckets == 0 || t.Buckets > usualBuckets || t.Chain() >= longChain || f.growsItself() {
 		return nil
 	}
-	return []Finding{f.table.resize()}
+	effect := fmt.Sprintf("that is enough now, but forwarding slows down above about %d connections", longChain*f.table.Buckets)
+	return []Finding{f.table.resize(effect)}
 }
 
-func (t tableFacts) resize() Finding {
+func (t tableFacts) resize(effect string) Finding {
 	return Finding{
 		Object: "conn_tab_bits",
-		Reason: fmt.Sprintf("the kernel has %d hash buckets for %s, so the chain that it searches for each packet has %.1f entries",
-			t.Buckets, table.Count(int(t.Entries), "connection"), t.Chain()),
+		Reason: fmt.Sprintf("the connection table has %d hash buckets and %s; %s",
+			t.Buckets, table.Count(int(t.Entries), "connection"), effect),
 		Fix: fmt.Sprintf("echo 'options ip_vs conn_tab_bits=%d' >/etc/modprobe.d/ip_vs.conf\n", max(packageBits, bits.Len64(t.Entries))) +
 			"# then reboot this director while it is a standby, or see \"The size of the hash table\" in connection-table.md",
 	}
@@ -81,9 +83,9 @@ func crowdedTable(f *Facts) []Finding {
 	}
 	return []Finding{{
 		Object: "connection table",
-		Reason: fmt.Sprintf("its %d entries take %.0f %% of the available memory, so only a SYN makes a connection; "+
-			"in a flood, new connections are refused from 75 %% on", f.table.Entries, 100*f.table.share),
-		Fix: "if it is a flood, filter it before the directors; otherwise add memory, or shorten the timeouts in [ipvs]",
+		Reason: fmt.Sprintf("its %d entries take %.0f %% of the available memory, so only SYN packets can create new entries; "+
+			"in a flood, new connections are dropped at 75 %% or more", f.table.Entries, 100*f.table.share),
+		Fix: "if it is a flood, filter it upstream of the directors; otherwise add memory, or shorten the timeouts in [ipvs]",
 	}}
 }
 

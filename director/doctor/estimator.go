@@ -26,12 +26,12 @@ func slowEstimator(f *Facts) []Finding {
 	}
 	fix := fmt.Sprintf("boot Linux %s or newer", threadedEstimator)
 	if f.presentCPUs > 0 && reals*f.presentCPUs < manySums {
-		fix += fmt.Sprintf(", or add nr_cpus=%d to the kernel's command line if this machine needs no more processors", f.presentCPUs)
+		fix += fmt.Sprintf(", or add nr_cpus=%d to the kernel's command line if this machine needs no more CPUs", f.presentCPUs)
 	}
 	return []Finding{{
 		Object: f.Release,
-		Reason: fmt.Sprintf("every 2 s, this kernel's estimator sums the counters of %d real servers for %d possible processors; "+
-			"one processor handles no packets meanwhile", reals, f.possibleCPUs),
+		Reason: fmt.Sprintf("every 2 s, this kernel's estimator sums the counters of %d real servers for %d possible CPUs; "+
+			"one CPU handles no packets meanwhile", reals, f.possibleCPUs),
 		Fix: fix,
 	}}
 }

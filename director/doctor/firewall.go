@@ -46,7 +46,7 @@ func needlessTracking(f *Facts) (out []Finding) {
 			Object: v.Name,
 			Reason: "the firewall tracks its packets, which makes forwarding slower, although it would accept them untracked",
 			Fix: fmt.Sprintf("%s -t raw -A PREROUTING -d %s -p %s --dport %d -j CT --notrack\n", program, to.Addr(), v.Service.Protocol, to.Port()) +
-				"# unless a rule limits or counts these connections, or changes their addresses",
+				"# skip this if a firewall rule limits or counts these connections, or changes their addresses",
 		})
 	}
 	return out

@@ -128,7 +128,7 @@ func restrictMode(file string) error {
 	defer f.Close()
 	// This path leads to the open file, even if another file has its name by now.
 	if _, _, err := gossip.ReadKeyFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd())); err != nil {
-		return errors.New("the file holds something else than cluster keys; correct key_file in the configuration")
+		return errors.New("this is not a cluster key file; correct key_file in the configuration")
 	}
 	return f.Chmod(0o600)
 }

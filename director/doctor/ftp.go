@@ -83,7 +83,7 @@ func ftpDataPorts(f *Facts) (out []Finding) {
 		out = append(out, Finding{
 			Object: s.Name,
 			Reason: "the firewall closes high ports of the VIP: passive FTP works only if those of its data connections are open",
-			Fix: fmt.Sprintf("give the FTP servers a range (vsftpd: pasv_min_port, pasv_max_port) and open it, "+
+			Fix: fmt.Sprintf("give the FTP servers a port range (vsftpd: pasv_min_port, pasv_max_port) and open it, "+
 				"as with `ufw allow proto tcp to %s port 50000:50999`", s.Service.Addr.Addr()),
 		})
 	}
@@ -173,7 +173,7 @@ func passiveFTP(f *Facts) (out []Finding) {
 				x.Fix += ", and " + announceVIP(vip)
 			}
 		case helped && announces == announcesOther:
-			x.Reason = "PASV fails: the real servers announce another address than their own, and " +
+			x.Reason = "PASV fails: the real servers announce an address that is not their own, and " +
 				ftpModule + " sends the data connections there"
 			x.Fix = "let the FTP servers announce their own address (vsftpd: remove pasv_address)"
 		case helped && port != config.FTPPort && f.PID != 0 && f.Sysctls["net/netfilter/nf_conntrack_count"] == "0":

@@ -14,5 +14,5 @@ func (r *PeriodicCheck) ExcuseSilence(began time.Time) string {
 		r.woken = time.Now()
 		r.Wake()
 	}
-	return "this director's connection tracking table was full"
+	return "this director's conntrack table was full"
 }

@@ -26,8 +26,8 @@ func gatewayOfReals(f *Facts) (out []Finding) {
 		noted[p.link] = true
 		out = append(out, Finding{
 			Object: p.link,
-			Reason: fmt.Sprintf("if this director is the gateway of real servers such as %s, it drops their answers, which come from "+
-				"its own address %s. Only then run this, and add it to /etc/sysctl.d", p.real, p.service.Addr()),
+			Reason: fmt.Sprintf("if this director is the gateway of real servers such as %s, it drops their replies, because they come "+
+				"from its own VIP %s. Only in that case, run the fix and add it to /etc/sysctl.d", p.real, p.service.Addr()),
 			Fix: strings.Join(commands, "\n"),
 		})
 	}

@@ -20,7 +20,7 @@ func (f *Facts) number(key host.Sysctl) int {
 func conf(link, name string) host.Sysctl { return host.Sysctl("net/ipv4/conf/" + link + "/" + name) }
 
 // configureAgain ends the reason for an interface that is down or has IPv6 off. The kernel has forgotten what it removed then.
-const configureAgain = ". After the cure, apply its network configuration again (ifup, networkctl reconfigure), " +
+const configureAgain = ". After the fix, apply the interface's network configuration again (ifup, networkctl reconfigure), " +
 	"because static routes and IPv6 addresses don't come back"
 
 func interfaces(f *Facts) (out []Finding) {
@@ -46,7 +46,7 @@ func interfaces(f *Facts) (out []Finding) {
 			x := Finding{Object: name, Reason: fmt.Sprintf("%v, but it is needed for %s", err, joinNames(addrs))}
 			switch l, ok := f.Net.Link(name); {
 			case !ok:
-				x.Fix = "set another interface in [[vip]] or [cluster]; `ip link` lists them"
+				x.Fix = "set a different interface in [[vip]] or [cluster]; `ip link` lists them"
 			case l.Up:
 				x.Fix = "check the cable and the switch"
 			default:
@@ -70,7 +70,7 @@ func ipv6Off(f *Facts) (out []Finding) {
 		told[name] = true
 		out = append(out, Finding{
 			Object: name,
-			Reason: fmt.Sprintf("%s is 1, so that %s can't be added", key, addr) + configureAgain,
+			Reason: fmt.Sprintf("%s is 1, so the VIP %s can't be added", key, addr) + configureAgain,
 			Fix:    Action{Op: SetSysctl, Name: string(key), New: "0"}.String(),
 		})
 	}
@@ -131,8 +131,8 @@ func sendRedirects(f *Facts) (out []Finding) {
 			if len(actions) > 0 {
 				out = append(out, Finding{
 					Object: place,
-					Reason: fmt.Sprintf("send_redirects is on, and %s (nat) is behind the interface of %s: a redirect sends its answers "+
-						"directly to the client, which rejects them because they don't come from the virtual address", addr, v.Service.Addr.Addr()),
+					Reason: fmt.Sprintf("send_redirects is on, and %s (nat) is behind the interface of %s: an ICMP redirect makes it reply "+
+						"directly to the client, which rejects replies that don't come from the VIP", addr, v.Service.Addr.Addr()),
 					Actions: actions,
 				})
 			}
@@ -202,7 +202,8 @@ func tunnelMTU(f *Facts) (out []Finding) {
 
 // tunnelCure returns the cures for a tunnel that takes packets of up to room bytes, and needs a larger MTU for all.
 func tunnelCure(ipv6 bool, room, mtu int) string {
-	const either = "on each real server behind it, `%s route change default … advmss %d`; or an MTU of %d between them"
+	const either = "lower the MSS on each of these real servers: `%s route change default … advmss %d` (… is the rest of the route); " +
+		"or raise the MTU between the director and them to %d"
 	if ipv6 {
 		return fmt.Sprintf(either, "ip -6", room-60, mtu) // less the IP and TCP headers
 	}
@@ -233,15 +234,16 @@ func directorIsReal(f *Facts) (out []Finding) {
 				out = append(out, Finding{
 					Object: d.String(),
 					Reason: fmt.Sprintf("this director is also a real server of %s, with forward = %q: as a standby it can't answer clients", joinNames(methods[m]), m),
-					Fix:    "set forward = \"dr\" for it, and run `ipvsd realserver setup` there",
+					Fix:    "set forward = \"dr\" for it, and run `ipvsd realserver setup --vip VIP --persist` there",
 				})
 			}
 		}
 		for a := range missing {
 			out = append(out, Finding{
 				Object: a.String(),
-				Reason: "this machine is also a real server, but lo doesn't have the virtual address: as a standby it drops the packets from the active director",
-				Fix:    "ipvsd realserver setup --vip " + a.String() + " --persist",
+				Reason: "this machine is also a real server, but lo doesn't have the VIP: " +
+					"as a standby it drops the packets from the active director",
+				Fix: "ipvsd realserver setup --vip " + a.String() + " --persist",
 			})
 		}
 	}

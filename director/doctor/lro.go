@@ -19,7 +19,7 @@ func mergingCards(f *Facts) (out []Finding) {
 		out = append(out, Finding{
 			Object: name,
 			Reason: "large receive offload (LRO) is on. With some drivers, such as Hyper-V's, IPVS drops the merged packets, " +
-				"and uploads crawl while all checks pass. Add the command to the network configuration, too",
+				"and uploads are very slow while all checks pass. Add the command to the network configuration, too",
 			Fix: "ethtool -K " + host.ShellWord(name) + " lro off",
 		})
 	}

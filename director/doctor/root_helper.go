@@ -51,7 +51,7 @@ func (h *RootHelper) ask(q question) (a answer, err error) {
 		err = h.answers.Decode(&a)
 	}
 	if err != nil {
-		return a, fmt.Errorf("ask the process with root's rights: %v", err)
+		return a, fmt.Errorf("ask the root helper process: %v", err)
 	}
 	return a, nil
 }
@@ -87,7 +87,7 @@ func (s Sources) HelpAsRoot(ctx context.Context, input io.Reader, output io.Writ
 		case forRoot(q.Do, true):
 			a.Done, err = s.Do(q.Do)
 		default:
-			err = fmt.Errorf("%s: root doesn't do that for another user's file", q.Do)
+			err = fmt.Errorf("%s: not run as root, because another user can change the configuration file", q.Do)
 		}
 		if err != nil {
 			a.Failed = err.Error()

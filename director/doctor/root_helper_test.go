@@ -27,7 +27,7 @@ func TestRootHelper(t *testing.T) {
 		{Op: SetSysctl, Name: "net/ipv4/ip_forward", New: "1"},
 		{Op: SetMode, Name: filepath.Join(dir, "key")},
 	} {
-		if _, err := h.do(action); err == nil || !strings.Contains(err.Error(), "root doesn't do that") {
+		if _, err := h.do(action); err == nil || !strings.Contains(err.Error(), "not run as root") {
 			t.Errorf("%v: %v", action, err)
 		}
 	}

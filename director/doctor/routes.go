@@ -143,9 +143,10 @@ func clientRoutes(f *Facts) (out []Finding) {
 		}
 		out = append(out, Finding{
 			Object: addr.String() + " on " + link,
-			Reason: fmt.Sprintf("%s has neither a subnet nor a route, and there is no default route: clients there get no answers", link),
-			Fix: fmt.Sprintf(`in [[vip]], write the address with the length of its subnet, such as "%s", `+
-				`and for other clients routes = ["default via GATEWAY"]`, netip.PrefixFrom(addr, map[bool]int{true: 24, false: 64}[addr.Is4()])),
+			Reason: fmt.Sprintf("%s has neither a subnet nor a route, and there is no default route: clients there get no replies", link),
+			Fix: fmt.Sprintf(`in [[vip]], write the address with the prefix length of its subnet, such as "%s", `+
+				`and for clients in other subnets add routes = ["default via GATEWAY"]`,
+				netip.PrefixFrom(addr, map[bool]int{true: 24, false: 64}[addr.Is4()])),
 		})
 	}
 	return out
@@ -165,8 +166,8 @@ func natBypass(f *Facts) (out []Finding) {
 			}
 			out = append(out, Finding{
 				Object: v.Name,
-				Reason: fmt.Sprintf("the VIP and real servers with nat are both in %s: the servers answer clients in that subnet directly, "+
-					"and all others, too, unless the director is their gateway; those clients get no answers", h.Addr.Masked()),
+				Reason: fmt.Sprintf("the VIP and real servers with nat are both in %s: the servers reply directly to clients in that "+
+					"subnet, and to all clients if the director is not their gateway; such connections fail", h.Addr.Masked()),
 				Fix: `add snat = true to the virtual service, or use forward = "dr"`,
 			})
 			break

@@ -31,7 +31,7 @@ func routing(f *Facts) (out []Finding) {
 	case d == nil:
 	case d.Name == "":
 		out = append(out, Finding{
-			Object: "bird, frr", Reason: "neither of them runs here, so routers don't learn that this director has virtual addresses",
+			Object: "bird, frr", Reason: "neither of them runs here, so routers don't learn that this director has VIPs",
 			Fix: "install and start one of them; docs/many-directors.md has examples",
 		})
 	case !d.Sessions:
@@ -42,7 +42,7 @@ func routing(f *Facts) (out []Finding) {
 	default:
 		for _, a := range d.Missing {
 			out = append(out, Finding{
-				Object: a.String(), Reason: "this director has the address on lo, but " + d.Name + " doesn't announce it",
+				Object: a.String(), Reason: "this director has the VIP on lo, but " + d.Name + " doesn't announce it",
 				Fix: "announce the addresses of lo, as the examples in docs/many-directors.md do",
 			})
 		}
@@ -63,7 +63,7 @@ func routedAddresses(f *Facts) (out []Finding) {
 			out = append(out, Finding{
 				Object: addr.String(),
 				Reason: fmt.Sprintf("it is in the subnet %s of %s, so neighbors find it by ARP instead of the announced routes", f.Net.Held[i].Addr.Masked(), f.Net.Held[i].Interface),
-				Fix:    "write an address outside of the directors' subnets for the group " + g.Name,
+				Fix:    "use an address outside of the directors' subnets as the VIP of group " + g.Name,
 			})
 		}
 	}

@@ -88,7 +88,7 @@ func (f *Facts) askUDPServers(ctx context.Context) {
 		}
 	}
 	if err := cmp.Or(errs...); err != nil {
-		f.unknown("from which address UDP servers answer", withPermissionHint(err), udpSourceCheck)
+		f.unknown("from which address UDP servers reply", withPermissionHint(err), udpSourceCheck)
 	}
 }
 
@@ -127,7 +127,7 @@ func udpSources(f *Facts) (out []Finding) {
 		own := s.check.Target.Addr()
 		out = append(out, Finding{
 			Object: s.virtual + " " + own.String(),
-			Reason: fmt.Sprintf("it answers UDP requests to %s from its own address, and clients discard such answers", s.vip),
+			Reason: fmt.Sprintf("it replies to UDP requests for %s from its own address, not the VIP; clients discard such replies", s.vip),
 			Fix:    fmt.Sprintf("let the server on %s listen on %s and on %s, instead of on all addresses", own, s.vip, s.check.Target),
 		})
 	}

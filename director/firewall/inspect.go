@@ -110,7 +110,7 @@ func (in *inspector) neighbors(s service, n *network) {
 		// The type and the code of ICMP are where TCP has the source port.
 		p := packet{family: table.IPv6, protocol: unix.IPPROTO_ICMPV6, srcPort: kind << 8, state: stateUntracked, in: links}
 		o := opening{family: table.IPv6, icmpType: kind}
-		in.drops(p, Closed, "neighbor discovery", "these messages of ICMPv6: no IPv6 client is served", o)
+		in.drops(p, Closed, "neighbor discovery", "these ICMPv6 messages: no IPv6 client is served", o)
 	}
 }
 
@@ -130,7 +130,7 @@ func (in *inspector) requests(s service) {
 		in.drops(s.request.with(flagACK, stateEstablished), Closed, s.Name, "all but the first packet of a connection", trackedOpening(s.request))
 		return
 	}
-	const why = ", because connection tracking doesn't see the answers: "
+	const why = ", because connection tracking doesn't see the replies: "
 	o.protocol, o.notSYN = table.TCP, true
 	ack, fin := s.laterStates(in.conntrack, in.helped)
 	if !in.drops(s.request.with(flagACK, ack), Closed, s.Name, "all but the first packet of a connection"+why+"clients hang", o) {
@@ -150,16 +150,16 @@ func onLinks(links []link) string {
 // answers tries the packets of real servers. trackable says whether the sysctl is or may become 1.
 func (in *inspector) answers(s service, trackable, synchronized bool) {
 	for _, p := range s.answers {
-		o, what := answerOpening(p), "the answers of real servers with nat: clients hang"
+		o, what := answerOpening(p), "the replies of real servers with nat: clients hang"
 		if trackable {
 			o = trackedOpening(p)
 		}
 		if !p.forward {
-			what = `the answers to checks with path = "vip": real servers count as down`
+			what = `the replies to checks with path = "vip": real servers count as down`
 		}
 		if !in.drops(firstAnswer(p, in.conntrack), Closed, s.Name, what, o) && p.forward && synchronized && !s.SNAT.Enabled {
 			in.drops(p.with(flagACK, stateNew), Limited, s.Name,
-				"the answers of real servers with nat after a failover, until the client sends again: downloads hang", answerOpening(p))
+				"the replies of real servers with nat after a failover, until the client sends again: downloads hang", answerOpening(p))
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (in *inspector) cluster(c *config.Cluster, o opening, n *network) {
 			family: o.family, protocol: o.protocol, dst: o.dst, dstPort: o.dstPort, flags: flagSYN, state: stateNew,
 			srcPort: clientPort, in: n.linksTo(peer.Addr()),
 		}
-		effect := "the directors can't agree on who holds the addresses"
+		effect := "the directors can't agree on which one is active"
 		if o.dst == syncGroup.Addr() {
 			effect = "a failover to this director breaks the connections"
 		} else if o.protocol == table.UDP && peer.IsValid() {
@@ -190,7 +190,7 @@ func (in *inspector) cluster(c *config.Cluster, o opening, n *network) {
 			p.src = peer.Addr().WithZone("")
 		}
 		object := fmt.Sprintf("%s %d/%s", o.about, o.dstPort, o.protocol)
-		in.drops(p, Closed, object, "what other directors send to this port: "+effect, o)
+		in.drops(p, Closed, object, "packets from other directors to this port: "+effect, o)
 	}
 }
 

@@ -78,7 +78,8 @@ func (k *Keeper) Keep(cfg *config.Config) (conntrack bool) {
 		k.failure = ""
 	case err.Error() != k.failure:
 		k.failure = err.Error()
-		k.log.Warn("no rules for connection tracking behind the firewall; ipvsd doctor says whether clients notice", "err", err)
+		k.log.Warn("cannot update ipvsd's nftables rules for connection tracking; ipvsd doctor shows whether clients are affected",
+			"err", err)
 	}
 	return k.conntrack
 }
@@ -134,6 +135,6 @@ func (k *Keeper) Watch(ctx context.Context) {
 		_, _, err = s.Receive()
 	}
 	if ctx.Err() == nil {
-		k.log.Warn("watching nftables failed, repairs after a reload of the firewall take longer", "err", err)
+		k.log.Warn("cannot watch nftables, so ipvsd's rules are restored more slowly after a firewall reload", "err", err)
 	}
 }

@@ -81,14 +81,14 @@ func synchronizes(cfg *config.Config) bool {
 // answerOpening returns the rule for answers like p, whatever their state.
 func answerOpening(p packet) opening {
 	return opening{
-		about:  "answers of real servers with nat, which after a failover belong to no tracked connection",
+		about:  "replies of real servers with nat, which after a failover belong to no tracked connection",
 		family: p.family, protocol: p.protocol, src: p.src, srcPort: p.srcPort, forward: p.forward,
 	}
 }
 
 // trackedOpening returns the rule for the packets of tracked connections.
 func trackedOpening(p packet) opening {
-	return opening{about: "answers of real servers with nat", family: p.family, forward: p.forward, established: true}
+	return opening{about: "replies of real servers with nat", family: p.family, forward: p.forward, established: true}
 }
 
 // openings returns the rules that a configuration needs.

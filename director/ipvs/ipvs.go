@@ -135,7 +135,7 @@ func (t *Table) Close() error {
 // exist are missing from the result. As with ReadState, the result must not be
 // changed. It is empty if the kernel has no IPVS.
 func (t *Table) Read(ctx context.Context, only ...table.ServiceKey) (have table.Have, err error) {
-	err = t.read(ctx, "read the table", func(r *reader) (err error) {
+	err = t.read(ctx, "read the IPVS table", func(r *reader) (err error) {
 		if len(only) == 0 {
 			have, err = r.whole(ctx, newHave(len(r.keys), r.reals))
 		} else {
@@ -153,7 +153,7 @@ func (t *Table) Read(ctx context.Context, only ...table.ServiceKey) (have table.
 // everything, with later results.
 func (t *Table) ReadState(ctx context.Context) (table.State, error) {
 	var have table.Have
-	err := t.read(ctx, "read the table", func(r *reader) (err error) {
+	err := t.read(ctx, "read the IPVS table", func(r *reader) (err error) {
 		have, err = r.whole(ctx, table.Have{State: make(table.State, len(r.keys))})
 		return err
 	})

@@ -12,7 +12,7 @@ import (
 // Timeouts returns the timeouts of connections in this network namespace, or zero if
 // the kernel has no IPVS.
 func (t *Table) Timeouts(ctx context.Context) (out table.Timeouts, err error) {
-	err = t.read(ctx, "read the timeouts", func(r *reader) error {
+	err = t.read(ctx, "read the IPVS timeouts", func(r *reader) error {
 		r.end(r.begin(r.family, cmdGetConfig, 0))
 		return r.ask(ctx, func(body []byte) error {
 			for kind, value := range host.Attributes(body) {

@@ -27,9 +27,9 @@ type ReplyInterface struct {
 // kernel's net/ipv4/fib_frontend.c.
 func (a ReplyInterface) Settings() []Setting {
 	conf := host.Sysctl("net/ipv4/conf/" + a.Interface + "/")
-	out := []Setting{{conf + "accept_local", "1", `path vip: real servers answer checks from the virtual address, which this host may have itself`}}
+	out := []Setting{{conf + "accept_local", "1", `otherwise the kernel drops the replies to checks with path = "vip" as spoofed`}}
 	if a.Strict {
-		out = append(out, Setting{conf + "rp_filter", "2", `path vip: real servers answer checks from the virtual address, which belongs to another interface`})
+		out = append(out, Setting{conf + "rp_filter", "2", `otherwise rp_filter drops the replies to checks with path = "vip"`})
 	}
 	return out
 }

@@ -33,13 +33,13 @@ import (
 // entries. If only some are, it depends on the role and is not in the list: see ByRole.
 func ForSync(services []table.Service) []Setting {
 	out := []Setting{
-		{"net/ipv4/vs/backup_only", "0", "sync: both daemons run, and a director with a backup daemon would refuse its own traffic"},
-		{"net/ipv4/vs/sync_threshold", "3 0", "sync: slow connections are synchronized too, not only those with 50 packets"},
-		{"net/ipv4/vs/sync_refresh_period", "10", "sync: connections are sent again every 10 s, so that they don't expire on the standby"},
-		{"net/ipv4/vs/sync_retries", "3", "sync: messages can get lost, so they are repeated"},
-		{"net/ipv4/vs/sync_ports", "1", "sync: the director reads one port"},
-		{"net/ipv4/vs/sync_version", "1", "sync: the director reads only this format"},
-		{"net/ipv4/vs/sync_persist_mode", "0", "sync: the connections of persistent services are sent too, not only their templates"},
+		{"net/ipv4/vs/backup_only", "0", "otherwise a director with connection sync doesn't forward client traffic"},
+		{"net/ipv4/vs/sync_threshold", "3 0", "otherwise connection sync can miss connections with few packets"},
+		{"net/ipv4/vs/sync_refresh_period", "10", "otherwise synced connections can expire on the standby"},
+		{"net/ipv4/vs/sync_retries", "3", "connection sync must repeat its messages, because some can get lost"},
+		{"net/ipv4/vs/sync_ports", "1", "ipvsd reads connection sync on only one port"},
+		{"net/ipv4/vs/sync_version", "1", "ipvsd reads only this version of connection sync"},
+		{"net/ipv4/vs/sync_persist_mode", "0", "otherwise connection sync omits the connections of persistent services"},
 	}
 	for _, s := range sloppy(benefit(services), sloppyReason) {
 		if s.Key != sloppyTCP || !dependsOnRole(services) {
@@ -52,8 +52,8 @@ func ForSync(services []table.Service) []Setting {
 const (
 	sloppyTCP    host.Sysctl = "net/ipv4/vs/sloppy_tcp"
 	sloppySCTP   host.Sysctl = "net/ipv4/vs/sloppy_sctp"
-	sloppyReason             = "sync: after a failover, connections not yet synchronized keep their real server, " +
-		"which the scheduler finds by the client's address"
+	sloppyReason             = "otherwise a failover breaks connections that are not synced yet, " +
+		"although the scheduler could find their real server by the client's address"
 )
 
 // ByRole returns the settings that a director needs only while it is active; package

@@ -123,7 +123,7 @@ func (k *Keeper) drifted() bool {
 
 const (
 	textSet      = "sysctl set"
-	textRestored = "sysctl restored, another program or a new interface changed it"
+	textRestored = "sysctl restored after another program or a new interface changed it"
 )
 
 // outcome is the log message about one setting.
@@ -140,7 +140,7 @@ func set(root string, s Setting, manage bool) (outcome, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		o.text, err = "sysctl unknown to this kernel", nil
 	case err != nil:
-		o.text = "sysctl unreadable"
+		o.text = "cannot read a sysctl"
 	case s.Accepts(old):
 	case !manage:
 		o.text = "sysctl not changed, [sysctl] manage is false"

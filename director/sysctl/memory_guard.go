@@ -139,7 +139,7 @@ func (g *MemoryGuard) update(root string, u usage) {
 	}
 	switch {
 	case was == conns.Normal && g.level != conns.Normal:
-		g.Log.Warn("the connection table is crowded, only a SYN makes a connection", "memory", percent(u.share))
+		g.Log.Warn("the connection table is crowded, so only SYN packets can create new entries", "memory", percent(u.share))
 		g.Changed()
 	case was != conns.Normal && g.level == conns.Normal:
 		g.Log.Info("the connection table is no longer crowded")

@@ -17,10 +17,10 @@ import (
 const connReuseMode host.Sysctl = "net/ipv4/vs/conn_reuse_mode"
 
 var (
-	reuseNever   = Setting{connReuseMode, "0", "kernels before 5.9 delay reused client ports by a second with conntrack"}
-	reuseClosed  = Setting{connReuseMode, "1", "a reused client port is scheduled again and not pinned to a quiescent real server"}
-	reuseTracked = Setting{connReuseMode, "1", "a reused client port is scheduled again; with conntrack, mode 3 delays it by a second"}
-	reuseDirect  = Setting{connReuseMode, "3", "dr and tun: a reused client port is scheduled again, also to a server that was quiescent"}
+	reuseNever   = Setting{connReuseMode, "0", "otherwise, with conntrack before Linux 5.9, a client that reuses a port waits a second"}
+	reuseClosed  = Setting{connReuseMode, "1", "otherwise a client that reuses a port can stay on a real server with weight 0"}
+	reuseTracked = Setting{connReuseMode, "1", "a reused client port must be scheduled again; with conntrack, mode 3 delays it by 1 s"}
+	reuseDirect  = Setting{connReuseMode, "3", "otherwise, with dr or tun, a client that reuses a port can stay on its old real server"}
 )
 
 // portReuse returns the setting for reused ports. direct is whether a real server has dr or tun. Only a Keeper sets

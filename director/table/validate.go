@@ -69,7 +69,7 @@ func (k ServiceKey) Validate() error {
 			return invalid("a service needs an address or a firewall mark above 0")
 		}
 		if k.Addr.IsValid() {
-			return invalid("service %s has an address beside its firewall mark", k)
+			return invalid("service %s has both a firewall mark and an address", k)
 		}
 		return nil
 	case TCP, UDP, SCTP:
@@ -79,7 +79,7 @@ func (k ServiceKey) Validate() error {
 	a := k.Addr.Addr()
 	switch {
 	case k.FWMark != 0:
-		return invalid("service %s has a firewall mark beside its address", k)
+		return invalid("service %s has both an address and a firewall mark", k)
 	case !a.IsValid() || a.Is4In6() || a.Zone() != "":
 		return invalid("service address %s", k.Addr)
 	case FamilyOf(a) != k.Family:
@@ -129,7 +129,7 @@ func (r Real) Validate(k ServiceKey) error {
 	case FamilyOf(a) != k.Family && r.Forward != Tun:
 		return invalid("real server %s is not %s like its service; only tun can mix families", r.Addr, k.Family)
 	case k.Protocol != 0 && r.Forward != NAT && r.Addr.Port() != k.Addr.Port():
-		return invalid("real server %s has another port than its service; only nat can change it", r.Addr)
+		return invalid("real server %s has a different port than its service; only nat can change it", r.Addr)
 	case k.Protocol != 0 && k.Addr.Port() != 0 && r.Addr.Port() == 0:
 		return invalid("port 0 of real server %s", r.Addr)
 	case r.Weight > MaxWeight:

@@ -40,8 +40,8 @@ type Kernel interface {
 
 // The errors of Kernel.Do.
 var (
-	ErrExist      = errors.New("a daemon of this role runs already")
-	ErrNotRunning = errors.New("no such daemon")
+	ErrExist      = errors.New("a sync daemon of this role is already running")
+	ErrNotRunning = errors.New("no such sync daemon")
 )
 
 // Keeper keeps the wanted daemons running. Create it with New.

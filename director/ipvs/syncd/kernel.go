@@ -45,7 +45,7 @@ const backupOnly host.Sysctl = "net/ipv4/vs/backup_only"
 // that address only in the default VRF (bind_mcastif_addr). nonlocalBind skips the test.
 const nonlocalBind host.Sysctl = "net/ipv4/ip_nonlocal_bind"
 
-var errInVRF = errors.New("the kernel starts a master on an interface in a VRF only while net.ipv4.ip_nonlocal_bind is 1")
+var errInVRF = errors.New("the kernel starts a master sync daemon on an interface in a VRF only while net.ipv4.ip_nonlocal_bind is 1")
 
 // Linux is the real kernel. Each request uses its own socket, because requests
 // are rare, and looks up the netlink family again, so that it also works after
@@ -106,8 +106,8 @@ func (Linux) Do(s Step) (err error) {
 	case errors.Is(err, unix.ENODEV):
 		return fmt.Errorf("there is no interface %s", s.Daemon.Interface)
 	case errors.Is(err, unix.EINVAL):
-		return fmt.Errorf("%w for the kernel (%v); it synchronizes no table in which a service has real servers of the other IP version",
-			table.ErrInvalid, err)
+		return fmt.Errorf("%w for the kernel (%v); connection sync can't run while a virtual service has real servers "+
+			"of the other IP version", table.ErrInvalid, err)
 	}
 	return err
 }

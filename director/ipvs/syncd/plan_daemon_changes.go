@@ -82,14 +82,14 @@ func Plan(have Have, want Want) []Step {
 	var steps []Step
 	refused := have.BackupOnly && !want.ManageSysctl
 	if have.BackupOnly && !refused {
-		steps = append(steps, Step{Op: ClearBackupOnly, Reason: "with a backup daemon this director would refuse its own traffic"})
+		steps = append(steps, Step{Op: ClearBackupOnly, Reason: "otherwise a backup sync daemon keeps this director from forwarding"})
 	}
 	for _, role := range []Role{Backup, Master} {
 		d := want.Daemon(role)
 		r, running := have.daemon(role)
 		if role == Backup && refused {
 			if running {
-				steps = append(steps, Step{Stop, r.Daemon, "backup_only is 1: it makes this director refuse its own traffic"})
+				steps = append(steps, Step{Stop, r.Daemon, "backup_only is 1, so a backup sync daemon keeps this director from forwarding"})
 			}
 			continue
 		}
@@ -133,7 +133,7 @@ func Problems(have Have, want Want) []string {
 	add := func(format string, a ...any) { ps = append(ps, fmt.Sprintf(format, a...)) }
 	switch l := have.Link; {
 	case want.Interface == "":
-		add("no interface")
+		add("connection sync has no interface")
 	case l.Index == 0:
 		add("there is no interface %s", want.Interface)
 	case !l.Usable:
@@ -142,10 +142,11 @@ func Problems(have Have, want Want) []string {
 		add("interface %s is down", want.Interface)
 	}
 	if have.BackupOnly && !want.ManageSysctl {
-		add("net.ipv4.vs.backup_only is 1: with a backup daemon this director would refuse its own traffic, so none runs and no connections are received; set it to 0")
+		add("net.ipv4.vs.backup_only is 1, so this director receives no synced connections " +
+			"(a backup sync daemon would keep it from forwarding); set it to 0")
 	}
 	if have.pressure == conns.Full {
-		add("the connection table takes most of the memory, so no more connections are received")
+		add("the connection table takes most of the memory, so no more synced connections are received")
 	}
 	return ps
 }

@@ -52,9 +52,10 @@ func TestPlan(t *testing.T) {
 		}},
 		{"no interface", func(h *Have, _ *Want) { h.Link = Link{} }, nil, "", []string{"there is no interface eth0"}},
 		{"down", func(h *Have, _ *Want) { h.Link.Up = false }, nil, "", []string{"interface eth0 is down"}},
-		{"backup_only", func(h *Have, _ *Want) { h.BackupOnly, h.Running = true, nil }, []string{clearSysctl, startB, startM}, "with a backup daemon this director would refuse its own traffic", nil},
-		{"backup_only, untouchable", func(h *Have, w *Want) { h.BackupOnly, w.ManageSysctl = true, false }, []string{stopB}, "backup_only is 1: it makes this director refuse its own traffic", []string{
-			"net.ipv4.vs.backup_only is 1: with a backup daemon this director would refuse its own traffic, so none runs and no connections are received; set it to 0",
+		{"backup_only", func(h *Have, _ *Want) { h.BackupOnly, h.Running = true, nil }, []string{clearSysctl, startB, startM}, "otherwise a backup sync daemon keeps this director from forwarding", nil},
+		{"backup_only, untouchable", func(h *Have, w *Want) { h.BackupOnly, w.ManageSysctl = true, false }, []string{stopB}, "backup_only is 1, so a backup sync daemon keeps this director from forwarding", []string{
+			"net.ipv4.vs.backup_only is 1, so this director receives no synced connections " +
+				"(a backup sync daemon would keep it from forwarding); set it to 0",
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -79,7 +79,7 @@ func (k *Keeper) reconcile() ([]Running, []string, error) {
 			have, err = k.read()
 		}
 		if again := Plan(have, l.want); err == nil && len(again) > 0 {
-			err = fmt.Errorf("%s: done, but without effect: %s", again[0], again[0].Reason)
+			err = fmt.Errorf("%s: the kernel accepted it, but it had no effect: %s", again[0], again[0].Reason)
 		}
 	}
 	problems := Problems(have, l.want)

@@ -295,7 +295,7 @@ func (k *Keeper) watchNew(s Settings) (stop func()) {
 	}
 	return func() {
 		if n := end(); n > 0 {
-			k.log.Info("connections that began during the failover sent to the next director", "connections", n)
+			k.log.Info("sent the connections that began during the failover to the next director", "connections", n)
 		}
 	}
 }
@@ -349,7 +349,8 @@ func (k *Keeper) setSloppy(s Settings, on bool) {
 	case err != nil && !k.sloppyFailed:
 		k.log.Warn("sysctl not set", "key", sloppyKey.String(), "err", err)
 	case changed:
-		k.log.Info("sysctl set", "key", sloppyKey.String(), "on", on, "reason", "sync: off on a standby and during a planned takeover")
+		k.log.Info("sysctl set", "key", sloppyKey.String(), "on", on,
+			"reason", "connection sync needs it off on a standby and during a planned failover")
 	}
 	k.sloppyFailed = err != nil
 }
