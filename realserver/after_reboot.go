@@ -85,10 +85,10 @@ func Detect(root string) (scheme, why string, err error) {
 	case enabled(root, "NetworkManager.service"):
 		return Unit, "NetworkManager is enabled, which does not change lo", nil
 	case hasSystemd(root):
-		return Unit, "neither systemd-networkd nor ifupdown runs this node's network", nil
+		return Unit, "neither systemd-networkd nor ifupdown manages this machine's network", nil
 	}
-	return "", "", errors.New("persist: this node has neither systemd nor ifupdown; " +
-		"run `ipvsd realserver setup` from whatever starts its network")
+	return "", "", errors.New("persist: this machine has neither systemd nor ifupdown; " +
+		"run this command without --persist from the script that starts its network")
 }
 
 func enabled(root, unit string) bool {

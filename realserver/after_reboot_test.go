@@ -165,7 +165,7 @@ func TestForgedRecord(t *testing.T) {
 		{`"addresses":[{"prefix":"192.0.2.1/32","link":"lo","label":"lo:0\n    up id"}]`, address},
 		{`"addresses":[{"prefix":"192.0.2.1/32","link":"eth0"}]`, address},
 		{`"addresses":[{"prefix":"192.0.2.1/24","link":"lo"}]`, address},
-		{`"addresses":[{"prefix":"fe80::1%x/128","link":"lo"}]`, "read the record"},
+		{`"addresses":[{"prefix":"fe80::1%x/128","link":"lo"}]`, "read the setup record"},
 		{`"goal":{"vips":[{"address":"127.0.0.1","method":"dr"}]}`, "a loopback address"},
 		{`"goal":{"vips":[{"address":"192.0.2.1","method":"x"}]}`, `method "x"`},
 		{`"goal":{"vips":[{"address":"192.0.2.1","method":""}]}`, `method ""`},

@@ -54,7 +54,7 @@ func TestServing(t *testing.T) {
 func TestServedText(t *testing.T) {
 	for sockets, want := range map[string]string{
 		"0.0.0.0:22 [::]:22 0.0.0.0:80 [::]:80 [::]:443": "served on tcp 0.0.0.0:80, tcp [::]:443 (if it accepts IPv4)",
-		"0.0.0.0:22 [::]:22":                             "only ssh is served",
+		"0.0.0.0:22 [::]:22":                             "only ssh listens",
 		"192.168.0.105:22":                               "served on tcp 192.168.0.105:22",
 	} {
 		v := VIPReport{VIP: VIP{Addr: netip.MustParseAddr("192.168.0.105")}}

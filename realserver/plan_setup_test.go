@@ -190,7 +190,7 @@ func TestConflicts(t *testing.T) {
 			func(f *fakeKernel) { f.state.Addrs = append(f.state.Addrs, lo("192.168.0.105/24", "lo:0")) },
 			"treats the whole network 192.168.0.0/24 as its own",
 		},
-		{"a VIP with nat", Options{VIPs: []string{"192.168.0.101"}, Method: "nat"}, nil, "with nat only the director has the VIP"},
+		{"a VIP with nat", Options{VIPs: []string{"192.168.0.101"}, Method: "nat"}, nil, "with nat, only the director may have the VIP"},
 		{
 			"a director",
 			Options{VIPs: []string{"192.168.0.105"}},
@@ -200,7 +200,7 @@ func TestConflicts(t *testing.T) {
 					[]LocalReal{{netip.MustParseAddr("192.168.0.101"), true}, {netip.MustParseAddr("192.168.0.102"), true}},
 				}}
 			},
-			"this node's own IPVS balances tcp 192.168.0.105:80",
+			"IPVS on this machine balances tcp 192.168.0.105:80",
 		},
 		{
 			"a standby that balances to itself alone",

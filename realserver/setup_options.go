@@ -99,7 +99,7 @@ func (o Options) Goal() (Goal, error) {
 		if meant := otherNames[strings.ToLower(o.Method)]; meant != "" {
 			hint = fmt.Sprintf("; did you mean %s?", meant)
 		}
-		errs = append(errs, fmt.Errorf("method %q: it is dr, tun, gue, gre or nat%s", o.Method, hint))
+		errs = append(errs, fmt.Errorf("method %q: use dr, tun, gue, gre or nat%s", o.Method, hint))
 	}
 	goal.NAT = method == NAT
 	for _, text := range o.VIPs {
@@ -116,10 +116,10 @@ func (o Options) Goal() (Goal, error) {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("gateway %s: not an IP address", o.Gateway))
 		case method != NAT:
-			errs = append(errs, errors.New("gateway: only with method nat do answers pass through the director"))
+			errs = append(errs, errors.New("gateway: only for method nat; with other methods, replies bypass the director"))
 		case slices.Contains(goal.VIPs, VIP{addr, method}):
 			errs = append(errs, fmt.Errorf("gateway %s: that is the VIP; "+
-				"give the director's address on the side of this node", addr))
+				"give the director's address in this machine's subnet", addr))
 		default:
 			goal.Gateway = addr
 		}
@@ -132,7 +132,7 @@ func parseVIP(text string) (netip.Addr, error) {
 	addr, err := netip.ParseAddr(text)
 	if err != nil {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
-			return addr, fmt.Errorf("give the address alone, %s; it always gets a host's mask, /%d",
+			return addr, fmt.Errorf("give the address alone, %s; it always gets a host mask, /%d",
 				prefix.Addr(), prefix.Addr().BitLen())
 		}
 		return addr, errors.New("not an IP address")
@@ -165,7 +165,8 @@ func (g Goal) Extend(more Goal) (Goal, error) {
 	}
 	var errs []error
 	if old := cmp.Or(g.Port, DefaultPort); cmp.Or(more.Port, old) != old && slices.ContainsFunc(g.VIPs, func(v VIP) bool { return v.Method == GUE }) {
-		errs = append(errs, fmt.Errorf("port %d: the tunnels of this node use port %d; `ipvsd realserver teardown` first", more.Port, old))
+		errs = append(errs, fmt.Errorf("port %d: the tunnels of this machine use port %d; run `ipvsd realserver teardown` first",
+			more.Port, old))
 	}
 	for _, vip := range more.VIPs {
 		i := slices.IndexFunc(out.VIPs, func(v VIP) bool { return v.Addr == vip.Addr })
@@ -174,7 +175,7 @@ func (g Goal) Extend(more Goal) (Goal, error) {
 			out.VIPs = append(out.VIPs, vip)
 		case out.VIPs[i].Method != vip.Method:
 			errs = append(errs, fmt.Errorf("vip %s is set up with method %s, not %s; "+
-				"`ipvsd realserver teardown` first", vip.Addr, out.VIPs[i].Method, vip.Method))
+				"run `ipvsd realserver teardown` first", vip.Addr, out.VIPs[i].Method, vip.Method))
 		}
 	}
 	slices.SortFunc(out.VIPs, VIP.compare)

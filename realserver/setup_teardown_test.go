@@ -262,7 +262,7 @@ wrote /etc/sysctl.d/90-ipvsd-realserver.conf
 wrote /etc/systemd/system/ipvsd-realserver.service
 wrote /etc/systemd/system/multi-user.target.wants/ipvsd-realserver.service
 note: 192.168.0.104/32 was on lo before setup; teardown will leave it there
-restored after a reboot by a systemd unit: neither systemd-networkd nor ifupdown runs this node's network
+restored after a reboot by a systemd unit: neither systemd-networkd nor ifupdown manages this machine's network
 `
 	if err != nil || out != want {
 		t.Errorf("got %v\n%swant\n%s", err, out, want)
@@ -441,19 +441,19 @@ func TestCheck(t *testing.T) {
 	want := `192.168.0.105  dr  not on lo  served on tcp 0.0.0.0:80, udp 192.168.0.105:53
 fd00::105      dr  not on lo  
 missing: 192.168.0.105 is on eth0 as 192.168.0.105/32
-  why:  there it is this node's own address, for which it answers ARP or neighbor solicitations
+  why:  on that interface, this machine answers ARP or neighbor solicitations for the VIP
   cure: ip addr del 192.168.0.105/32 dev eth0
 missing: eth0 answers neighbor solicitations for fd00::105 as a proxy
-  why:  clients then reach this node directly, bypassing the director
+  why:  clients then reach this machine directly, bypassing the director
   cure: ip -6 neigh del proxy fd00::105 dev eth0
 missing: net.ipv4.conf.all.arp_ignore is 0
-  why:  this node answers ARP for every VIP, so clients reach it directly, bypassing the director
+  why:  this machine answers ARP for every VIP, so clients reach it directly, bypassing the director
   cure: sysctl -w net.ipv4.conf.all.arp_ignore=1
 missing: net.ipv4.conf.all.arp_announce is 0
-  why:  this node's ARP requests have the VIP as sender, so other machines send its traffic here
+  why:  this machine's ARP requests can have the VIP as sender, so other machines send the VIP's traffic here
   cure: sysctl -w net.ipv4.conf.all.arp_announce=2
 missing: fd00::105/128 is not on lo
-  why:  without it, this node needs another way to accept the packets, such as a REDIRECT rule; that was not checked
+  why:  without it, this machine needs another way to accept the packets, such as a REDIRECT rule; that was not checked
   cure: ip addr add fd00::105/128 dev lo nodad preferred_lft 0
 note: no server listens on fd00::105, nor on all addresses
 `

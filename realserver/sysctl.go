@@ -24,7 +24,7 @@ func settings(have State, w desired) []Setting {
 		// learn this node's MAC address for the VIP. The kernel uses the larger of conf.all and the
 		// interface's value, and 2 is the maximum.
 		list = append(arpIgnore(have), have.setting(conf4("all", "arp_announce"), 2,
-			"this node's ARP requests have the VIP as sender, so other machines send its traffic here"))
+			"this machine's ARP requests can have the VIP as sender, so other machines send the VIP's traffic here"))
 	}
 	for _, link := range w.Links {
 		if link == "tunl0" || link == "gre0" { // IPv6 has no such filter
@@ -53,7 +53,7 @@ func arpIgnore(have State) []Setting {
 	if !suppressesReplies(target) {
 		target = 1
 	}
-	list := []Setting{have.setting(conf4("all", "arp_ignore"), target, "this node "+why)}
+	list := []Setting{have.setting(conf4("all", "arp_ignore"), target, "this machine "+why)}
 	for _, link := range slices.Sorted(maps.Keys(have.Links)) {
 		key := conf4(link, "arp_ignore")
 		if _, ok := have.Sysctls[key]; !ok || have.Links[link].Loopback {
@@ -89,7 +89,7 @@ func reversePath(have State, link string) Setting {
 // conf.all and the interface's value; on a host (not a router) either one is enough to
 // accept redirects. For IPv6 only the interface's value counts.
 func redirects(have State, ipv6 bool) []Setting {
-	const why = "because of an ICMP redirect, answers can bypass the director, which has to rewrite them"
+	const why = "because of an ICMP redirect, replies can bypass the director, which has to rewrite them"
 	var list []Setting
 	conf := conf6
 	if !ipv6 {

@@ -88,14 +88,15 @@ func loadRecord(path string) (Record, error) {
 		return Record{}, nil
 	}
 	if err != nil {
-		return Record{}, fmt.Errorf("read the record: %w; it must be root's: if its content is correct, `chown root: %s`", err, path)
+		return Record{}, fmt.Errorf("read the setup record: %w; root must own it: if its content is correct, run `chown root: %s`",
+			err, path)
 	}
 	var r Record
 	if err = json.Unmarshal(data, &r); err == nil {
 		err = r.validate()
 	}
 	if err != nil {
-		return Record{}, fmt.Errorf("read the record %s: %v; teardown needs it to restore the previous settings: "+
+		return Record{}, fmt.Errorf("read the setup record %s: %v; teardown needs it to restore the previous settings: "+
 			"repair it, or delete it and undo by hand", path, err)
 	}
 	return r, nil
@@ -108,7 +109,7 @@ func saveRecord(path string, r Record) error {
 		err = host.WriteFile(path, append(data, '\n'), 0o644)
 	}
 	if err != nil {
-		return fmt.Errorf("write the record: %w", err)
+		return fmt.Errorf("write the setup record: %w", err)
 	}
 	return nil
 }

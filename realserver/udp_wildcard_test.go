@@ -24,7 +24,7 @@ func TestWildcardUDP(t *testing.T) {
 		}
 		got := ""
 		for _, n := range Check(State{}, mustGoal(t, Options{Method: tt.method, VIPs: []string{"192.0.2.10", "192.0.2.20"}}), sockets).Notes {
-			if before, _, ok := strings.Cut(n.What, " answer from"); ok {
+			if before, _, ok := strings.Cut(n.What, " reply from"); ok {
 				got += before
 			}
 		}

@@ -99,11 +99,11 @@ func ParseRoute(text string, ipv6 bool) (Route, error) {
 	case !slices.Contains(w.seen, "the destination"):
 		w.failf(`the destination is missing; begin with "default" or a network such as 198.51.100.0/24`)
 	case unicast && !r.Via.IsValid() && r.Dev == "":
-		w.failf(`it leads nowhere; add "via" and a gateway, or "dev" and an interface`)
+		w.failf(`the route has no next hop; add "via" and a gateway, or "dev" and an interface`)
 	case !unicast && (r.Via.IsValid() || r.Dev != ""):
 		w.failf(`a route of this type forwards nothing; remove "via" and "dev"`)
 	case r.OnLink && !r.Via.IsValid():
-		w.failf(`"onlink" is about a gateway; add "via" and its address`)
+		w.failf(`"onlink" needs a gateway; add "via" and its address`)
 	case r.Via.IsValid() && r.Scope != unix.RT_SCOPE_UNIVERSE:
 		w.failf(`a route with a gateway has the scope global; remove "scope"`)
 	}
@@ -188,7 +188,7 @@ func (w *words) key() string {
 
 func (w *words) once(what string) {
 	if slices.Contains(w.seen, what) {
-		w.failf(`%s is there twice; several entries need a list, such as ["…", "…"]`, what)
+		w.failf(`%s is given twice; several entries need a list, such as ["…", "…"]`, what)
 	}
 	w.seen = append(w.seen, what)
 }
@@ -209,7 +209,7 @@ func (w *words) table() uint32 {
 	n, err := strconv.ParseUint(word, 0, 32)
 	switch {
 	case word == "local" || n == unix.RT_TABLE_LOCAL:
-		w.failf("table %s is for the addresses of this machine; write another one", word)
+		w.failf("table %s is for the addresses of this machine; use a different table", word)
 	case errors.Is(err, strconv.ErrSyntax):
 		w.failf("table %q: write its number, which is in /etc/iproute2/rt_tables", word)
 	}

@@ -31,7 +31,7 @@ func TestParseRoute(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"":                                 "the destination is missing",
-		"default":                          "it leads nowhere",
+		"default":                          "the route has no next hop",
 		"default via":                      `"via" needs a value`,
 		"default via gateway":              "write an IP address",
 		"default via 192.0.2.1 proto boot": `leave out "proto" and its value`,
@@ -42,7 +42,7 @@ func TestParseRoute(t *testing.T) {
 		"10.0.0.1/8 dev eth0":              "write 10.0.0.0/8",
 		"10.0.0.0/33 dev eth0":             "a length from 0 to 32",
 		"10.0.0.0/8 via 2001:db8::1":       "different IP versions",
-		"default dev a dev b":              `"dev" is there twice`,
+		"default dev a dev b":              `"dev" is given twice`,
 		"default dev eth0:1":               "can't be the name of an interface",
 		"default dev eth0 table isp":       "write its number",
 		"default dev eth0 table 255":       "for the addresses of this machine",
@@ -71,7 +71,7 @@ func TestParseRule(t *testing.T) {
 		"from 192.0.2.10":                "the table is missing",
 		"from 192.0.2.10 to ::1 table 7": "different IP versions",
 		"priority 0 table 7":             "a number from 1",
-		"table 7 lookup 8":               `"table" is there twice`,
+		"table 7 lookup 8":               `"table" is given twice`,
 		"tos 4 table 7":                  `"tos" is not known`,
 	} {
 		if _, err := ParseRule(text, false); err == nil || !strings.Contains(err.Error(), want) {

@@ -19,7 +19,7 @@ func Text(data []byte) ([]byte, error) {
 	}
 	if order := utf16Order(data); order != nil {
 		if len(data)%2 != 0 {
-			return nil, errors.New("the file begins in UTF-16, but its end doesn't fit that; save it in UTF-8")
+			return nil, errors.New("the file begins as UTF-16, but its end is not valid UTF-16; save it in UTF-8")
 		}
 		units := make([]uint16, len(data)/2)
 		for i := range units {
