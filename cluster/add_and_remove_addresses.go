@@ -107,7 +107,7 @@ func (h *heldGroups) removeAll() {
 	clear(h.leftovers)
 	h.shared = nil
 	if _, err := h.apply(h.order(), h.limit); err != nil {
-		h.log.Error("removing the addresses failed, the kernel removes them when their lifetime ends", "err", err)
+		h.log.Error("cannot remove the VIPs; the kernel removes them when their lifetime ends", "err", err)
 	}
 }
 
@@ -133,7 +133,7 @@ func (h *heldGroups) removeAddresses(actions []core.Action) {
 	if handed {
 		_, _ = h.apply(o, handedLimit)
 	} else if _, err := h.apply(o, kernelLimit); err != nil { // a longer silence would cost the other groups
-		h.log.Error("removing addresses failed", "addresses", gone, "err", err)
+		h.log.Error("cannot remove VIPs", "addresses", gone, "err", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func (h *heldGroups) reportSlow(group string) {
 	if waited >= limit {
 		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: tooSlow(limit).Error()})
 	} else if le.up && waited >= le.lifetime/4 {
-		h.warnOnce("renewing addresses is slow", "group", group)
+		h.warnOnce("renewing the lifetime of the VIPs is slow", "group", group)
 	}
 }
 
@@ -212,7 +212,7 @@ func (h *heldGroups) report(group string, statuses []vip.Status) {
 		switch {
 		case err != nil:
 		case s.State == "":
-			err = fmt.Errorf("%s: unknown", w.Addr)
+			err = fmt.Errorf("the state of VIP %s is unknown", w.Addr)
 		case s.State == vip.Own:
 			err = fmt.Errorf("%s was added to %s by the host's own configuration, not by ipvsd", w.Addr.Addr(), s.Interface)
 		case s.State != vip.Holding:
@@ -228,7 +228,7 @@ func (h *heldGroups) report(group string, statuses []vip.Status) {
 	switch {
 	case h.ctx.Err() != nil:
 	case len(le.wants) == 0:
-		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: "no interface found for its addresses"})
+		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: "no interface found for the group's VIPs"})
 	case err != nil:
 		h.push(core.AddressResult{Group: group, Result: core.Failed, Text: err.Error()})
 	case !le.up:
@@ -265,7 +265,7 @@ func (h *heldGroups) check(statuses []vip.Status) (restored []string) {
 		for _, w := range le.wants {
 			s := byAddr[w.Addr]
 			if le.up && (s.State == vip.Failed || s.State == vip.Expired || s.State == vip.Own) {
-				h.log.Error("virtual address lost", "group", name, "address", w.Addr, "state", s.State, "err", s.Err)
+				h.log.Error("VIP lost", "group", name, "address", w.Addr, "state", s.State, "err", s.Err)
 				h.push(core.AddressResult{Group: name, Result: core.Lost, Text: s.Err})
 				break
 			}

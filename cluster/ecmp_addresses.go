@@ -252,7 +252,7 @@ func (s *sharing) applyShared(gone []netip.Addr, changed bool) {
 	statuses, err := s.holding.apply(o, limit)
 	if err != nil {
 		s.renewAt = s.now() + time.Second
-		s.warnOnce("changing shared addresses is slow, trying again", "err", err)
+		s.warnOnce("updating the active-active VIPs is slow, trying again", "err", err)
 		return
 	}
 	if len(gone) > 0 {
@@ -285,14 +285,15 @@ func (s *sharing) updateState(g *sharedGroup) {
 	state := core.Standby
 	switch {
 	case g.Hold && g.failure != "":
-		state, g.Code, g.Reason = core.Faulty, string(core.AddressFailed), "addresses: "+g.failure
+		state, g.Code, g.Reason = core.Faulty, string(core.AddressFailed), "VIP error: "+g.failure
 	case g.up:
 		state = core.Active
 	case !g.known && !s.stopping:
 		state = core.Init
 	}
 	if wait := s.routersFollow(s.now()); s.stopping && wait > 0 {
-		g.Reason = fmt.Sprintf("stopping; forwards until %s what routers still send here", time.Now().Add(wait).Format(time.TimeOnly))
+		g.Reason = fmt.Sprintf("stopping; packets that routers still send here are forwarded until %s",
+			time.Now().Add(wait).Format(time.TimeOnly))
 	}
 	if state == g.state {
 		return
@@ -331,7 +332,8 @@ func (n *Node) stopSharing(ctx context.Context) error {
 		l.shared.stopping = true
 		l.share()
 		if wait := l.shared.routersFollow(l.now()); wait > 0 {
-			l.log.Info("shared addresses removed, forwarding until the routers have followed", "for", wait.Round(time.Second).String())
+			l.log.Info("active-active VIPs removed; still forwarding while the routers update their routes",
+				"for", wait.Round(time.Second).String())
 		}
 	})
 }

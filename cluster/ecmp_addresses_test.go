@@ -137,7 +137,7 @@ func TestSharedProcess(t *testing.T) {
 		go func() { stopped <- r.nodes[0].Stop(context.Background()) }()
 		r.until(edgeVIP, "lb2 lb3", 10*time.Millisecond)
 		time.Sleep(time.Second)
-		if g := r.nodes[0].edge(t); !strings.Contains(g.Reason, "stopping; forwards until") {
+		if g := r.nodes[0].edge(t); !strings.Contains(g.Reason, "still send here are forwarded until") {
 			t.Errorf("%+v", g)
 		}
 		time.Sleep(RoutersFollow - 1100*time.Millisecond)

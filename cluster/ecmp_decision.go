@@ -62,25 +62,27 @@ func (v sharedView) decide() sharedDecision {
 	case v.Withdrawn != "":
 		return sharedDecision{false, "withdrawn", v.Withdrawn}
 	case !v.Known && v.Holds:
-		return sharedDecision{true, "starting", "the addresses stay until every real server was checked"}
+		return sharedDecision{true, "starting", "the VIPs stay until every real server has been checked"}
 	case !v.Known:
 		return sharedDecision{false, "starting", "waiting for the first check of every real server"}
 	case v.Problem == "" && (v.Holds || v.For >= announceDelay):
 		return sharedDecision{true, "serving", "every virtual service has a healthy real server"}
 	case v.Problem == "":
-		return sharedDecision{false, "recovered", fmt.Sprintf("able to serve again, which must last for %v", announceDelay)}
+		return sharedDecision{false, "recovered", fmt.Sprintf("ready again; the VIPs are added when that has lasted for %v", announceDelay)}
 	case v.Holds && server == "":
-		return sharedDecision{true, "last-holder", v.Problem + "; the addresses stay, because no other director has them and can serve them"}
+		return sharedDecision{true, "last-holder", v.Problem + "; the VIPs stay, because no other director has them and can serve them"}
 	case v.Holds && (successor == "" || !v.OwnFault):
-		return sharedDecision{true, "failing", fmt.Sprintf("%s; the addresses stay until it is clear that %s doesn't fail, too", v.Problem, server)}
+		return sharedDecision{true, "failing", fmt.Sprintf("%s; the VIPs stay until it is clear that %s doesn't have the same failure",
+			v.Problem, server)}
 	case !v.Holds && holder != "" && server == "" && v.Silent == 0 && v.For < announceDelay:
-		return sharedDecision{true, "last-holder", v.Problem + "; now no other director can serve the addresses either"}
+		return sharedDecision{true, "last-holder", v.Problem + "; now no other director can serve the VIPs either"}
 	case holder != "":
-		return sharedDecision{false, "unable", fmt.Sprintf("%s; %s has the addresses", v.Problem, cmp.Or(server, holder))}
+		return sharedDecision{false, "unable", fmt.Sprintf("%s; %s has the VIPs", v.Problem, cmp.Or(server, holder))}
 	case v.Silent > 0 && (v.For < announceDelay || v.Isolated): // later, they are probably dead
-		return sharedDecision{false, "unable", fmt.Sprintf("%s; other directors may have the addresses, but %d of them can't be asked", v.Problem, v.Silent)}
+		return sharedDecision{false, "unable", fmt.Sprintf("%s; other directors may have the VIPs, but %d of them are unreachable",
+			v.Problem, v.Silent)}
 	}
-	return sharedDecision{true, "last-holder", v.Problem + "; no other director reports that it has the addresses"}
+	return sharedDecision{true, "last-holder", v.Problem + "; no other director reports that it has the VIPs"}
 }
 
 // other returns the name of the first other director for which ok is true, or "".

@@ -25,28 +25,28 @@ func TestSharedDecision(t *testing.T) {
 		part string // of the reason
 	}{
 		{"table or checks missing", sharedView{For: long}, false, "starting", "waiting for the first check"},
-		{"the same after a restart", sharedView{Holds: true, For: long}, true, "starting", "the addresses stay"},
+		{"the same after a restart", sharedView{Holds: true, For: long}, true, "starting", "the VIPs stay"},
 		{"all is well", sharedView{Known: true, For: long}, true, "serving", ""},
 		{"all is well, it has them", sharedView{Known: true, Holds: true}, true, "serving", ""},
-		{"just well again", sharedView{Known: true, For: time.Second}, false, "recovered", "must last for 10s"},
+		{"just well again", sharedView{Known: true, For: time.Second}, false, "recovered", "has lasted for 10s"},
 		{"withdrawn", sharedView{Known: true, Holds: true, For: long, Withdrawn: "by root"}, false, "withdrawn", "by root"},
 		{"withdrawn, the last", sharedView{Known: true, Withdrawn: "by root", Others: []sharedPeer{idle}}, false, "withdrawn", "by root"},
 		{"stopping", sharedView{Known: true, Holds: true, Stopping: true}, false, "stopping", ""},
 
 		{"down for a moment", sharedView{Known: true, Holds: true, Problem: down, Others: []sharedPeer{serves}}, true, "failing", "until it is clear that lb3"},
-		{"down, another serves", sharedView{Known: true, Holds: true, Problem: down, OwnFault: true, Others: []sharedPeer{holds, serves}}, false, "unable", "lb3 has the addresses"},
+		{"down, another serves", sharedView{Known: true, Holds: true, Problem: down, OwnFault: true, Others: []sharedPeer{holds, serves}}, false, "unable", "lb3 has the VIPs"},
 		{"down, another serves but may fail, too", sharedView{Known: true, Holds: true, Problem: down, OwnFault: true, Others: []sharedPeer{holds, unaware}}, true, "failing", "lb5"},
-		{"down, now all others, too", sharedView{Known: true, Problem: down, Others: []sharedPeer{holds}}, true, "last-holder", "no other director can serve the addresses either"},
-		{"down, as all that have them", sharedView{Known: true, Holds: true, Problem: down, For: long, Others: []sharedPeer{holds}}, true, "last-holder", "the addresses stay"},
-		{"down, the others don't have them", sharedView{Known: true, Holds: true, Problem: down, For: long, Others: []sharedPeer{idle}}, true, "last-holder", "the addresses stay"},
-		{"down and cut off", sharedView{Known: true, Holds: true, Problem: down, For: long, Silent: 2}, true, "last-holder", "the addresses stay"},
+		{"down, now all others, too", sharedView{Known: true, Problem: down, Others: []sharedPeer{holds}}, true, "last-holder", "no other director can serve the VIPs either"},
+		{"down, as all that have them", sharedView{Known: true, Holds: true, Problem: down, For: long, Others: []sharedPeer{holds}}, true, "last-holder", "the VIPs stay"},
+		{"down, the others don't have them", sharedView{Known: true, Holds: true, Problem: down, For: long, Others: []sharedPeer{idle}}, true, "last-holder", "the VIPs stay"},
+		{"down and cut off", sharedView{Known: true, Holds: true, Problem: down, For: long, Silent: 2}, true, "last-holder", "the VIPs stay"},
 		{"down, a single director", sharedView{Known: true, Holds: true, Problem: down, For: long}, true, "last-holder", ""},
 
 		{"started, all is down", sharedView{Known: true, Problem: down}, true, "last-holder", "no other director reports"},
-		{"started, down, another holds", sharedView{Known: true, Problem: down, For: long, Others: []sharedPeer{holds}}, false, "unable", "lb2 has the addresses"},
-		{"started, down, another is silent", sharedView{Known: true, Problem: down, Others: []sharedPeer{idle}, Silent: 1}, false, "unable", "1 of them can't be asked"},
+		{"started, down, another holds", sharedView{Known: true, Problem: down, For: long, Others: []sharedPeer{holds}}, false, "unable", "lb2 has the VIPs"},
+		{"started, down, another is silent", sharedView{Known: true, Problem: down, Others: []sharedPeer{idle}, Silent: 1}, false, "unable", "1 of them are unreachable"},
 		{"started, down, another is silent for long", sharedView{Known: true, Problem: down, For: announceDelay, Silent: 1}, true, "last-holder", "no other director reports"},
-		{"the same, perhaps cut off", sharedView{Known: true, Problem: down, For: long, Isolated: true, Silent: 1}, false, "unable", "1 of them can't be asked"},
+		{"the same, perhaps cut off", sharedView{Known: true, Problem: down, For: long, Isolated: true, Silent: 1}, false, "unable", "1 of them are unreachable"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d := tt.view.decide()
@@ -160,7 +160,7 @@ func TestLastHolderStays(t *testing.T) {
 			s.step()
 			now := s.holders()
 			if now == 0 {
-				t.Fatalf("seed %d: no director has the addresses after %v:\n%s", seed, s.now, strings.Join(s.log, "\n"))
+				t.Fatalf("seed %d: no director has the VIPs after %v:\n%s", seed, s.now, strings.Join(s.log, "\n"))
 			}
 			withdrawals += max(before-now, 0)
 			if now == 1 && before > 1 {

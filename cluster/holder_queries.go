@@ -9,7 +9,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 )
 
-const notAsked = "sending a holder query or its answer failed"
+const notAsked = "cannot send or answer a query for the active director on the VIPs' network"
 
 // probeTargets returns the VIPs of a group that are probed on an interface.
 func (w *prober) probeTargets(group, face string) []probeTarget {

@@ -55,7 +55,7 @@ func newLoop(ctx context.Context, n *Node, echoes *icmpProber, snapshots <-chan 
 		frames:    make(chan vip.HolderFrame),
 		core:      core.New(o.core(localNetwork{})),
 		peers:     make(map[string]netip.AddrPort),
-		faults:    faults{own: []core.Fault{{Name: "table", Text: "the table hasn't been programmed yet", Brief: true}}},
+		faults:    faults{own: []core.Fault{{Name: "table", Text: "the IPVS table hasn't been programmed yet", Brief: true}}},
 		witnesses: &witnesses{env: e, query: n.host.Query, echoes: echoes, every: witnessEvery},
 		history:   newHistory(e, o),
 	}
@@ -239,7 +239,7 @@ func (l *loop) carryOut(actions []core.Action) {
 				l.opts.OnPrepare(a.Group, func() { l.node.post(func(l *loop) { l.push(core.Prepared(a)) }) })
 			}
 		case core.Answer:
-			l.log.Info("failover ended", "group", a.Group, "ok", a.OK, "reason", a.Reason.String(), "code", a.Reason.Code,
+			l.log.Info("requested failover ended", "group", a.Group, "ok", a.OK, "reason", a.Reason.String(), "code", a.Reason.Code,
 				"nobody_ms", ms(a.Downtime.Seconds()))
 			a.ID.(chan core.Answer) <- a // it has space for the answers of all groups
 		case core.Stopped:
@@ -261,7 +261,7 @@ func (l *loop) received(g gossip.Message) {
 		l.flush()
 	}
 	if err != nil {
-		l.warnOnce("unreadable message from another director, possibly of another ipvsd version", "node", g.From, "err", err)
+		l.warnOnce("unreadable message from another director, which may run a different ipvsd version", "node", g.From, "err", err)
 	}
 }
 
@@ -330,7 +330,7 @@ func (l *loop) checkAddresses() {
 	restored := l.holding.check(statuses)
 	for _, g := range l.core.Status().Groups {
 		if slices.Contains(restored, g.Name) {
-			l.history.stillActive(g.Name, g.Term, "another program removed an address, and it was restored")
+			l.history.stillActive(g.Name, g.Term, "another program removed a VIP, and it was restored")
 		}
 	}
 }

@@ -73,12 +73,12 @@ func (n *Node) Unpin(ctx context.Context) error {
 func checkUnpinned(s core.Status) error {
 	for _, g := range s.Groups {
 		if g.Holder == "" {
-			return fmt.Errorf("no director is known to hold group %s", g.Name)
+			return fmt.Errorf("no director is known to be active for group %s", g.Name)
 		}
 		pinned := func(o core.GroupState) bool { return o.ID == core.ID(g.Name) && o.Flags&core.Pinned != 0 }
 		for _, p := range s.Peers {
 			if p.Name == g.Holder && slices.ContainsFunc(p.Groups, pinned) {
-				return fmt.Errorf("group %s stays pinned to %s; a release before 0.7 keeps it until its restart", g.Name, p.Name)
+				return fmt.Errorf("group %s stays pinned to %s; a release before 0.7 keeps the pin until it restarts", g.Name, p.Name)
 			}
 		}
 	}

@@ -312,7 +312,7 @@ func (n *Node) Reload(o Options) error {
 	}
 	var problems []Problem
 	if o.Gossip.Listen != old.Gossip.Listen {
-		problems = []Problem{{Kind: "restart", Text: "[cluster] listen was changed in the file: restart the director to apply it"}}
+		problems = []Problem{{Kind: "restart", Text: "[cluster] listen was changed in the configuration: restart the director to apply it"}}
 	}
 	join := o.Gossip.Join
 	n.gossip.SetJoin(join)

@@ -209,7 +209,7 @@ func TestNothingBeforeTheTable(t *testing.T) {
 			}
 		}()
 		r.stays(webVIP, "", time.Minute)
-		if g := f.group("web"); g.State != core.Faulty || !strings.Contains(g.Reason.String(), "the table hasn't been programmed yet") {
+		if g := f.group("web"); g.State != core.Faulty || !strings.Contains(g.Reason.String(), "the IPVS table hasn't been programmed yet") {
 			t.Errorf("%+v", g)
 		}
 		f.Programmed()

@@ -72,7 +72,7 @@ func (h *history) transition(t core.Transition) {
 		if f.From != "" {
 			args = append(args, "former_holder", f.From)
 		}
-		h.log.Info("addresses up", args...)
+		h.log.Info("VIPs added", args...)
 		return
 	}
 	h.onTransition(t)
@@ -134,7 +134,7 @@ func (h *history) decision(d core.Decision) {
 	if d.Alarm {
 		log = h.log.Warn
 	}
-	log("group waits", "group", d.Group, "state", d.State, "reason", d.Reason.String(), "code", d.Reason.Code)
+	log("group is waiting to change state", "group", d.Group, "state", d.State, "reason", d.Reason.String(), "code", d.Reason.Code)
 }
 
 // note keeps a note until its condition ends, and logs it once a minute at
@@ -146,7 +146,7 @@ func (h *history) note(n core.Note) {
 	if n.Over {
 		if again {
 			delete(h.notes, key)
-			h.log.Info("cluster note cleared", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
+			h.log.Info("cluster issue cleared", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
 		}
 		return
 	}
@@ -165,7 +165,7 @@ func (h *history) note(n core.Note) {
 	if again && n.At-old.at < errorPause {
 		now.at = old.at
 	} else {
-		log("cluster note", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
+		log("cluster issue detected", "group", n.Group, "reason", n.Reason.String(), "code", n.Reason.Code)
 	}
 	h.notes[key] = now
 }
@@ -179,14 +179,14 @@ func (h *history) loss(group, text string) {
 	h.changed = true
 	if text == "" {
 		delete(h.notes, key)
-		h.log.Info("own address and routes are back", "group", group, "after", (h.now() - old.at).Round(time.Millisecond))
+		h.log.Info("this director has its own address and routes again", "group", group, "after", (h.now() - old.at).Round(time.Millisecond))
 		return
 	}
 	if !was {
 		old.at = h.now()
 	}
-	h.notes[key] = note{text: group + ": " + text + ", so this director serves only if no other one can", at: old.at, lasting: true}
-	h.log.Warn("this director serves only if no other one can", "group", group, "reason", text)
+	h.notes[key] = note{text: group + ": " + text + ", so this director is active only if no other one can be", at: old.at, lasting: true}
+	h.log.Warn("this director lost an address or route, and is active only if no other one can be", "group", group, "reason", text)
 }
 
 var lastingNotes = []core.Code{core.Skew, core.DirectorCount, core.NotHeardBy, core.PacketLoss, core.LateConfirmations}

@@ -19,7 +19,7 @@ func TestReasons(t *testing.T) {
 		t.Errorf("%d codes", len(sentences))
 	}
 	got := Reason{Code: HolderDead, Node: "lb1", Age: ms(612)}.String()
-	if want := "no advert from lb1 for 612 ms, and its address doesn't answer"; got != want {
+	if want := "no advert from lb1 for 612 ms, and the VIP doesn't answer"; got != want {
 		t.Errorf("%q, not %q", got, want)
 	}
 }

@@ -94,7 +94,7 @@ func TestFailoverEndsAtOnce(t *testing.T) {
 		{"lb3 silent 499", ""},
 		{"lb3 silent 500", "no adverts received from lb3"},
 		{"lb3 stopping", "lb3 is stopping"},
-		{"restarting", "lb1 is restarting, so nothing moved"},
+		{"restarting", "lb1 is restarting, so the VIPs were not moved"},
 		{"observed, turn, restarting, lb3 took 6", "lb3 took over"},
 		{"observed, turn, lb3 left", "lb3 cannot take over"},
 		{"observed, turn, after 800", "lb3 doesn't answer the handover request"},

@@ -57,7 +57,7 @@ func (m *Message) Encode() ([]byte, error) {
 // fields that all kinds have.
 func Decode(b []byte) (*Message, error) {
 	if len(b) > 0 && b[0] < MinVersion {
-		return nil, fmt.Errorf("message of version %d, too old: at least %d", b[0], MinVersion)
+		return nil, fmt.Errorf("message version %d is too old; the minimum is %d", b[0], MinVersion)
 	}
 	c, m := codec{b: b, decoding: true}, new(Message)
 	if c.message(m); c.err != nil {

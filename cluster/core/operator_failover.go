@@ -125,7 +125,7 @@ func (g *group) whyNoSuccessor(to string) string {
 	}
 	switch {
 	case to != "" && to != c.cfg.Name:
-		return "no adverts received from a director " + to
+		return "no adverts received from a director named " + to
 	case to == "" && g.state.Holds() && g.bestOther() == nil:
 		return g.nobodyElse()
 	case to == "" && g.standbyCanTake():

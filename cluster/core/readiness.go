@@ -60,7 +60,7 @@ func (r *Readiness) setAbility(a Ability) {
 func (r Readiness) ability(templates ...Ability) Ability {
 	a := Ability{Degraded: r.Penalty > 0, Penalty: r.Penalty}
 	if r.Failed {
-		a.Failed = "clients failed after the last move"
+		a.Failed = "clients failed after the last failover to it"
 	}
 	var levels []byte
 	for rest := r.Levels; len(rest) >= 2; rest = rest[2:] {

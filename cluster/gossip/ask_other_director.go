@@ -27,7 +27,7 @@ const (
 )
 
 // ErrUnreadable means that another director's answer has an unknown format.
-var ErrUnreadable = errors.New("unreadable answer; does it run another version of ipvsd?")
+var ErrUnreadable = errors.New("unreadable answer; does it run a different version of ipvsd?")
 
 // requestTopic selects the handler of a request.
 type requestTopic byte
@@ -62,7 +62,7 @@ func (g *Gossip) Request(ctx context.Context, name string, q []byte) ([]byte, er
 
 func (g *Gossip) ask(ctx context.Context, name string, t requestTopic, q []byte) ([]byte, error) {
 	if len(q) > maxQuestion {
-		return nil, fmt.Errorf("request of %d bytes, at most %d", len(q), maxQuestion)
+		return nil, fmt.Errorf("request of %d bytes exceeds the limit of %d", len(q), maxQuestion)
 	}
 	answer := make(chan []byte, 1)
 	number := g.asker.number.Add(1)
@@ -73,7 +73,7 @@ func (g *Gossip) ask(ctx context.Context, name string, t requestTopic, q []byte)
 	for {
 		m := g.view.get(name)
 		if m.Name == "" {
-			return nil, fmt.Errorf("%s was never seen", name)
+			return nil, fmt.Errorf("this director has had no contact with %s", name)
 		}
 		g.sendPacket([]netip.AddrPort{m.Addr}, kindRequest, askPayload(m.Boot, number, t, q))
 		select {

@@ -93,7 +93,7 @@ func (g *Gossip) whyNoListener(err error) string {
 	if errors.Is(err, unix.EADDRINUSE) {
 		cause := err.Error() + "; another program uses the port"
 		if g.opts.Listen.Port() == 7946 {
-			cause += ", as Docker Swarm does on each node; write another one, such as 7947, in listen and join of all directors"
+			cause += ", as Docker Swarm does on each node; set a different port, such as 7947, in [cluster] listen and join on all directors"
 		}
 		return cause
 	}

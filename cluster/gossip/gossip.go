@@ -101,7 +101,8 @@ type Gossip struct {
 // New returns a Gossip. It starts nothing; Run does.
 func New(o Options) (*Gossip, error) {
 	if len(o.Keys) == 0 && !o.Insecure && !o.Listen.Addr().IsLoopback() {
-		return nil, fmt.Errorf("no key: any machine that reaches %v could join as a director; create a key with `ipvsd cluster keygen` and set [cluster] key_file", o.Listen)
+		return nil, fmt.Errorf("no cluster key: any machine that reaches %v could join as a director; "+
+			"create a key with `ipvsd cluster keygen -o FILE` and set [cluster] key_file", o.Listen)
 	}
 	g := &Gossip{
 		opts:     o,

@@ -35,7 +35,7 @@ func ReadKeyFile(path string) (keys []Key, warnings []string, err error) {
 }
 
 func readKeyFile(path string) (kf keyFile, warnings []string, err error) {
-	const cure = "write one with `ipvsd cluster keygen`"
+	const cure = "copy the key from another director, or create the first one with `ipvsd cluster keygen`"
 	data, mode, err := readSmall(path, cure)
 	if err != nil {
 		return keyFile{}, nil, err
@@ -58,7 +58,7 @@ func readKeyFile(path string) (kf keyFile, warnings []string, err error) {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s:%d: %v; a key is 32 random bytes in base64: %s", path, n, err, cure))
 		case slices.Contains(kf.keys, k):
-			warnings = append(warnings, fmt.Sprintf("%s:%d: the same key again", path, n))
+			warnings = append(warnings, fmt.Sprintf("%s:%d: duplicate key", path, n))
 		case len(kf.keys) == maxKeys:
 			errs = append(errs, fmt.Errorf("%s:%d: more than %d keys; remove those that no director uses", path, n, maxKeys))
 		default:

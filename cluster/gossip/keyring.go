@@ -96,7 +96,7 @@ func (r *Keyring) Keys() []Key {
 // yet, so a rotation can't do it.
 var (
 	errNoFile = errors.New("no key file: a restart would lose the new key; set [cluster] key_file")
-	errNoKeys = errors.New("this cluster runs without a key: stop all directors, give them the same key file and start them again")
+	errNoKeys = errors.New("this cluster runs without a cluster key: stop all directors, give them the same key file and start them again")
 )
 
 // Load replaces the keys in use with those of a key file. Later rotations
@@ -141,7 +141,7 @@ func (r *Keyring) readMatchingFile() (keyFile, error) {
 }
 
 func unloaded(file string) error {
-	return fmt.Errorf("%s contains other keys than those in use; reload the director (SIGHUP) first", file)
+	return fmt.Errorf("%s contains different keys from those in use; reload the director (SIGHUP) first", file)
 }
 
 // rewrite changes the key file and then the ring. The file is first, so that a

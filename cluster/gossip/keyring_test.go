@@ -19,7 +19,7 @@ func TestWrongKey(t *testing.T) {
 		r.within(2*time.Second, "told", func() bool {
 			return a.problem("key") != "" && b.problem("key") != "" && c.problem("key") != ""
 		})
-		contains(t, a.problem("key"), "the director at 10.0.0.3:7946 uses another key", "key_file")
+		contains(t, a.problem("key"), "the director at 10.0.0.3:7946 uses a different cluster key", "key_file")
 		if !complete(a, b) || a.see("lb3").Name != "" {
 			t.Errorf("members %v", a.states())
 		}
@@ -41,8 +41,8 @@ func TestNoKeyAgainstKey(t *testing.T) {
 		a := r.start(0, nil)
 		b := r.start(1, func(o *Options) { o.Keys, o.Insecure = nil, true })
 		r.within(3*time.Second, "told", func() bool { return a.problem("key") != "" && b.problem("key") != "" })
-		contains(t, a.problem("key"), "10.0.0.2:7946", "only one of this director and the one at")
-		contains(t, b.problem("key"), "10.0.0.1:7946", "only one of this director and the one at")
+		contains(t, a.problem("key"), "10.0.0.2:7946", "either this director or the one at")
+		contains(t, b.problem("key"), "10.0.0.1:7946", "either this director or the one at")
 	})
 }
 
@@ -166,9 +166,9 @@ func TestReadKeyFile(t *testing.T) {
 		{"no newline, comment, blanks", "# new\n" + a + "\r\n\n  " + b, 0o600, 2, "", ""},
 		{"readable", a, 0o644, 1, "other users can access it (mode 0644); chown ipvsd: FILE; chmod 600 FILE", ""},
 		{"group", a, 0o640, 1, "mode 0640", ""},
-		{"twice", a + "\n" + a, 0o600, 1, "FILE:2: the same key again", ""},
-		{"empty", "# nothing\n", 0o600, 0, "", "FILE: contains no key; write one with `ipvsd cluster keygen`"},
-		{"not base64", a + "\nsecret!\n", 0o600, 0, "", "FILE:2: not base64; a key is 32 random bytes in base64: write one with `ipvsd cluster keygen`"},
+		{"twice", a + "\n" + a, 0o600, 1, "FILE:2: duplicate key", ""},
+		{"empty", "# nothing\n", 0o600, 0, "", "FILE: contains no key; copy the key from another director, or create the first one with `ipvsd cluster keygen`"},
+		{"not base64", a + "\nsecret!\n", 0o600, 0, "", "FILE:2: not base64; a key is 32 random bytes in base64: copy the key from another director, or create the first one with `ipvsd cluster keygen`"},
 		{"short", "c2hvcnQ=", 0o600, 0, "", "FILE:1: 5 bytes instead of 32; "},
 		{"zeros", "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=", 0o600, 0, "", "FILE:1: all zeros"},
 		{"too many", strings.Join(many(maxKeys+1), "\n"), 0o600, 0, "", "FILE:9: more than 8 keys"},

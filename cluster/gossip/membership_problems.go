@@ -127,11 +127,11 @@ func (ps *problems) snapshot() []Problem {
 }
 
 func otherKey(peer string) string {
-	return fmt.Sprintf("the director at %s uses another key: give both the same [cluster] key_file", peer)
+	return fmt.Sprintf("the director at %s uses a different cluster key: give both the same [cluster] key_file", peer)
 }
 
 func noKey(peer string) string {
-	return fmt.Sprintf("only one of this director and the one at %s has a key: give both the same [cluster] key_file", peer)
+	return fmt.Sprintf("either this director or the one at %s has no cluster key: give both the same [cluster] key_file", peer)
 }
 
 func sameName(name, at string) string {

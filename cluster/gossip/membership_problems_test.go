@@ -126,7 +126,7 @@ func TestAdvertisedElsewhere(t *testing.T) {
 		a := r.start(0, nil)
 		r.start(1, func(o *Options) { o.Listen, o.Join, o.Transport = addrOf(7), r.peer[:1], r.net.Transport(addrOf(1)) })
 		r.within(20*time.Second, "told", func() bool { return a.problem("address") != "" })
-		contains(t, a.problem("address"), "a director responds at 10.0.0.2:7946, but none advertises this address")
+		contains(t, a.problem("address"), "a director responds at 10.0.0.2:7946, but it advertises a different address")
 	})
 }
 

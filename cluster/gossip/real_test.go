@@ -179,7 +179,8 @@ func TestNoKey(t *testing.T) {
 	}{
 		{"127.0.0.1:7946", false, ""},
 		{"192.168.0.103:7946", true, ""},
-		{"192.168.0.103:7946", false, "no key: any machine that reaches 192.168.0.103:7946 could join as a director; create a key with `ipvsd cluster keygen`"},
+		{"192.168.0.103:7946", false, "no cluster key: any machine that reaches 192.168.0.103:7946 could join as a director; " +
+			"create a key with `ipvsd cluster keygen -o FILE`"},
 	} {
 		_, err := New(Options{Name: "lb1", Listen: netip.MustParseAddrPort(tc.listen), Insecure: tc.insecure})
 		if got := errText(err); tc.want == "" && got != "" || !strings.Contains(got, tc.want) {

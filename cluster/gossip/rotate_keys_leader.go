@@ -174,7 +174,7 @@ func (r *rotationLeader) runStep(ctx context.Context, step, name string) (s keyS
 	}
 	if step == stepReady {
 		if s, err = decodeKeyState(a[1:]); err != nil {
-			return s, fmt.Errorf("%s sent an unreadable answer (%v); does it run another version of ipvsd?", name, err)
+			return s, fmt.Errorf("%s sent an unreadable answer (%v); does it run a different version of ipvsd?", name, err)
 		}
 	}
 	return s, nil

@@ -253,7 +253,7 @@ func TestRotateRefused(t *testing.T) {
 		nodes, files := keyed(r, GenerateKey())
 		mustWrite(t, files[1], GenerateKey()) // edited, not loaded
 		a := mustRotate(t, nodes[0], false)
-		contains(t, a.StoppedAt, "Nothing was changed: lb2: ", "contains other keys than those in use; reload the director")
+		contains(t, a.StoppedAt, "Nothing was changed: lb2: ", "contains different keys from those in use; reload the director")
 		if err := os.Remove(files[1]); err != nil {
 			t.Fatal(err)
 		}
@@ -266,7 +266,7 @@ func TestRotateRefused(t *testing.T) {
 		if err := nodes[0].rotation.install(k, false, "test"); err != nil {
 			t.Fatal(err)
 		}
-		if err := nodes[0].rotation.drop(k.String(), "test"); err == nil || !strings.Contains(err.Error(), "doesn't encrypt here yet") {
+		if err := nodes[0].rotation.drop(k.String(), "test"); err == nil || !strings.Contains(err.Error(), "isn't used for encryption here yet") {
 			t.Errorf("dropped the key that encrypts: %v", err)
 		}
 	})

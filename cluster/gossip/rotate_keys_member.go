@@ -165,7 +165,7 @@ func (r *rotationMember) drop(key, from string) error {
 			return f, err
 		}
 		if f.keys[0] != k {
-			return f, fmt.Errorf("key %s doesn't encrypt here yet", key)
+			return f, fmt.Errorf("key %s isn't used for encryption here yet", key)
 		}
 		f.keys, f.next = []Key{k}, ""
 		return f, nil
@@ -224,7 +224,7 @@ func (r *rotationMember) open(b []byte) (k Key, anew bool, err error) {
 	}
 	text, err := box.Open(nil, nil, b[pointSize:], nil)
 	if err != nil || len(text) < len(k)+1 {
-		return Key{}, false, errors.New("the key was encrypted for another process; try again")
+		return Key{}, false, errors.New("the new key was encrypted for a different ipvsd process; try again")
 	}
 	copy(k[:], text)
 	return k, text[len(k)] == 1, nil

@@ -32,7 +32,7 @@ func (g *Gossip) BroadcastReport(payload []byte) error {
 
 func (g *Gossip) post(k kind, to []netip.AddrPort, payload []byte) error {
 	if len(payload) > MaxMessage {
-		return fmt.Errorf("message of %d bytes, at most %d", len(payload), MaxMessage)
+		return fmt.Errorf("message of %d bytes exceeds the limit of %d", len(payload), MaxMessage)
 	}
 	for _, m := range variants(k, payload) {
 		g.sendPacket(to, m.kind, m.payload)
@@ -78,7 +78,7 @@ const (
 // The last value wins.
 func (g *Gossip) SetMeta(meta []byte) error {
 	if len(meta) > MaxMeta {
-		return fmt.Errorf("metadata of %d bytes, at most %d", len(meta), MaxMeta)
+		return fmt.Errorf("metadata of %d bytes exceeds the limit of %d", len(meta), MaxMeta)
 	}
 	meta = slices.Clone(meta)
 	g.meta.Store(&meta)

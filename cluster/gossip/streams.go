@@ -26,7 +26,7 @@ func (g *Gossip) Dial(name string) (net.Conn, error) {
 	}
 	m := g.view.get(name)
 	if !m.Streams {
-		return nil, errors.New("it has not joined")
+		return nil, errors.New("it has not joined the cluster")
 	}
 	c, err := n.DialTimeout(m.Addr.String(), dialTimeout)
 	if err != nil {
@@ -84,7 +84,7 @@ func streamConfig(name string, keys []Key) (*tls.Config, error) {
 		VerifyConnection: func(state tls.ConnectionState) error {
 			shown := state.PeerCertificates[0].PublicKey
 			if !slices.ContainsFunc(keys, func(k Key) bool { return k.signer().Public().(ed25519.PublicKey).Equal(shown) }) {
-				return errors.New("it has another key")
+				return errors.New("it has a different cluster key")
 			}
 			return nil
 		},

@@ -27,7 +27,7 @@ func AcceptPackets(addrs []netip.Addr) error {
 			return netlink.RouteListFiltered(family, &ours, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
 		})
 		if err != nil && !errors.Is(err, unix.EAFNOSUPPORT) && !errors.Is(err, unix.EOPNOTSUPP) { // unless the kernel lacks this family
-			errs = append(errs, fmt.Errorf("read the routes to this machine: %w", err))
+			errs = append(errs, fmt.Errorf("read the local routes: %w", err))
 			continue
 		}
 		kept := map[netip.Addr]bool{}
@@ -36,7 +36,7 @@ func AcceptPackets(addrs []netip.Addr) error {
 			if a = a.Unmap(); slices.Contains(addrs, a) {
 				kept[a] = true
 			} else if err := netlink.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {
-				errs = append(errs, fmt.Errorf("remove the route of %s to this machine: %w", a, err))
+				errs = append(errs, fmt.Errorf("remove the local route for %s: %w", a, err))
 			}
 		}
 		for _, a := range addrs {
@@ -48,7 +48,7 @@ func AcceptPackets(addrs []netip.Addr) error {
 				Table: ours.Table, Protocol: ours.Protocol,
 			}
 			if err := netlink.RouteAdd(&r); err != nil {
-				errs = append(errs, fmt.Errorf("add a route of %s to this machine: %w", a, err))
+				errs = append(errs, fmt.Errorf("add a local route for %s: %w", a, err))
 			}
 		}
 	}

@@ -137,7 +137,8 @@ func (k *Keeper) applyProbeResult(v probeResult, now time.Time) {
 		p.done, p.at = true, now
 		switch {
 		case len(holders) > 0:
-			p.err = fmt.Errorf("%s is in use by %s on %s: another director holds it, or a real server lacks `ipvsd realserver setup`",
+			p.err = fmt.Errorf("%s is in use by %s on %s: another director has this VIP, or a real server answers ARP for it; "+
+				"on a real server, run `ipvsd realserver setup --vip %[1]s --persist`",
 				p.addr, strings.Join(slices.Compact(holders), " and "), p.link.Name)
 		case v.err != nil:
 			p.err = fmt.Errorf("check on %s whether another machine has %s: %v", p.link.Name, p.addr, v.err)

@@ -16,7 +16,8 @@ var errBusy = errors.New("busy")
 
 const (
 	verdictTime = 150 * time.Millisecond
-	contested   = "192.0.2.10 is in use by 02:00:00:00:00:99 on eth0: another director holds it, or a real server lacks `ipvsd realserver setup`"
+	contested   = "192.0.2.10 is in use by 02:00:00:00:00:99 on eth0: another director has this VIP, " +
+		"or a real server answers ARP for it; on a real server, run `ipvsd realserver setup --vip 192.0.2.10 --persist`"
 )
 
 func guarded(addr, name string) Want {
@@ -212,7 +213,7 @@ func TestExpiredIsProbed(t *testing.T) {
 		r.wantStatus(t, "192.0.2.10", Holding, "")
 		k.answered("192.0.2.10", [6]byte{2, 5: 0x99})
 		time.Sleep(3 * time.Second)
-		r.wantStatus(t, "192.0.2.10", Expired, "not renewed for 2s")
+		r.wantStatus(t, "192.0.2.10", Expired, "its lifetime of 2s was not renewed in time")
 		r.Set([]Want{w})
 		time.Sleep(verdictTime)
 		r.wantStatus(t, "192.0.2.10", Failed, contested)

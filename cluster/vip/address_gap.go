@@ -23,7 +23,7 @@ func (k *Keeper) Excuse(began time.Time) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if g := k.gap; !g.from.IsZero() && began.Sub(g.from) < maxExcuse && (g.to.IsZero() || began.Before(g.to)) {
-		return "this director lacked its own address during the check"
+		return "this director's own IP address was missing during the check"
 	}
 	return ""
 }
@@ -41,7 +41,7 @@ func (k *Keeper) trackGap(kernel KernelState, lacking, corrected []string) {
 	for _, name := range slices.Compact(back) {
 		if link, ok := kernel.Link(name); ok {
 			if err := k.sys.RetryNeighbors(link); err != nil {
-				k.log.Warn("restarting ARP requests failed", "interface", name, "err", err)
+				k.log.Warn("cannot retry ARP for the neighbors of an interface", "interface", name, "err", err)
 			}
 		}
 	}

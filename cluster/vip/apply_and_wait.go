@@ -84,7 +84,7 @@ func (k *Keeper) applyOrder(drop []netip.Addr) []Status {
 		s := Step{Op: Delete, Addr: t.status.Addr, Interface: t.link.Name}
 		k.loop.stable = nil
 		if k.sys.Do(s) == nil { // otherwise the turn that follows tries again and reports the error
-			k.log.Info("address changed", "step", s.String())
+			k.log.Info("VIP changed on an interface", "step", s.String())
 		}
 	}
 	now := time.Now()

@@ -61,7 +61,7 @@ func TestApplyGrants(t *testing.T) {
 			r.apply(t, Order{Wants: []Want{a, b}, Granted: []netip.Addr{b.Addr.Addr()}})
 		}
 		r.wantAddrs(t, "192.0.2.101/32 eth0 *")
-		r.wantStatus(t, "192.0.2.100", Expired, "not renewed for 2s")
+		r.wantStatus(t, "192.0.2.100", Expired, "its lifetime of 2s was not renewed in time")
 	})
 }
 

@@ -129,7 +129,7 @@ func (s *HolderSocket) Receive(ctx context.Context, log *slog.Logger, frames cha
 	worker.Retry(ctx, func(ctx context.Context) error { return receiveHolderFrames(ctx, frames) }, func(err error) {
 		if err.Error() != logged {
 			logged = err.Error()
-			log.Warn("reading the holder queries of other directors failed, retrying", "err", err)
+			log.Warn("reading other directors' queries for the active director failed, retrying", "err", err)
 		}
 	})
 }

@@ -312,7 +312,7 @@ func TestLifetime(t *testing.T) {
 		k.change(func() {}) // the kernel tells of the expiry: no repair
 		time.Sleep(time.Second)
 		r.wantAddrs(t)
-		r.wantStatus(t, "192.0.2.10", Expired, "not renewed for 2s")
+		r.wantStatus(t, "192.0.2.10", Expired, "its lifetime of 2s was not renewed in time")
 		r.Set([]Want{w})
 		r.wantAddrs(t, "192.0.2.10/32 eth0 *")
 		r.wantStatus(t, "192.0.2.10", Holding, "")
@@ -361,7 +361,7 @@ func TestErrorsAreTold(t *testing.T) {
 		k.sendErr = errors.New("operation not permitted: needs root or CAP_NET_RAW")
 		r := newRig(t, k)
 		r.Set([]Want{want("192.0.2.10/32", "eth0")})
-		r.wantStatus(t, "192.0.2.10", Holding, "announce on eth0: operation not permitted: needs root or CAP_NET_RAW")
+		r.wantStatus(t, "192.0.2.10", Holding, "send gratuitous ARP or neighbor advertisement on eth0: operation not permitted: needs root or CAP_NET_RAW")
 		time.Sleep(10 * time.Minute)
 		if n := strings.Count(r.log.String(), "CAP_NET_RAW"); n != 1 {
 			t.Errorf("logged %d times:\n%s", n, r.log)

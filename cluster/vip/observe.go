@@ -38,7 +38,7 @@ func (k *Keeper) observe(m requests, now time.Time) {
 		}
 		if state != t.status.State {
 			*t = track{want: t.want, status: Status{Want: t.want, State: state, Since: now}}
-			k.log.Info("virtual address state", "address", t.want.Addr, "interface", on[a], "state", state)
+			k.log.Info("VIP changed state", "address", t.want.Addr, "interface", on[a], "state", state)
 		}
 		t.status.Interface = on[a]
 	}

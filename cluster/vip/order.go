@@ -111,7 +111,7 @@ func (k *Keeper) rearrange(have []Held, wants []Want, errs map[netip.Addr]error)
 		if err := k.sys.Do(s); err != nil {
 			errs[a] = fmt.Errorf("%s: %v", s.doing(), err)
 		} else if s.Op == Add && s.Addr == k.loop.tracks[a].want.Addr {
-			k.log.Info("address added again to correct its place, label or flags", "step", s.String())
+			k.log.Info("VIP added again to correct its order, label or flags", "step", s.String())
 			changed = append(changed, s.Interface)
 		}
 	}

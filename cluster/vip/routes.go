@@ -214,7 +214,8 @@ func (r *router) setRoutes(q routing, wanted []entry[host.Route], fail func(neti
 			q.log.Info("route added", "address", e.of, "route", e.text)
 		case errors.Is(err, unix.EEXIST):
 		case e.value.Via.IsValid() && (errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH)):
-			fail(e.of, fmt.Errorf("add the route %q: no subnet of this machine has the gateway; give the VIP its prefix, or add onlink", e.text))
+			fail(e.of, fmt.Errorf("add the route %q: the gateway is in no subnet of this machine; "+
+				"give the VIP a prefix length that includes it, or add onlink to the route", e.text))
 		case e.value.Src.IsValid() && errors.Is(err, unix.EINVAL):
 			fail(e.of, fmt.Errorf("add the route %q: %w; does this machine have %s?", e.text, err, e.value.Src))
 		default:

@@ -72,8 +72,8 @@ func memberChanges(old, m cluster.Member) []event.Event {
 	if m.State != old.State && (old.State != "" || m.State == gossip.Alive.String()) {
 		text := map[string]string{
 			gossip.Alive.String(): "director %s is alive.", gossip.Left.String(): "director %s left the cluster.",
-			gossip.Dead.String():    "director %s is dead: no messages and no response to probes.",
-			gossip.Suspect.String(): "director %s does not respond to probes; it may be dead.",
+			gossip.Dead.String():    "director %s is unreachable: no messages and no response to probes.",
+			gossip.Suspect.String(): "director %s does not respond to probes; it may be down.",
 			"silent":                "director %s is silent: no adverts received from it.",
 		}[m.State]
 		e := event.Event{Kind: event.Member, Before: old.State, After: m.State, Cause: m.Error, Text: fmt.Sprintf(cmp.Or(text, "director %s is "+m.State+"."), m.Name)}
@@ -86,7 +86,7 @@ func memberChanges(old, m cluster.Member) []event.Event {
 		e := event.Event{Kind: event.Member, Before: "another file", After: "the same file", Text: fmt.Sprintf("director %s has the same configuration again.", m.Name)}
 		if m.Skew {
 			e.Before, e.After = e.After, e.Before
-			e.Text = fmt.Sprintf("director %s has a different configuration: virtual services, real servers, checks or addresses differ.", m.Name)
+			e.Text = fmt.Sprintf("director %s has a different configuration: virtual services, real servers, checks or VIPs differ.", m.Name)
 		}
 		out = append(out, e)
 	}
@@ -101,9 +101,9 @@ func groupChanges(old, g cluster.GroupStatus, self string) []event.Event {
 	}
 	var out []event.Event
 	if g.Holder != old.Holder && g.Holder != self && g.Holder != "" {
-		text := fmt.Sprintf("%s holds group %s.", g.Holder, g.Name)
+		text := fmt.Sprintf("%s is active for group %s.", g.Holder, g.Name)
 		if old.Holder != "" {
-			text = fmt.Sprintf("%s holds group %s, which %s held before.", g.Holder, g.Name, old.Holder)
+			text = fmt.Sprintf("%s is active for group %s, instead of %s.", g.Holder, g.Name, old.Holder)
 		}
 		out = append(out, event.Event{Kind: event.Role, Group: g.Name, Before: old.Holder, After: g.Holder, Cause: g.Reason, Text: text})
 	}
@@ -119,12 +119,14 @@ func sharedGroupChanges(old, g cluster.GroupStatus, self string) []event.Event {
 	var out []event.Event
 	for _, name := range g.Holders {
 		if name != self && !slices.Contains(old.Holders, name) {
-			out = append(out, event.Event{Kind: event.Member, Group: g.Name, After: name, Text: fmt.Sprintf("%s has the addresses of group %s.", name, g.Name)})
+			out = append(out, event.Event{Kind: event.Member, Group: g.Name, After: name,
+				Text: fmt.Sprintf("%s has the VIPs of group %s.", name, g.Name)})
 		}
 	}
 	for _, name := range old.Holders {
 		if name != self && !slices.Contains(g.Holders, name) {
-			out = append(out, event.Event{Kind: event.Member, Group: g.Name, Before: name, Text: fmt.Sprintf("%s no longer has the addresses of group %s.", name, g.Name)})
+			out = append(out, event.Event{Kind: event.Member, Group: g.Name, Before: name,
+				Text: fmt.Sprintf("%s no longer has the VIPs of group %s.", name, g.Name)})
 		}
 	}
 	return out
@@ -134,17 +136,17 @@ func failoverEntry(g cluster.GroupStatus, f *cluster.Failover) event.Event {
 	p := &event.Phases{
 		From: f.From, Suspected: f.Suspected, Decided: f.Decided, AddressUp: f.AddressUp, Announced: f.Announced,
 	}
-	since := "the decision"
+	since := "the decision to take over"
 	if f.Decided > 0 { // otherwise no director was silent
 		p.LastHeard = f.At.Add(-seconds(f.Decided))
 		since = "the last advert from " + f.From
 		if f.From == "" {
-			since = "the last advert from its holder"
+			since = "the last advert from the former active director"
 		}
 	}
 	return event.Event{
 		Kind: event.Failover, Time: f.At, Group: g.Name, Before: f.From, Cause: f.Reason, Phases: p, Took: seconds(f.Announced - f.Decided),
-		Text: fmt.Sprintf("the addresses of group %s are up here, %.0f ms after %s: %s.", g.Name, 1000*f.Announced, since, f.Reason),
+		Text: fmt.Sprintf("the VIPs of group %s were added here, %.0f ms after %s: %s.", g.Name, 1000*f.Announced, since, f.Reason),
 	}
 }
 
@@ -166,21 +168,21 @@ func addressChanges(before, now []status.Address) []event.Event {
 		text := ""
 		switch {
 		case a.Repaired > old.Repaired && a.State == old.State:
-			text = fmt.Sprintf("another program removed the address %s from %s; it was restored.", a.Address, a.Interface)
+			text = fmt.Sprintf("another program removed the VIP %s from %s; it was restored.", a.Address, a.Interface)
 		case a.State == old.State && withoutDigits(a.Error) == withoutDigits(old.Error):
 			continue
 		case a.Error != "":
-			text = fmt.Sprintf("the address %s is %s: %s.", a.Address, a.State, a.Error)
+			text = fmt.Sprintf("the VIP %s is %s: %s.", a.Address, a.State, a.Error)
 		case a.Unmanaged && a.State == status.AddressElsewhere:
-			text = fmt.Sprintf("the address %s is not on this machine; another program manages it.", a.Address)
+			text = fmt.Sprintf("the VIP %s is not on this machine; another program manages it.", a.Address)
 		case a.Unmanaged:
-			text = fmt.Sprintf("the address %s is on %s; another program manages it.", a.Address, a.Interface)
+			text = fmt.Sprintf("the VIP %s is on %s; another program manages it.", a.Address, a.Interface)
 		case a.State == status.AddressElsewhere:
-			text = fmt.Sprintf("the address %s is on %s.", a.Address, a.Holder)
+			text = fmt.Sprintf("the VIP %s is on %s.", a.Address, a.Holder)
 		case a.State == status.AddressAdded:
-			text = fmt.Sprintf("the address %s was added to %s.", a.Address, a.Interface)
+			text = fmt.Sprintf("the VIP %s was added to %s.", a.Address, a.Interface)
 		case a.State == status.AddressOwn:
-			text = fmt.Sprintf("the address %s is on %s by the host's own configuration; ipvsd does not change it.", a.Address, a.Interface)
+			text = fmt.Sprintf("the VIP %s is on %s by the host's own configuration; ipvsd does not change it.", a.Address, a.Interface)
 		default:
 			continue
 		}
@@ -192,7 +194,8 @@ func addressChanges(before, now []status.Address) []event.Event {
 	}
 	for _, a := range before {
 		if _, gone := was[a.Address]; gone {
-			out = append(out, event.Event{Kind: event.Address, Before: a.State, After: "unwanted", Text: fmt.Sprintf("the address %s is no longer in the file.", a.Address)})
+			out = append(out, event.Event{Kind: event.Address, Before: a.State, After: "unwanted",
+				Text: fmt.Sprintf("the VIP %s is no longer in the configuration.", a.Address)})
 		}
 	}
 	return out
@@ -231,7 +234,7 @@ func syncChanges(old, now cluster.Sync) []event.Event {
 func roleEntry(name string, e cluster.RoleChange) event.Event {
 	return event.Event{
 		Kind: event.Role, Time: e.Time, Group: e.Group, Before: string(e.From), After: string(e.To), Cause: e.Reason,
-		Text: fmt.Sprintf("%s is %s for group %s, after %s: %s.", name, e.To, e.Group, e.From, e.Reason),
+		Text: fmt.Sprintf("%s is %s for group %s (was %s): %s.", name, e.To, e.Group, e.From, e.Reason),
 	}
 }
 
@@ -250,7 +253,7 @@ func operatorFailover(group, to string, a status.FailoverResult, err error) even
 	case !a.OK:
 		e.Text = fmt.Sprintf("%s was refused: %s.", what, a.Reason)
 	default:
-		e.Text = fmt.Sprintf("%s is done: %s; no director held the addresses for %.0f ms.", what, a.Reason, 1000*a.Downtime)
+		e.Text = fmt.Sprintf("%s is done: %s; no director had the VIPs for %.0f ms.", what, a.Reason, 1000*a.Downtime)
 	}
 	return e
 }

@@ -76,16 +76,16 @@ func (m *Member) groupOf(key table.ServiceKey) (name string, ok bool) {
 // checkFailover returns an error if a group can't move because all directors hold it.
 // An empty group means all groups.
 func (m *Member) checkFailover(group string) error {
-	const withdraw = "`ipvsd withdraw` takes them from one"
+	const withdraw = "`ipvsd withdraw` removes them from one director"
 	one := false
 	for _, g := range m.cfg.Load().Groups {
 		if g.Holders == config.AllHolders && g.Name == group {
-			return fmt.Errorf("the addresses of group %s can't move, because every director has them (holders = \"all\"); %s", group, withdraw)
+			return fmt.Errorf("the VIPs of group %s can't move, because every director has them (holders = \"all\"); %s", group, withdraw)
 		}
 		one = one || g.Holders != config.AllHolders
 	}
 	if group == "" && !one {
-		return errors.New("no address can move, because every director has all of them (holders = \"all\"); " + withdraw)
+		return errors.New("no VIP can move, because every director has all of them (holders = \"all\"); " + withdraw)
 	}
 	return nil
 }

@@ -224,10 +224,10 @@ func TestVerdictOverTime(t *testing.T) {
 		}{
 			{"up", "new", 20, "unknown: web: not all real servers were checked yet"},
 			{"up", "up", 1, "yes"},
-			{"up", "down", 6, "unknown: web: no real server is up; that is new, and lb1 may not have noticed it yet"},
-			{"down", "down", 20, "unknown: web: no real server is up; no director does better"},
+			{"up", "down", 6, "unknown: web: no real server is up; this just began, and lb1 may have the same failure without knowing it yet"},
+			{"down", "down", 20, "unknown: web: no real server is up; no other director is known to serve it better"},
 			{"up", "down", 6, "unknown"},
-			{"up", "down", 2, "no: web: no real server is up; lb1 would serve it"},
+			{"up", "down", 2, "no: web: no real server is up; lb1 is ready to serve it"},
 			{"down", "up", 1, "yes"},
 		} {
 			one.Set(inputOf(t, step.one, ""))

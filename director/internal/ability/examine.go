@@ -49,7 +49,7 @@ func (k *Keeper) examineKernel(ctx context.Context, in *Input, found Obstacles) 
 	have, err := k.Kernel.ReadState(ctx)
 	for key := range in.Decision {
 		if err != nil {
-			found.Add(key.String(), core.ServesUnknown, "the kernel's table can't be read")
+			found.Add(key.String(), core.ServesUnknown, "the IPVS table can't be read")
 		} else if have[key].Live() == 0 {
 			found.Add(key.String(), core.ServesNobody, "the kernel refuses the virtual service or its real servers")
 		}

@@ -23,7 +23,7 @@ func (f *failedMoves) load(stateDir string, log *slog.Logger) {
 	f.texts, f.explained, f.dir = map[string]string{}, map[string]bool{}, stateDir
 	stored, err := state.Load[map[string]string](state.FailedMoves, stateDir)
 	if err != nil {
-		log.Warn("earlier failed moves are forgotten", "err", err)
+		log.Warn("cannot read the record of failed failovers; it is ignored", "err", err)
 	}
 	maps.Copy(f.texts, stored)
 }

@@ -29,7 +29,7 @@ func (in Input) service(group string, v *config.Virtual) core.Service {
 	case d.Waiting || sum.unchecked && why.fault:
 		s.Why = "not all real servers were checked yet"
 	case why.noWay && elected && held < sum.wait && !in.tried[key]:
-		s.Untried, s.Why = true, "its real servers don't answer, but the way to them may come with the VIP"
+		s.Untried, s.Why = true, "its real servers don't answer, but may become reachable once this director has the VIP"
 	case d.Serving:
 		s.Level, s.Why = core.ServesFallback, cmp.Or(d.Why, "no real server is up")
 	default:

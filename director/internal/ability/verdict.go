@@ -40,17 +40,19 @@ func (all directors) verdict(name string) (value, reason string) {
 	case len(own.Services) == 0:
 		return cluster.Unknown, "it has not reported yet"
 	case len(lost) > 0 && lost[0].Settled:
-		return cluster.No, fmt.Sprintf("%s: %s; %s would serve it", core.Names(lost), lost[0].Why, other)
+		return cluster.No, fmt.Sprintf("%s: %s; %s is ready to serve it", core.Names(lost), lost[0].Why, other)
 	case own.Failed != "":
 		return cluster.No, own.Failed
 	case len(lost) > 0:
-		return cluster.Unknown, fmt.Sprintf("%s: %s; that is new, and %s may not have noticed it yet", core.Names(lost), lost[0].Why, other)
+		return cluster.Unknown, fmt.Sprintf("%s: %s; this just began, and %s may have the same failure without knowing it yet",
+			core.Names(lost), lost[0].Why, other)
 	case unknown >= 0:
 		return cluster.Unknown, own.Services[unknown].Name + ": " + own.Services[unknown].Why
 	case !serves:
-		return cluster.Unknown, fmt.Sprintf("%s: %s; no director does better", own.Services[0].Name, own.Services[0].Why)
+		return cluster.Unknown, fmt.Sprintf("%s: %s; no other director is known to serve it better",
+			own.Services[0].Name, own.Services[0].Why)
 	}
-	return cluster.Yes, "its checks pass, and nothing is known against it"
+	return cluster.Yes, "its checks pass, and no problem is known"
 }
 
 // sharedProblems returns cluster.Serving.Problems. A virtual service without a healthy real server is a problem even if all

@@ -49,7 +49,7 @@ func (c *Checker) whileHeld(ctx context.Context, group, successor string) (conte
 	go func() {
 		for worker.Sleep(ctx, lookEvery) {
 			if holder := activeDirector(c.Cluster.Election(), group); holder != "" && holder != successor {
-				cancel(fmt.Errorf("the addresses have moved to %s", holder))
+				cancel(fmt.Errorf("the VIPs have moved to %s", holder))
 			}
 		}
 	}()

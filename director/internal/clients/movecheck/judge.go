@@ -156,7 +156,8 @@ func (e evidence) judge(before, after, behind tally, at []served.Destination) fa
 	udp := len(at) == 1 && at[0].UDP
 	switch {
 	case after.Failed > 0 && stopped, worse(before, after):
-		return failure{at: at, text: fmt.Sprintf("%d of %d new connections got an answer, and %s", after.Served, after.Served+after.Failed, earlier)}
+		return failure{at: at, text: fmt.Sprintf("%d of %d new connections got an answer, compared with %s",
+			after.Served, after.Served+after.Failed, earlier)}
 	case !stopped || before.moments < minMoments:
 		return failure{}
 	case behind.Served > 0 && !udp: // the former holder is a real server, too
@@ -164,7 +165,8 @@ func (e evidence) judge(before, after, behind tally, at []served.Destination) fa
 	case behind.Failed == 0 && !slices.ContainsFunc(at, e.move.forwards):
 		return failure{}
 	}
-	text := fmt.Sprintf("no client arrived for %.1f s, and %d in the %.1f s before", e.after.Length.Seconds(), before.Served, e.before.Length.Seconds())
+	text := fmt.Sprintf("no client arrived for %.1f s, compared with %d in the %.1f s before",
+		e.after.Length.Seconds(), before.Served, e.before.Length.Seconds())
 	return failure{text: text, at: at, silence: true}
 }
 
@@ -234,11 +236,12 @@ func (e evidence) seen(successor string) string {
 		parts = append(parts, fmt.Sprintf("%d of %d new connections to %s got an answer", tcp.Served, tcp.Served+tcp.Failed, successor))
 	}
 	if udp.Served > 0 {
-		parts = append(parts, fmt.Sprintf("UDP packets of %d clients arrived at %s, whose answers can't be seen", udp.Served, successor))
+		parts = append(parts, fmt.Sprintf("UDP packets of %d clients arrived at %s, but ipvsd can't see the replies", udp.Served, successor))
 	}
 	switch {
 	case len(unseen) > 0 && e.behind.All.Served+e.behind.All.Failed > 0:
-		parts = append(parts, fmt.Sprintf("clients of %s still arrive at the former director; check that they follow", unseen[0]))
+		parts = append(parts, fmt.Sprintf("clients of %s still arrive at the former director; check your hook or routing daemon",
+			unseen[0]))
 	case len(unseen) > 0:
 		parts = append(parts, fmt.Sprintf("too few clients came to judge whether %s serves %s", successor, strings.Join(unseen, ", ")))
 	}

@@ -70,7 +70,7 @@ func TestFailure(t *testing.T) {
 		want                        string
 	}{
 		{name: "served", before: steady, after: r("+", 24)},
-		{name: "all fail", before: steady, after: r("x", 24), want: "0 of 17 new connections got an answer, and 10 of 10 in the 0.5 s before"},
+		{name: "all fail", before: steady, after: r("x", 24), want: "0 of 17 new connections got an answer, compared with 10 of 10 in the 0.5 s before"},
 		{name: "one of two servers fails", before: steady, after: r("+x", 13), want: "13 of 22"},
 		{name: "it failed before, too", before: r("+x", 10), after: r("+x", 12)},
 		{name: "it failed in part, and now all do", before: r("+x", 10), after: r("x", 24), want: "0 of 17"},
@@ -84,7 +84,7 @@ func TestFailure(t *testing.T) {
 		{name: "the only client hangs", before: steady, after: "x" + silence, want: "0 of 1 new"},
 		{name: "few clients, all fail", before: r("+"+r(" ", 12), 3), after: r("x"+r(" ", 12), 5), want: "0 of 5"},
 		{name: "one client, then one failure", before: "+" + silence, after: "x" + silence},
-		{name: "silence after steady clients", before: steady, after: silence, want: "no client arrived for 1.2 s, and 10 in the 0.5 s before"},
+		{name: "silence after steady clients", before: steady, after: silence, want: "no client arrived for 1.2 s, compared with 10 in the 0.5 s before"},
 		{name: "silence after a burst", before: "BB" + r(" ", 38), after: r(" ", 70)},
 		{name: "short silence after few", before: r("+   ", 10), after: silence},
 		{name: "long silence after few", before: r("+   ", 10), after: r(" ", 42), want: "no client arrived"},
@@ -170,8 +170,8 @@ func TestSeen(t *testing.T) {
 		{"+++", "x+         ", "", "1 of 2 new connections to lb2 got an answer", false},
 		{"+x+", "x+         ", "", "1 of 2 new connections to lb2 got an answer", true},
 		{"++", "  ", "", "too few clients came to judge whether lb2 serves 192.0.2.10:80", false},
-		{"++", "  ", "x         ", "clients of 192.0.2.10:80 still arrive at the former director; check that they follow", false},
-		{"uu", "uu", "", "UDP packets of 2 clients arrived at lb2, whose answers can't be seen", true},
+		{"++", "  ", "x         ", "clients of 192.0.2.10:80 still arrive at the former director; check your hook or routing daemon", false},
+		{"uu", "uu", "", "UDP packets of 2 clients arrived at lb2, but ipvsd can't see the replies", true},
 	} {
 		if e := evidenceOf(c.before, c.after, c.behind); e.seen("lb2") != c.want || e.clean() != c.clean {
 			t.Errorf("%q, then %q: %q, clean %v; want %q", c.before, c.after, e.seen("lb2"), e.clean(), c.want)

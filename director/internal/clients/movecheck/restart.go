@@ -42,8 +42,8 @@ func (k *check) busy() bool {
 // cancelMove undoes a move without a verdict.
 func (c *Checker) cancelMove(ctx context.Context, group, successor string) Result {
 	if err := c.undo(ctx, group, successor, c.Name); err != nil {
-		return unchecked(successor, fmt.Errorf("%s is restarting, and the addresses could not go back: %v", c.Name, err))
+		return unchecked(successor, fmt.Errorf("%s is restarting, and the VIPs could not go back: %v", c.Name, err))
 	}
-	text := fmt.Sprintf("the addresses went back to %s, which had to restart before %s was seen to serve clients", c.Name, successor)
+	text := fmt.Sprintf("the VIPs went back to %s, which had to restart before %s was seen to serve clients", c.Name, successor)
 	return Result{Failed: true, Back: true, Text: text}
 }

@@ -11,20 +11,20 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/peers"
 )
 
-var errMovedOn = errors.New("they have moved meanwhile")
+var errMovedOn = errors.New("the VIPs have moved meanwhile")
 
 // takeBack undoes a move. The successor is at fault only if clients are served here again.
 func (c *Checker) takeBack(ctx context.Context, m Move, successor string, f failure) Result {
 	r := Result{Failed: true, Text: fmt.Sprintf("clients failed on %s: %s", successor, f.text)}
 	switch err := c.undo(ctx, m.group, successor, c.Name); {
 	case errors.Is(err, errMovedOn):
-		return Result{Text: fmt.Sprintf("the addresses left %s again before its clients could be judged", successor)}
+		return Result{Text: fmt.Sprintf("the VIPs left %s again before ipvsd could check that it serves clients", successor)}
 	case err != nil:
-		r.Text += fmt.Sprintf("; the addresses could not go back to %s: %v", c.Name, err)
+		r.Text += fmt.Sprintf("; the VIPs could not go back to %s: %v", c.Name, err)
 		return r
 	}
 	r.Back = true
-	r.Text += "; the addresses went back to " + c.Name
+	r.Text += "; the VIPs went back to " + c.Name
 	switch again := c.clientsAgain(ctx, m, subject{Destinations: f.at}); {
 	case again.All.Served > 0:
 		r.Text += ", which serves clients again"
@@ -34,9 +34,10 @@ func (c *Checker) takeBack(ctx context.Context, m Move, successor string, f fail
 	case f.silence && again.All.Failed == 0 && again.Share > 0:
 		err := c.undo(ctx, m.group, c.Name, successor)
 		if err == nil {
-			return Result{Text: fmt.Sprintf("clients paused, also during a short return to %s, so nothing shows whether %s serves", c.Name, successor)}
+			return Result{Text: fmt.Sprintf("clients paused, also while the VIPs were briefly back on %s, "+
+				"so it is unknown whether %s serves clients", c.Name, successor)}
 		}
-		r.Text += fmt.Sprintf(", where no client arrived either, and could not move once more: %v", err)
+		r.Text += fmt.Sprintf(", where no client arrived either, and the failover could not be repeated: %v", err)
 	default:
 		r.Text += fmt.Sprintf(", where no client was served either, so %s may not be the cause", successor)
 	}

@@ -11,8 +11,8 @@ import (
 const partSize = 16 << 10
 
 var (
-	errForgotten = errors.New("records were lost meanwhile")
-	errTooLarge  = errors.New("the table is too large for the memory limit of ipvsd")
+	errForgotten = errors.New("connection updates were lost during the transfer")
+	errTooLarge  = errors.New("the connection table is too large for the memory limit of ipvsd")
 )
 
 // Count returns what the kernel holds for some groups.

@@ -54,7 +54,8 @@ func guard() error {
 			err = netlink.FilterAdd(f)
 		}
 		if err != nil {
-			return fmt.Errorf("a user of this machine could forge connections, because lo takes no filter (it needs sch_ingress, cls_u32 and act_gact): %w", err)
+			return fmt.Errorf("a user of this machine could forge connections, because no tc filter can be added to lo "+
+				"(it needs sch_ingress, cls_u32 and act_gact): %w", err)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ const (
 )
 
 var errTranslated = errors.New("an SNAT or MASQUERADE rule changes the source of the sync messages on lo, " +
-	"and nftables can't exempt them; give that rule an -o, or run: " +
+	"and nftables can't exempt them; limit that rule to an interface with -o, or run: " +
 	"iptables -t raw -I OUTPUT -o lo -d 239.255.81.0/30 -j CT --notrack")
 
 // setNotrack adds or removes our table, and reports whether the kernel had something else. Its rules are
@@ -134,7 +134,7 @@ func (w *natWatch) keepTable() {
 	changed, err := w.setNotrack(true)
 	if err != nil {
 		if w.retryAt.IsZero() {
-			w.log.Warn("the sync messages can't be exempted from a NAT rule", "err", err)
+			w.log.Warn("cannot exempt the connection sync messages on lo from a NAT rule", "err", err)
 		}
 		w.retryAt = time.Now().Add(notrackPause)
 	}

@@ -107,7 +107,7 @@ func (r *Relay) run(ctx context.Context, s Settings) error {
 	so.close()
 	tasks.Wait()
 	if _, err := clean(isOurs); err != nil {
-		r.log.Warn("the sync daemons or their rules may be left", "err", err)
+		r.log.Warn("cleanup failed; the IPVS sync daemons or their rules may remain", "err", err)
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ var neededSysctls = []struct {
 func checkSysctls() error {
 	for _, s := range neededSysctls {
 		if value, err := s.key.Get(host.ProcSys); err == nil && !s.valid.MatchString(value) {
-			return fmt.Errorf("its kernel doesn't report all of them, because of %s; %s", s.key, s.cure)
+			return fmt.Errorf("its kernel doesn't report all connections, because of %s; %s", s.key, s.cure)
 		}
 	}
 	return nil
@@ -245,7 +245,7 @@ func (b *batch) add(message []byte) {
 	b.records = append(b.records, list[from:to]...)
 }
 
-var errNoBackup = errors.New("the kernel's backup daemon isn't running")
+var errNoBackup = errors.New("the kernel's IPVS sync daemon (backup) isn't running")
 
 // Write passes records to the kernel.
 func (r *Relay) Write(records []byte) error {

@@ -145,7 +145,8 @@ func (so *sockets) write(message []byte) error {
 		so.lost() // the master's messages have met the same firewall
 	}
 	if err != nil {
-		return errors.New("messages to the kernel's backup daemon don't arrive; let the firewall accept all packets on the interface lo")
+		return errors.New("messages to the kernel's IPVS sync daemon (backup) don't arrive; " +
+			"let the firewall accept all packets on the interface lo")
 	}
 	return nil
 }
@@ -172,7 +173,7 @@ func (so *sockets) awaitBackup() error {
 			return nil
 		}
 	}
-	return errors.New("the kernel's backup daemon doesn't read its messages")
+	return errors.New("the kernel's IPVS sync daemon (backup) doesn't read its messages")
 }
 
 // seen is what the kernel says about the sockets on both groups.

@@ -176,8 +176,9 @@ func (c *comparison) repair(ctx context.Context, f *fetch, gap compare.Gap, thei
 	switch {
 	case f.ctx.Err() != nil:
 	case missing > 0:
-		c.strike("%d connections or persistent clients of %s don't get into the kernel; look for firewall rules on lo and for "+
-			"lack of memory; a persistent client that has moved needs the end of its older connections", missing, c.in.director)
+		c.strike("%d connections or persistent clients of %s can't be added to the kernel; look for firewall rules on lo and for "+
+			"lack of memory; a persistent client that changed its real server can be added only when its older connections end",
+			missing, c.in.director)
 		c.differs(ctx, false)
 	case err == nil:
 		c.history.Accept()
@@ -215,7 +216,7 @@ func (c *comparison) agrees(f *fetch) {
 
 // differs says that it doesn't, and asks for the table again.
 func (c *comparison) differs(ctx context.Context, list bool) {
-	v := verdict(Receiving, "its kernel has fewer than that of %s, whose table is on its way again", c.in.director)
+	v := verdict(Receiving, "it has fewer connections than %s, and is receiving the connection table again", c.in.director)
 	if c.recentStrikes() >= maxStrikes {
 		v = c.reason
 	}

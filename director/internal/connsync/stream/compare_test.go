@@ -62,8 +62,8 @@ func TestSilentLosses(t *testing.T) {
 
 func TestDifferenceThatStays(t *testing.T) {
 	for want, hurt := range map[string]func(c cluster, name string){
-		"don't get into the kernel": func(c cluster, name string) { c[1].with(func() { c[1].deaf = true }); c[0].connect(name) },
-		"its kernel doesn't report": func(c cluster, name string) { c[0].add([]byte(name + "\n")) },
+		"can't be added to the kernel": func(c cluster, name string) { c[1].with(func() { c[1].deaf = true }); c[0].connect(name) },
+		"its kernel doesn't report":    func(c cluster, name string) { c[0].add([]byte(name + "\n")) },
 	} {
 		inCluster(t, 2, func(t *testing.T, c cluster) {
 			for i := range 300 {

@@ -82,7 +82,7 @@ func readFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 	}
 	size := binary.BigEndian.Uint32(head[1:])
 	if size > maxFrame {
-		return 0, nil, fmt.Errorf("a frame of %d bytes", size)
+		return 0, nil, fmt.Errorf("a frame of %d bytes is too large", size)
 	}
 	payload = make([]byte, size)
 	_, err = io.ReadFull(r, payload)

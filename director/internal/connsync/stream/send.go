@@ -82,7 +82,7 @@ func (s *Stream) Serve(director string, c net.Conn) {
 		}
 	})
 	if errors.Is(context.Cause(ctx), errSlow) {
-		s.Log.Warn("a director can't keep up with the connections, and gets the whole table again", "director", director)
+		s.Log.Warn("a director can't keep up with connection sync, and gets the whole connection table again", "director", director)
 	}
 }
 

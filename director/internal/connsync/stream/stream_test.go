@@ -309,7 +309,7 @@ func TestSlowStandby(t *testing.T) {
 
 // Each director gives the true reason, also for a problem of another one.
 func TestReasons(t *testing.T) {
-	for hurt, want := range []string{"0 can't send them: no lo", "no lo"} {
+	for hurt, want := range []string{"0 can't send its connections: no lo", "no lo"} {
 		inCluster(t, 3, func(t *testing.T, c cluster) {
 			c[hurt].mu.Lock()
 			v := c[hurt].view
