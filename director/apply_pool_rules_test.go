@@ -182,7 +182,7 @@ func TestTiersAndMinUp(t *testing.T) {
 		b.want("the backup", map[string]uint32{"192.168.0.101:80": 0, "192.168.0.102:80": 5})
 		b.checks.say(pair(web1), checker.Up, "status 200")
 		b.want("and back", map[string]uint32{"192.168.0.101:80": 3, "192.168.0.102:80": 0})
-		if !strings.Contains(b.log.String(), `-r 192.168.0.102:80 -g -w 0" reason="up: status 200; backup: 1 of the earlier tiers are up"`) {
+		if !strings.Contains(b.log.String(), `-r 192.168.0.102:80 -g -w 0" reason="up: status 200; backup, not needed: earlier tiers have 1 up"`) {
 			t.Errorf("the log:\n%s", b.log.String())
 		}
 
@@ -190,13 +190,13 @@ func TestTiersAndMinUp(t *testing.T) {
 		b.want("both", map[string]uint32{"192.168.0.101:80": 3, "192.168.0.102:80": 5})
 		b.checks.say(pair(web1), checker.Down, "status 503")
 		b.want("too few", map[string]uint32{"192.168.0.101:80": 0, "192.168.0.102:80": 0, "127.0.0.1:80": 1})
-		want := []string{"", "the fallback serves: 1 of the 2 real servers that min_up asks for are up", ""}
+		want := []string{"", "the fallback serves: too few real servers are up: 1, and min_up is 2", ""}
 		var got []string
 		v := b.virtual()
 		for _, r := range v.Reals {
 			got = append(got, r.WeightReason)
 		}
-		if diff := cmp.Diff(want, got); diff != "" || !v.Fallback || !v.Up || v.Reals[2].Reason != "1 of the 2 real servers that min_up asks for are up" {
+		if diff := cmp.Diff(want, got); diff != "" || !v.Fallback || !v.Up || v.Reals[2].Reason != "too few real servers are up: 1, and min_up is 2" {
 			t.Errorf("status %+v (-want +got):\n%s", v, diff)
 		}
 	})

@@ -16,20 +16,20 @@ func CheckPath(kernel table.Kernel) checker.PathCheck {
 		key := table.ByMark(table.FamilyOf(s.Target.Addr()), s.Mark)
 		have, err := kernel.Read(ctx, key)
 		if err != nil {
-			return fmt.Errorf("read the kernel's %s: %v", key, err)
+			return fmt.Errorf("read the IPVS service %s: %v", key, err)
 		}
 		serving := false
 		for addr, real := range have.State[key].Reals {
 			switch {
 			case real.Weight == 0:
 			case addr != s.Via:
-				return fmt.Errorf("the kernel's %s, which this check uses, forwards to %s", key, addr)
+				return fmt.Errorf("the IPVS service %s, which this check uses, forwards to %s", key, addr)
 			default:
 				serving = true
 			}
 		}
 		if !serving {
-			return fmt.Errorf("the kernel's table lacks %s, which this check uses; a director that runs with this configuration adds it", key)
+			return fmt.Errorf("the IPVS table lacks %s, which this check uses; a director that runs with this configuration adds it", key)
 		}
 		return nil
 	}

@@ -74,7 +74,7 @@ func TestCompareDirectors(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			lb2(second, 0)
 			time.Sleep(5 * time.Second)
-		}, "member: the hash tables of lb2 differ from those here: a connection may get another real server there.",
+		}, "member: the hash tables of lb2 differ from those here: a connection may get a different real server there.",
 			"member: all directors have the same hash tables again.")
 		if err := b.d.Hung(context.Background()); err != nil {
 			t.Error(err)

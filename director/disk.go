@@ -16,7 +16,7 @@ func (l *loop) retrySaves() {
 	state.Retry(dir)
 	err := state.Err(dir)
 	if err != nil && !l.unsaved {
-		l.opts.Log.Error("state not saved, a restart would begin with an older one", "err", err)
+		l.opts.Log.Error("cannot write to the state directory, a restart would lose recent changes", "err", err)
 	}
 	l.unsaved = err != nil
 }
@@ -24,7 +24,7 @@ func (l *loop) retrySaves() {
 // awaitSaved waits until an operator's request is on disk, and returns a warning if it isn't.
 func (d *Director) awaitSaved() []string {
 	if err := d.overrides.Disk.Wait(saveTimeout); err != nil {
-		return []string{fmt.Sprintf("not saved, a restart would lose it: %v", err)}
+		return []string{fmt.Sprintf("this change is not saved to disk, so a restart would lose it: %v", err)}
 	}
 	return nil
 }

@@ -254,7 +254,7 @@ func TestEndedCommandAfterReinstallAndRestart(t *testing.T) {
 		f.start("lb2", listed)
 		f.start("lb1", listed)
 		f.want(asInFile(listed))
-		if log := f.running["lb2"].log.String(); strings.Contains(log, "real server overridden") {
+		if log := f.running["lb2"].log.String(); strings.Contains(log, "real server taken out of service by an operator") {
 			f.t.Errorf("got this log of lb2, want the server never out:\n%s", log)
 		}
 	})

@@ -28,8 +28,9 @@ func lightTrackNotes(cfg *config.Config, members []cluster.Member, peers []core.
 				continue
 			}
 			t.Command, _, _ = strings.Cut(t.Command, "\x00") // arguments may hold secrets
-			notes = append(notes, fmt.Sprintf("the track %q alone never moves the group %s: with its weight of %d, another director "+
-				"needs priority %d, but the best has %d; raise the weight or that priority", t, g.Name, t.Weight, needed, best))
+			notes = append(notes, fmt.Sprintf("the tracked condition %q alone never causes a failover of group %s: with its weight of %d, "+
+				"another director needs priority %d, but the best has %d; raise the weight or that priority",
+				t, g.Name, t.Weight, needed, best))
 		}
 	}
 	return notes

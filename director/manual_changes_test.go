@@ -39,8 +39,8 @@ func TestManualZeroStays(t *testing.T) {
 		"ipvsd enable": func(b *bench) {
 			b.d.Override(b.t.Context(), override.Request{Wish: override.Enable, Real: web1.String()})
 		},
-		"the file was reloaded": func(b *bench) { b.d.Reload(b.t.Context(), webConfig(true), "SIGHUP") },
-		"it has a new verdict": func(b *bench) {
+		"the configuration was reloaded": func(b *bench) { b.d.Reload(b.t.Context(), webConfig(true), "SIGHUP") },
+		"its check result changed": func(b *bench) {
 			b.checks.say(pair(web1), checker.Down, "status 503")
 			time.Sleep(time.Second)
 			b.checks.say(pair(web1), checker.Up, "status 200")
@@ -68,7 +68,7 @@ func TestManualZeroStays(t *testing.T) {
 					t.Errorf("status: %+v", s)
 				}
 				log := b.log.String()
-				if strings.Count(log, "change of another program stays") != 1 || !strings.Contains(log, `reason="`+why) {
+				if strings.Count(log, `msg="keeping another program's change`) != 1 || !strings.Contains(log, `reason="`+why) {
 					t.Errorf("the log lacks the start or the end:\n%s", log)
 				}
 			})

@@ -81,7 +81,7 @@ func (l *loop) recordWriters(want table.State) {
 
 func (l *loop) whyFormer(v *config.Virtual, former netip.AddrPort) string {
 	pair := table.Pair{Service: v.Service.ServiceKey, Real: former}
-	why := "taken out by the file or its agent"
+	why := "taken out by the configuration or by its agent check"
 	if o, ok := l.facts.Overrides[pair]; ok {
 		why = o.Why
 	} else if s, ok := l.opts.Checks.Status(l.run.Checks[pair]); ok && !s.Last.OK {

@@ -92,12 +92,12 @@ func TestDrainWaitsForConnections(t *testing.T) {
 		}
 		a = b.ask(override.Enable, "192.168.0.101", 0)
 		b.want("enabled", map[string]uint32{real1: 3, real2: 5})
-		if len(a.Steps) != 1 || a.Reals[0].Next != "in, with weight 3" {
+		if len(a.Steps) != 1 || a.Reals[0].Next != "in service, with weight 3" {
 			t.Errorf("enable: %+v", a)
 		}
 		for _, want := range []string{
-			`msg="real server overridden" service=192.168.0.105:80/tcp real=192.168.0.101:80 state=draining cause="drain by alice`,
-			`state=drained`, `msg="override ended"`, `cause="enable by alice`,
+			`msg="real server taken out of service by an operator" service=192.168.0.105:80/tcp real=192.168.0.101:80 state=draining cause="drain by alice`,
+			`state=drained`, `msg="drain, disable or maintenance ended"`, `cause="enable by alice`,
 			`step="-d -t 192.168.0.105:80 -r 192.168.0.101:80" reason="drain by alice`,
 		} {
 			if !strings.Contains(b.log.String(), want) {
@@ -240,7 +240,7 @@ func TestLeavesTheFile(t *testing.T) {
 		less.Virtuals[0].Reals = less.Virtuals[0].Reals[:1]
 		b.d.Reload(context.Background(), less, "SIGHUP")
 		synctest.Wait()
-		if !strings.Contains(b.log.String(), `msg="override dropped: real server no longer configured"`) {
+		if !strings.Contains(b.log.String(), `msg="operator command (such as drain) dropped: real server no longer configured"`) {
 			t.Errorf("not told:\n%s", b.log.String())
 		}
 		_ = b.stop()
@@ -284,7 +284,7 @@ func TestStateNotStored(t *testing.T) {
 		}
 		a := b.ask(override.Disable, real1, 0)
 		b.want("disabled all the same", map[string]uint32{real2: 5})
-		if len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "not saved, a restart would lose it") {
+		if len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "not saved to disk, so a restart would lose it") {
 			t.Errorf("warnings: %q", a.Warnings)
 		}
 		if err := os.Remove(filepath.Join(dir, override.FileName)); err != nil {
@@ -326,7 +326,7 @@ func TestMaintenanceDir(t *testing.T) {
 			b := drained(t, kernel, cfg)
 			b.want("at the start", held)
 			s := b.state(real1)
-			if s.State != status.StateMaintenance || s.Reason != "there is a file "+file || s.Verdict != status.StateUp {
+			if s.State != status.StateMaintenance || s.Reason != "maintenance_dir has the file "+file || s.Verdict != status.StateUp {
 				t.Errorf("status: %+v", s)
 			}
 			if a := b.ask(override.Enable, real1, 0); a.Reals[0].Next != "still in maintenance: remove the file "+file {

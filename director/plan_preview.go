@@ -55,7 +55,7 @@ func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 func decodeFacts(encoded []byte) (*gate.Now, error) {
 	now := &gate.Now{Facts: decide.Facts{Verdicts: map[checker.ID]checker.State{}}} // gob leaves out empty maps
 	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(now); err != nil {
-		return nil, fmt.Errorf("read the director's facts: %v", err)
+		return nil, fmt.Errorf("read the running director's state: %v", err)
 	}
 	for key, e := range now.Hashed {
 		e.Hashed = append([]table.Hashed{}, e.Hashed...) // gob makes nil of an empty list

@@ -58,7 +58,7 @@ func TestStory(t *testing.T) {
 		b := runBench(t, ipvstest.New(), cfg)
 		if diff := cmp.Diff([]string{
 			"daemon: ipvsd  started with /etc/ipvsd/ipvsd.toml and 1 virtual service.",
-			"daemon: the kernel's table was programmed; 4 steps in the kernel.",
+			"daemon: the IPVS table was programmed; 4 steps in the kernel.",
 			"  -A -t 192.168.0.105:80 -s rr",
 			"  -a -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 1",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0",
@@ -69,12 +69,12 @@ func TestStory(t *testing.T) {
 		b.happens("first verdict", func() { b.checks.say(pair(web1), checker.Up, "status 200") },
 			"verdict: 192.168.0.101:80 of web is up: status 200; weight 0 to 3.",
 			"  -e -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3",
-			"weight: 127.0.0.1:80 of web: 192.168.0.101:80 is up; removed from the kernel's table, where it had weight 1.",
+			"weight: 127.0.0.1:80 of web: 192.168.0.101:80 is up; removed from the IPVS table, where it had weight 1.",
 			"  -e -t 192.168.0.105:80 -r 127.0.0.1:80 -g -w 0",
 			"  -d -t 192.168.0.105:80 -r 127.0.0.1:80")
 		b.happens("the last first verdict", func() { b.checks.say(pair(web2), checker.Down, "connection refused") },
 			"verdict: 192.168.0.102:80 of web is down: connection refused.",
-			"daemon: the director is ready: the kernel is programmed, and every real server has had its first verdict.")
+			"daemon: the director is ready: the IPVS table is programmed, and every real server has a check result.")
 		b.happens("nothing", func() { time.Sleep(time.Hour) })
 		b.happens("the last one goes down", func() { b.checks.say(pair(web1), checker.Down, "status 503") },
 			"verdict: 192.168.0.101:80 of web is down: status 503; weight 3 to 0.",
@@ -102,7 +102,7 @@ func TestStory(t *testing.T) {
 			"  -A -t 192.168.0.105:80 -s rr",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 0")
-		b.happens("the end", func() { _ = b.stop() }, "daemon: the director stopped; the kernel's table stays as it is.")
+		b.happens("the end", func() { _ = b.stop() }, "daemon: the director stopped; the IPVS table stays as it is.")
 	})
 }
 
@@ -129,13 +129,13 @@ func TestStoryOfPersons(t *testing.T) {
 			"operator: 192.168.0.101:80 of web is draining: drain by alice on "+host+": new kernel; weight 3 to 0.",
 			"  -e -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0")
 		b.happens("its end", func() { time.Sleep(10 * time.Second) },
-			"operator: 192.168.0.101:80 of web is drained: drain by alice on "+host+": new kernel; its connections have ended; removed from the kernel's table, where it had weight 0.",
+			"operator: 192.168.0.101:80 of web is drained: drain by alice on "+host+": new kernel; its connections have ended; removed from the IPVS table, where it had weight 0.",
 			"  -d -t 192.168.0.105:80 -r 192.168.0.101:80")
 		b.happens("enable", wish(override.Enable),
-			"operator: the override of 192.168.0.101:80 of web ended: enable by alice on "+host+": new kernel; added to the kernel's table with weight 3.",
+			"operator: the drain, disable or maintenance of 192.168.0.101:80 of web ended: enable by alice on "+host+": new kernel; added to the IPVS table with weight 3.",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3")
 		b.happens("disable", wish(override.Disable),
-			"operator: 192.168.0.101:80 of web is disabled: disable by alice on "+host+": new kernel; removed from the kernel's table, where it had weight 3.",
+			"operator: 192.168.0.101:80 of web is disabled: disable by alice on "+host+": new kernel; removed from the IPVS table, where it had weight 3.",
 			"  -e -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 0",
 			"  -d -t 192.168.0.105:80 -r 192.168.0.101:80")
 	})
@@ -149,7 +149,7 @@ func TestStoryOfReloads(t *testing.T) {
 		b.checks.say(pair(web2), checker.Up, "status 200")
 		b.happens("refused", func() {
 			b.d.RejectReload(context.Background(), errors.New("ipvsd.toml:3: unknown key\nipvsd.toml:7: no"), "SIGHUP")
-		}, "reload: the file was read again (SIGHUP) and refused for 2 errors (ipvsd.toml:3: unknown key); the previous configuration stays in use.")
+		}, "reload: the reload (SIGHUP) was refused with 2 errors (ipvsd.toml:3: unknown key); the previous configuration stays in use.")
 		if e := b.journal.Since(b.journal.Last()-1, 0)[0]; e.After != event.Refused || len(e.Details) != 2 {
 			t.Errorf("the refused reload: %+v", e)
 		}
@@ -201,7 +201,7 @@ func TestStoryOfManyIsShort(t *testing.T) {
 		}
 		b.checks.say(pair(v.Reals[0].Addr), checker.Up, "status 200")
 		got := b.story(last)
-		if len(got) > 60 || !strings.HasPrefix(got[0], "verdict: 300 real servers have new verdicts: 300 up, 0 down; 302 steps in the kernel.") {
+		if len(got) > 60 || !strings.HasPrefix(got[0], "verdict: 300 real servers changed state: 300 up, 0 down; 302 steps in the kernel.") {
 			t.Errorf("%d lines:\n%s", len(got), strings.Join(got, "\n"))
 		}
 	})
@@ -226,10 +226,10 @@ func TestStoryOfARefusingKernel(t *testing.T) {
 			time.Sleep(time.Minute)
 		},
 			"verdict: 192.168.0.101:80 of web is up: status 200.",
-			"kernel: the kernel's table differs from the desired state, retrying: 1 step of 1 failed: "+step+": "+step+": cosmic ray.",
-			"daemon: the director is ready: the kernel is programmed, and every real server has had its first verdict.")
+			"kernel: the IPVS table differs from the desired state, retrying: 1 step of 1 failed: "+step+": "+step+": cosmic ray.",
+			"daemon: the director is ready: the IPVS table is programmed, and every real server has a check result.")
 		b.happens("it takes it", func() { good.Store(true); time.Sleep(time.Minute) },
-			"kernel: the kernel's table matches the desired state again; 1 step in the kernel.",
+			"kernel: the IPVS table matches the desired state again; 1 step in the kernel.",
 			"  -e -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3")
 	})
 }

@@ -18,7 +18,7 @@ import (
 // maxListed is the maximum number of changes that a message lists.
 const maxListed = 200
 
-const rolledBack = "the trial of a file failed, and the previous file runs again"
+const rolledBack = "an unconfirmed configuration failed and was rolled back"
 
 const timeForm = "2006-01-02 15:04:05 MST"
 
@@ -248,6 +248,6 @@ func (w queuedChange) line(b *strings.Builder) {
 		fmt.Fprintf(b, "    why: %s\n", w.Reason)
 	}
 	if w.isRole() {
-		fmt.Fprintf(b, "    before: %s\n    holder at that time: %s\n", w.Role.From, cmp.Or(w.Role.Holder, "none"))
+		fmt.Fprintf(b, "    before: %s\n    active director at that time: %s\n", w.Role.From, cmp.Or(w.Role.Holder, "none"))
 	}
 }

@@ -147,7 +147,7 @@ func (q *Hooks) Run(ctx context.Context) error {
 			q.run(work, w)
 			continue
 		case ok:
-			q.log.Warn("hook not run, the director stops", "event", w.Event, "object", w.Object)
+			q.log.Warn("hook not run, the director is stopping", "event", w.Event, "object", w.Object)
 			continue
 		case ctx.Err() != nil:
 			return nil

@@ -257,7 +257,7 @@ func TestStop(t *testing.T) {
 	if took := time.Since(began); took > 20*time.Second {
 		t.Errorf("the stop took %s", took)
 	}
-	if !strings.Contains(out.String(), `"hook not run, the director stops" event=active object=late`) {
+	if !strings.Contains(out.String(), `"hook not run, the director is stopping" event=active object=late`) {
 		t.Error(out.String())
 	}
 }

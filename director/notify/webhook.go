@@ -116,7 +116,7 @@ func withoutURL(err error, timeout time.Duration) error {
 		return errors.New("the host name can't be resolved")
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return errors.New("the server's certificate has expired, is for another name, or is from a CA that this machine doesn't trust")
+		return errors.New("the server's certificate has expired, is for a different name, or is from a CA that this machine doesn't trust")
 	}
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno
@@ -125,7 +125,7 @@ func withoutURL(err error, timeout time.Duration) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no answer within %v", timeout)
 	case errors.Is(err, context.Canceled):
-		return errors.New("the director stops")
+		return errors.New("the director is stopping")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("the server closed the connection without an answer")
 	}

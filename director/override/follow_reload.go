@@ -171,10 +171,10 @@ func (b Set) inherit(from []server, p table.Pair) (Override, bool) {
 
 func (s server) warning(now server) string {
 	if s.hold.Wish == status.StateMaintenance {
-		const text = "%s is in maintenance, but %s does not apply to %s, which will get clients unless it has a file of its own"
+		const text = "%s is in maintenance, but %s does not apply to %s, which will get clients unless it has its own maintenance file"
 		return fmt.Sprintf(text, s, s.hold.File, now)
 	}
-	return fmt.Sprintf("%s is out (%s), but that does not apply to %s, which will get clients", s, s.hold.Wish, now)
+	return fmt.Sprintf("%s is out of service (%s), but that does not apply to %s, which will get clients", s, s.hold.Wish, now)
 }
 
 // follow returns the overrides for a new configuration, and logs those that end.
@@ -196,7 +196,7 @@ func (m *Manager) follow(base *config.Config) Set {
 	}
 	set, warnings := m.set.Follow(before, base)
 	for _, w := range warnings {
-		m.log.Warn("override does not follow the new configuration", "reason", w)
+		m.log.Warn("drain, disable or maintenance does not carry over to the new configuration", "reason", w)
 	}
 	return set
 }

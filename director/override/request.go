@@ -187,32 +187,32 @@ func ResultOf(s *status.Status, p table.Pair) Result {
 func nextStep(r *status.Real) string {
 	switch r.State {
 	case status.StateDraining:
-		text := fmt.Sprintf("weight 0, %s left; out when they have ended", table.Count(int(r.Active), "connection"))
+		text := fmt.Sprintf("weight 0, %s left; the drain ends when they have closed", table.Count(int(r.Active), "connection"))
 		if r.Active == 0 {
-			text = "weight 0, no connections left; out as soon as no traffic flows"
+			text = "weight 0, no connections left; the drain ends as soon as no traffic flows"
 		}
 		if r.Hold.Deadline != nil {
 			text += ", at " + ClockText(*r.Hold.Deadline) + " at the latest"
 		}
 		return text
 	case status.StateDrained, status.StateDisabled:
-		return "out until it is enabled; " + r.Reason
+		return "out of service until it is enabled; " + r.Reason
 	case status.StateMaintenance:
 		return "still in maintenance: remove the file " + r.Hold.File
 	case status.StateLeaving:
 		return r.Reason
 	case status.StateUp:
-		text := fmt.Sprintf("in, with weight %d", r.Weight)
+		text := fmt.Sprintf("in service, with weight %d", r.Weight)
 		if r.Weight == 0 && r.WeightReason != "" {
 			text += " here; " + r.WeightReason
 		}
 		return text
 	case status.StateUnchecked:
-		return fmt.Sprintf("in, with weight %d; it isn't checked", r.Weight)
+		return fmt.Sprintf("in service, with weight %d; it isn't checked", r.Weight)
 	case status.StateUnknown:
-		return "in as soon as its check succeeds; it has no verdict yet"
+		return "in service as soon as its check succeeds; it has no check result yet"
 	}
-	return fmt.Sprintf("in as soon as its check succeeds; it is %s: %s", status.StateDown, r.Reason)
+	return fmt.Sprintf("in service as soon as its check succeeds; it is %s: %s", status.StateDown, r.Reason)
 }
 
 // NewOverride returns an override with its texts and deadline in the form in

@@ -31,7 +31,7 @@ func Decide(r Rules, servers []Server, m History, now time.Time) Decision {
 	if r.Fallback && d.Up < r.need() {
 		d.Fallback, d.Why = true, "no real server is up"
 		if d.Up > 0 {
-			d.Why = fmt.Sprintf("%d of the %d real servers that min_up asks for are up", d.Up, r.need())
+			d.Why = fmt.Sprintf("too few real servers are up: %d, and min_up is %d", d.Up, r.need())
 		}
 		for i := range d.Assignments {
 			if a := &d.Assignments[i]; a.Weight > 0 {
@@ -89,7 +89,7 @@ func (r Rules) tiers(list []Assignment, servers []Server) {
 			if a := &list[i]; s.tier() > tier && a.Weight > 0 {
 				a.Weight, a.Down, a.Why = 0, a.FailOpen, ""
 				if !a.Down {
-					a.Why = fmt.Sprintf("backup: %d of the earlier tiers are up", up)
+					a.Why = fmt.Sprintf("backup, not needed: earlier tiers have %d up", up)
 				}
 			}
 		}

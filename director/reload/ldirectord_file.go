@@ -29,10 +29,10 @@ func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
 	_, err := os.Stat(r.o.File)
 	worker.Duty("config_file").Report(err)
 	if err != nil {
-		r.o.Log.Warn("the file is gone, the running configuration stays", "err", err)
+		r.o.Log.Warn("the configuration file is gone, the running configuration stays", "err", err)
 		return
 	}
-	r.o.Log.Info("the file has changed on disk", "file", r.o.File)
+	r.o.Log.Info("the configuration file has changed on disk", "file", r.o.File)
 	if r.o.Changed != nil {
 		r.o.Changed(r.running.Director.AutoReload)
 	}

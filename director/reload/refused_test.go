@@ -139,7 +139,7 @@ func TestRefusedFile(t *testing.T) {
 	onSite(t, map[string]func(*site){
 		"loads when its server passes": func(s *site) {
 			s.apply(2, "", Request{})
-			s.wants(time.Minute, 1, "loads by itself")
+			s.wants(time.Minute, 1, "is loaded automatically")
 			s.kill()
 			s.wants(3*time.Second, 2, "")
 		},
@@ -154,20 +154,20 @@ func TestRefusedFile(t *testing.T) {
 			s.apply(2, "", Request{})
 			s.wants(50*time.Minute, 1, "would stop")
 			s.restart()
-			s.wants(11*time.Minute, 1, "last accepted file")
+			s.wants(11*time.Minute, 1, "last accepted configuration")
 			s.kill()
-			s.wants(time.Minute, 1, "last accepted file")
+			s.wants(time.Minute, 1, "last accepted configuration")
 			s.restart()
-			s.wants(2*time.Minute, 1, "last accepted file")
+			s.wants(2*time.Minute, 1, "last accepted configuration")
 			s.kill(1)
-			s.wants(time.Hour, 1, "last accepted file")
+			s.wants(time.Hour, 1, "last accepted configuration")
 		},
 		"it counts later if a start finds that only it would serve": func(s *site) {
 			s.apply(2, "", Request{})
 			s.wants(2*time.Hour, 1, "would stop")
 			s.kill(1, 2)
 			s.restart()
-			s.wants(2*time.Minute, 1, "last accepted file")
+			s.wants(2*time.Minute, 1, "last accepted configuration")
 			s.kill(1)
 			s.wants(30*time.Second, 2, "")
 		},
@@ -177,9 +177,9 @@ func TestRefusedFile(t *testing.T) {
 			s.kill(1, 2)
 			s.restart()
 			s.kill(1)
-			s.wants(5*time.Second, 1, "last accepted file")
+			s.wants(5*time.Second, 1, "last accepted configuration")
 			s.kill()
-			s.wants(time.Hour, 1, "last accepted file")
+			s.wants(time.Hour, 1, "last accepted configuration")
 		},
 		"nor after an edit": func(s *site) {
 			s.apply(2, "", Request{})
@@ -192,7 +192,7 @@ func TestRefusedFile(t *testing.T) {
 			s.kill(1, 2)
 			s.restart()
 			s.restart()
-			s.wants(time.Minute, 1, "last accepted file")
+			s.wants(time.Minute, 1, "last accepted configuration")
 			s.kill(1)
 			s.wants(3*time.Second, 2, "")
 			s.kill(2)
@@ -219,7 +219,7 @@ func TestRefusedFile(t *testing.T) {
 		"also one with errors": func(s *site) {
 			s.apply(3, "wrong", Request{})
 			s.restart()
-			s.wants(time.Minute, 1, "last accepted file")
+			s.wants(time.Minute, 1, "last accepted configuration")
 		},
 		"and an included one": func(s *site) {
 			main, included := s.file, filepath.Join(filepath.Dir(s.file), "web.toml")
@@ -236,7 +236,7 @@ func TestRefusedFile(t *testing.T) {
 				_, _ = s.r.Apply(s.t.Context(), Request{})
 			}
 			s.restart()
-			s.wants(time.Minute, 1, "last accepted file")
+			s.wants(time.Minute, 1, "last accepted configuration")
 			save(3)
 			s.restart()
 			s.wants(0, 3, "")
@@ -292,7 +292,7 @@ func TestRollback(t *testing.T) {
 		"a failed trial is a problem and a notice": func(s *site) {
 			s.apply(3, "", trial)
 			s.kill(3)
-			if s.wants(2*time.Second, 1, "the trial failed: web is down"); s.notices != 1 {
+			if s.wants(2*time.Second, 1, "the unconfirmed configuration failed: web is down"); s.notices != 1 {
 				s.t.Errorf("%d notices", s.notices)
 			}
 		},
@@ -307,23 +307,23 @@ func TestRollback(t *testing.T) {
 			s.apply(1, "[http]\nlisten = \"\"\n", trial)
 			s.apply(3, "", Request{})
 			s.kill(3)
-			s.wants(2*time.Second, 1, "the trial failed")
+			s.wants(2*time.Second, 1, "the unconfirmed configuration failed")
 		},
 		"not to dead servers, also after a reboot": func(s *site) {
 			s.apply(3, "", trial)
 			s.kill(1)
-			s.wants(2*time.Minute, 3, "the file on trial stays")
+			s.wants(2*time.Minute, 3, "not rolled back, because")
 			s.stop()
 			time.Sleep(time.Hour)
 			s.restart()
-			s.wants(2*time.Second, 3, "the file on trial stays")
+			s.wants(2*time.Second, 3, "not rolled back, because")
 			s.kill()
 			s.wants(time.Minute, 1, "")
 		},
 		"confirm ends that problem": func(s *site) {
 			s.apply(3, "", trial)
 			s.kill(1)
-			s.wants(2*time.Minute, 3, "the file on trial stays")
+			s.wants(2*time.Minute, 3, "not rolled back, because")
 			if left := time.Until(s.r.State().Deadline); left < rollbackRetry-time.Second {
 				s.t.Errorf("only %v are left to confirm it", left)
 			}
@@ -333,7 +333,7 @@ func TestRollback(t *testing.T) {
 		"a further reload gets the time that it is told": func(s *site) {
 			s.apply(3, "", trial)
 			s.kill(1)
-			s.wants(2*time.Minute, 3, "the file on trial stays")
+			s.wants(2*time.Minute, 3, "not rolled back, because")
 			s.apply(3, "[http]\nlisten = \"\"\n", Request{})
 			s.wants(time.Until(s.r.State().Deadline)-time.Second, 3, "")
 			s.wants(2*time.Second, 1, "")

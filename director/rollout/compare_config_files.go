@@ -109,14 +109,15 @@ func follow(mine, theirs reload.State) (s reload.Step, missed bool) {
 func difference(mine, theirs reload.State, name string) string {
 	switch {
 	case mine.Change != "" && theirs.Change != mine.Change:
-		return fmt.Sprintf("%s does not have the file that is on trial here; it and this director will have the same one when the trial has ended", name)
+		return fmt.Sprintf("%s does not have this director's unconfirmed configuration; "+
+			"both will have the same one once it is confirmed or rolled back", name)
 	case mine.Change != "" || theirs.Change != "" || mine.File == theirs.File:
 		return ""
 	case theirs.Rejected == mine.File:
-		return fmt.Sprintf("%s has gone back to its previous file, but this director has the new one; "+
+		return fmt.Sprintf("%s has rolled back to its previous configuration, but this director has the new one; "+
 			`"ipvsd apply --all" here replaces the files of all others with it`, name)
 	case mine.Rejected == theirs.File:
-		return fmt.Sprintf("this director has gone back to its previous file, but %s has the new one; "+
+		return fmt.Sprintf("this director has rolled back to its previous configuration, but %s has the new one; "+
 			`"ipvsd apply --all" there replaces the files of all others with it`, name)
 	}
 	return ""

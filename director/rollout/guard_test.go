@@ -62,7 +62,7 @@ func TestCheckedFileExpires(t *testing.T) {
 		}
 		load(oldFile)
 		_, err := one.files.request(net.t.Context(), "lb2", reload.Step{Do: reload.Switch, Change: "c", Confirm: switchTrial})
-		if err == nil || !strings.Contains(err.Error(), "has loaded another file") {
+		if err == nil || !strings.Contains(err.Error(), "has loaded a different file") {
 			net.t.Errorf("switch: %v", err)
 		}
 		net.have("afterwards", oldFile)

@@ -24,7 +24,8 @@ func (r *Rollout) participants(ctx context.Context, s reload.Step, a *reload.Res
 		case p.Alive:
 			names = append(names, p.Name)
 		case slices.Contains(removed, p.Name):
-			a.Warnings = append(a.Warnings, "warning: the file removes "+p.Name+" from join; make sure that it is stopped, and stays so")
+			a.Warnings = append(a.Warnings,
+				"warning: the new configuration removes "+p.Name+" from join; make sure that it is stopped, and stays stopped")
 		default:
 			a.Directors = append(a.Directors, reload.DirectorResult{Name: p.Name, Error: "doesn't answer"})
 		}

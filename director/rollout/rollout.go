@@ -96,7 +96,7 @@ func (r *Rollout) repeat(ctx context.Context) {
 			return
 		case q := <-r.again:
 			if a, err := r.Apply(ctx, q); err != nil || a.Error != "" {
-				r.o.Log.Error("the real servers pass now, but apply --all failed again", "err", cmp.Or(err, errors.New(a.Error)))
+				r.o.Log.Error("the real servers pass their checks now, but apply --all failed again", "err", cmp.Or(err, errors.New(a.Error)))
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	// Members of the group ipvsd can send requests, too, but a file can name programs
 	// that the directors run.
 	if !host.IsOwner(r.o.File, q.UID) {
-		a.Error = fmt.Sprintf("apply --all: only root and the owner of %s can change the file of all directors", r.o.File)
+		a.Error = fmt.Sprintf("apply --all: only root and the owner of %s can change the configuration of all directors", r.o.File)
 		return a, nil
 	}
 	if !r.busy.TryLock() {
@@ -150,7 +150,9 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 		return a, nil
 	}
 	if len(a.Directors) > 0 {
-		a.Error = "apply --all: not all directors can be reached; nothing was changed"
+		a.Error = "apply --all: not all directors can be reached; nothing was changed\n" +
+			`to change the configuration meanwhile, edit the file and run "ipvsd apply" on each running director; ` +
+			"give the missing director the same change before it starts again"
 		return a, nil
 	}
 	c := change{Rollout: r, names: names, step: step}
@@ -171,7 +173,8 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	}
 	if a.Directors = c.all(ctx, reload.Switch, switchTrial, switchTimeout); failed(a.Directors) {
 		c.all(ctx, reload.Restore, 0, endTimeout)
-		a.Changes, a.Error = nil, fmt.Sprintf("apply --all: all directors go back to the previous file, within %v at the latest; the new one is kept as %s.rejected", switchTrial, host.SidePath(r.o.File))
+		a.Changes, a.Error = nil, fmt.Sprintf("apply --all: all directors roll back to the previous configuration within %v; "+
+			"the new one is kept as %s.rejected", switchTrial, host.SidePath(r.o.File))
 		return a, nil
 	}
 	c.addReports(&a)
@@ -215,7 +218,8 @@ func ended(directors []reload.DirectorResult) string {
 	if !failed(directors) {
 		return ""
 	}
-	return "the directors with an error use the new file on trial; they follow as soon as they reach another director, and otherwise go back to the previous file"
+	return "the directors with an error may still run the new configuration unconfirmed; " +
+		"they follow as soon as they reach another director, and otherwise roll back"
 }
 
 // Confirm ends the trial and keeps the running file, on all directors if the
@@ -226,9 +230,9 @@ func (r *Rollout) Confirm(ctx context.Context, q reload.Request) (reload.Result,
 		return r.o.Reloader.Confirm(ctx, q)
 	}
 	if time.Until(s.Deadline) < lastMoment {
-		return reload.Result{File: r.o.File, Error: "confirm: too late, the directors are going back to the previous file"}, nil
+		return reload.Result{File: r.o.File, Error: "confirm: too late, the directors are rolling back to the previous configuration"}, nil
 	}
-	return r.end(ctx, s, q, reload.Keep, "the new file is confirmed")
+	return r.end(ctx, s, q, reload.Keep, "the new configuration is confirmed")
 }
 
 // Rollback ends the trial and restores the previous file, on all directors if the
@@ -242,7 +246,7 @@ func (r *Rollout) Rollback(ctx context.Context, q reload.Request) (reload.Result
 	if a, err := r.o.Reloader.Step(context.WithoutCancel(ctx), own); err != nil || r.o.Reloader.State().Change == s.Change && a.Error != "" {
 		return a, err
 	}
-	return r.end(ctx, s, q, reload.Restore, "the previous file is loaded again")
+	return r.end(ctx, s, q, reload.Restore, "the previous configuration is loaded again")
 }
 
 func (r *Rollout) end(ctx context.Context, s reload.State, q reload.Request, do reload.Action, note string) (reload.Result, error) {

@@ -51,7 +51,7 @@ func TestDiagnose(t *testing.T) {
 		}, []string{"cluster|||cluster: another key|"}},
 		{"sync", func(s *Status) {
 			s.Cluster.Sync = cluster.Sync{Error: "no eth0", ErrorKind: "multicast"}
-		}, []string{"sync_fails|multicast||sync: no eth0|" + kindOf("sync_fails").Cure}},
+		}, []string{"sync_fails|multicast||connection sync: no eth0|" + kindOf("sync_fails").Cure}},
 		{"tracks", func(s *Status) {
 			s.Cluster.Members = []cluster.Member{{Name: "lb1", Faults: "both fail", FailedTracks: []string{"file", "ping"}}}
 		}, []string{"director_degraded|file,ping|lb1|director lb1: both fail|" + kindOf("director_degraded").Cure}},

@@ -2,7 +2,7 @@ package status
 
 import "slices"
 
-const trackingCure = "the port may be open: a full connection tracking table has the same effect, so repair that first"
+const trackingCure = "a full connection tracking table also drops connections between directors, so fix that before you check the firewall"
 
 // blameFullTracking puts a full connection tracking table first. It also drops new connections between the directors,
 // which looks like a closed port.

@@ -115,7 +115,7 @@ func (g *Gate) judgeAddresses(ctx context.Context, v *Verdict, measuring time.Du
 	}
 	machine, err := g.machine()
 	if err != nil {
-		v.Warnings = append(v.Warnings, fmt.Sprintf("whether the addresses would have a holder was not checked: %v", err))
+		v.Warnings = append(v.Warnings, fmt.Sprintf("could not check whether any director can take the VIPs: %v", err))
 		return
 	}
 	if g.cfg.Cluster == nil {
@@ -153,12 +153,12 @@ func (g *Gate) judgeAddresses(ctx context.Context, v *Verdict, measuring time.Du
 				v.Unfit = map[core.GroupID]config.Problem{}
 			}
 			text := fmt.Sprintf("no director would hold %s; on this one, %s", names(held), why)
-			v.Unfit[core.ID(group.Name)] = g.problem(g.cfg.Cluster.Line, text, "the file")
+			v.Unfit[core.ID(group.Name)] = g.problem(g.cfg.Cluster.Line, text, "the configuration")
 			v.Stakes = append(v.Stakes, texts(held)...)
 		case slices.ContainsFunc(held, func(addr netip.Addr) bool { return g.dependsOnThisDirector(addr, group.Name) }):
-			g.refuseAddresses(v, held, g.cfg.Cluster.Line, "no other director can hold %s, and this one couldn't: %s", why)
+			g.refuseAddresses(v, held, g.cfg.Cluster.Line, "no other director can take %s, and this one could not keep it: %s", why)
 		default:
-			v.Warnings = append(v.Warnings, fmt.Sprintf("with this file, this director can't hold %s: %s", names(held), why))
+			v.Warnings = append(v.Warnings, fmt.Sprintf("with this configuration, this director can't take %s: %s", names(held), why))
 		}
 	}
 }
@@ -169,7 +169,7 @@ func (g *Gate) judgeSingle(v *Verdict, machine vip.KernelState) {
 	for _, w := range member.WantedAddresses(g.cfg) {
 		held := g.held([]vip.Want{w})
 		if err := machine.Problem(w.Interface); err != nil && w.Interface != "" && len(held) > 0 && !bool(g.cfg.Director.LeaveAddresses) {
-			g.refuseAddresses(v, held, 0, "this director could no longer hold %s: %s", err)
+			g.refuseAddresses(v, held, 0, "this director could not keep %s: %s", err)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (g *Gate) dependsOnThisDirector(addr netip.Addr, group string) bool {
 }
 
 func (g *Gate) refuseAddresses(v *Verdict, addrs []netip.Addr, line int, format string, why any) {
-	v.refuse(g.problem(line, fmt.Sprintf(format, names(addrs), why), "the file"), Wait{}, texts(addrs)...)
+	v.refuse(g.problem(line, fmt.Sprintf(format, names(addrs), why), "the configuration"), Wait{}, texts(addrs)...)
 }
 
 func names(addrs []netip.Addr) string { return config.JoinNames(texts(addrs)) }
@@ -228,7 +228,7 @@ func (g *Gate) removedAddresses() (warnings []string) {
 	}
 	for _, addr := range slices.SortedFunc(maps.Keys(vips), netip.Addr.Compare) {
 		if a := vips[addr]; a.Held && a.Alone {
-			warnings = append(warnings, fmt.Sprintf("the file removes the address %s, which may have clients", addr))
+			warnings = append(warnings, fmt.Sprintf("the new configuration removes the VIP %s, which may have clients", addr))
 		}
 	}
 	return warnings

@@ -127,7 +127,7 @@ func TestSingleDirector(t *testing.T) {
 		t.Error("a mistyped interface is accepted")
 	}
 	v := judgeHolder(t, file, strings.Replace(file, ".100", ".10", 1), Question{}, nil)
-	if v.Err() != nil || !strings.Contains(fmt.Sprint(v.Warnings), "removes the address 192.0.2.100") {
+	if v.Err() != nil || !strings.Contains(fmt.Sprint(v.Warnings), "removes the VIP 192.0.2.100") {
 		t.Errorf("another address: %+v", v)
 	}
 }

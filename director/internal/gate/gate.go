@@ -159,7 +159,7 @@ func (g *Gate) removals() (warnings []string) {
 		delete(busy, g.cfg.Virtuals[i].Service.ServiceKey)
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(busy), table.ServiceKey.Compare) {
-		warnings = append(warnings, "the file removes "+label(busy[key], key)+", which had clients just now")
+		warnings = append(warnings, "the new configuration removes "+label(busy[key], key)+", which had clients just now")
 	}
 	return append(warnings, g.removedAddresses()...)
 }

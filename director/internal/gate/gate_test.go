@@ -62,7 +62,7 @@ func wordFor(v Verdict) string {
 	switch {
 	case v.Wait.Limit == time.Hour:
 		return "waits"
-	case v.Err() != nil && strings.Contains(v.Err().Error(), "ipvsd.toml:1: web would fall to its fallback"):
+	case v.Err() != nil && strings.Contains(v.Err().Error(), "ipvsd.toml:1: web would switch to its fallback"):
 		return "falls"
 	case v.Err() != nil && strings.Contains(v.Err().Error(), "ipvsd.toml:1: web would lose all"):
 		return "loses"
@@ -411,7 +411,7 @@ func TestTakeOver(t *testing.T) {
 		{"rr", []uint32{1, 1}, []string{"1:up", "2:down"}, "take out 192.0.2.2:80, because its check fails"},
 		{"rr", []uint32{1, 1}, []string{"1:up"}, "take out 192.0.2.2:80"},
 		{"sh", []uint32{1, 1}, []string{"1:up", "2:up"}, ""},
-		{"sh", []uint32{1, 3}, []string{"1:up", "2:up"}, "move clients of the scheduler sh"},
+		{"sh", []uint32{1, 3}, []string{"1:up", "2:up"}, "send clients to different real servers (scheduler sh)"},
 	} {
 		cfg := fileWithReals(t, t.TempDir(), fmt.Sprintf("scheduler = %q", c.scheduler), c.reals...)
 		kernel, service := ipvstest.New(), cfg.Virtuals[0].Service

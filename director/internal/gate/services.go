@@ -250,18 +250,18 @@ func (g *Gate) judgeServices(ctx context.Context, v *Verdict) {
 		case r.serves(s), s.Waiting && !r.needed:
 		case g.question.Force, g.onPurpose(r), g.cfg.Ldirectord != nil && (!mistaken || !r.intended.Up()):
 			if g.now.Busy[key] != "" {
-				v.Warnings = append(v.Warnings, fmt.Sprintf("%s had clients just now; with this file, %s", label(r.Name, key), s.Why))
+				v.Warnings = append(v.Warnings, fmt.Sprintf("%s had clients just now; with this configuration, %s", label(r.Name, key), s.Why))
 			}
 		case s.Up() && !mistaken:
-			v.Warnings = append(v.Warnings, g.loss(r.Name+" falls to a later tier: it loses the real servers that serve", s, failed))
+			v.Warnings = append(v.Warnings, g.loss(r.Name+" switches to its backup servers: it loses the real servers in use", s, failed))
 		case !r.needed && r.serves(g.outcome(r.Virtual, g.withWaysToCome(fresh, failed))):
-			v.Warnings = append(v.Warnings, r.Name+" is untried: its real servers don't answer, but the way to them may come with a VIP")
+			v.Warnings = append(v.Warnings, r.Name+" could not be tested: its real servers don't answer, but the route to them may come with a VIP")
 		case mistaken:
 			v.refuse(g.refusal(r, s, failed, "the check"), Wait{}, key.String())
 		case len(failed) > 0:
 			v.refuse(g.refusal(r, s, failed, "the real servers"), forServers, key.String())
 		default:
-			v.refuse(g.refusal(r, s, failed, "the file"), Wait{}, key.String())
+			v.refuse(g.refusal(r, s, failed, "the configuration"), Wait{}, key.String())
 		}
 	}
 }
@@ -293,9 +293,9 @@ func (g *Gate) onPurpose(r *risk) bool {
 }
 
 func (g *Gate) refusal(r *risk, s *decide.Service, failed []*Check, what string) config.Problem {
-	text := r.Name + " would lose all real servers that serve"
+	text := r.Name + " would lose all its working real servers"
 	if s.Fallback {
-		text = r.Name + " would fall to its fallback"
+		text = r.Name + " would switch to its fallback"
 	}
 	return g.problem(r.Line, g.loss(text, s, failed), what)
 }

@@ -34,7 +34,7 @@ func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelSta
 		if err != nil && slices.ContainsFunc(texts(added[name]), g.needs) {
 			g.refuseAddresses(v, added[name], 0, "another machine may still have %s: %v", err)
 		} else if err != nil {
-			v.Warnings = append(v.Warnings, fmt.Sprintf("whether another machine has %s was not checked: %v", names(added[name]), err))
+			v.Warnings = append(v.Warnings, fmt.Sprintf("could not check whether another machine has %s: %v", names(added[name]), err))
 		}
 		for _, a := range answers {
 			why := fmt.Sprintf("%s answers for it on %s", net.HardwareAddr(a.MAC[:]), name)
@@ -53,16 +53,16 @@ func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelSta
 func (g *Gate) refuseTaken(v *Verdict, link vip.Link, answer vip.Announcement, why string) {
 	addr := answer.Addr
 	text := fmt.Sprintf("%s belongs to another machine: %s; ", addr, why)
-	wait := Wait{For: "the other machine drops the address within a minute,", Limit: time.Minute}
+	wait := Wait{For: "the other machine releases the address within a minute,", Limit: time.Minute}
 	wait.Ends = func(ctx context.Context) error { return vip.AwaitSilence(ctx, link, answer) }
 	needed := needsMachine(g.cfg, addr) || g.question.Running != nil && needsMachine(g.question.Running, addr)
 	if needed || g.isRealServer(addr) || isGateway(addr) {
 		text += "it is a gateway, a witness or a real server"
 		wait, v.Final = Wait{}, true
 	} else {
-		text += `a real server needs "ipvsd realserver setup"`
+		text += `if that is a real server, run "ipvsd realserver setup --vip ` + addr.String() + ` --persist" there`
 	}
-	v.refuse(g.problem(0, text, "the file"), wait, addr.String())
+	v.refuse(g.problem(0, text, "the configuration"), wait, addr.String())
 }
 
 // needsMachine reports whether a file names an address as a witness or a gateway.

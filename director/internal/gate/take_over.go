@@ -16,7 +16,7 @@ import (
 func TakeOver(ctx context.Context, cfg *config.Config, kernel table.Kernel, running bool) error {
 	have, err := kernel.Read(ctx)
 	if err != nil {
-		return fmt.Errorf("read the kernel's table: %w", err)
+		return fmt.Errorf("read the IPVS table: %w", err)
 	}
 	if !running {
 		cfg = new(*cfg)
@@ -99,12 +99,12 @@ func harmOf(step table.Step, held table.Entry) string {
 	case before > 0 && after == 0:
 		return fmt.Sprintf("take out %s", step.Real.Addr)
 	case before == 0 && after > 0:
-		return fmt.Sprintf("give clients to %s, which has no weight now", step.Real.Addr)
+		return fmt.Sprintf("give clients to %s, which gets none now", step.Real.Addr)
 	case held.Service.Hashes() && before != after:
-		return fmt.Sprintf("move clients of the scheduler %s: it would give %s the weight %d instead of %d",
+		return fmt.Sprintf("send clients to different real servers (scheduler %s): it would give %s the weight %d instead of %d",
 			held.Service.Scheduler, step.Real.Addr, after, before)
 	case held.Service.Hashes() && step.Op == table.EditService:
-		return fmt.Sprintf("move clients of the scheduler %s: %s", held.Service.Scheduler, step)
+		return fmt.Sprintf("send clients to different real servers (scheduler %s): %s", held.Service.Scheduler, step)
 	}
 	return ""
 }

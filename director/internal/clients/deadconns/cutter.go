@@ -127,7 +127,8 @@ func (c *Cutter) listBefore(ctx context.Context, cuts []Cut, have table.Have) (l
 	}
 	list, err := c.list(ctx, cutDelay, pick)
 	if err != nil {
-		c.log.Warn("some clients of a real server that is cut may wait until their own timeout", "found", len(list), "err", err)
+		c.log.Warn("cannot list all connections of a removed real server, some clients may hang until they time out",
+			"found", len(list), "err", err)
 	}
 	return list
 }
@@ -149,10 +150,10 @@ func (c *Cutter) tell(ctx context.Context, cuts []Cut, list []records.Conn) {
 	if len(list) == 0 || wanted() == nil {
 		return
 	}
-	c.log.Info("telling the clients of the former writer that their connections are cut", "connections", len(list))
+	c.log.Info("resetting the client connections of the former writer", "connections", len(list))
 	c.telling.Go(func() {
 		if err := askByNextHop(ctx, list, tellEvery, wanted); err != nil && ctx.Err() == nil {
-			c.log.Warn("some clients of the former writer may wait until their own timeout", "err", err)
+			c.log.Warn("cannot reset all connections of the former writer, some clients may hang until they time out", "err", err)
 		}
 	})
 }
@@ -200,7 +201,8 @@ func (c *Cutter) reset(cut *progress, members []Member, own map[netip.Addr]bool)
 	})
 	note := sparedNote(sparedFor)
 	if note != "" && note != cut.spared {
-		c.log.Info("connections spared", "service", cut.Service.String(), "real", cut.Real.Addr.String(), "reason", note)
+		c.log.Info("some connections of a removed real server were left open",
+			"service", cut.Service.String(), "real", cut.Real.Addr.String(), "reason", note)
 	}
 	cut.spared = note
 	return left, err

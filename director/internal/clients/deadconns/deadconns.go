@@ -76,7 +76,7 @@ func (f *Finder) Run(ctx context.Context) {
 		case <-f.wake:
 		}
 		if err := f.round(ctx); err != nil && ctx.Err() == nil {
-			f.log.Warn("connections that died with a real server may count until tcp_timeout", "err", err)
+			f.log.Warn("cannot probe all old connections of a real server, IPVS may count dead ones until tcp_timeout", "err", err)
 		}
 		worker.Sleep(ctx, pause)
 	}
@@ -100,7 +100,7 @@ func (f *Finder) round(ctx context.Context) error {
 	if len(list) == 0 {
 		return incomplete
 	}
-	f.log.Info("a real server is back, asking its clients whether their connections live", "connections", len(list))
+	f.log.Info("real server is up again, probing its old clients to find dead connections", "connections", len(list))
 	stillWanted := func() *records.Filter { return f.filterFor(back, have) }
 	return errors.Join(incomplete, askByNextHop(ctx, list, askEvery, stillWanted))
 }

@@ -31,7 +31,7 @@ func askByNextHop(ctx context.Context, list []records.Conn, betweenRounds time.D
 	var asking sync.WaitGroup
 	for i, hop := range hops {
 		if i == maxHops {
-			errs[i] = fmt.Errorf("only %d neighbors are asked", maxHops)
+			errs[i] = fmt.Errorf("only the clients behind the first %d next hops are probed", maxHops)
 			break
 		}
 		for range kernelRequests {

@@ -94,5 +94,5 @@ func sparedNote(names []string) string {
 	}
 	count := table.Count(len(names), "connection")
 	slices.Sort(names)
-	return fmt.Sprintf("the cut spared %s on this machine that may belong to %s", count, strings.Join(slices.Compact(names), " or "))
+	return fmt.Sprintf("left open: %s on this machine that may belong to %s", count, strings.Join(slices.Compact(names), " or "))
 }

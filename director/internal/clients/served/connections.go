@@ -54,7 +54,7 @@ func findConnections(list conns.Entries, a arrivals, t table.Timeouts, age time.
 		if n++; n > maxLines || errors.Is(err, context.DeadlineExceeded) {
 			return l, nil
 		} else if err != nil {
-			return lookup{}, fmt.Errorf("read the kernel's connections: %w", err)
+			return lookup{}, fmt.Errorf("read the connection table: %w", err)
 		}
 		if f := (flow{e.Client, e.Virtual}); e.Protocol == table.TCP && wanted[f] && lifetime[e.State]-e.Left <= int(age.Seconds())+2 {
 			l.found[f] = connection{e.Real, e.State, e.Left}

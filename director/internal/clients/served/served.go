@@ -96,7 +96,7 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 		return nil, errPackets
 	}
 	if err != nil {
-		return w.judge.failures(), fmt.Errorf("read the kernel's counters: %w", err)
+		return w.judge.failures(), fmt.Errorf("read the IPVS counters: %w", err)
 	}
 	r.services = services()
 	if w.judge.readsTable(r, w.nextRead) {
@@ -110,7 +110,7 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 func (w *Watcher) readTable(ctx context.Context, a arrivals, since time.Time) (lookup, error) {
 	timeouts, err := w.Kernel.Timeouts(ctx)
 	if err != nil {
-		return lookup{}, fmt.Errorf("read the kernel's timeouts: %w", err)
+		return lookup{}, fmt.Errorf("read the IPVS timeouts: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxReadTime)
 	defer cancel()

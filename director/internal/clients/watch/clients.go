@@ -68,7 +68,7 @@ func (w *Watch) RunClients(ctx context.Context) {
 		worker.Duty("client_watch").Report(err)
 		if err != nil && err.Error() != logged && ctx.Err() == nil {
 			logged = err.Error()
-			w.Log.Warn("can't see whether clients are served", "err", err)
+			w.Log.Warn("cannot monitor client connections, so failing clients may go unreported", "err", err)
 		}
 		w.stuck.Store(describeStuck(cfg, clients.Stuck()))
 		w.routedAnswers.update(found)
@@ -142,7 +142,7 @@ func (w *Watch) knownCause(ctx context.Context, key table.ServiceKey, f served.F
 	}
 	if chain := firewall.TranslatingChain(f.To); chain != "" {
 		return fmt.Sprintf("address translation (DNAT) in %s takes them first, as for a port that Docker publishes. "+
-			"Remove that rule, or limit it to another address than %s (docker run -p ADDRESS:PORT:PORT)", chain, f.To.Addr())
+			"Remove that rule, or limit it to an address other than %s (docker run -p ADDRESS:PORT:PORT)", chain, f.To.Addr())
 	}
 	if have, err := w.Kernel.Read(ctx, key); err == nil && allAtThreshold(have, key) {
 		return "all real servers have reached their upper_threshold; closed connections count until they expire. " +

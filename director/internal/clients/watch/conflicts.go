@@ -32,7 +32,7 @@ func (w *Watch) RunAddresses(ctx context.Context) {
 		before := *cmp.Or(w.addressConflicts.Swap((*addressConflicts)(&now)), &addressConflicts{})
 		for _, addr := range slices.SortedFunc(maps.Keys(now), netip.Addr.Compare) {
 			if who := strings.Join(now[addr], " and "); before[addr] == nil {
-				w.Log.Error("another machine answers for an address", "address", addr, "machine", who)
+				w.Log.Error("address conflict: another machine answers for a VIP", "address", addr, "machine", who)
 				w.Journal.Record(event.Event{
 					Kind: event.Address, After: "conflict", Cause: who, Text: fmt.Sprintf("another machine answers for %s, too: %s.", addr, who),
 				})
@@ -42,7 +42,7 @@ func (w *Watch) RunAddresses(ctx context.Context) {
 			if now[addr] == nil {
 				w.Log.Info("address conflict has ended", "address", addr)
 				w.Journal.Record(event.Event{
-					Kind: event.Address, Before: "conflict", Text: fmt.Sprintf("the conflict about %s has ended.", addr),
+					Kind: event.Address, Before: "conflict", Text: fmt.Sprintf("the address conflict for %s has ended.", addr),
 				})
 			}
 		}

@@ -35,16 +35,16 @@ func Describe(key table.ServiceKey, f served.Failure, names config.RealNames) *s
 			"Otherwise rp_filter drops them, or all real servers are at their limit of connections"
 		doctor = `; run "ipvsd doctor"`
 	case f.Cause == served.NoAnswer:
-		out.Reason = fmt.Sprintf("their packets go to %s by nat, but no answers come back through this director", reals)
-		out.Repair = "most likely the answers bypass it: make it the gateway of the real servers, or set snat. " +
+		out.Reason = fmt.Sprintf("their packets go to %s by nat, but no replies come back through this director", reals)
+		out.Repair = "most likely the replies bypass this director: make it the gateway of the real servers, or set snat. " +
 			"Otherwise a firewall drops the packets"
 	case f.Cause == served.Refused:
 		out.Reason = fmt.Sprintf("their connections to %s are refused by %s", f.To, reals)
 		out.Repair = "start the server on that port, or let its firewall accept clients; let the health check use the same port"
 		doctor = ""
 	case f.Forward == table.NAT:
-		out.Reason = fmt.Sprintf("their connections go to %s by nat, and answers come back, but the handshake doesn't complete", reals)
-		out.Repair = "most likely a firewall drops the answers or what follows the SYN. Check this director's route to the clients, too"
+		out.Reason = fmt.Sprintf("their connections go to %s by nat, and replies come back, but the handshake doesn't complete", reals)
+		out.Repair = "most likely a firewall drops the replies or the packets after the SYN. Check this director's route to the clients, too"
 	default:
 		out.Reason = fmt.Sprintf("their connections to %s go to %s by %s, but the handshake doesn't complete", f.To, reals, f.Forward)
 		out.Repair = fmt.Sprintf("most likely the real server lacks the VIP %s, doesn't listen on it, drops the packets by rp_filter, "+

@@ -100,8 +100,8 @@ func (r *routedAnswers) cause(f served.Failure) string {
 	if settings == "" {
 		return ""
 	}
-	return fmt.Sprintf("this director is the gateway of the real servers, and drops their answers from the VIP. "+
-		`Give them another gateway, or run "sysctl -w%s" on each director, and add that to /etc/sysctl.d`, settings)
+	return fmt.Sprintf("this director is the gateway of the real servers, and drops their replies from the VIP. "+
+		`Give them a different gateway, or run "sysctl -w%s" on each director, and add that to /etc/sysctl.d`, settings)
 }
 
 // missingSettings returns what an interface needs to forward packets from an own address, as arguments of sysctl.

@@ -51,7 +51,7 @@ func stuckCause(v *config.Virtual, r table.Real, vip netip.Addr) (cause, cure st
 		return "If clients hang, a firewall most likely drops the packets",
 			"open the port on that server, and let this director forward to it"
 	}
-	return "If clients hang, its answers most likely bypass this director",
+	return "If clients hang, its replies most likely bypass this director",
 		`make the director the gateway of that server, as "ipvsd realserver setup -h" shows for nat, or set snat`
 }
 

@@ -88,7 +88,7 @@ func (in input) deadline(p table.Pair) time.Time {
 	return in.now.Add(in.cfg.Director.RemovalGrace)
 }
 
-const idleFallback = "fallback: a real server is up"
+const idleFallback = "fallback no longer needed: a real server is up"
 
 // whyUnconfigured returns the reason for a real server that the kernel has, and the configuration lacks.
 func (in input) whyUnconfigured(s *Service, v *config.Virtual, p table.Pair) *Reason {
@@ -100,7 +100,7 @@ func (in input) whyUnconfigured(s *Service, v *config.Virtual, p table.Pair) *Re
 	case fallback && !stays:
 		return &Reason{Rule: Gone, Why: idleFallback}
 	case real.Weight > 0:
-		return &Reason{Rule: StandIn, Why: "removed from the configuration, in service until another has its first verdict"}
+		return &Reason{Rule: StandIn, Why: "removed from the configuration, in service until another real server has a check result"}
 	case stays:
 		return &Reason{Rule: Leaving, Why: "removed from the configuration, finishing its connections", Until: in.deadline(p)}
 	case in.Verdict(p) == checker.Down:

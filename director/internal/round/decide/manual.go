@@ -23,7 +23,7 @@ func (c ManualChange) Why(p table.Pair) string {
 	} else if p.Real.IsValid() && c.Real.Weight == 0 {
 		what = "set weight 0"
 	}
-	return "another program, such as ipvsadm, " + what + "; " + end + " ends that"
+	return "another program, such as ipvsadm, " + what + "; " + end + " undoes that"
 }
 
 func (in input) keepManualChanges(s *Service, v *config.Virtual) {

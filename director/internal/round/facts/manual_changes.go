@@ -35,7 +35,7 @@ func (f *Collector) NoteManualChange(run Running, d table.Deviation, change deci
 	f.ManualChanges[pair] = change
 	why := change.Why(pair)
 	return []event.Event{{
-		Kind: event.Weight, Pair: pair, Level: slog.LevelWarn, Message: "change of another program stays", Cause: why,
+		Kind: event.Weight, Pair: pair, Level: slog.LevelWarn, Message: "keeping another program's change to the IPVS table", Cause: why,
 		Text: fmt.Sprintf("%s: %s, before: %s; %s", run.Describe(pair), d.After, d.Before, why),
 	}}
 }
@@ -47,8 +47,8 @@ func (f *Collector) EndManualChanges(run Running, why string, pairs ...table.Pai
 		if _, ok := f.ManualChanges[pair]; ok {
 			delete(f.ManualChanges, pair)
 			events = append(events, event.Event{
-				Kind: event.Weight, Pair: pair, Message: "change of another program ended", Cause: why,
-				Text: fmt.Sprintf("the change that another program made to %s ended: %s", run.Describe(pair), why),
+				Kind: event.Weight, Pair: pair, Message: "no longer keeping another program's change to the IPVS table", Cause: why,
+				Text: fmt.Sprintf("the change that another program made to %s is no longer kept: %s", run.Describe(pair), why),
 			})
 		}
 	}

@@ -56,7 +56,7 @@ type OtherDirectors struct{ Tables, Reals differing }
 
 func (o *OtherDirectors) Update(found member.Comparison, now time.Time) (events []event.Event) {
 	if o.Tables.update(found.OtherTables, now, settleTime) {
-		events = append(events, differenceEvent(o.Tables.Names, "hash tables", "a connection may get another real server there"))
+		events = append(events, differenceEvent(o.Tables.Names, "hash tables", "a connection may get a different real server there"))
 	}
 	if o.Reals.update(found.OtherReals, now, listTime) {
 		events = append(events, differenceEvent(o.Reals.Names, "discovered real servers", "their sources return different lists"))
@@ -101,7 +101,7 @@ func differenceEvent(names []string, what, effect string) event.Event {
 	e := event.Event{Kind: event.Member, After: "the same " + what, Message: "all directors have the same " + what + " again", Text: "all directors have the same " + what + " again"}
 	if len(names) > 0 {
 		others := strings.Join(names, " and ")
-		e.After, e.Level, e.Message, e.Attrs = "other "+what, slog.LevelWarn, what+" differ", []any{"directors", others}
+		e.After, e.Level, e.Message, e.Attrs = "other "+what, slog.LevelWarn, what+" differ between directors", []any{"directors", others}
 		e.Text = fmt.Sprintf("the %s of %s differ from those here: %s", what, others, effect)
 	}
 	return e

@@ -24,7 +24,7 @@ func (f *Collector) UpdateUnresponsive(run Running, now map[table.Pair]liveness.
 			events = append(events, event.Event{
 				Kind: event.Weight, Pair: pair, Time: failure.Since, After: "unresponsive", Cause: failure.Reason,
 				Level: slog.LevelWarn, Message: "real server accepts no connections",
-				Text: run.Describe(pair) + " accepts no connections, noticed between two checks: " + failure.Reason,
+				Text: run.Describe(pair) + " accepts no connections, noticed by the passive health check: " + failure.Reason,
 			})
 		}
 	}
@@ -36,7 +36,7 @@ func (f *Collector) UpdateUnresponsive(run Running, now map[table.Pair]liveness.
 		if status, _ := f.Checker.Status(run.Checks[pair]); status.Last.OK && status.Last.Start.After(before[pair].Since) {
 			what = "passes its health check"
 		} else if run.Config.Director.OnlyChecks {
-			what = "is no longer watched between two checks"
+			what = "is no longer suspended, because passive health checks are off"
 		}
 		changed = append(changed, pair)
 		events = append(events, event.Event{

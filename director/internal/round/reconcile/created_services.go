@@ -34,10 +34,10 @@ func (rc *Reconciler) LoadOwned(stateDir string) {
 	owned, unknown, err := ReadOwned(stateDir)
 	rc.Owned, rc.stateDir = owned, stateDir
 	if err != nil {
-		rc.log.Warn("record of own virtual services unreadable, only those in the configuration are managed", "err", err)
+		rc.log.Warn("cannot read which virtual services ipvsd created, managing only those in the configuration", "err", err)
 	}
 	if unknown > 0 {
-		rc.log.Warn("record of own virtual services has unreadable entries, possibly of a later version; they stay in the kernel",
+		rc.log.Warn("some saved virtual services are unreadable, possibly from a later version; they stay in the IPVS table",
 			"services", unknown)
 	}
 }

@@ -37,11 +37,11 @@ func (rec *Recorder) Sources(before, now discovery.Lists) {
 		}
 		switch {
 		case was.Failed.IsZero() && !is.Failed.IsZero():
-			e.Level, e.Message, e.After, e.Cause = slog.LevelWarn, "source of real servers fails, its last list stays in use", "failed", is.Error
+			e.Level, e.Message, e.After, e.Cause = slog.LevelWarn, "discovery source fails, its last list stays in use", "failed", is.Error
 			e.Text = fmt.Sprintf("%s: %s fails: %s; its last list with %d real servers stays in use", v.Name, source, is.Error, len(is.Servers))
 			rec.Add(e)
 		case !was.Failed.IsZero() && is.Failed.IsZero():
-			e.Level, e.Message, e.After = slog.LevelInfo, "source of real servers works again", "works"
+			e.Level, e.Message, e.After = slog.LevelInfo, "discovery source works again", "works"
 			e.Text = fmt.Sprintf("%s: %s works again", v.Name, source)
 			rec.Add(e)
 		}
@@ -56,7 +56,7 @@ func (rec *Recorder) Refused(before, refused []config.Refusal) {
 			if r.Addr.IsValid() { // otherwise the reason names the entry
 				attrs = append(attrs, "real", r.Addr.String())
 			}
-			rec.log.Warn("real server in a list can't be used", append(attrs, "source", r.Origin.Source, "reason", r.Reason)...)
+			rec.log.Warn("discovered real server can't be used", append(attrs, "source", r.Origin.Source, "reason", r.Reason)...)
 		}
 	}
 }
@@ -86,19 +86,19 @@ func (rec *Recorder) Found(previous, next *config.Config) {
 			delete(old, r.Addr)
 			switch {
 			case !ok:
-				add(r, "added", "was added by its source")
+				add(r, "added", "was added by discovery")
 			case was.Weight != r.Weight || was.Tier != r.Tier:
-				add(r, "changed", fmt.Sprintf("has weight %d and tier %d now, by its source", r.Weight, r.Tier))
+				add(r, "changed", fmt.Sprintf("has weight %d and tier %d now, set by discovery", r.Weight, r.Tier))
 			}
 		}
 		for _, addr := range slices.SortedFunc(maps.Keys(old), netip.AddrPort.Compare) {
-			add(old[addr], "removed", "left the list of its source")
+			add(old[addr], "removed", "is no longer listed by discovery")
 		}
 	}
 	if len(events) > MaxLoggedSteps {
 		rec.Add(event.Event{
-			Level: slog.LevelInfo, Message: "real servers added, changed or removed by their sources", Attrs: []any{"count", len(events)},
-			WholeRound: true, Kind: event.Discovery, Text: fmt.Sprintf("the sources of real servers added, changed or removed %d of them", len(events)),
+			Level: slog.LevelInfo, Message: "real servers added, changed or removed by discovery", Attrs: []any{"count", len(events)},
+			WholeRound: true, Kind: event.Discovery, Text: fmt.Sprintf("discovery added, changed or removed %d real servers", len(events)),
 		})
 		return
 	}

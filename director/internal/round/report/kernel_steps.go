@@ -30,7 +30,7 @@ func (rec *Recorder) Applied(f *facts.Collector, a reconcile.Applied) {
 	}
 	many := len(a.Steps) > MaxLoggedSteps
 	if many {
-		rec.log.Info("kernel steps", "count", len(a.Steps), "first", a.Steps[0].String())
+		rec.log.Info("IPVS table changes", "count", len(a.Steps), "first", a.Steps[0].String())
 	}
 	rec.steps = slices.Grow(rec.steps, len(a.Steps))
 	for i, s := range a.Steps {
@@ -42,7 +42,7 @@ func (rec *Recorder) Applied(f *facts.Collector, a reconcile.Applied) {
 			if reason = repaired[s.Pair()]; reason == "" {
 				reason = rec.stepReason(f, a, s)
 			}
-			rec.log.Log(context.Background(), level, "kernel step", "step", s.String(), "reason", reason)
+			rec.log.Log(context.Background(), level, "IPVS table change", "step", s.String(), "reason", reason)
 		}
 		rec.Step(f, a, &a.Steps[i], reason)
 		if repaired[s.Pair()] != "" {
@@ -80,7 +80,7 @@ func (rec *Recorder) stepReason(f *facts.Collector, a reconcile.Applied, s table
 	case r.Rule > decide.Pooled:
 		return r.Why
 	case f.Verdict(pair) == checker.Unknown:
-		return "no verdict yet"
+		return "no check result yet"
 	}
 	status, _ := f.Checker.Status(rec.run.Checks[pair])
 	return strings.TrimSuffix(fmt.Sprintf("%s: %s; %s", f.Verdict(pair), status.Last.Reason, r.Why), "; ")

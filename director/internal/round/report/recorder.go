@@ -124,7 +124,7 @@ func (rec *Recorder) Ready() {
 	rec.IsReady = true
 	rec.Add(event.Event{
 		Kind: event.Daemon, After: event.Ready,
-		Text: "the director is ready: the kernel is programmed, and every real server has had its first verdict",
+		Text: "the director is ready: the IPVS table is programmed, and every real server has a check result",
 	})
 }
 
@@ -202,7 +202,7 @@ func addStep(e *event.Event, t appliedStep) {
 // a weight that a pool rule changed, or a retry.
 func (rec *Recorder) recordOtherSteps(f *facts.Collector, rest []appliedStep, own map[table.Pair]*event.Event) {
 	if len(rest) > MaxLoggedSteps {
-		e := event.Event{Kind: event.Kernel, Text: "the kernel's table was updated: " + table.Count(len(rest), "step")}
+		e := event.Event{Kind: event.Kernel, Text: "the IPVS table was updated: " + table.Count(len(rest), "step")}
 		for _, t := range rest {
 			addStep(&e, t)
 		}
@@ -217,7 +217,7 @@ func (rec *Recorder) recordOtherSteps(f *facts.Collector, rest []appliedStep, ow
 				e.Cause = rec.weightCause(f, t, own)
 				e.Text = rec.run.Describe(pair) + ": " + e.Cause
 			} else {
-				e.Kind, e.Text = event.Kernel, rec.run.Describe(pair)+" was programmed: "+t.reason
+				e.Kind, e.Text = event.Kernel, rec.run.Describe(pair)+" was updated in the IPVS table: "+t.reason
 			}
 			rec.Add(e)
 			own[pair] = rec.events[len(rec.events)-1]
@@ -272,19 +272,19 @@ func (rec *Recorder) complete(f *facts.Collector, e *event.Event) event.Event {
 func weightText(c event.Change) string {
 	switch {
 	case c.After < 0:
-		return fmt.Sprintf("removed from the kernel's table, where it had weight %d", c.Before)
+		return fmt.Sprintf("removed from the IPVS table, where it had weight %d", c.Before)
 	case c.Before < 0:
-		return fmt.Sprintf("added to the kernel's table with weight %d", c.After)
+		return fmt.Sprintf("added to the IPVS table with weight %d", c.After)
 	}
 	return fmt.Sprintf("weight %d to %d", c.Before, c.After)
 }
 
 // Stop records the last journal entry of this process. clean: it was to empty the kernel's table.
 func (rec *Recorder) Stop(removed string, err error) {
-	e := event.Event{WholeRound: true, Kind: event.Daemon, After: event.Stopped, Text: "the director stopped; the kernel's table stays as it is"}
+	e := event.Event{WholeRound: true, Kind: event.Daemon, After: event.Stopped, Text: "the director stopped; the IPVS table stays as it is"}
 	switch {
 	case err != nil:
-		e.Text, e.Cause = "the director stopped; the kernel's table could not be emptied: "+err.Error(), err.Error()
+		e.Text, e.Cause = "the director stopped; the IPVS table could not be emptied: "+err.Error(), err.Error()
 	case removed != "":
 		e.Text = "the director stopped and removed " + removed
 	}
@@ -317,7 +317,8 @@ func (rec *Recorder) Reload(next *config.Config, why string) {
 // logs it.
 func (rec *Recorder) RejectedReload(err error, why string) {
 	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
-	text := fmt.Sprintf("the file was read again (%s) and refused for %s (%s); the previous configuration stays in use", why, table.Count(len(lines), "error"), lines[0])
+	text := fmt.Sprintf("the reload (%s) was refused with %s (%s); the previous configuration stays in use",
+		why, table.Count(len(lines), "error"), lines[0])
 	rec.Add(event.Event{
 		Kind: event.Reload, Before: rec.run.Config.Hash, After: event.Refused, Cause: why, Details: lines, Text: text,
 	})
@@ -334,10 +335,10 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 			level, attrs = slog.LevelWarn, append(attrs, "down", sum[checker.Down])
 		}
 		rec.Add(event.Event{
-			Level: level, Message: "real servers have new verdicts", Attrs: attrs,
+			Level: level, Message: "real servers changed state", Attrs: attrs,
 			WholeRound: true,
 			Kind:       event.Verdict,
-			Text:       fmt.Sprintf("%d real servers have new verdicts: %d up, %d down", len(news), sum[checker.Up], sum[checker.Down]),
+			Text:       fmt.Sprintf("%d real servers changed state: %d up, %d down", len(news), sum[checker.Up], sum[checker.Down]),
 		})
 		return
 	}
@@ -349,7 +350,7 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 		status, _ := f.Checker.Status(rec.run.Checks[pair])
 		now := state.String()
 		if state == checker.Up && status.State == checker.Unknown { // see facts.Collector.UpdateVerdicts
-			now = "in service unchecked"
+			now = "in service without a check result"
 		}
 		e := event.Event{
 			Pair: pair,
@@ -375,20 +376,20 @@ func (rec *Recorder) startsMany() bool { return !rec.IsReady && len(rec.run.Chec
 // the first one in a row goes into the journal.
 func (rec *Recorder) KernelError(err error, before string) {
 	if before != err.Error() {
-		rec.log.Error("kernel table differs from the desired state", "err", err)
+		rec.log.Error("IPVS table differs from the desired state", "err", err)
 	}
 	if before == "" {
 		rec.Add(event.Event{
-			Kind: event.Kernel, After: "refused", Text: fmt.Sprintf("the kernel's table differs from the desired state, retrying: %v", err),
+			Kind: event.Kernel, After: "refused", Text: fmt.Sprintf("the IPVS table differs from the desired state, retrying: %v", err),
 		})
 	}
 }
 
 func (rec *Recorder) KernelRecovered() {
 	rec.Add(event.Event{
-		Level: slog.LevelInfo, Message: "kernel table matches the desired state again",
+		Level: slog.LevelInfo, Message: "IPVS table matches the desired state again",
 		WholeRound: true,
-		Kind:       event.Kernel, Before: "refused", After: "as wanted", Text: "the kernel's table matches the desired state again",
+		Kind:       event.Kernel, Before: "refused", After: "as wanted", Text: "the IPVS table matches the desired state again",
 	})
 }
 
@@ -400,7 +401,7 @@ func (rec *Recorder) recordDrift(d table.Deviation, now time.Time) {
 		Kind: event.Drift, Time: now, Before: d.Before, After: d.After, Cause: string(d.Kind),
 		Text: fmt.Sprintf("another program changed %s in the kernel: %s became %s", rec.run.Describe(d.Pair), d.Before, d.After),
 	}
-	rec.log.Warn("another program changed the kernel's table", rec.logAttrs(&e)...)
+	rec.log.Warn("another program changed the IPVS table", rec.logAttrs(&e)...)
 	if now.Sub(rec.drifted[d.Pair]) >= driftLogInterval {
 		rec.drifted[d.Pair] = now
 		rec.Add(e)

@@ -55,7 +55,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 	held := have.State[key].Reals
 	if out.Serving && have.State != nil && have.State[key].Live() == 0 {
 		out.Serving, out.Fallback = false, false
-		out.Reason = cmp.Or(decision.Why, "the kernel's table has no real server with weight")
+		out.Reason = cmp.Or(decision.Why, "the IPVS table has no real server with a weight above 0")
 	}
 	if out.Serving && held[decision.Writer].Weight > 0 {
 		out.Writer = decision.Writer.String()
