@@ -72,7 +72,7 @@ test("a drain is shown with what is left of it", async (t) => {
   const { page, director } = await look(t, "pair");
   director.say("drain web 10.0.0.102:80 10");
   await page.locator("#drain-list li").waitFor();
-  assert.match(await text(page, "#drain-list"), /10\.0\.0\.102:80 of web[^]*77 connections left, cut in \d+ (s|min)[^]*by anna on loadb1 “new kernel”/);
+  assert.match(await text(page, "#drain-list"), /10\.0\.0\.102:80 of web[^]*77 connections left, will be cut in \d+ (s|min)[^]*by anna on loadb1 “new kernel”/);
   await page.getByRole("progressbar", { name: "drain of 10.0.0.102:80 of web" }).waitFor();
 });
 
@@ -165,7 +165,7 @@ test("two hundred virtual services", async (t) => {
   assert.match(await text(page, "#virtuals"), /service-8\b/);
   assert.equal(await page.locator("#virtuals tbody tr").count(), 1, "only the real server that was looked for");
   await page.keyboard.press("Escape");
-  await page.getByRole("radio", { name: /Wrong/ }).check();
+  await page.getByRole("radio", { name: /Unhealthy/ }).check();
   await page.waitForFunction(() => document.querySelectorAll("#virtuals .virtual").length === 1);
 });
 
@@ -216,7 +216,7 @@ test("everything is in reach of the keyboard", async (t) => {
   assert.equal(await shop.getAttribute("aria-expanded"), "false");
   await page.getByRole("table", { name: "Real servers of web" }).getByRole("row", { name: /draining 10\.0\.0\.104:443/ }).or(page.getByRole("rowheader", { name: /10\.0\.0\.104:443/ })).first().waitFor();
   await page.getByRole("img", { name: /active connections, last ten minutes: \d/ }).first().waitFor();
-  for (const name of ["Directors", "Virtual services", "Journal", "Virtual addresses", "Drains"]) {
+  for (const name of ["Directors", "Virtual services", "Event log", "VIPs", "Drains"]) {
     await page.getByRole("region", { name, exact: true }).waitFor();
   }
 });

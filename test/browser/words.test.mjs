@@ -46,35 +46,35 @@ const up = () => virtual("web", [real("up"), real("up", { address: "10.0.0.2:80"
 const cases = [
   ["all is well", status([up()]), "All 2 real servers are up.", "1 virtual service", []],
   ["one", status([virtual("web", [real("up")])]), "The real server is up.", "1 virtual service", []],
-  ["addresses only", status([], { addresses: [{ address: "192.0.2.1/24", state: "elsewhere", holder: "lb2" }] }), "The virtual address is held.", "no virtual services", []],
+  ["addresses only", status([], { addresses: [{ address: "192.0.2.1/24", state: "elsewhere", holder: "lb2" }] }), "The VIP is up.", "no virtual services", []],
   ["nothing to balance", status([]), "There are no real servers.", "0 virtual services", []],
   [
-    "one is down", status([up(), virtual("mail", [real("down"), real("up", { address: "10.0.0.2:80" })])]), "1 of 4 real servers is down.", "of mail",
+    "one is down", status([up(), virtual("mail", [real("down"), real("up", { address: "10.0.0.2:80" })])]), "1 of 4 real servers is down.", "affected: mail",
     ["bad|mail|10.0.0.1:80 is down|why"],
   ],
   [
-    "several are, of one reason", status([virtual("web", ["1", "2", "3", "4", "5", "6"].map((n) => real(n === "6" ? "up" : "down", { address: n })))]), "5 of 6 real servers are down.", "of web",
+    "several are, of one reason", status([virtual("web", ["1", "2", "3", "4", "5", "6"].map((n) => real(n === "6" ? "up" : "down", { address: n })))]), "5 of 6 real servers are down.", "affected: web",
     ["bad|web|5 real servers are down: 1, 2, 3, 4 and 1 more|why"],
   ],
   [
-    "several with names are", status([virtual("web", ["1", "2", "3"].map((n) => real(n === "3" ? "up" : "down", { address: n, name: "web" + n })))]), "2 of 3 real servers are down.", "of web",
+    "several with names are", status([virtual("web", ["1", "2", "3"].map((n) => real(n === "3" ? "up" : "down", { address: n, name: "web" + n })))]), "2 of 3 real servers are down.", "affected: web",
     ["bad|web|2 real servers are down: web1, web2|why"],
   ],
   [
-    "no real server is active", status([up(), virtual("mail", [real("down")])]), "mail has no real server that serves.", "1 of 3 real servers is down",
+    "no real server is active", status([up(), virtual("mail", [real("down")])]), "mail has no real server in service.", "1 of 3 real servers is down",
     [/^bad\|mail\|no real server is up\|new clients are refused/, "bad|mail|10.0.0.1:80 is down|why"],
   ],
   [
     "the fallback serves", status([virtual("mail", [real("down"), real("fallback", { weight: 1 })], { fallback: true }), virtual("dns", [real("down")])]),
-    "2 of 2 virtual services have no real server that serves.", "2 of 2 real servers are down",
+    "2 of 2 virtual services have no real server in service.", "2 of 2 real servers are down",
     [/^bad\|mail\|.*the fallback has the traffic/, /^bad\|dns\|no real server is up/, /^bad\|mail\|.* is down/, /^bad\|dns\|.* is down/],
   ],
-  ["held back", status([virtual("web", [real("up"), real("drained")])]), "No real server is down.", "1 held back by an operator · 1 virtual service", []],
+  ["held back", status([virtual("web", [real("up"), real("drained")])]), "No real server is down.", "1 drained, disabled or in maintenance · 1 virtual service", []],
   [
-    "the last one drains and gets no new clients", status([virtual("web", [real("draining")], { reason: "held back" })]), "web has no real server that serves.", "1 held back by an operator",
+    "the last one drains and gets no new clients", status([virtual("web", [real("draining")], { reason: "held back" })]), "web has no real server in service.", "1 drained, disabled or in maintenance",
     [/^bad\|web\|held back\|new clients are refused/],
   ],
-  ["first checks", status([virtual("web", [real("unknown")])]), "The first checks are under way.", "1 not yet known · 1 virtual service", ["warn|web|10.0.0.1:80 has no check result yet|"]],
+  ["first checks", status([virtual("web", [real("unknown")])]), "Waiting for the first health checks.", "1 not checked yet · 1 virtual service", ["warn|web|10.0.0.1:80 has no check result yet|"]],
   [
     "a refused file", status([up()], { config: { error: "line 3" } }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
     [/^warn\|this director\|the last change of the file is not in effect\|line 3; correct the file and run .ipvsd apply.$/],
@@ -93,7 +93,7 @@ const cases = [
   ],
   [
     "clients fail", status([{ ...up(), clients_fail: { since: at, reason: "no answers", cure: "set snat" } }]),
-    "Clients of web fail.", "1 virtual service", ["bad|web|clients fail|no answers; set snat"],
+    "Client connections to web fail.", "1 virtual service", ["bad|web|clients fail|no answers; set snat"],
   ],
   [
     "another machine answers, and the doctor has an error",
@@ -104,17 +104,17 @@ const cases = [
   ["a standby", status([up()], { active: false, cluster: clusterOf({}) }), "All 2 real servers are up.", "1 virtual service", []],
   [
     "no director is active", status([up()], { active: false, cluster: clusterOf({ groups: [{ ...clusterOf({}).groups[0], holder: "", reason: "only 1 of 3 directors are connected" }] }), addresses: [{ address: "192.0.2.1/24", state: "missing", since: at }] }),
-    "No director holds the addresses.", "1 virtual service",
+    "No director has the VIPs.", "1 virtual service",
     [/^bad\|.*\|group main: no director holds it\|only 1 of 3 directors are connected/, /^bad\|.*is missing/],
   ],
   [
     "a director is dead, another never came", status([up()], { cluster: clusterOf({ members: [{ name: "lb2", state: "dead", since: at, error: "no answer" }, { name: "", address: "192.0.2.5:7946", state: "absent" }, { name: "lb4", state: "left", since: at }] }) }),
     "No real server is down, but 3 things need attention.", "1 virtual service",
-    [/^warn\|.*\|director lb2 is dead\|no answer/, /^warn\|.*\|director 192.0.2.5:7946 is absent/, /^warn\|.*\|director lb4 is stopped/],
+    [/^warn\|cluster\|director lb2 is dead\|no answer/, /^warn\|cluster\|director 192.0.2.5:7946 is absent/, /^warn\|cluster\|director lb4 is stopped/],
   ],
   [
     "the agents of all real servers ask for weight 0", status([virtual("web", [real("up", { weight: 0 })], { reason: "weight 0" })]),
-    "web has no real server that serves.", "", [/^bad\|web\|weight 0\|/],
+    "web has no real server in service.", "", [/^bad\|web\|weight 0\|/],
   ],
   [
     "clients fail on the other director",
@@ -122,7 +122,7 @@ const cases = [
       active: false, cluster: clusterOf({}),
       problems: [{ code: "clients_fail", severity: "critical", director: "lb2", virtual: "web", text: "web: clients fail: why", reason: "why" }],
     }),
-    "Clients of web fail.", "1 virtual service", ["bad|web on lb2|clients fail|why"],
+    "Client connections to web fail.", "1 virtual service", ["bad|web on lb2|clients fail|why"],
   ],
 ];
 
@@ -150,7 +150,7 @@ test("only a director that is known not to serve gets a warning, with the reason
     Object.assign(new Cluster(), { members: list }).render(st);
     return [...list.children].map((row) => [row.dataset.level, row.querySelector(".fault").textContent]);
   }, status([up()], { cluster: clusterOf({ members }) }));
-  assert.deepEqual(rows, [["ok", ""], ["ok", ""], ["warn", "would not serve main: web: <b>why</b>"]]);
+  assert.deepEqual(rows, [["ok", ""], ["ok", ""], ["warn", "not ready for group main: web: <b>why</b>"]]);
 });
 
 test("a real server whose clients fail isn't green, and its name is text", async () => {

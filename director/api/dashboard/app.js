@@ -61,7 +61,7 @@ function renderSummary() {
   const mark = head.down ? head.down + " down" : head.level === "ok" ? "all up" : "attention";
   const title = mark + " – ipvsd" + (st.cluster ? " " + st.cluster.name : "");
   if (document.title !== title) document.title = title;
-  setText(at("about"), "ipvsd " + st.version + " · " + st.config.file + " · file " + st.config.hash.slice(0, 12));
+  setText(at("about"), "ipvsd " + st.version + " · " + st.config.file + " · hash " + st.config.hash.slice(0, 12));
 }
 
 function role(st) {

@@ -59,7 +59,7 @@ function holder(a, self) {
 }
 
 function syncText(c) {
-  if (!c.sync.enabled) return "Connections aren't synchronized.";
+  if (!c.sync.enabled) return "Connection sync is off.";
   if (!c.sync.running) return "Connection sync isn't running.";
   const words = { complete: "has all connections", unknown: "may lack connections" };
   const about = (m) => `${m.name} ${words[m.sync.state] ?? "lacks connections"}${m.sync.reason ? ": " + m.sync.reason : ""}.`;
@@ -82,14 +82,15 @@ class Member {
   update(m) {
     const alive = m.state === "alive";
     const active = m.single || m.active.length > 0;
-    const unserved = (m.would_serve ?? []).filter((w) => w.value === "no").map((w) => "would not serve " + w.group + ": " + w.reason);
+    const unserved = (m.would_serve ?? []).filter((w) => w.value === "no").map((w) => "not ready for group " + w.group + ": " + w.reason);
     const level = alive ? unserved.length || m.skew || m.other_hash_tables || m.error || m.faults ? "warn" : "ok" : m.state === "left" || m.state === "absent" ? "warn" : "bad";
     setAttr(this.node, "data-level", level);
     const shape = alive ? active ? "up" : "unchecked" : level === "warn" ? "unknown" : "down";
     this.badge.set(shape, level, (m.name || m.address) + (m.self && !m.single ? " (this one)" : ""));
     setText(this.role, !alive ? m.state : active ? "active" + (m.active.length ? ": " + m.active.join(", ") : "") : "standby");
     setAttr(this.role, "data-role", alive ? active ? "active" : "standby" : "gone");
-    setText(this.state, m.single ? "single director, started" : alive ? m.self ? "joined the cluster" : "alive, joined" : m.state === "absent" ? "never seen" : m.state + ", noticed");
+    setText(this.state, m.single ? "single director, started" : alive ? m.self ? "joined the cluster" : "alive, joined"
+      : m.state === "absent" ? "never seen" : (m.state === "dead" ? "unreachable" : m.state) + ", detected");
     setTime(this.since, m.state === "absent" ? 0 : m.since);
     const facts = [];
     if (m.reals?.all) facts.push("sees " + number(m.reals.up) + " of " + number(m.reals.all) + " real servers up");
@@ -97,7 +98,8 @@ class Member {
     if (m.address) facts.push(m.address);
     setLine(this.facts, facts.join(" · "));
     setLine(this.fault, [m.skew && "its configuration differs", m.other_hash_tables && "its hash tables differ",
-      m.other_real_servers && "it discovered other real servers", m.withdrawn, m.faults, m.error, ...unserved].filter(Boolean).join("; "));
+      m.other_real_servers && "it discovered different real servers", m.withdrawn, m.faults, m.error, ...unserved,
+    ].filter(Boolean).join("; "));
   }
 }
 
@@ -112,11 +114,12 @@ class Group {
   }
 
   update(g) {
-    const holder = "held by " + (g.holders?.join(", ") || g.holder || "no director");
-    setText(this.text, (this.named ? g.name + ": " : "Addresses: ") + holder + "; " + g.state + " here: " + (g.waits || g.reason) + ",");
+    const holder = "on " + (g.holders?.join(", ") || g.holder || "no director");
+    setText(this.text, (this.named ? g.name + ": " : "VIPs: ") + holder + "; state here: " + g.state + " (" + (g.waits || g.reason) + "),");
     setTime(this.since, g.since);
     const f = g.last_failover;
-    setText(this.last, f ? ". Taken over" + (f.from ? " from " + f.from : "") + " within " + Math.round((f.announced || f.address_up) * 1000) + " ms," : "");
+    setText(this.last, f ? ". Last failover" + (f.from ? " from " + f.from : "") + " took "
+      + Math.round((f.announced || f.address_up) * 1000) + " ms," : "");
     setTime(this.lastAt, f ? f.at : 0);
   }
 }

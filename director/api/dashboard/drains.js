@@ -44,7 +44,7 @@ class Drain {
     setAttr(this.bar, "aria-label", "drain of " + label(r) + " of " + v.name);
     setAttr(this.bar, "value", (this.most ? 1 - n / this.most : 1).toFixed(3));
     const deadline = Date.parse(r.hold?.deadline);
-    const end = known(deadline) ? deadline > now() ? ", cut in " + span(deadline - now()) : ", deadline reached" : ", no deadline";
+    const end = known(deadline) ? deadline > now() ? ", will be cut in " + span(deadline - now()) : ", deadline reached" : ", no deadline";
     setText(this.left, count(n, "connection") + " left" + (r.state === "leaving" ? "; removed from the configuration" : end));
     const h = r.hold;
     setLine(this.who, h ? [h.by && "by " + h.by, h.director && "on " + h.director, h.reason && "“" + h.reason + "”"].filter(Boolean).join(" ") : "");

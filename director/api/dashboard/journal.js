@@ -31,7 +31,7 @@ export class Journal {
       return words.every((w) => text.includes(w));
     });
     const filtered = this.model.entries.length > 0;
-    setLine(this.none, found.length ? "" : filtered ? "No entry matches." : "The journal is empty.");
+    setLine(this.none, found.length ? "" : filtered ? "No event matches." : "The event log is empty.");
     keyed(this.list, found.slice(0, this.limit), (e) => e.seq, () => new Entry());
     setHidden(this.older, found.length <= this.limit);
   }
@@ -52,13 +52,13 @@ class Entry {
     setText(this.kind, e.kind);
     setText(this.text, e.text);
     const { steps = [], details = [] } = e;
-    const parts = [e.cause && "cause", details.length && "details", steps.length && "kernel steps"].filter(Boolean);
+    const parts = [e.cause && "cause", details.length && "details", steps.length && "IPVS changes"].filter(Boolean);
     if (parts.length === 0) return;
     const more = el("details", {}, el("summary", {}, parts.join(", ")));
     if (e.cause) more.append(el("p", { class: "small" }, e.cause));
     for (const s of [...details, ...steps]) more.append(el("code", {}, s));
     if (e.more) more.append(el("p", { class: "small" }, "and " + e.more + " more"));
-    if (e.took) more.append(el("p", { class: "small" }, "from the cause to the last step " + (e.took / 1e6).toFixed(1) + " ms"));
+    if (e.took) more.append(el("p", { class: "small" }, "time from the cause to the last change: " + (e.took / 1e6).toFixed(1) + " ms"));
     this.node.append(more);
   }
 }

@@ -5,6 +5,10 @@ import { count, number } from "./dom.js";
 import { standing, tally } from "./model.js";
 
 const orphaned = "no_holder";
+const aboutDirector = new Set([
+  "director_lost", "director_stopped", "director_degraded", "would_not_serve", "problems_unknown",
+  "files_differ", "names_differ", "hash_tables_differ", "lists_differ",
+]); // their text names the director
 const rank = { critical: 0, warning: 1, info: 2 };
 
 export function problems(st) {
@@ -31,7 +35,8 @@ function line(st, key, group) {
   if (group.length > 1) what = group.length + " real servers are down: " + some(group.map((q) => realName(st, q)));
   let why = [p.reason, p.code === "real_down" ? "" : p.cure].filter(Boolean);
   if (!what) [what, ...why] = why;
-  const place = p.virtual ?? (elsewhere ? p.director : "this director");
+  let place = p.virtual ?? (elsewhere ? p.director : "this director");
+  if (aboutDirector.has(p.code)) place = elsewhere ? "cluster, as " + p.director + " sees it" : "cluster";
   return {
     key, code: p.code, severity: p.severity, virtual: p.virtual, since: group.at(-1).since, what, why: why.join("; "),
     level: p.severity === "critical" || p.code === "real_down" ? "bad" : "warn",
@@ -60,29 +65,31 @@ export function headline(st, list) {
   }
   const facts = [];
   if (lost.length && down) facts.push(number(down) + " of " + count(all, "real server") + (down === 1 ? " is down" : " are down"));
-  else if (hit.length) facts.push("of " + some(hit));
-  if (unknown) facts.push(number(unknown) + " not yet known");
-  if (held) facts.push(number(held) + " held back by an operator");
+  else if (hit.length) facts.push("affected: " + some(hit));
+  if (unknown) facts.push(number(unknown) + " not checked yet");
+  if (held) facts.push(number(held) + " drained, disabled or in maintenance");
   const onlyAddresses = st.virtuals.length === 0 && st.addresses.length > 0;
   if (onlyAddresses) facts.push("no virtual services");
   else if (lost.length === 0 && down === 0) facts.push(count(st.virtuals.length, "virtual service"));
   const sub = facts.join(" · ");
   const bad = list.some((t) => t.level === "bad");
   const level = bad ? "bad" : list.length ? "warn" : "ok";
-  if (list.some((t) => t.code === orphaned)) return { text: "No director holds the addresses.", sub, level, down };
-  if (lost.length === 1) return { text: lost[0] + " has no real server that serves.", sub, level, down };
-  if (lost.length) return { text: number(lost.length) + " of " + number(st.virtuals.length) + " virtual services have no real server that serves.", sub, level, down };
+  if (list.some((t) => t.code === orphaned)) return { text: "No director has the VIPs.", sub, level, down };
+  if (lost.length === 1) return { text: lost[0] + " has no real server in service.", sub, level, down };
+  if (lost.length) return { text: number(lost.length) + " of " + number(st.virtuals.length)
+    + " virtual services have no real server in service.", sub, level, down };
   const failing = [...new Set(list.filter((t) => t.code === "clients_fail").map((t) => t.virtual))];
-  if (failing.length) return { text: "Clients of " + some(failing) + " fail.", sub, level, down };
+  if (failing.length) return { text: "Client connections to " + some(failing) + " fail.", sub, level, down };
   if (down) return { text: number(down) + " of " + count(all, "real server") + (down === 1 ? " is down." : " are down."), sub, level, down };
   const rest = list.length; // as many as there are rows below
   if (onlyAddresses) {
-    const text = st.addresses.length === 1 ? "The virtual address is held" : "All " + number(st.addresses.length) + " virtual addresses are held";
+    const text = st.addresses.length === 1 ? "The VIP is up" : "All " + number(st.addresses.length) + " VIPs are up";
     const missing = st.addresses.some((a) => a.state === "missing");
-    return { text: missing ? "A virtual address is missing." : rest ? text + ", but " + count(rest, "thing needs", "things need") + " attention." : text + ".", sub, level, down };
+    return { text: missing ? "A VIP is missing."
+      : rest ? text + ", but " + count(rest, "thing needs", "things need") + " attention." : text + ".", sub, level, down };
   }
   if (all === 0) return { text: "There are no real servers.", sub, level, down };
-  if (unknown) return { text: "The first checks are under way.", sub, level, down };
+  if (unknown) return { text: "Waiting for the first health checks.", sub, level, down };
   const well = held || list.length ? "No real server is down" : all === 1 ? "The real server is up" : "All " + number(all) + " real servers are up";
   return { text: rest ? well + ", but " + count(rest, "thing needs", "things need") + " attention." : well + ".", sub, level, down };
 }

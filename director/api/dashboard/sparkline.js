@@ -9,7 +9,8 @@ export class Sparkline {
     this.area = svg("path", { class: "area" });
     this.line = svg("path", { class: "line" });
     this.title = svg("title", {});
-    this.node = svg("svg", { class: "spark", viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": "no figures yet" }, this.title, this.area, this.line);
+    this.node = svg("svg", { class: "spark", viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none",
+      role: "img", "aria-label": "no data yet" }, this.title, this.area, this.line);
   }
 
   // draw shows counts at times (ms). null is a gap.
@@ -22,7 +23,7 @@ export class Sparkline {
       most = Math.max(most, c);
       last = c;
     }
-    const label = least === Infinity ? "no figures yet"
+    const label = least === Infinity ? "no data yet"
       : `${what}, last ten minutes: ${number(least)} to ${number(most)}, now ${number(last)}`;
     setAttr(this.node, "aria-label", label);
     setText(this.title, label);
