@@ -122,7 +122,8 @@ func TestControlKeepsWhatIsNoSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := listenOn(path)
-	if err == nil || err.Error() != fmt.Sprintf("control socket: %s exists and is not a socket; remove it, or choose another path with --socket", path) {
+	if err == nil || err.Error() != fmt.Sprintf("control socket: %s exists and is not a socket; "+
+		"remove it, or choose a different path with --socket", path) {
 		t.Errorf("error %v", err)
 	}
 	if data, err := os.ReadFile(path); err != nil || string(data) != "data" {

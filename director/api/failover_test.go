@@ -22,7 +22,7 @@ func TestLosslessFailover(t *testing.T) {
 	for want, register := range map[string]func(*http.ServeMux){
 		"lossless is true": Commands{Failover: failover, Move: move}.Register,
 		"can't check":      Commands{Failover: failover}.Register,
-		"is alone":         Commands{}.Register,
+		"not in a cluster": Commands{}.Register,
 		"earlier release":  func(mux *http.ServeMux) { mux.Handle("POST /v1/failover", handleJSON(move)) },
 	} {
 		socket := t.TempDir() + "/ipvsd.sock"

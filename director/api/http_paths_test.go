@@ -43,11 +43,12 @@ func TestPages(t *testing.T) {
 		{"ready", "GET", "/readyz", well, 200, "ready\n"},
 		{
 			"not ready", "GET", "/readyz", &fakeSource{status: waiting}, 503,
-			"not ready: the kernel isn't programmed yet; " + strings.Repeat("no verdict yet on 10.0.0.1:80 of web; ", 5) + "and on 6 more real servers\n",
+			"not ready: the IPVS table isn't set up yet; " +
+				strings.Repeat("no check result yet for 10.0.0.1:80 of web; ", 5) + "and for 6 more real servers\n",
 		},
 		{
 			"not ready for an error", "GET", "/readyz", &fakeSource{status: status.Status{Kernel: status.Kernel{Error: "no module ip_vs"}}}, 503,
-			"not ready: the kernel isn't programmed: no module ip_vs\n",
+			"not ready: the IPVS table isn't set up: no module ip_vs\n",
 		},
 		{"ready meanwhile", "GET", "/readyz", &fakeSource{status: status.Status{Kernel: status.Kernel{Programmed: true}}}, 503, "not ready: ready now; ask again\n"},
 		{"active", "GET", "/active", well, 200, "active\n"},
@@ -291,12 +292,13 @@ func TestJournal(t *testing.T) {
 
 func TestJournalRefuses(t *testing.T) {
 	for query, want := range map[string]string{
-		"?after=x":     "after=x: must be the number of an entry\n",
-		"?after=-1":    "after=-1: must be the number of an entry\n",
-		"?limit=0":     "limit=0: must be a number from 1 to 1000\n",
-		"?limit=1001":  "limit=1001: must be a number from 1 to 1000\n",
-		"?kind=drifts": "kind=drifts: there are verdict, weight, virtual, operator, reload, role, failover, member, address, sync, drift, kernel, daemon, discovery, clients\n",
-		"?reals=a":     "unknown parameter \"reals\"; there are after, limit, real, virtual and kind\n",
+		"?after=x":    "after=x: must be the sequence number of an event\n",
+		"?after=-1":   "after=-1: must be the sequence number of an event\n",
+		"?limit=0":    "limit=0: must be a number from 1 to 1000\n",
+		"?limit=1001": "limit=1001: must be a number from 1 to 1000\n",
+		"?kind=drifts": "kind=drifts: must be one of verdict, weight, virtual, operator, reload, role, failover, " +
+			"member, address, sync, drift, kernel, daemon, discovery, clients\n",
+		"?reals=a": "unknown parameter \"reals\"; valid parameters are after, limit, real, virtual and kind\n",
 	} {
 		rec := httptest.NewRecorder()
 		newHandlers(&fakeSource{}, NewMetrics(""), quiet()).public().ServeHTTP(rec, httptest.NewRequest("GET", "/api/v1/journal"+query, nil))

@@ -94,15 +94,15 @@ func (w *httpServer) open(addr string) (endpoint, error) {
 	hint := ""
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		hint = "; is another ipvsd running? Otherwise set [http] listen"
+		hint = "; is another ipvsd running? Otherwise set [http] listen to a free port"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		hint = "; no interface has this address, set [http] listen"
+		hint = "; no interface has this address, change [http] listen"
 		at, _ := netip.ParseAddrPort(addr)
 		if vrf, _ := host.VRFWith(at.Addr(), nil); vrf.Name != "" {
 			hint = "; this address is in the VRF " + vrf.Name + ", set [http] listen to all addresses and net.ipv4.tcp_l3mdev_accept to 1"
 		}
 	case errors.Is(err, syscall.EACCES):
-		hint = "; ports below 1024 need CAP_NET_BIND_SERVICE, set [http] listen"
+		hint = "; ports below 1024 need CAP_NET_BIND_SERVICE, set [http] listen to a higher port"
 	}
 	return endpoint{addr: addr}, fmt.Errorf("listen on %s: %w%s", addr, cause(err), hint)
 }

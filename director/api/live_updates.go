@@ -73,7 +73,7 @@ func (p *handlers) events(w http.ResponseWriter, r *http.Request) {
 	watcher := p.feed.watch(r.Context(), seen)
 	if watcher == nil {
 		h.Set("Retry-After", "5")
-		http.Error(w, fmt.Sprintf("busy: %d clients are watching", maxWatchers), http.StatusServiceUnavailable)
+		http.Error(w, fmt.Sprintf("busy: %d clients already receive live updates", maxWatchers), http.StatusServiceUnavailable)
 		return
 	}
 	subscribed := true

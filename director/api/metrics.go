@@ -31,7 +31,7 @@ func NewMetrics(version string) *Metrics {
 		durations: &checkDurations{of: map[string]*histogram{}},
 		scrapeErrors: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "ipvsd_scrape_errors_total",
-			Help: "Incomplete scrapes: the kernel's table could not be read, or the client disconnected.",
+			Help: "Incomplete scrapes: the IPVS table could not be read, or the client disconnected.",
 		}),
 		failovers: newFailovers(),
 	}
@@ -134,7 +134,8 @@ var virtualFamilies = []family[status.Virtual]{
 	},
 	{
 		"ipvsd_virtual_clients_failing", gauge,
-		"1 while connections of clients arrive at this director but don't complete or get no answers, although real servers are in service.", nil,
+		"1 while connections of clients arrive at this director but don't complete or get no replies, although " +
+			"real servers are in service.", nil,
 		func(v *status.Virtual) uint64 { return boolValue(v.ClientsFail != nil) },
 	},
 	{
@@ -142,19 +143,23 @@ var virtualFamilies = []family[status.Virtual]{
 		func(v *status.Virtual) uint64 { return boolValue(v.FailOpen != "") },
 	},
 	{
-		"ipvsd_virtual_exclusive", gauge, "1 if one real server at a time has the connections of the virtual service. No value otherwise.",
+		"ipvsd_virtual_exclusive", gauge,
+		"1 if the virtual service has exclusive = true: only one real server at a time gets connections. No value otherwise.",
 		func(_ *status.Status, v *status.Virtual) bool { return v.Exclusive }, func(*status.Virtual) uint64 { return 1 },
 	},
 	{
-		"ipvsd_discovery_real_servers", gauge, "Real servers in the latest usable list of the virtual service's source.", discovers,
+		"ipvsd_discovery_real_servers", gauge,
+		"Real servers in the latest usable list from the virtual service's discovery source.", discovers,
 		func(v *status.Virtual) uint64 { return uint64(v.Discovery.Servers) },
 	},
 	{
-		"ipvsd_discovery_failing", gauge, "1 while the virtual service's source of real servers fails or lists none, so that its latest usable list stays in use.", discovers,
+		"ipvsd_discovery_failing", gauge,
+		"1 while the virtual service's discovery source fails or lists no real server; its latest usable list stays in use.", discovers,
 		func(v *status.Virtual) uint64 { return boolValue(v.Discovery.Error != "") },
 	},
 	{
-		"ipvsd_discovery_vanished", gauge, "Real servers that stay for a minute, because more than half of the list vanished at once.", discovers,
+		"ipvsd_discovery_vanished", gauge,
+		"Real servers that are kept for a minute, because more than half of the discovered list vanished at once.", discovers,
 		func(v *status.Virtual) uint64 { return uint64(v.Discovery.Held) },
 	},
 	{
@@ -175,7 +180,8 @@ var virtualFamilies = []family[status.Virtual]{
 		func(v *status.Virtual) uint64 { return v.Counters.PacketsIn },
 	},
 	{
-		"ipvsd_virtual_packets_out_total", counter, "Packets from real servers to clients that passed the director; always 0 with dr and tun.", kernelRead,
+		"ipvsd_virtual_packets_out_total", counter,
+		"Packets from real servers to clients, through the director; always 0 with dr and tun.", kernelRead,
 		func(v *status.Virtual) uint64 { return v.Counters.PacketsOut },
 	},
 	{
@@ -183,7 +189,8 @@ var virtualFamilies = []family[status.Virtual]{
 		func(v *status.Virtual) uint64 { return v.Counters.BytesIn },
 	},
 	{
-		"ipvsd_virtual_bytes_out_total", counter, "Bytes from real servers to clients that passed the director; always 0 with dr and tun.", kernelRead,
+		"ipvsd_virtual_bytes_out_total", counter,
+		"Bytes from real servers to clients, through the director; always 0 with dr and tun.", kernelRead,
 		func(v *status.Virtual) uint64 { return v.Counters.BytesOut },
 	},
 }
@@ -230,7 +237,9 @@ var realFamilies = []family[status.Real]{
 		func(r *status.Real) uint64 { return seconds(r.Since) },
 	},
 	{
-		"ipvsd_certificate_expiry_timestamp_seconds", gauge, "When the certificate that the last health check got expires, or one that it depends on, in Unix time. No value if the check sees no certificate.",
+		"ipvsd_certificate_expiry_timestamp_seconds", gauge,
+		"Earliest expiry in the certificate chain that the last health check got, in Unix time. No value if the " +
+			"check sees no certificate.",
 		func(_ *status.Status, r *status.Real) bool { return r.Check.CertUntil != nil },
 		func(r *status.Real) uint64 { return seconds(*r.Check.CertUntil) },
 	},
@@ -240,7 +249,8 @@ var realFamilies = []family[status.Real]{
 // table.
 var kernelFamilies = []family[status.Real]{
 	{
-		"ipvsd_real_server_weight", gauge, "The real server's current weight in the kernel; 0 if it is quiescent or not in the kernel's table.", nil,
+		"ipvsd_real_server_weight", gauge,
+		"The real server's current weight in the kernel; 0 if it is quiescent or not in the IPVS table.", nil,
 		func(r *status.Real) uint64 { return uint64(r.Weight) },
 	},
 	{
@@ -248,27 +258,33 @@ var kernelFamilies = []family[status.Real]{
 		func(r *status.Real) uint64 { return uint64(r.Active) },
 	},
 	{
-		"ipvsd_real_server_inactive_connections", gauge, "Connections to the real server that aren't established: opening, closing, or without states as in UDP.", nil,
+		"ipvsd_real_server_inactive_connections", gauge,
+		"Connections to the real server that don't count as active: closing or closed ones, and all UDP flows.", nil,
 		func(r *status.Real) uint64 { return uint64(r.Inactive) },
 	},
 	{
-		"ipvsd_real_server_connections_total", counter, "Connections that the kernel scheduled to the real server since it was added to the table.", inKernel,
+		"ipvsd_real_server_connections_total", counter,
+		"Connections that the kernel scheduled to the real server since it was added to the IPVS table.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.Connections },
 	},
 	{
-		"ipvsd_real_server_packets_in_total", counter, "Packets from clients to the real server since it was added to the table.", inKernel,
+		"ipvsd_real_server_packets_in_total", counter,
+		"Packets from clients to the real server since it was added to the IPVS table.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.PacketsIn },
 	},
 	{
-		"ipvsd_real_server_packets_out_total", counter, "Packets from the real server to clients that passed the director; always 0 with dr and tun.", inKernel,
+		"ipvsd_real_server_packets_out_total", counter,
+		"Packets from the real server to clients, through the director; always 0 with dr and tun.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.PacketsOut },
 	},
 	{
-		"ipvsd_real_server_bytes_in_total", counter, "Bytes from clients to the real server since it was added to the table.", inKernel,
+		"ipvsd_real_server_bytes_in_total", counter,
+		"Bytes from clients to the real server since it was added to the IPVS table.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.BytesIn },
 	},
 	{
-		"ipvsd_real_server_bytes_out_total", counter, "Bytes from the real server to clients that passed the director; always 0 with dr and tun.", inKernel,
+		"ipvsd_real_server_bytes_out_total", counter,
+		"Bytes from the real server to clients, through the director; always 0 with dr and tun.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.BytesOut },
 	},
 }

@@ -25,13 +25,18 @@ func (e *exposition) cluster(c *cluster.Status) {
 		tables = tables || c.Members[i].OtherHashTables
 		reals = reals || c.Members[i].OtherRealServers
 	}
-	e.byLabel("ipvsd_cluster_members", gauge, "Directors of the cluster as this one sees them, itself included, by state: alive, silent (no recent advert), suspect, dead, left (shut down), absent (configured, never seen).", "state", members,
+	e.byLabel("ipvsd_cluster_members", gauge,
+		"Directors of the cluster as this one sees them, itself included, by state: alive, silent (no recent advert), "+
+			"suspect, dead (unreachable), left (shut down), absent (configured, never seen).", "state", members,
 		"absent", "alive", "dead", "left", "silent", "suspect")
-	e.byLabel("ipvsd_cluster_transitions_total", counter, "State changes of this director, counted for each group of addresses, by new state.", "to", c.Transitions,
+	e.byLabel("ipvsd_cluster_transitions_total", counter,
+		"State changes of this director, counted for each group of VIPs, by new state.", "to", c.Transitions,
 		"active", "candidate", "fault", "init", "releasing", "standby", "suspect", "voting")
 
 	const active = "ipvsd_cluster_group_active"
-	e.family(active, gauge, "1 if this director holds the group's addresses, 0 if not. The sum over all directors should be 1, except for groups with holders = \"all\", which have the label holders=\"all\".")
+	e.family(active, gauge,
+		"1 if this director is active for the group, 0 if not. The sum over all directors should be 1, except for groups with "+
+			"holders = \"all\", which have the label holders=\"all\".")
 	for i := range c.Groups {
 		labels := []string{formatLabel("group", c.Groups[i].Name)}
 		if c.Groups[i].Shared() {
@@ -39,18 +44,25 @@ func (e *exposition) cluster(c *cluster.Status) {
 		}
 		e.sample(active, boolValue(c.Groups[i].Active()), labels...)
 	}
-	e.single("ipvsd_cluster_config_skew", gauge, "1 if another director's configuration differs from this one's in what must be the same on all: virtual services, real servers, checks, groups of addresses.", boolValue(skew))
-	e.single("ipvsd_cluster_hash_table_skew", gauge, "1 if another director's kernel may send a connection to another real server than this one's, in groups with holders = \"all\".", boolValue(tables))
-	e.single("ipvsd_cluster_discovery_skew", gauge, "1 if another director discovered other real servers than this one for some minutes.", boolValue(reals))
-	e.single("ipvsd_cluster_problems", gauge, "Problems in the cluster that an operator should fix, as this director sees them; ipvsd status lists them with their solutions.", uint64(len(c.Problems)))
+	e.single("ipvsd_cluster_config_skew", gauge,
+		"1 if another director's configuration differs from this one's in what must be the same on all: virtual services, "+
+			"real servers, checks, groups of VIPs.", boolValue(skew))
+	e.single("ipvsd_cluster_hash_table_skew", gauge,
+		"1 if another director's kernel may send a connection to a different real server than this one's, in "+
+			"groups with holders = \"all\".", boolValue(tables))
+	e.single("ipvsd_cluster_discovery_skew", gauge,
+		"1 if another director has had a different list of discovered real servers than this one for some minutes.", boolValue(reals))
+	e.single("ipvsd_cluster_problems", gauge,
+		"Problems in the cluster that an operator should fix, as this director sees them; ipvsd status "+
+			"lists them with their fixes.", uint64(len(c.Problems)))
 	e.wouldServe(c.Members)
 	e.sync(&c.Sync)
 }
 
 func (e *exposition) wouldServe(members []cluster.Member) {
 	const name = "ipvsd_cluster_would_serve"
-	e.family(name, gauge, "1 if a director would serve the clients of a group, 0 if it is known not to, -1 if that is not known. "+
-		"Each director reports it for all that are alive.")
+	e.family(name, gauge, "1 if a director is ready to serve the clients of a group, 0 if it is not, -1 if unknown. "+
+		"Each director reports it for all directors that are alive.")
 	values := map[string]float64{cluster.Yes: 1, cluster.No: 0, cluster.Unknown: -1}
 	for i := range members {
 		for _, w := range members[i].WouldServe {
@@ -63,10 +75,13 @@ func (e *exposition) sync(s *cluster.Sync) {
 	if !s.Enabled {
 		return
 	}
-	e.single("ipvsd_cluster_sync_running", gauge, "1 while the kernel's connection synchronization runs as configured in [cluster.sync]. No value if it is off.", boolValue(s.Running))
+	e.single("ipvsd_cluster_sync_running", gauge,
+		"1 while the kernel's connection sync runs as configured in [cluster.sync]. No value if it is off.", boolValue(s.Running))
 	if s.Known != nil {
 		const known = "ipvsd_cluster_sync_known_ratio"
-		e.family(known, gauge, "1 if this standby has all connections of the active directors, otherwise 0. No value on a director that holds all groups, and beside an active director that sends them only by multicast.")
+		e.family(known, gauge,
+			"1 if this standby has all connections of the active directors, otherwise 0. No value on a director that is active "+
+				"for all groups, or if the active director syncs only by multicast.")
 		e.ratio(known, s.Known.Share)
 	}
 }

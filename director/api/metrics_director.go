@@ -18,8 +18,10 @@ func (e *exposition) status(st *status.Status) {
 }
 
 func (e *exposition) director(st *status.Status) {
-	e.single("ipvsd_ready", gauge, "1 after the kernel was programmed and every real server had its first check result.", boolValue(st.Ready))
-	e.single("ipvsd_cluster_active", gauge, "1 if this director is active, that is, holds addresses; 0 on a standby. A single director is always active.", boolValue(st.Active))
+	e.single("ipvsd_ready", gauge,
+		"1 after the IPVS table was set up and every real server had its first check result.", boolValue(st.Ready))
+	e.single("ipvsd_cluster_active", gauge,
+		"1 if this director is active, that is, has VIPs; 0 on a standby. A single director is always active.", boolValue(st.Active))
 
 	const digits = 12 // a float64 represents 48 bits exactly
 	if hash, err := strconv.ParseUint(st.Config.Hash[:min(digits, len(st.Config.Hash))], 16, 64); err == nil {
@@ -31,11 +33,15 @@ func (e *exposition) director(st *status.Status) {
 	}
 	e.byLabel("ipvsd_reload_total", counter, "Reloads of the configuration file, by result: ok, refused.", "result", st.Config.Reloads)
 
-	e.single("ipvsd_kernel_programmed", gauge, "1 once the kernel's whole table has matched the desired state.", boolValue(st.Kernel.Programmed))
+	e.single("ipvsd_kernel_programmed", gauge,
+		"1 once the whole IPVS table has matched the desired state.", boolValue(st.Kernel.Programmed))
 	if !st.Kernel.Synced.IsZero() {
-		e.single("ipvsd_kernel_synced_timestamp_seconds", gauge, "When the kernel's table last matched the desired state, in Unix time.", seconds(st.Kernel.Synced))
+		e.single("ipvsd_kernel_synced_timestamp_seconds", gauge,
+			"When the IPVS table last matched the desired state, in Unix time.", seconds(st.Kernel.Synced))
 	}
-	e.byLabel("ipvsd_kernel_drift_total", counter, "Changes to the kernel's table by other programs, by kind: service_missing, service_changed, real_missing, real_changed, real_unexpected. Each was repaired.", "kind", st.Kernel.Drifts,
+	e.byLabel("ipvsd_kernel_drift_total", counter,
+		"Changes to the IPVS table by other programs, by kind: service_missing, service_changed, real_missing, real_changed, "+
+			"real_unexpected. Each was repaired.", "kind", st.Kernel.Drifts,
 		"real_changed", "real_missing", "real_unexpected", "service_changed", "service_missing")
 	if st.Kernel.ReadError == "" {
 		e.single("ipvsd_kernel_foreign_services", gauge, "Virtual services in the kernel that other programs created. ipvsd does not change them.", uint64(max(st.Kernel.Foreign, 0)))
@@ -64,15 +70,17 @@ var addressFamilies = []struct {
 	value func(*status.Address) uint64
 }{
 	{
-		"ipvsd_address_present", gauge, "1 if this machine has the virtual address, 0 if it is missing. No value if another director of the cluster holds it, or if another program manages it and it is not here.",
+		"ipvsd_address_present", gauge,
+		"1 if this machine has the VIP, 0 if it is missing. No value if another director of the cluster has it, or if another " +
+			"program manages it and it is not here.",
 		func(a *status.Address) uint64 { return boolValue(a.State != status.AddressMissing) },
 	},
 	{
-		"ipvsd_address_conflict", gauge, "1 while another machine answers ARP or neighbor solicitations for a virtual address that this director has.",
+		"ipvsd_address_conflict", gauge, "1 while another machine answers ARP or neighbor solicitations for a VIP that this director has.",
 		func(a *status.Address) uint64 { return boolValue(a.Conflict != "") },
 	},
 	{
-		"ipvsd_address_repaired_total", counter, "How often the address was restored after another program had removed it.",
+		"ipvsd_address_repaired_total", counter, "How often the VIP was restored after another program had removed it.",
 		func(a *status.Address) uint64 { return a.Repaired },
 	},
 }

@@ -12,12 +12,13 @@ func (e *exposition) shadow(s *status.Shadow) {
 		return
 	}
 	const count, seconds = "ipvsd_shadow_differences_total", "ipvsd_shadow_difference_seconds_total"
-	e.single("ipvsd_shadow_open_differences", gauge, "Real servers and virtual services that differ from the kernel's table now.", uint64(s.Differing))
-	e.family(count, counter, "Differences from the kernel's table that have ended, by kind.")
+	e.single("ipvsd_shadow_open_differences", gauge,
+		"Real servers and virtual services that differ from the IPVS table now.", uint64(s.Differing))
+	e.family(count, counter, "Differences from the IPVS table that have ended, by kind.")
 	for _, kind := range differenceKinds {
 		e.sample(count, s.Totals[kind].Count, formatLabel("kind", kind))
 	}
-	e.family(seconds, counter, "How long the differences that have ended lasted, by kind.")
+	e.family(seconds, counter, "Total duration of the differences that have ended, by kind.")
 	for _, kind := range differenceKinds {
 		e.ratio(seconds, s.Totals[kind].Seconds, formatLabel("kind", kind))
 	}

@@ -129,7 +129,7 @@ func (c Commands) Register(mux *http.ServeMux) {
 	}
 	if c.Failover == nil {
 		alone := handleLarge(maxFile, func(context.Context, json.RawMessage) (any, error) {
-			return nil, errors.New("this director is alone: the file has no [cluster]")
+			return nil, errors.New("this director is not in a cluster: its configuration has no [cluster]")
 		})
 		for _, path := range []string{"apply/all", "failover", "failover/unpin", "cluster/rotate", string(override.Withdraw), string(override.Announce)} {
 			mux.Handle("POST /v1/"+path, alone)
@@ -176,7 +176,7 @@ func checkBatch(action override.Action, b override.Batch) error {
 	wrongDeadline := func(q override.Request) bool { return q.Deadline < 0 || q.Deadline > 0 && action != override.Drain }
 	switch {
 	case len(b.Requests)+len(b.Running) == 0:
-		return badRequest("requests: there is none")
+		return badRequest("requests: the list is empty")
 	case slices.ContainsFunc(b.Requests, wrongDeadline):
 		return badRequest("deadline: it must be in the future, and is only possible for a drain")
 	case b.Keep < 0 || action == override.Enable && (b.Keep > 0 || b.Running != nil):

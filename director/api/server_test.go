@@ -72,9 +72,11 @@ func TestListenErrors(t *testing.T) {
 	}
 	defer taken.Close()
 	for addr, want := range map[string]string{
-		taken.Addr().String(): fmt.Sprintf("listen on %s: address already in use; is another ipvsd running? Otherwise set [http] listen", taken.Addr()),
-		"192.0.2.1:9117":      "listen on 192.0.2.1:9117: cannot assign requested address; no interface has this address, set [http] listen",
-		"127.0.0.1":           "listen on 127.0.0.1: address 127.0.0.1: missing port in address",
+		taken.Addr().String(): fmt.Sprintf("listen on %s: address already in use; is another ipvsd running? "+
+			"Otherwise set [http] listen to a free port", taken.Addr()),
+		"192.0.2.1:9117": "listen on 192.0.2.1:9117: cannot assign requested address; " +
+			"no interface has this address, change [http] listen",
+		"127.0.0.1": "listen on 127.0.0.1: address 127.0.0.1: missing port in address",
 	} {
 		err := newHTTPServer(http.NotFoundHandler(), quiet()).setAddress(addr)
 		if err == nil || err.Error() != want {

@@ -16,7 +16,7 @@ var metricSections = [][]string{
 	{"Checks", "ipvsd_check"},
 	{"Cluster", "ipvsd_cluster_", "ipvsd_failover_"},
 	{"Only with `--shadow`", "ipvsd_shadow_"},
-	{"Director, file and kernel", "ipvsd_"},
+	{"Director, configuration and kernel", "ipvsd_"},
 }
 
 // Metrics writes a table for each kind of metric: name with labels, type, and the

@@ -37,7 +37,7 @@ func Page(file string, write bool, parts map[string]string) error {
 		return os.WriteFile(file, []byte(page), 0o644)
 	}
 	if diff := cmp.Diff(string(data), page); diff != "" {
-		return errors.New(file + " is not of now; run \"make docs\" (-page +code):\n" + diff)
+		return errors.New(file + " is out of date; run \"make docs\" (-page +code):\n" + diff)
 	}
 	return nil
 }

@@ -3,11 +3,11 @@ package gen
 // problemDescriptions has an entry for each code of status.ProblemKinds.
 var problemDescriptions = map[string]problemDescription{
 	"kernel_differs": {
-		meaning: "The director can't write the kernel's table, or its rules for source NAT.",
+		meaning: "The director can't write the IPVS table, or its rules for source NAT.",
 		reason:  "{1 step} of {1} failed: {-A -t 192.0.2.10:80 -s twos}: no such scheduler or persistence engine in this kernel: {twos}",
 	},
 	"kernel_unreadable": {
-		meaning: "The status lacks weights and connections, because reading the kernel's table failed.",
+		meaning: "The status lacks weights and connections, because reading the IPVS table failed.",
 		reason:  "read the table: the table changed all the time while it was read",
 	},
 	"loop_stuck": {
@@ -21,16 +21,16 @@ var problemDescriptions = map[string]problemDescription{
 		reason: "{runtime error: index out of range}",
 	},
 	"table_stale": {
-		meaning: "The director has not compared the kernel's table with the desired one for 15 s.",
+		meaning: "The director has not compared the IPVS table with the desired one for 15 s.",
 	},
 	"state_not_saved": {
 		meaning: "Writing to the state directory fails or hangs, so a restart could lose drains. " +
 			"Commands still take effect, with a warning. The director repeats the write until it succeeds. " +
-			"This doesn't cover the journal, nor the files of a [trial or a refused reload](apply.md).",
+			"The event log and [unconfirmed or refused configurations](apply.md) aren't covered.",
 		reason: "the disk does not respond",
 	},
 	"file_refused": {
-		meaning: "The file was [refused or failed its trial](apply.md), or a rollback was refused.",
+		meaning: "The configuration was [refused or rolled back](apply.md), or a rollback was refused.",
 		reason:  `{/etc/ipvsd/ipvsd.toml:4}: unknown key {"sheduler"}; did you mean {"scheduler"?}`,
 	},
 	"no_holder": {
@@ -39,12 +39,12 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "only {1} of {3} directors are connected, not the majority",
 	},
 	"director_lost": {
-		meaning: "Another director is silent or dead, or it is in `join` and absent.",
+		meaning: "Another director is unreachable, or is in `join` but was never seen.",
 		args:    []any{"lb2", "dead"},
 		reason:  "can't connect: {no route to host}",
 	},
 	"director_stopped": {
-		meaning: "ipvsd was stopped on another director, which left the cluster in order.",
+		meaning: "ipvsd was stopped on another director, which left the cluster cleanly.",
 		args:    []any{"lb2"},
 	},
 	"director_degraded": {
@@ -53,15 +53,15 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "{haproxy} isn't running {}(it can't be active)",
 	},
 	"files_differ": {
-		meaning: "Another director runs a file that differs in parts that must be equal.",
+		meaning: "Another director's configuration differs in parts that must be equal.",
 		args:    []any{"lb2"},
 	},
 	"names_differ": {
-		meaning: "The files differ only in the names of real servers, so one name may mean two servers.",
+		meaning: "The configurations differ only in real servers' names, so one name may mean two servers.",
 		args:    []any{"lb2"},
 	},
 	"hash_tables_differ": {
-		meaning: "With `holders = \"all\"`, another director may choose another real server for the same client.",
+		meaning: "With `holders = \"all\"`, another director may pick a different real server for the same client.",
 		args:    []any{"lb2"},
 	},
 	"lists_differ": {
@@ -75,7 +75,7 @@ var problemDescriptions = map[string]problemDescription{
 	},
 	"would_not_serve": {
 		meaning: "A director [lacks something that another one " +
-			"serves](cluster.md#prove-a-standby-before-you-need-it), or its clients failed after a move.",
+			"serves](cluster.md#prove-a-standby-before-you-need-it), or its clients failed after a failover.",
 		args:   []any{"lb2", "default"},
 		reason: "{web}: no real server is up; {lb1} would serve it",
 	},
@@ -84,7 +84,7 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "there is no interface {eth1} for multicast",
 	},
 	"cluster": {
-		meaning: "The directors can't join each other properly, or a part of the synchronization fails. " +
+		meaning: "The directors can't join each other properly, or a part of connection sync fails. " +
 			"[`kind`](#fields-for-programs) says which.",
 		reason: "the director at {192.0.2.4:7946} uses another key: give both the same [cluster] key_file",
 	},
@@ -93,30 +93,30 @@ var problemDescriptions = map[string]problemDescription{
 		args:    []any{12},
 	},
 	"shadow_unreadable": {
-		meaning: "[The shadow](shadow.md) can't read the kernel's table, so it compares nothing.",
+		meaning: "[The shadow](shadow.md) can't read the IPVS table, so it compares nothing.",
 		reason:  "read the table: not permitted: changing IPVS needs root or CAP_NET_ADMIN",
 	},
 	"shadow_differs": {
-		meaning: "The shadow would program another table than the one that the kernel has now.",
+		meaning: "The IPVS table differs from the one that the shadow would write.",
 		args:    []any{"{2 differences}"},
 	},
 	"doctor": {
-		meaning: "The director's own run of [`ipvsd doctor`](doctor.md) found something that stops clients. The cure " +
-			"is that of the finding.",
+		meaning: "The director's own run of [`ipvsd doctor`](doctor.md) found something that stops clients. " +
+			"The finding has the fix.",
 		reason: "{net.ipv4.ip_forward}: is {0}, not {1}: nat: answers of real servers pass through the director",
 	},
 	"address_conflict": {
-		meaning: "Another machine answers ARP or neighbor solicitations for a VIP that this director holds.",
+		meaning: "Another machine answers ARP or neighbor solicitations for a VIP that this director has.",
 		args:    []any{"192.0.2.10/32"},
 		reason:  "{192.0.2.11 (52:54:00:12:34:56)}",
 	},
 	"address_missing": {
-		meaning: "This director can't add a VIP, or its group has no holder.",
+		meaning: "This director can't add a VIP, or no director is active for it.",
 		args:    []any{"192.0.2.10/32"},
 		reason:  "no director holds it: only {1} of {3} directors are connected, not the majority",
 	},
 	"address_error": {
-		meaning: "A VIP is not missing, but something about it fails, such as a route or an announcement.",
+		meaning: "A VIP is not missing, but something else fails, such as its route or gratuitous ARP.",
 		args:    []any{"192.0.2.10/32", "added"},
 		reason: `add the route {"default via 198.51.100.1"}: no subnet of this machine has the gateway; give the VIP ` +
 			"its prefix, or add onlink",
@@ -128,12 +128,12 @@ var problemDescriptions = map[string]problemDescription{
 		reason: "no real server is up",
 	},
 	"on_fallback": {
-		meaning: "Too few real servers serve, so new clients get the `fallback`.",
+		meaning: "Too few real servers are usable, so new clients get the `fallback`.",
 		args:    []any{"web"},
 		reason:  "no real server is up",
 	},
 	"clients_fail": {
-		meaning: "The checks pass, but [clients' connections fail](#when-clients-count-as-failing). The cure names the likely cause.",
+		meaning: "The checks pass, but [clients' connections fail](#when-clients-count-as-failing). The fix names the likely cause.",
 		args:    []any{"web"},
 		reason:  "their connections to {192.0.2.10:80} are refused by {web1 (192.0.2.11:80)}",
 	},
@@ -189,19 +189,19 @@ var problemDescriptions = map[string]problemDescription{
 		args:    []any{"web", "{web1 (192.0.2.11:80)}"},
 	},
 	"check_overdue": {
-		meaning: "The last result of a check is older than its `interval`, twice its `timeout`, and 5 s.",
+		meaning: "The last result of a check is older than `interval` + 2 × `timeout` + 5 s.",
 		args:    []any{"web", "{web1 (192.0.2.11:80)}"},
 	},
 	"on_trial": {
-		meaning: "The running file is [on trial](apply.md#how-a-trial-ends), and the previous one returns unless you confirm.",
+		meaning: "The running configuration is [rolled back](apply.md#how-a-trial-ends) unless you confirm it.",
 		reason:  "{root} applied it, and it ends at {12:05:00}",
 	},
 	"doctor_findings": {
-		meaning: "The director's own run of `ipvsd doctor` has findings, but none of those that `doctor` reports.",
+		meaning: "The director's own run of `ipvsd doctor` has findings, but none that stops clients.",
 		args:    []any{"{2 findings}"},
 	},
 	"certificate_expires": {
-		meaning: "A real server's certificate ends within 14 days, or has ended.",
+		meaning: "A real server's certificate expires within 14 days, or has expired.",
 		args:    []any{"{web-tls}", "{web1 (192.0.2.11:443)}", "expires soon"},
 		reason:  "valid until {2027-01-10 12:00}",
 	},
@@ -210,7 +210,7 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "no answer from {192.0.2.1}",
 	},
 	"gateway_silent": {
-		meaning: "The same as `witnesses_silent`, if the file names no witnesses.",
+		meaning: "The same as `witnesses_silent`, if `witnesses` is not set.",
 		reason:  "no answer from {192.0.2.1}",
 	},
 	"required_hook_failed": {
@@ -224,7 +224,7 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "file: {exit status 1}",
 	},
 	"notification_failed": {
-		meaning: "The last mail or request of the webhook [has failed](notices.md#when-a-hook-or-a-notification-fails).",
+		meaning: "The last mail or webhook request [has failed](notices.md#when-a-hook-or-a-notification-fails).",
 		args:    []any{"webhook"},
 		reason:  "the server answers {502 Bad Gateway}",
 	},

@@ -13,7 +13,7 @@ import (
 func Problems(kinds []status.ProblemKind) (string, error) {
 	var b strings.Builder
 	var errs []error
-	b.WriteString("| code | severity | meaning | example | cure |\n|---|---|---|---|---|\n")
+	b.WriteString("| code | severity | meaning | example | fix |\n|---|---|---|---|---|\n")
 	known := map[string]bool{}
 	for _, k := range kinds {
 		known[k.Code] = true
