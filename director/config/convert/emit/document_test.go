@@ -108,7 +108,7 @@ func TestSpan(t *testing.T) {
 
 // FuzzQuote: whatever is quoted comes back, but for bytes that aren't UTF-8.
 func FuzzQuote(f *testing.F) {
-	for _, s := range []string{"", `a"b`, `\d'`, "x\x00\n\r\t\x7f", "\xff", "é", "'"} {
+	for _, s := range []string{"", `a"b`, `\d'`, "x\x00\n\r\t\x7f", "\xff", "0\xf3\x8a", "é", "'"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -119,7 +119,7 @@ func FuzzQuote(f *testing.F) {
 		if _, err := toml.Decode(string(d.Bytes()), &out); err != nil {
 			t.Fatalf("%v in\n%s", err, d.Bytes())
 		}
-		if want := clean(s); out.T.K != s && clean(out.T.K) != want {
+		if out.T.K != strings.ToValidUTF8(s, "\uFFFD") {
 			t.Errorf("%q became %q", s, out.T.K)
 		}
 	})
