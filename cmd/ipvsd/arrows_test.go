@@ -220,7 +220,7 @@ var arrows = map[string][]string{
 		"director/reload", "realserver/host",
 	},
 	"director/snat":   {"director/config", "director/internal/kernel/nft", "director/table", "realserver/host"},
-	"director/status": {"cluster", "cluster/core", "cluster/worker", "director/config", "director/table"},
+	"director/status": {"cluster", "cluster/core", "cluster/worker", "director/config", "director/table", "realserver/host"},
 	"director/sysctl": {
 		"cluster/worker", "director/config", "director/internal/kernel/conns", "director/internal/kernel/counters",
 		"director/internal/state", "director/table", "realserver/host",

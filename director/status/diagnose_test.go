@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ func TestDiagnose(t *testing.T) {
 			"address_missing|no_holder|192.0.2.1/32|address 192.0.2.1/32 is missing|" + majorityCure,
 		}},
 		{"the holder sends no adverts", withoutHolder("lb1 confirms", "held-remote"), []string{
-			"no_holder|held-remote|web|group web: no director holds it, as far as adverts show: lb1 confirms|" + explain,
+			"no_holder|held-remote|web|group web: no director holds it, according to the adverts received here: lb1 confirms|" + explain,
 			"address_missing|no_holder|192.0.2.1/32|address 192.0.2.1/32 is missing|" + explain,
 		}},
 		{"an address is missing for another reason", func(s *Status) {
@@ -68,7 +69,7 @@ func TestDiagnose(t *testing.T) {
 		{"a server that its agent has drained may be stopped", func(s *Status) {
 			reals := []Real{{Address: "a", State: StateDown, AgentDrains: true}, {Address: "b", State: StateDown}, {State: StateUp, Weight: 1}}
 			s.Virtuals = []Virtual{{Name: "web", Up: true, Serving: true, Reals: reals}}
-		}, []string{"real_down|||web: b is down|" + kindOf("real_down").Cure}},
+		}, []string{`real_down|||web: b is down|"ipvsd probe web" shows details of the check`}},
 		{"a standby refuses no clients", func(s *Status) {
 			s.Active, s.Kernel.Error, s.Virtuals = false, "snat: no module", []Virtual{{Name: "web"}}
 		}, []string{
@@ -107,6 +108,23 @@ func TestAddProblems(t *testing.T) {
 		s.AddProblems("lb2", []Problem{c.problem}, 0)
 		if shown, failing := len(s.Problems) == 1, s.Virtuals[0].Reals[0].ClientsFail; shown != c.shown || failing != c.failing {
 			t.Errorf("%s: shown %v, the real server is marked %v; want %v, %v", c.name, shown, failing, c.shown, c.failing)
+		}
+	}
+}
+
+func TestCommandsInCuresHaveTheirArguments(t *testing.T) {
+	for want, p := range map[string]Problem{
+		`"ipvsd probe web"`:                                    {Code: "real_down", Virtual: "web", Real: "192.0.2.1:80"},
+		`"ipvsd probe REAL"`:                                   {Code: "check_overdue", Virtual: "REAL"},
+		`"ipvsd explain 'fwmark 7'"`:                           {Code: "not_serving", Virtual: "fwmark 7"},
+		`"ipvsd explain '[2001:db8::1]:80'"`:                   {Code: "real_flaps", Virtual: "web", Real: "[2001:db8::1]:80"},
+		`"ipvsd realserver setup --vip 192.0.2.10 --persist"`:  {Code: "address_conflict", About: "192.0.2.10/24"},
+		`"ipvsd realserver setup --vip 2001:db8::a --persist"`: {Code: "address_conflict", About: "2001:db8::a/128"},
+	} {
+		s := &Status{Active: true}
+		diagnosis{Status: s}.add(p)
+		if got := s.Problems[0].Cure; !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %s in it", p.Code, got, want)
 		}
 	}
 }
