@@ -62,3 +62,38 @@ address = "192.168.0.105:9"
 		return err == nil && name != server
 	})
 }
+
+// TestMarkJoinsPorts has the firewall mark of docs/schedulers.md: a client reaches the same real server on both ports.
+func TestMarkJoinsPorts(t *testing.T) {
+	f := farm.New(t, 2)
+	f.SetUpNodes("dr", farm.VIP4)
+	for _, h := range f.Nodes {
+		h.Echo("tcp", ":80", h.Name)
+		h.Echo("tcp", ":443", h.Name)
+	}
+	f.Host.Run("iptables", "-t", "mangle", "-A", "PREROUTING", "-d", farm.VIP4, "-p", "tcp", "-m", "multiport", "--dports", "80,443",
+		"-j", "MARK", "--set-mark", "1")
+	f.StartReady(`
+[[vip]]
+address = "192.168.0.105"
+
+[[virtual]]
+fwmark = 1
+family = "ipv4"
+scheduler = "rr"
+persistence = "30m"
+check = { type = "connect", port = 80 }
+real = ["192.168.0.101", "192.168.0.102"]
+`)
+	servers := map[string]int{}
+	for _, port := range []string{"80", "443", "443", "80"} {
+		name, err := f.Client.Get("tcp://192.168.0.105:"+port, time.Second)
+		if err != nil {
+			t.Fatalf("port %s: %v", port, err)
+		}
+		servers[name]++
+	}
+	if len(servers) != 1 {
+		t.Errorf("the client was served by %v, want one real server", servers)
+	}
+}
