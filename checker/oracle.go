@@ -203,7 +203,7 @@ var tnsReasons = map[int]string{
 	12505: "the listener doesn't know the SID",
 	12514: "the listener doesn't know the service",
 	12516: "all handlers for the service are at their limit",
-	12518: "the listener couldn't pass the connection to a handler",
+	12518: "Oracle's listener couldn't pass the connection to a database process",
 	12519: "no handler for the service is free",
 	12520: "no handler of the requested type",
 	12521: "the listener doesn't know the instance",

@@ -134,7 +134,7 @@ func (h *history) decision(d core.Decision) {
 	if d.Alarm {
 		log = h.log.Warn
 	}
-	log("group is waiting to change state", "group", d.Group, "state", d.State, "reason", d.Reason.String(), "code", d.Reason.Code)
+	log("this director keeps its role for now", "group", d.Group, "state", d.State, "reason", d.Reason.String(), "code", d.Reason.Code)
 }
 
 // note keeps a note until its condition ends, and logs it once a minute at

@@ -175,7 +175,7 @@ func (g Goal) Extend(more Goal) (Goal, error) {
 			out.VIPs = append(out.VIPs, vip)
 		case out.VIPs[i].Method != vip.Method:
 			errs = append(errs, fmt.Errorf("vip %s is set up with method %s, not %s; "+
-				"run `ipvsd realserver teardown` first", vip.Addr, out.VIPs[i].Method, vip.Method))
+				"add --method %[2]s, or to change the method, run `ipvsd realserver teardown` first", vip.Addr, out.VIPs[i].Method, vip.Method))
 		}
 	}
 	slices.SortFunc(out.VIPs, VIP.compare)

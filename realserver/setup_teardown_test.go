@@ -442,19 +442,19 @@ func TestCheck(t *testing.T) {
 fd00::105      dr  not on lo  
 missing: 192.168.0.105 is on eth0 as 192.168.0.105/32
   why:  on that interface, this machine answers ARP or neighbor solicitations for the VIP
-  cure: ip addr del 192.168.0.105/32 dev eth0
+  fix: ip addr del 192.168.0.105/32 dev eth0
 missing: eth0 answers neighbor solicitations for fd00::105 as a proxy
   why:  clients then reach this machine directly, bypassing the director
-  cure: ip -6 neigh del proxy fd00::105 dev eth0
+  fix: ip -6 neigh del proxy fd00::105 dev eth0
 missing: net.ipv4.conf.all.arp_ignore is 0
   why:  this machine answers ARP for every VIP, so clients reach it directly, bypassing the director
-  cure: sysctl -w net.ipv4.conf.all.arp_ignore=1
+  fix: sysctl -w net.ipv4.conf.all.arp_ignore=1
 missing: net.ipv4.conf.all.arp_announce is 0
   why:  this machine's ARP requests can have the VIP as sender, so other machines send the VIP's traffic here
-  cure: sysctl -w net.ipv4.conf.all.arp_announce=2
+  fix: sysctl -w net.ipv4.conf.all.arp_announce=2
 missing: fd00::105/128 is not on lo
   why:  without it, this machine needs another way to accept the packets, such as a REDIRECT rule; that was not checked
-  cure: ip addr add fd00::105/128 dev lo nodad preferred_lft 0
+  fix: ip addr add fd00::105/128 dev lo nodad preferred_lft 0
 note: no server listens on fd00::105, nor on all addresses
 `
 	if diff := cmp.Diff(want, b.String()); diff != "" {

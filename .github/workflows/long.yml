@@ -27,6 +27,8 @@ jobs:
           - command: make soak SEED=${{ github.run_number }}
           - command: make soak-loss
           - command: make soak-election
+          - command: make fuzz
+          - command: make test-stress
           - command: make deps-long && go test -timeout 3h ./test/scenario -run TestAnyValue -values.rounds=100 -values.seed=2
           - command: make deps-long && go test -timeout 3h ./test/scenario -run TestStreamFaults -stream.rounds=50 -stream.seed=2
           - command: make test-kubernetes

@@ -35,7 +35,7 @@ func ReadKeyFile(path string) (keys []Key, warnings []string, err error) {
 }
 
 func readKeyFile(path string) (kf keyFile, warnings []string, err error) {
-	const cure = "copy the key from another director, or create the first one with `ipvsd cluster keygen`"
+	const cure = "copy the key from another director, or create the first one with `ipvsd cluster keygen -o FILE`"
 	data, mode, err := readSmall(path, cure)
 	if err != nil {
 		return keyFile{}, nil, err

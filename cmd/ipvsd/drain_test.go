@@ -122,7 +122,7 @@ func TestWaitDrained(t *testing.T) {
 			"1 of 2 real servers drained, 5 active connections left, cut in 1m0s\n" +
 				"1 of 2 real servers drained, 3 active connections left, cut in 59s\n" +
 				"1 of 2 real servers drained, 1 active connection left, cut in 58s\n",
-			"drain: 192.0.2.11:80 of web is up: another command changed that meanwhile",
+			"drain: 192.0.2.11:80 of web is up: another command changed its state while this one waited",
 		},
 		{
 			"interrupted", status.StateDrained, 1500 * time.Millisecond,

@@ -26,7 +26,7 @@ func newExplainCommand(e *env) *cobra.Command {
 		Use:   "explain [REAL | VIRTUAL | CLIENT | failover | reload]",
 		Short: "Explain what is wrong now, what happened, and what happens next",
 		Long: `Begins with what is wrong now. For a real server or a virtual service, the last
-changes in the director's event log follow: the cause, what changed in the kernel
+changes in the director's event journal follow: the cause, what changed in the kernel
 and how soon, the current state, and what will happen next.
 
   ipvsd explain                  what is wrong, and the last changes; --since
@@ -40,7 +40,7 @@ and how soon, the current state, and what will happen next.
                                  phase of the failover
   ipvsd explain reload           what the last reload changed, or why it was refused
 
-If no director is running, the command reads the event log in the configuration's
+If no director is running, the command reads the event journal in the configuration's
 state_dir. If several instances of "ipvsd ldirectord" run, it asks all of them.
 
 Exit status: 0 explained, 1 nothing is known about it.`,

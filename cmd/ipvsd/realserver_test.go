@@ -26,7 +26,7 @@ func TestRealserverCommand(t *testing.T) {
 		stdout string // the beginning
 		stderr string // a part
 	}{
-		{"nothing set up", []string{"status"}, 2, "missing: nothing is set up on this node", ""},
+		{"nothing set up", []string{"status"}, 2, "missing: nothing is set up on this machine", ""},
 		{
 			"dry run", []string{"setup", "-n", "--vip", "203.0.113.105"}, 0, "", "",
 		},

@@ -126,7 +126,7 @@ func TestIncludeLeavesOutFilesOfOthers(t *testing.T) {
 		{"chown -R 4001 ipvsd.toml conf.d", ""},
 		{"chgrp -R 4002 ipvsd.toml conf.d; chmod -R g+w ipvsd.toml conf.d", ""},
 		{"chmod 1777 conf.d", ""},
-		{"chown 4001 conf.d/a.toml", "a.toml belongs to the user 4001, unlike the main file; if its content is right: chown -h root"},
+		{"chown 4001 conf.d/a.toml", "a.toml belongs to the user 4001, unlike the main file; check its content, then run: chown -h root"},
 		{"chown 4001 ipvsd.toml; chown 4003 conf.d/a.toml", "a.toml belongs to the user 4003"},
 		{"chown 4001 conf.d", "conf.d belongs to the user 4001"},
 		{"chgrp 4002 conf.d; chmod 775 conf.d", "the group 4002 can write"},

@@ -106,7 +106,7 @@ func NewPrivileges(present *Config, sent []byte) Errors {
 			continue
 		}
 		what := fmt.Sprintf("%.200q", strings.Join(u.words, " "))
-		cure := "write it into " + present.File + " on this director first, and run \"ipvsd apply\" there"
+		cure := "first add this setting to " + present.File + " on the director that refuses it, and run \"ipvsd apply\" there"
 		switch u.kind {
 		case runsProgram:
 			cure = fmt.Sprintf("move the program to %s, with the owner root, or %s", dir, cure)

@@ -120,7 +120,7 @@ func Read(dir string) (list []Event, skipped int, err error) {
 		f, readErr := host.ReadFile(filepath.Join(dir, name), host.ReadOptions{Limit: 1 << 30})
 		if readErr != nil {
 			if !errors.Is(readErr, fs.ErrNotExist) {
-				err = errors.Join(err, fmt.Errorf("read the event log: %w", readErr))
+				err = errors.Join(err, fmt.Errorf("read the event journal: %w", readErr))
 			}
 			continue
 		}

@@ -124,7 +124,7 @@ func (j *Journal) load() {
 	list, skipped, err := Read(j.disk.dir)
 	j.reportError(err)
 	if skipped > 0 {
-		j.log.Warn("unreadable lines in the event log skipped", "dir", j.disk.dir, "lines", skipped)
+		j.log.Warn("unreadable lines in the event journal skipped", "dir", j.disk.dir, "lines", skipped)
 	}
 	if len(list) == 0 {
 		return
@@ -143,7 +143,7 @@ func (j *Journal) process() {
 	j.queue, j.dropped = nil, 0
 	j.mu.Unlock()
 	if dropped > 0 {
-		text := fmt.Sprintf("too many events at once: %d are missing from the event log.", dropped)
+		text := fmt.Sprintf("too many events at once: %d are missing from the event journal.", dropped)
 		news = append(news, Event{Time: time.Now(), Kind: Daemon, After: Lost, Text: text})
 	}
 	if len(news) == 0 {
@@ -196,11 +196,11 @@ func (j *Journal) reportError(err error) {
 	j.failed = err != nil
 	switch {
 	case err != nil && !failed:
-		const text = "cannot write the event log to disk, keeping events in memory"
+		const text = "cannot write the event journal to disk, keeping events in memory"
 		j.log.Error(text, "err", err)
 		j.Record(Event{Kind: Daemon, After: WriteFailed, Cause: err.Error(), Text: fmt.Sprintf("%s: %v.", text, err)})
 	case err == nil && failed:
-		j.log.Info("the event log is written to disk again")
+		j.log.Info("the event journal is written to disk again")
 	}
 }
 

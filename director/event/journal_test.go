@@ -181,7 +181,7 @@ func TestHalfLine(t *testing.T) {
 			j := start(t, event.Options{Dir: dir})
 			j.Record(entry("b"))
 			j.end()
-			if !strings.Contains(j.log.String(), "unreadable lines in the event log") {
+			if !strings.Contains(j.log.String(), "unreadable lines in the event journal") {
 				t.Fatalf("cut at %d: not told:\n%s", n, j.log)
 			}
 			list, skipped, err := event.Read(dir)
@@ -237,7 +237,7 @@ func TestBrokenDisk(t *testing.T) {
 		time.Sleep(time.Minute)
 		j.Record(entry("b"))
 		synctest.Wait()
-		if got := texts(j.Since(0, 0)); len(got) != 3 || !strings.Contains(got[0], "cannot write the event log to disk, keeping events in memory") {
+		if got := texts(j.Since(0, 0)); len(got) != 3 || !strings.Contains(got[0], "cannot write the event journal to disk, keeping events in memory") {
 			t.Errorf("in memory: %q", got)
 		}
 		if err := os.Remove(dir); err != nil {
@@ -249,7 +249,7 @@ func TestBrokenDisk(t *testing.T) {
 			t.Errorf("on disk: %q, %v", texts(list), err)
 		}
 		j.end()
-		if n := strings.Count(j.log.String(), "level=ERROR"); n != 1 || !strings.Contains(j.log.String(), "the event log is written to disk again") {
+		if n := strings.Count(j.log.String(), "level=ERROR"); n != 1 || !strings.Contains(j.log.String(), "the event journal is written to disk again") {
 			t.Errorf("told %d times:\n%s", n, j.log)
 		}
 	})

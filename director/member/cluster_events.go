@@ -72,7 +72,7 @@ func memberChanges(old, m cluster.Member) []event.Event {
 	if m.State != old.State && (old.State != "" || m.State == gossip.Alive.String()) {
 		text := map[string]string{
 			gossip.Alive.String(): "director %s is alive.", gossip.Left.String(): "director %s left the cluster.",
-			gossip.Dead.String():    "director %s is unreachable: no messages and no response to probes.",
+			gossip.Dead.String():    "director %s is dead: no messages and no response to probes.",
 			gossip.Suspect.String(): "director %s does not respond to probes; it may be down.",
 			"silent":                "director %s is silent: no adverts received from it.",
 		}[m.State]

@@ -56,7 +56,7 @@ func TestObserved(t *testing.T) {
 	}{
 		{"nothing", nil, nil, nil},
 		{"a director falls silent", nil, silent, []string{"member alive -> silent: director lb2 is silent: no adverts received from it."}},
-		{"and is dead", silent, func(l *Snapshot) { l.Cluster.Members[1].State = "dead" }, []string{"member silent -> dead: director lb2 is unreachable: no messages and no response to probes."}},
+		{"and is dead", silent, func(l *Snapshot) { l.Cluster.Members[1].State = "dead" }, []string{"member silent -> dead: director lb2 is dead: no messages and no response to probes."}},
 		{"and is back", silent, nil, []string{"member silent -> alive: director lb2 is alive."}},
 		{"one says goodbye", nil, func(l *Snapshot) { l.Cluster.Members[1].State = "left" }, []string{"member alive -> left: director lb2 left the cluster."}},
 		{"a new one", func(l *Snapshot) { l.Cluster.Members = l.Cluster.Members[:1] }, nil, []string{"member  -> alive: director lb2 is alive."}},

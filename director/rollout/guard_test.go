@@ -23,10 +23,10 @@ func TestSentFileIsRefused(t *testing.T) {
 		for _, tt := range []struct{ text, want string }{
 			{
 				head + "[director]\nstate_dir = '''\ninherit_capabilities = true\n[hooks]\nreload = ['/bin/true']\n# '''\n",
-				"sent.toml:9: state_dir belongs to one director",
+				"sent.toml:9: state_dir is a per-director setting",
 			},
-			{"include = ['" + secret + "']\n" + head, "sent.toml:1: include: another director can't introduce"},
-			{head + "[director]\n[hooks]\nreload = '/bin/true'\n", "sent.toml:10: reload: another director can't introduce"},
+			{"include = ['" + secret + "']\n" + head, "sent.toml:1: include: for security, a configuration sent by another director can't add"},
+			{head + "[director]\n[hooks]\nreload = '/bin/true'\n", "sent.toml:10: reload: for security, a configuration sent by another director can't add"},
 			{"\ufeff\ufeff" + head + "[hooks]\nreload = '/bin/true'\n", "sent.toml"},
 			{head + "[ipvs]\ntcp_timeout = '" + long + "'\nudp_timeout = '" + long + "'\n", "the log of this director has the whole text"},
 		} {

@@ -8,7 +8,7 @@ var problemDescriptions = map[string]problemDescription{
 	},
 	"kernel_unreadable": {
 		meaning: "The status lacks weights and connections, because reading the IPVS table failed.",
-		reason:  "read the table: the table changed all the time while it was read",
+		reason:  "read the IPVS table: the IPVS table kept changing while it was read",
 	},
 	"loop_stuck": {
 		meaning: "A part of the daemon has not responded for 10 s: `director`, `checker` or `addresses`.",
@@ -26,7 +26,7 @@ var problemDescriptions = map[string]problemDescription{
 	"state_not_saved": {
 		meaning: "Writing to the state directory fails or hangs, so a restart could lose drains. " +
 			"Commands still take effect, with a warning. The director repeats the write until it succeeds. " +
-			"The event log and [unconfirmed or refused configurations](apply.md) aren't covered.",
+			"The event journal and [unconfirmed or refused configurations](apply.md) aren't covered.",
 		reason: "the disk does not respond",
 	},
 	"file_refused": {
@@ -77,7 +77,7 @@ var problemDescriptions = map[string]problemDescription{
 		meaning: "A director [lacks something that another one " +
 			"serves](cluster.md#prove-a-standby-before-you-need-it), or its clients failed after a failover.",
 		args:   []any{"lb2", "default"},
-		reason: "{web}: no real server is up; {lb1} would serve it",
+		reason: "{web}: no real server is up; {lb1} is ready to serve it",
 	},
 	"sync_fails": {
 		meaning: "Connections are not copied between the directors, although `[cluster.sync]` is enabled.",
@@ -86,7 +86,7 @@ var problemDescriptions = map[string]problemDescription{
 	"cluster": {
 		meaning: "The directors can't join each other properly, or a part of connection sync fails. " +
 			"[`kind`](#fields-for-programs) says which.",
-		reason: "the director at {192.0.2.4:7946} uses another key: give both the same [cluster] key_file",
+		reason: "the director at {192.0.2.4:7946} uses a different cluster key: give both the same [cluster] key_file",
 	},
 	"more_problems": {
 		meaning: "Another director has more problems than it sends.",
@@ -94,7 +94,7 @@ var problemDescriptions = map[string]problemDescription{
 	},
 	"shadow_unreadable": {
 		meaning: "[The shadow](shadow.md) can't read the IPVS table, so it compares nothing.",
-		reason:  "read the table: not permitted: changing IPVS needs root or CAP_NET_ADMIN",
+		reason:  "read the IPVS table: not permitted: changing IPVS needs root or CAP_NET_ADMIN",
 	},
 	"shadow_differs": {
 		meaning: "The IPVS table differs from the one that the shadow would write.",
@@ -103,7 +103,7 @@ var problemDescriptions = map[string]problemDescription{
 	"doctor": {
 		meaning: "The director's own run of [`ipvsd doctor`](doctor.md) found something that stops clients. " +
 			"The finding has the fix.",
-		reason: "{net.ipv4.ip_forward}: is {0}, not {1}: nat: answers of real servers pass through the director",
+		reason: "{net.ipv4.ip_forward}: is {0}, but should be {1}; otherwise the director drops the replies of real servers with nat",
 	},
 	"address_conflict": {
 		meaning: "Another machine answers ARP or neighbor solicitations for a VIP that this director has.",
@@ -118,8 +118,8 @@ var problemDescriptions = map[string]problemDescription{
 	"address_error": {
 		meaning: "A VIP is not missing, but something else fails, such as its route or gratuitous ARP.",
 		args:    []any{"192.0.2.10/32", "added"},
-		reason: `add the route {"default via 198.51.100.1"}: no subnet of this machine has the gateway; give the VIP ` +
-			"its prefix, or add onlink",
+		reason: `add the route {"default via 198.51.100.1"}: the gateway is in no subnet of this machine; give the VIP ` +
+			"a prefix length that includes it, or add onlink to the route",
 	},
 	"not_serving": {
 		meaning: "Neither a real server nor a fallback takes new clients of a virtual service. The kernel refuses them by ICMP; " +
@@ -165,7 +165,7 @@ var problemDescriptions = map[string]problemDescription{
 	"discovery_refused": {
 		meaning: "An entry in a source's list can't be used, or the source itself reports a problem.",
 		args:    []any{"web", "{file /run/ipvsd/web.json}"},
-		reason:  "{192.0.2.20:80} is the fallback of {web}; only the file can make it a real server, too",
+		reason:  "{192.0.2.20:80} is the fallback of {web}; to make it a real server too, add it to the configuration file",
 	},
 	"real_down": {
 		meaning: "A real server fails its health check. With `exclusive`, that is not reported.",
@@ -194,7 +194,7 @@ var problemDescriptions = map[string]problemDescription{
 	},
 	"on_trial": {
 		meaning: "The running configuration is [rolled back](apply.md#how-a-trial-ends) unless you confirm it.",
-		reason:  "{root} applied it, and it ends at {12:05:00}",
+		reason:  "{root} applied it; it is rolled back at {12:05:00}",
 	},
 	"doctor_findings": {
 		meaning: "The director's own run of `ipvsd doctor` has findings, but none that stops clients.",

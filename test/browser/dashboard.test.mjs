@@ -105,7 +105,7 @@ test("a kernel that can't be read is no traffic of zero", async (t) => {
   const { page, director } = await look(t, "pair");
   director.say("unread netlink: no such device");
   await headline(page, "but 1 thing needs attention");
-  assert.match(await text(page, "#troubles"), /the kernel's counters can't be read:\s+netlink: no such device/);
+  assert.match(await text(page, "#troubles"), /the IPVS counters can't be read:\s+netlink: no such device/);
   assert.match(await text(page, "#virtuals .head"), /– active/);
 });
 
@@ -216,7 +216,7 @@ test("everything is in reach of the keyboard", async (t) => {
   assert.equal(await shop.getAttribute("aria-expanded"), "false");
   await page.getByRole("table", { name: "Real servers of web" }).getByRole("row", { name: /draining 10\.0\.0\.104:443/ }).or(page.getByRole("rowheader", { name: /10\.0\.0\.104:443/ })).first().waitFor();
   await page.getByRole("img", { name: /active connections, last ten minutes: \d/ }).first().waitFor();
-  for (const name of ["Directors", "Virtual services", "Event log", "VIPs", "Drains"]) {
+  for (const name of ["Directors", "Virtual services", "Event journal", "VIPs", "Drains"]) {
     await page.getByRole("region", { name, exact: true }).waitFor();
   }
 });

@@ -77,11 +77,11 @@ const cases = [
   ["first checks", status([virtual("web", [real("unknown")])]), "Waiting for the first health checks.", "1 not checked yet · 1 virtual service", ["warn|web|10.0.0.1:80 has no check result yet|"]],
   [
     "a refused file", status([up()], { config: { error: "line 3" } }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
-    [/^warn\|this director\|the last change of the file is not in effect\|line 3; correct the file and run .ipvsd apply.$/],
+    [/^warn\|this director\|the last configuration change is not in effect\|line 3; correct the configuration file and run .ipvsd apply.$/],
   ],
   [
     "the loop hangs", status([up()], { kernel: { programmed: true, synced: "2026-03-01T11:59:30Z" } }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
-    ["warn|this director|the kernel's table has not been checked recently|restart ipvsd"],
+    ["warn|this director|the IPVS table has not been checked recently|restart ipvsd"],
   ],
   [
     "a certificate ends", status([virtual("web", [real("up", { check: { cert_until: "2026-02-01T00:00:00Z" } })])]), "No real server is down, but 1 thing needs attention.", "1 virtual service",

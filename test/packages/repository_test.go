@@ -64,11 +64,11 @@ func TestRepositoryKeys(t *testing.T) {
 		{mine, "new@example.org", debs[0], true, "ready for a web server"},
 		{mine, "new@example.org", debs[1], true, "ready for a web server"},
 		{mine, "new@example.org", debs[1], true, "ready for a web server"},
-		{mine, "new@example.org", []string{emptyPackage(t, "ipvsd", "2-1", "amd64", "changed")}, false, "another package with the name"},
-		{mine, "", debs[1], false, "is signed with another key"},
+		{mine, "new@example.org", []string{emptyPackage(t, "ipvsd", "2-1", "amd64", "changed")}, false, "a different package with the name"},
+		{mine, "", debs[1], false, "is signed with a different key"},
 		{made, "", debs[0], true, "Keep a copy of " + data},
 		{made, "", debs[1], true, "SIGNING_KEY is not set"},
-		{made, "new@example.org", debs[1], false, "is signed with another key"},
+		{made, "new@example.org", debs[1], false, "is signed with a different key"},
 	} {
 		cmd := exec.Command(root+"/deploy/repository", append([]string{c.folder}, c.debs...)...)
 		cmd.Env = append(os.Environ(), "SIGNING_KEY="+c.key)

@@ -251,7 +251,7 @@ func TestAnyValue(t *testing.T) {
 			result = "named"
 		case slices.Contains(onlyWithTraffic, key):
 			result = "trial ended"
-			lab.Within(t, time.Minute, what+": the trial ends by itself", func() bool { return said("the trial failed") })
+			lab.Within(t, time.Minute, what+": the trial ends by itself", func() bool { return said("the unconfirmed configuration failed") })
 		}
 		for i, load := range loads {
 			if report := load.Stop(); len(report.Failed) > 0 && result != "named" && result != "trial ended" {

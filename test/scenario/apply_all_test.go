@@ -71,7 +71,7 @@ func TestApplyAll(t *testing.T) {
 
 	// The others do not let this director introduce a program.
 	one.Write(both + "[hooks]\nreal_up = \"/bin/true\"\n")
-	if out := one.WantExit(1, "apply", "--all"); !strings.Contains(out, "loadb3: ") || !strings.Contains(out, "real_up: another director can't introduce") {
+	if out := one.WantExit(1, "apply", "--all"); !strings.Contains(out, "loadb3: ") || !strings.Contains(out, "real_up: for security, a configuration sent by another director can't add") {
 		t.Errorf("a new program:\n%s", out)
 	}
 	one.Write(only)

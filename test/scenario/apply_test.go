@@ -47,14 +47,14 @@ func TestApply(t *testing.T) {
 
 	// Confirmed, it stays.
 	f.Write(one)
-	if out := f.WantExit(0, "apply", "--confirm", "1m"); !strings.Contains(out, "192.168.0.102:80") || !strings.Contains(out, "on trial") {
+	if out := f.WantExit(0, "apply", "--confirm", "1m"); !strings.Contains(out, "192.168.0.102:80") || !strings.Contains(out, "not confirmed yet") {
 		t.Errorf("apply:\n%s", out)
 	}
 	f.AwaitTable("!" + second)
 	if s := f.Status(); s.Config.Trial == nil {
 		t.Error("status doesn't tell of the trial")
 	}
-	if out := f.WantExit(1, "apply", "--confirm", "1m"); !strings.Contains(out, "on trial until") {
+	if out := f.WantExit(1, "apply", "--confirm", "1m"); !strings.Contains(out, "is still unconfirmed") {
 		t.Errorf("a second trial:\n%s", out)
 	}
 	f.WantExit(0, "confirm")
@@ -62,7 +62,7 @@ func TestApply(t *testing.T) {
 	if text(".trial")+text(".confirmed") != "" {
 		t.Error("confirm leaves files behind")
 	}
-	if out := f.WantExit(0, "apply", "--confirm", "1m"); !strings.Contains(out, "not on trial") || text(".trial") != "" {
+	if out := f.WantExit(0, "apply", "--confirm", "1m"); !strings.Contains(out, "nothing to confirm") || text(".trial") != "" {
 		t.Errorf("the same file once more:\n%s", out)
 	}
 

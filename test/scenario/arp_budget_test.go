@@ -148,7 +148,7 @@ func TestARPBudgetOfCluster(t *testing.T) {
 					end()
 					time.Sleep(2 * time.Second)
 				})
-				if !holdsAll(one, vips) || strings.Contains(two.Proc.Output(), "address changed") {
+				if !holdsAll(one, vips) || strings.Contains(two.Proc.Output(), "VIP changed on an interface") {
 					t.Fatalf("%s: the VIPs have moved", what)
 				}
 			}

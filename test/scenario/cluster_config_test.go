@@ -111,11 +111,11 @@ func (tr *trial) strangers(three *farm.Director) {
 	two.Stop()
 	tr.serves("another key", func() {
 		two.Start(strings.ReplaceAll(c.File(1, relaxed), c.Key, other))
-		tr.told(two, "the director at 192.168.0.111:7946 uses another key: give both the same [cluster] key_file")
-		tr.told(one, "the director at 192.168.0.112:7946 uses another key: give both the same [cluster] key_file")
+		tr.told(two, "the director at 192.168.0.111:7946 uses a different cluster key: give both the same [cluster] key_file")
+		tr.told(one, "the director at 192.168.0.112:7946 uses a different cluster key: give both the same [cluster] key_file")
 		time.Sleep(3 * time.Second)
 	})
-	tr.logged(two, "cluster problem", "uses another key")
+	tr.logged(two, "cluster problem", "uses a different cluster key")
 	two.HangUp(c.File(1, relaxed))
 	tr.whole("the right key again", "loadb1")
 

@@ -145,7 +145,7 @@ func (tr *trial) split() {
 		heal(two)
 		time.Sleep(2 * time.Second)
 	})
-	tr.logged(two, "group waits", "code="+string(core.NoWitness))
+	tr.logged(two, "this director keeps its role for now", "code="+string(core.NoWitness))
 
 	// The other one, which has the witness, takes over. The active one doesn't
 	// give up: it can't know that somebody else serves.
@@ -163,7 +163,7 @@ func (tr *trial) split() {
 	two.Host.LossIn(100)
 	lab.Within(t, 3*time.Second, "loadb1 takes over", one.HoldsVIP)
 	tr.served("the active one receives nothing")
-	tr.logged(one, "cluster note", "code="+string(core.PeerReceivesNothing))
+	tr.logged(one, "cluster issue detected", "code="+string(core.PeerReceivesNothing))
 	healed("the active one received nothing", heal(two))
 	tr.whole("the active one received nothing", "loadb1", core.HolderDead)
 

@@ -60,7 +60,7 @@ func TestClusterUpgrade(t *testing.T) {
 	tr.end()
 	noneFailed(t, load.Report())
 	for _, l := range tr.Directors {
-		for _, complaint := range []string{"invalid overrides", "is not accepted as a director"} {
+		for _, complaint := range []string{"invalid overrides", "invalid operator commands", "is not accepted as a director"} {
 			if strings.Contains(l.Proc.Output(), complaint) {
 				t.Errorf("%s logs %q", l.Name, complaint)
 			}

@@ -92,12 +92,12 @@ func TestDebianCutSparesOtherService(t *testing.T) {
 		webCut, mailCut int // of 10 connections each
 		note            string
 	}{
-		{"marks", webMark, mailMark, 0, 0, "spared 20 connections on this machine that may belong to mail"},
-		{"deadline", webMark, mailMark, 0, 0, "spared 20 connections"},
-		{"web has a mark", webMark, mailPort, 10, 0, "spared 10 connections"},
+		{"marks", webMark, mailMark, 0, 0, "left open: 20 connections on this machine that may belong to mail"},
+		{"deadline", webMark, mailMark, 0, 0, "left open: 20 connections"},
+		{"web has a mark", webMark, mailPort, 10, 0, "left open: 10 connections"},
 		{"mail has a mark", webPort, mailMark, 10, 0, ""},
-		{"all ports", allPorts, mailPort, 10, 0, "spared 10 connections"},
-		{"writer beside a port", webMark + exclusive, mailPort, 10, 0, "spared 10 connections"},
+		{"all ports", allPorts, mailPort, 10, 0, "left open: 10 connections"},
+		{"writer beside a port", webMark + exclusive, mailPort, 10, 0, "left open: 10 connections"},
 		{"writer beside a mark", webMark + exclusive, mailMark, 10, 10, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

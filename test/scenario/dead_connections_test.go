@@ -86,7 +86,7 @@ real = ["fd00::101", "fd00::102"]
 	web2.Heal()
 	awaitWeb2(status.StateUp)
 	expect("after a pulled cable", "4/4 2/2")
-	if !strings.Contains(f.Proc.Output(), "asking its clients") {
+	if !strings.Contains(f.Proc.Output(), "probing its old clients") {
 		t.Error("no client was asked")
 	}
 	for _, r := range living {

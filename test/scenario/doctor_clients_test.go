@@ -176,7 +176,7 @@ func TestDoctorNATBypass(t *testing.T) {
 	f.Await("clients fail", func(s status.Status) bool { return s.Virtuals[0].ClientsFail != nil })
 	d := look("--fix")
 	d.has("answers bypass the director", "clients web")
-	if reason, cure := d.finding("clients"); !strings.Contains(reason, "no answers") || !strings.Contains(cure, "gateway") {
+	if reason, cure := d.finding("clients"); !strings.Contains(reason, "no replies") || !strings.Contains(cure, "gateway") {
 		t.Errorf("reason %q, cure %q", reason, cure)
 	}
 	f.RouteForNAT()

@@ -220,7 +220,7 @@ var cureCases = []cureCase{
 	{
 		checks: "interface", name: "missing", hurts: true,
 		cause: func(f *faultyFarm) { f.run(strings.Replace(onEth0, "eth0", "eth7", 1) + webByDR) },
-		apply: byEditing("set another interface", "eth7", "eth0"),
+		apply: byEditing("set a different interface", "eth7", "eth0"),
 	},
 	{checks: "ipv6-off", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
 		f.run(onEth0 + webByDR)
@@ -332,7 +332,7 @@ var cureCases = []cureCase{
 		f.config = f.text("[http]\nlisten = \"192.168.0.103:9117\"\n" + webByDR)
 		f.Write(f.config)
 	}, apply: func(f *faultyFarm, cure string) {
-		f.quoted(cure, `(another port in \[http\] listen)`)
+		f.quoted(cure, `(a different port in \[http\] listen)`)
 		f.StartReady(strings.Replace(f.config, "9117", "9118", 1))
 	}},
 	{checks: "discovery", hurts: true, cause: func(f *faultyFarm) {

@@ -123,7 +123,7 @@ func TestDoctorAnswers(t *testing.T) {
 	d := look()
 	d.has("both answer", "arp-answer 192.168.0.105 on eth0", "arp-answer fd00::105 on eth0")
 	reason, cure := d.finding("arp-answer")
-	if !strings.Contains(reason, "real server 192.168.0.101 answers for it from "+f.Nodes[0].MAC().String()) ||
+	if !strings.Contains(reason, "real server 192.168.0.101 answers ARP for this VIP from "+f.Nodes[0].MAC().String()) ||
 		cure != "on 192.168.0.101: ipvsd realserver setup --vip 192.168.0.105" {
 		t.Errorf("reason %q, cure %q", reason, cure)
 	}

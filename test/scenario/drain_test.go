@@ -51,7 +51,7 @@ func TestDrain(t *testing.T) {
 	time.Sleep(500 * time.Millisecond)
 
 	out := f.WantExit(0, "drain", machine, "--reason", "kernel update")
-	says(t, out, machine+":7 of echo: weight 0, 1 connection left; out when they have ended",
+	says(t, out, machine+":7 of echo: weight 0, 1 connection left; the drain ends when they have closed",
 		machine+":80 of web: weight 0, ", "kernel: -e -t 192.168.0.105:7 -r "+machine+":7 -g -w 0")
 	f.AwaitTable(row("7", off))
 	f.AwaitState("web", machine+":80", status.StateDrained) // nobody holds that one
@@ -79,7 +79,7 @@ func TestDrain(t *testing.T) {
 	f.AwaitState("echo", machine+":7", status.StateDrained)
 	f.AwaitTable("!"+row("7", off), "!"+row("7", on))
 
-	says(t, f.WantExit(0, "enable", machine), machine+":80 of web: in, with weight 1", "kernel: -a -t 192.168.0.105:80 -r "+machine+":80 -g -w 1")
+	says(t, f.WantExit(0, "enable", machine), machine+":80 of web: in service, with weight 1", "kernel: -a -t 192.168.0.105:80 -r "+machine+":80 -g -w 1")
 	f.AwaitTable(row("7", on), row("80", on))
 	lab.Eventually(t, "it has traffic again", func() bool { return webs[n].Count("/") > before })
 
@@ -87,7 +87,7 @@ func TestDrain(t *testing.T) {
 	hold = f.Client.Hold("tcp", "192.168.0.105:7")
 	machine = map[string]string{"web1": "192.168.0.101", "web2": "192.168.0.102"}[hold.Report().Server]
 	says(t, f.WantExit(0, "drain", machine+":7", "--deadline", "3s", "--wait"), "at the latest",
-		"0 of 1 real server drained, 1 established connection left, cut in ", "drained after ")
+		"0 of 1 real server drained, 1 active connection left, cut in ", "drained after ")
 	f.AwaitState("echo", machine+":7", status.StateDrained)
 	f.AwaitTable("!"+row("7", off), row("80", on))
 	if s := farm.FindReal(f.Status(), "echo", machine+":7"); s.Hold == nil || s.Hold.Cut != 1 {

@@ -53,7 +53,7 @@ func TestExplain(t *testing.T) {
 	told(t, "a real server that fell", out, code,
 		`At \d\d:\d\d:\d\d \(.*\) the check of 192\.168\.0\.101:80 in web failed 2 times in a row: body lacks "Test Page"`,
 		`ms later, at \d\d:\d\d:\d\d\.\d{3}, its weight in the kernel went from 3 to 0\.\n    -e -t 192\.168\.0\.105:80 -r 192\.168\.0\.101:80 -g -w 0\n`,
-		`Now, at \d\d:\d\d:\d\d, 192\.168\.0\.101:80 of web is down, since .*with weight 0 of the file's 3`,
+		`Now, at \d\d:\d\d:\d\d, 192\.168\.0\.101:80 of web is down, since .*with weight 0 \(configured: 3\)`,
 		`It needs 3 more good checks, one every 500ms, to be back up: at \d\d:\d\d:\d\d \(.*\) at the soonest\.`)
 	out, code = explain("web")
 	told(t, "its virtual service", out, code, `192\.168\.0\.101:80 in web failed`, `1 of 2 real servers of web serves\.\n    192\.168\.0\.101:80 is down: body lacks`)
@@ -66,17 +66,17 @@ func TestExplain(t *testing.T) {
 
 	f.WantExit(0, "drain", "192.168.0.102", "--reason", "new kernel")
 	out, code = explain("192.168.0.102")
-	told(t, "a drain", out, code, `192\.168\.0\.102:80 of web is draining: drain by .*: new kernel; weight 1 to 0\.`, `the kernel was changed\.\n    -e .* -w 0\n`, "Held back since")
+	told(t, "a drain", out, code, `192\.168\.0\.102:80 of web is draining: drain by .*: new kernel; weight 1 to 0\.`, `the kernel was changed\.\n    -e .* -w 0\n`, "Out of rotation since")
 
 	bad := strings.Replace(good, "scheduler", "sheduler", 1)
 	f.HangUp(bad)
 	f.Await("the reload is refused", func(s status.Status) bool { return s.Config.Reloads["refused"] == 1 })
 	out, code = explain("reload")
-	told(t, "a refused reload", out, code, `the file was read again \(SIGHUP\) and refused: 1 error\.\n    .*ipvsd\.toml:\d+: unknown key "sheduler"; did you mean "scheduler"\?`,
-		"Now, at .* the file runs that was loaded at")
+	told(t, "a refused reload", out, code, `the configuration was read again \(SIGHUP\) and refused: 1 error\.\n    .*ipvsd\.toml:\d+: unknown key "sheduler"; did you mean "scheduler"\?`,
+		"Now, at .* the running configuration is the one loaded at")
 	f.Reload(strings.Replace(good, "weight = 3", "weight = 5", 1))
 	out, code = explain("reload")
-	told(t, "a reload", out, code, `taken over: 1 change\.\n    .*weight 3 -> 5`, `the kernel was changed\.\n    -e .* -w 5\n`)
+	told(t, "a reload", out, code, `applied: 1 change\.\n    .*weight 3 -> 5`, `the kernel was changed\.\n    -e .* -w 5\n`)
 
 	page := f.Host.Run("curl", "-sf", "http://127.0.0.1:9117/api/v1/journal?kind=verdict&real=192.168.0.101&limit=1")
 	var answer struct{ Entries []event.Event }
@@ -89,7 +89,7 @@ func TestExplain(t *testing.T) {
 
 	f.Proc.Kill()
 	out, code = explain("192.168.0.101")
-	told(t, "without a director", out, code, "No director is running at .*; this is from its journal in .*", "failed 2 times in a row", "succeeded 3 times in a row")
+	told(t, "without a director", out, code, "No director is running at .*; this is from its event journal in .*", "failed 2 times in a row", "succeeded 3 times in a row")
 
 	// A last line that a crash left half does no harm.
 	ring, err := os.OpenFile(filepath.Join(f.Dir, "state", "journal.jsonl"), os.O_WRONLY|os.O_APPEND, 0)
@@ -121,14 +121,14 @@ func TestExplainFailover(t *testing.T) {
 	var code int
 	lab.Eventually(t, "loadb2 tells the phases", func() bool {
 		out, code = two.Try("explain", "failover", "-c", two.Config())
-		return strings.Contains(out, "first announcement")
+		return strings.Contains(out, "first gratuitous ARP")
 	})
 	told(t, "a failover", out, code,
-		`loadb1, which held group default, was last heard at \d\d:\d\d:\d\d\.\d{3}`,
+		`loadb1, which was active for group default, was last heard at \d\d:\d\d:\d\d\.\d{3}`,
 		`This director decided to take over \d+ ms after the last advert, at \d\d:\d\d:\d\d\.\d{3}: no advert from loadb1`,
-		`The addresses were up \d+ ms after the last advert`,
-		`The first announcement to the neighbors went out \d+ ms after the last advert, at`,
-		`Now, at .*, loadb2 holds group default`)
+		`The VIPs were added \d+ ms after the last advert`,
+		`The first gratuitous ARP or neighbor advertisement was sent \d+ ms after the last advert, at`,
+		`Now, at .*, loadb2 has the VIPs of group default`)
 }
 
 // awaitJournal waits for an entry with this text in the journal of a director.
@@ -148,10 +148,10 @@ func TestClusterJournal(t *testing.T) {
 	c := farm.NewCluster(t, 2)
 	c.StartAll(farm.Witnessed)
 	one := c.Directors[0]
-	awaitJournal(t, c.Directors[1].Socket(), "loadb1 holds group default")
+	awaitJournal(t, c.Directors[1].Socket(), "loadb1 is active for group default")
 	c.Directors[1].PowerOff()
 	awaitJournal(t, one.Socket(), "director loadb2 is dead")
 	time.Sleep(5 * time.Second) // the last announcements and the first error of a join
 	one.Host.Run("ip", "address", "del", "192.168.0.105/32", "dev", "eth0")
-	awaitJournal(t, one.Socket(), "another program removed the address 192.168.0.105/32")
+	awaitJournal(t, one.Socket(), "another program removed the VIP 192.168.0.105/32")
 }

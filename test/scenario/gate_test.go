@@ -41,7 +41,7 @@ func TestGateInCluster(t *testing.T) {
 	_ = one.Proc.Wait(settleLimit)
 	one.Start(good + also("192.168.0.9"))
 	time.Sleep(5 * time.Second)
-	if problem := one.Status().Config.Error; holds("192.168.0.9") || !strings.Contains(problem, "last accepted file") {
+	if problem := one.Status().Config.Error; holds("192.168.0.9") || !strings.Contains(problem, "last accepted configuration") {
 		t.Errorf("after the restart, the problem is %q", problem)
 	}
 
@@ -53,11 +53,11 @@ func TestGateInCluster(t *testing.T) {
 	applies(one, good+also("192.168.0.154"), "apply", 0, "")
 	lab.Eventually(t, "it is held", func() bool { return holds("192.168.0.154") })
 	applies(two, c.File(1, farm.Witnessed)+also("192.168.0.154"), "apply", 0, "")
-	applies(one, good, "apply --all", 0, "warning: the file removes the address 192.168.0.154")
+	applies(one, good, "apply --all", 0, "warning: the new configuration removes the VIP 192.168.0.154")
 
 	t.Log("a track that fails on all directors")
 	typo := c.File(0, farm.Witnessed+"\n[[cluster.track]]\ninterface = \"eht0\"")
-	applies(one, typo, "apply --all", 1, "no director would hold 192.168.0.105")
+	applies(one, typo, "apply --all", 1, "no director could take 192.168.0.105")
 	if one.Status().Config.Error == "" {
 		t.Error("the refusal is no problem")
 	}
@@ -69,7 +69,7 @@ func TestGateInCluster(t *testing.T) {
 	late.AddAddr("lo", farm.VIP4+"/32")
 	moved := strings.Replace(good, farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2),
 		farm.WebFile(`scheduler = "rr"`, `address = "192.168.0.109"`), 1)
-	applies(one, moved, "apply --all --confirm 1h", 1, "loads by itself")
+	applies(one, moved, "apply --all --confirm 1h", 1, "is loaded automatically")
 	late.Web(":80", late.Name).Page(farm.TestPage, 200, farm.TestBody)
 	lab.Within(t, 5*time.Second, "both use the new server", func() bool {
 		return !slices.ContainsFunc(c.Directors, func(l *farm.Director) bool { return farm.FindReal(l.Status(), "web", "192.168.0.109:80").Weight == 0 })
@@ -78,7 +78,7 @@ func TestGateInCluster(t *testing.T) {
 	for _, h := range c.Nodes {
 		h.Run("iptables", "-A", "INPUT", "-p", "tcp", "--dport", "80", "-j", "REJECT")
 	}
-	applies(two, farm.ReadFile(t, two.Config()), "rollback", 1, "the file on trial stays")
+	applies(two, farm.ReadFile(t, two.Config()), "rollback", 1, "not rolled back, because")
 	applies(one, moved, "confirm", 0, "")
 	noneFailed(t, load.Stop())
 
@@ -86,7 +86,7 @@ func TestGateInCluster(t *testing.T) {
 	applies(one, strings.Replace(moved, farm.Witnessed, farm.Witnessed+"\n[[cluster.track]]\ninterface = \"eht0\"", 1),
 		"apply --all --force --confirm 1h", 0, "")
 	lab.Within(t, 10*time.Second, "the trial ends", func() bool { return one.Status().Config.Trial == nil && two.Status().Config.Trial == nil })
-	if problems := one.Status().Config.Error + two.Status().Config.Error; !strings.Contains(problems, "the trial failed: 192.168.0.105") {
+	if problems := one.Status().Config.Error + two.Status().Config.Error; !strings.Contains(problems, "the unconfirmed configuration failed: 192.168.0.105") {
 		t.Errorf("the problems are %q", problems)
 	}
 	lab.Eventually(t, "a director holds it again", func() bool { return one.HoldsVIP() || two.HoldsVIP() })

@@ -33,7 +33,7 @@ func TestFailedTryIsNotRepeated(t *testing.T) {
 	s.Nodes[0].AddAddr("eth1", "10.6.0.11/24")
 	s.one.Host.Run("sh", "-c", "ip route add 10.6.0.0/24 dev eth1; ip link add spare up type dummy")
 	s.pair(anyHook+"\n[[cluster.track]]\ninterface = \"spare\"\nweight = 50", anyHook)
-	s.expectVerdict(s.two, "unknown", "may come with the VIP")
+	s.expectVerdict(s.two, "unknown", "may become reachable once this director has the VIP")
 	s.one.Host.Run("ip", "link", "set", "spare", "down")
 	lab.Eventually(t, "the track moves the VIP", func() bool { return !s.has(s.one) })
 	lab.Within(t, 20*time.Second, "it is back", func() bool { return !s.has(s.two) })
@@ -76,7 +76,7 @@ func TestStandbyLacksAService(t *testing.T) {
 	if _, err := s.Client.Get("http://"+siteVIP+":81/", time.Second); err != nil {
 		t.Fatal(err)
 	}
-	s.say(s.two, 1, "its file doesn't have it", "failover")
+	s.say(s.two, 1, "missing from its configuration", "failover")
 }
 
 // Each address is refused while the router has it, and none may be taken when it becomes silent.

@@ -145,7 +145,7 @@ func TestSourceHashWeights(t *testing.T) {
 
 	f.StopWith(syscall.SIGUSR2, 10*time.Second)
 	f.LaunchReady()
-	if shares("after a restart", weights) != before || strings.Contains(f.Proc.Output(), "kernel step") {
+	if shares("after a restart", weights) != before || strings.Contains(f.Proc.Output(), "IPVS table change") {
 		t.Error("the restart has changed the table")
 	}
 }

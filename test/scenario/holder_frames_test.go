@@ -101,7 +101,7 @@ func TestHolderFramesAndKeys(t *testing.T) {
 	one.Launch()
 	time.Sleep(5 * time.Second)
 	withinBudget(t, "different keys", []*lab.Host{one.Host, two.Host}, func() { time.Sleep(10 * time.Second) })
-	if !one.HoldsVIP() || strings.Contains(two.Proc.Output(), "address changed") {
+	if !one.HoldsVIP() || strings.Contains(two.Proc.Output(), "VIP changed on an interface") {
 		t.Errorf("loadb1 has the VIP: %v; loadb2: %+v", one.HoldsVIP(), two.Group("default"))
 	}
 	noneFailed(t, load.Stop())

@@ -103,7 +103,7 @@ func TestManyAddresses(t *testing.T) {
 	const noSync = "[cluster.sync]\nenabled = false\n"
 	first := withVIPs(r.Cluster, 0, "preempt = true\npreempt_delay = \"1s\"\n"+noSync, vips...)
 	one.Start(first)
-	lab.Eventually(t, "loadb1 is active", func() bool { return strings.Contains(one.Proc.Output(), "addresses up") })
+	lab.Eventually(t, "loadb1 is active", func() bool { return strings.Contains(one.Proc.Output(), "VIPs added") })
 	two.Start(withVIPs(r.Cluster, 1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", noSync, track), vips...))
 	lab.Eventually(t, "loadb2 is a standby", func() bool { return strings.Contains(two.Proc.Output(), "to=standby") })
 
@@ -148,7 +148,7 @@ func TestManyAddresses(t *testing.T) {
 	move("SIGTERM", one, two, one.Stop)
 	move("preempt", two, one, func() { one.Start(first) })
 	move("failover", one, two, func() {
-		says(t, two.WantExit(0, "failover"), "held the addresses all the time")
+		says(t, two.WantExit(0, "failover"), "held the VIPs all the time")
 	})
 	move("hard fault", two, one, func() { setTrack("254") })
 	for _, l := range r.Directors {

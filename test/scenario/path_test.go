@@ -102,7 +102,7 @@ func pathLife(t *testing.T, method string, ipv6 bool) {
 			t.Errorf("with path direct the kernel still has\n%s", left)
 		}
 		f.Write(through)
-		commandSays(f, "apply", 1, "would lose all real servers")
+		commandSays(f, "apply", 1, "would lose all its working real servers")
 		commandSays(f, "apply --force", 0)
 		state(one, status.StateDown)
 		state(two, status.StateDown)

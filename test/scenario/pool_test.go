@@ -106,7 +106,7 @@ func TestPoolTiers(t *testing.T) {
 	good(webs[0])
 	only(t, load, "web1")
 	f.AwaitTable(at(web3, 0))
-	if why := farm.FindReal(f.Status(), "web", web3+":80").WeightReason; why != "backup: 1 of the earlier tiers are up" {
+	if why := farm.FindReal(f.Status(), "web", web3+":80").WeightReason; why != "backup, not needed: earlier tiers have 1 up" {
 		t.Errorf("why: %q", why)
 	}
 	noneFailed(t, load.Stop())

@@ -89,7 +89,7 @@ func TestCheckMutations(t *testing.T) {
 		f.Write(text)
 		ways[way]()
 		f.Await("the file is read", func(s status.Status) bool { return !maps.Equal(s.Config.Reloads, before) })
-		if c := f.Status().Config; fails != strings.Contains(c.Error, "would lose all real servers") || !fails && c.Error != "" {
+		if c := f.Status().Config; fails != strings.Contains(c.Error, "would lose all its working real servers") || !fails && c.Error != "" {
 			t.Fatalf("round %d: fails = %v, but the error is %q:\n%s", round, fails, c.Error, text)
 		}
 		if fails {
@@ -116,9 +116,9 @@ func TestTypoInCheck(t *testing.T) {
 	commandSays(f, "apply", 1, f.Config()+":", "192.168.0.101:80 and 1 more: status 404", "--force")
 	commandSays(f, "status", 2, "would lose all")
 
-	commandSays(f, "apply --force --confirm 1h", 0, "on trial")
+	commandSays(f, "apply --force --confirm 1h", 0, "not confirmed yet")
 	lab.Within(t, 5*time.Second, "the trial ends by itself", func() bool { return f.Status().Config.Trial == nil })
-	commandSays(f, "confirm", 1, "the trial failed: web: no real server is up")
+	commandSays(f, "confirm", 1, "the unconfirmed configuration failed: web: no real server is up")
 	f.AwaitState("web", "192.168.0.101:80", "up")
 	f.AwaitState("web", "192.168.0.102:80", "up")
 
@@ -198,7 +198,7 @@ func TestRehearsalOnAllDirectors(t *testing.T) {
 	time.Sleep(5 * time.Second)
 	noneFailed(t, load.Stop())
 
-	apply(withTypo(good), 0, "on trial", "--force", "--confirm", "1h")
+	apply(withTypo(good), 0, "not confirmed yet", "--force", "--confirm", "1h")
 	lab.Within(t, 8*time.Second, "both end the trial", func() bool { return one.Status().Config.Trial == nil && two.Status().Config.Trial == nil })
 	for _, l := range c.Directors {
 		if text, _ := os.ReadFile(l.Config()); strings.Contains(string(text), "ldirectr") {

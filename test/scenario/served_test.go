@@ -88,7 +88,7 @@ func TestClientsFailByNAT(t *testing.T) {
 		h.Run("ip", "route", "flush", "table", "100")
 	}
 	load := f.Client.Load(f.url(), lab.Every(200*time.Millisecond))
-	awaitClientFailure(f.Farm, "no answers come back", f.Node(0, false), f.Node(1, false))
+	awaitClientFailure(f.Farm, "no replies come back", f.Node(0, false), f.Node(1, false))
 	if r := load.Report(); r.OK > 0 {
 		t.Errorf("clients are served: %v", r)
 	}
@@ -174,7 +174,7 @@ func TestClientsFail(t *testing.T) {
 			[]int{0, 1},
 		},
 		{"the port is closed", "dr", "", false, time.Second, time.Second, firewall(-1, "INPUT -d VIP -p tcp -j DROP"), unscheduled, nil},
-		{"answers are dropped", "nat", "", true, time.Second, time.Second, firewall(-1, "FORWARD -j DROP"), "no answers", []int{0, 1}},
+		{"answers are dropped", "nat", "", true, time.Second, time.Second, firewall(-1, "FORWARD -j DROP"), "no replies", []int{0, 1}},
 		{
 			"one refuses clients", "nat", "", false, 200 * time.Millisecond, time.Second,
 			firewall(0, "INPUT -s 192.168.0.1 -p tcp -j REJECT --reject-with tcp-reset"), "refused",
@@ -237,7 +237,7 @@ func TestUDPClientsFail(t *testing.T) {
 	time.Sleep(6 * time.Second)
 	noneFailed(t, load.Report())
 	f.Host.Run("iptables", "-I", "FORWARD", "-j", "DROP")
-	awaitClientFailure(f, "no answers", "192.168.0.101:7")
+	awaitClientFailure(f, "no replies", "192.168.0.101:7")
 	f.Host.Run("iptables", "-F")
 	awaitGreen(f)
 	if strings.Count(f.Proc.Output(), `msg="clients fail"`) != 1 {
@@ -413,7 +413,7 @@ func TestClusterProblems(t *testing.T) {
 		}
 	}
 	out := failover(two)
-	if warning := strings.Index(out, "warning: connections break if loadb2"); warning < 0 || warning > strings.Index(out, "held the addresses") {
+	if warning := strings.Index(out, "warning: connections break if loadb2"); warning < 0 || warning > strings.Index(out, "held the VIPs") {
 		t.Errorf("failover doesn't warn before it moves: %s", out)
 	}
 	undo()

@@ -112,7 +112,7 @@ func TestSharedAddresses(t *testing.T) {
 	time.Sleep(500 * time.Millisecond)
 	noneFailed(t, load.Stop())
 	says(t, three.WantExit(0, "status"), "withdrawn by root on loadb2: new kernel", "loadb2, loadb3")
-	says(t, one.WantExit(0, "explain", "failover", "-c", one.Config()), "loadb2, loadb3 hold group edge", "loadb1 is standby for it", "withdrawn by root on loadb2: new kernel")
+	says(t, one.WantExit(0, "explain", "failover", "-c", one.Config()), "loadb2, loadb3 have the VIPs of group edge", "loadb1 is standby for it", "withdrawn by root on loadb2: new kernel")
 	one.Stop()
 	one.Start(sharedFile(c, 0))
 	lab.Eventually(t, "loadb1 is ready", func() bool { return one.Status().Ready })

@@ -221,10 +221,10 @@ func TestBrokenStandbyIsRefused(t *testing.T) {
 	s.two.Host.Run("ip", "route", "replace", "default", "via", "10.7.0.254")
 	s.pair(slow, slow)
 	s.refuses(map[string]func() func(){
-		"no real server is up":     func() func() { return s.blind(s.two) },
-		"in the VLAN of the VIP":   func() func() { return leaveVLAN(s.two.Host, "eth0") },
-		"drops new connections":    func() func() { return dropInput(s.two.Host, "-p", "tcp", "--dport", "80") },
-		"held back by an operator": func() func() { return s.maintain(s.two) },
+		"no real server is up":       func() func() { return s.blind(s.two) },
+		"in the VLAN of the VIP":     func() func() { return leaveVLAN(s.two.Host, "eth0") },
+		"drops new connections":      func() func() { return dropInput(s.two.Host, "-p", "tcp", "--dport", "80") },
+		"disabled or in maintenance": func() func() { return s.maintain(s.two) },
 		"rp_filter is strict": func() func() {
 			s.two.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
 			return func() { s.two.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "0") }
@@ -267,7 +267,7 @@ func TestHealthyStandbyIsNotRefused(t *testing.T) {
 	s.expectVerdict(s.two, "yes", "")
 	noneFailed(t, s.command(s.two, 0, "new connections to lb2 got an answer", "failover"))
 	s.stays("after the failover", s.two, 20*time.Second)
-	s.say(s.two, 0, "too few clients came before the move, so nothing shows whether lb1 serves", "failover")
+	s.say(s.two, 0, "too few clients came before the failover, so it is unknown whether lb1 serves clients", "failover")
 	s.expectHolder("without clients", s.one)
 }
 
@@ -300,7 +300,7 @@ func TestFailoverGoesBack(t *testing.T) {
 	s.expectVerdict(s.two, "yes", "")
 
 	undo = filterInSwitch(s.one.Host, siteVIP)
-	s.command(s.one, 0, "with --force, nothing checked", "failover", "--force")
+	s.command(s.one, 0, "with --force, ipvsd did not check", "failover", "--force")
 	s.expectHolder("with --force", s.one)
 	undo()
 }
@@ -370,7 +370,7 @@ func TestBlindDirectorHandsOver(t *testing.T) {
 	s.awaitServed()
 	time.Sleep(5 * time.Second)
 	s.stays("the preferred director is blind", s.two, 20*time.Second)
-	s.say(s.two, 1, "lb1 would not serve web, which lb2 serves", "failover")
+	s.say(s.two, 1, "lb1 is not ready to serve web, which lb2 serves", "failover")
 	s.say(s.two, 0, "", "failover", "--force")
 	time.Sleep(time.Second)
 	s.stays("after --force", s.one, 30*time.Second)
@@ -459,7 +459,7 @@ func TestWithdrawInPair(t *testing.T) {
 	s.expectHolder("the standby is broken", s.one)
 	undo()
 
-	noneFailed(t, s.command(s.two, 0, "lb2 has the addresses", "withdraw", "lb1", "--reason", "new kernel"))
+	noneFailed(t, s.command(s.two, 0, "lb2 has the VIPs", "withdraw", "lb1", "--reason", "new kernel"))
 	s.say(s.two, 0, "withdrawn by root on lb2: new kernel", "status")
 	s.say(s.one, 1, "lb1 is withdrawn", "failover", "--force")
 	s.say(s.two, 1, "lb1 is withdrawn", "withdraw")
@@ -508,7 +508,7 @@ func TestMaintenanceWithAllHolders(t *testing.T) {
 	s.say(s.one, 0, "", "withdraw")
 	holders("lb2")
 	s.expectHolder("without a group", s.one)
-	s.say(s.one, 0, "lb2 has the addresses", "withdraw", "--group", "default")
+	s.say(s.one, 0, "lb2 has the VIPs", "withdraw", "--group", "default")
 	s.say(s.one, 0, "", "announce", "--group", "edge")
 	holders("lb1", "lb2")
 	s.say(s.one, 1, "lb1 is withdrawn", "failover")
@@ -562,7 +562,7 @@ func TestFailoverOfAddressesGoesBack(t *testing.T) {
 			}
 		}
 	}()
-	say(0, "clients arrived at loadb2, whose answers can't be seen")
+	say(0, "clients arrived at loadb2, but ipvsd can't see the replies")
 	filterInSwitch(c.Directors[0].Host, farm.VIP4)
 	say(0, "too few clients came to judge whether loadb1 serves") // silence counts only for forwarded services
 }

@@ -70,7 +70,7 @@ func TestSyncOnOddLoopback(t *testing.T) {
 		lab.Within(t, 15*time.Second, "the status says: "+cause, func() bool { return strings.Contains(problems(), cause) && !standby.HasAllConnections() })
 	}
 	resting := c.Client.Rest(60, farm.VIP4+":9") // their table is longer than the MTU
-	lacks("give that rule an -o")
+	lacks("limit that rule to an interface with -o")
 	for _, l := range c.Directors {
 		shell(l, "iptables -D "+snatRule+"; iptables -A "+snatRule+" -o eth1")
 	}
@@ -92,7 +92,7 @@ func TestSyncOnOddLoopback(t *testing.T) {
 
 	shell(active, "iptables -A INPUT -d 239.255.81.1 -j DROP") // only the master's messages
 	young := c.Client.Rest(5, farm.VIP4+":9")
-	lacks("can't send them: the messages of the kernel's master daemon")
+	lacks("can't send its connections: messages from the kernel's IPVS sync daemon (master)")
 	shell(active, "iptables -F INPUT")
 	awaitQuiet(standby, "without the firewall", 65)
 

@@ -124,17 +124,17 @@ func States() map[string]struct {
 	leaving.Since, leaving.Check, leaving.Configured = time.Time{}, status.Check{}, 0
 	out["unchecked-and-leaving"] = state{New(Web(off, leaving)), 0}
 
-	out["held-back"] = state{New(Web(up1, Held("192.168.0.102:80", status.StateDraining, "drain by root on loadb1: kernel update; 3 connections left, out at 12:30:00 at the latest", 3)),
+	out["held-back"] = state{New(Web(up1, Held("192.168.0.102:80", status.StateDraining, "drain by root on loadb1: kernel update; 3 connections left, drain ends at 12:30:00 at the latest", 3)),
 		Web(up1, Held("192.168.0.102:80", status.StateDrained, "drain by root on loadb1; its connections have ended", 0),
 			Held("192.168.0.103:80", status.StateDisabled, "disable by root on loadb2", 0),
-			Held("192.168.0.104:80", status.StateMaintenance, "there is a file /etc/ipvsd/maintenance/192.168.0.104", 0))), 0}
+			Held("192.168.0.104:80", status.StateMaintenance, "maintenance_dir has the file /etc/ipvsd/maintenance/192.168.0.104", 0))), 0}
 
 	backup, damped := up2, Real("192.168.0.103:80", status.StateUp, "status 200", 0, 1, 0)
-	backup.Weight, backup.Tier, backup.WeightReason = 0, 2, "backup: 1 of the earlier tiers are up"
+	backup.Weight, backup.Tier, backup.WeightReason = 0, 2, "backup, not needed: earlier tiers have 1 up"
 	damped.Damped, damped.WeightReason = true, "flapping: more than 5 failures within 10m0s, out until it is stable for 10m0s (3m20s left)"
 	kept := Real("192.168.0.101:80", status.StateDown, "timeout after 5s waiting for the answer", 1, 100, 3)
 	kept.WeightReason = "kept in service by fail_open"
-	few, open := Web(up1, Real("127.0.0.1:80", status.StateFallback, "1 of the 2 real servers that min_up asks for are up", 1, 0, 0)), Web(up1, kept)
+	few, open := Web(up1, Real("127.0.0.1:80", status.StateFallback, "too few real servers are up: 1, and min_up is 2", 1, 0, 0)), Web(up1, kept)
 	open.FailOpen = "fail_open: 3 of 4 real servers fail and are kept in service, for 9m0s more at most"
 	out["pool"] = state{New(Web(up1, backup, damped), few, open), 2}
 

@@ -29,7 +29,7 @@ var (
 	shellWord = regexp.MustCompile(`#.*|(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+`)
 
 	// command matches the programs of the commands that ipvsd prints for operators, and the arguments of ipvsadm.
-	command = regexp.MustCompile(`^(?:cure: )?(?:ipvsd|sudo|systemctl|ip|sysctl|modprobe|echo|cat|cp|chmod|chown|mkdir|ln|rm|apt|tc|ssh|scp|` +
+	command = regexp.MustCompile(`^(?:fix: )?(?:ipvsd|sudo|systemctl|ip|sysctl|modprobe|echo|cat|cp|chmod|chown|mkdir|ln|rm|apt|tc|ssh|scp|` +
 		`ip6?tables\S*|nft|ufw|firewall-cmd|-[AEDaed]) `)
 
 	// firstColumn matches a line of a list with two columns, up to the second one.

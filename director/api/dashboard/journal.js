@@ -31,7 +31,7 @@ export class Journal {
       return words.every((w) => text.includes(w));
     });
     const filtered = this.model.entries.length > 0;
-    setLine(this.none, found.length ? "" : filtered ? "No event matches." : "The event log is empty.");
+    setLine(this.none, found.length ? "" : filtered ? "No event matches." : "The event journal is empty.");
     keyed(this.list, found.slice(0, this.limit), (e) => e.seq, () => new Entry());
     setHidden(this.older, found.length <= this.limit);
   }

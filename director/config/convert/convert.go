@@ -115,7 +115,7 @@ const (
 	// NeedsRoot is about programs that the original runs as root.
 	NeedsRoot = "ipvsd runs this program as the user ipvsd, not as root; if it needs root, see \"Programs that need root\" in docs/notices.md"
 	// TooManyGroups is about addresses that have another priority than the others.
-	TooManyGroups = "there are too many groups; these VIPs get the priority in [cluster]"
+	TooManyGroups = "there are too many priorities; these addresses have the one of [cluster]"
 	// NoRoleMail was about mail after a change of role.
 	//
 	// Deprecated: [email] has role_changes.

@@ -130,7 +130,7 @@ func TestSharedProblems(t *testing.T) {
 		{"up new", "up up", "map[]"},
 		{"down down", "up up", "map[edge:no real server is up in web]"},
 		{"down down", "down down", "map[edge:no real server is up in web]"},
-		{"up/file up/file", "up up", "map[edge:web: no real server is active; 2 that are up are held back by an operator]"},
+		{"up/file up/file", "up up", "map[edge:web: no real server is active; 2 that are up are drained, disabled or in maintenance]"},
 		{"up/drained up/drained", "up/drained up/drained", "map[edge:]"},
 	} {
 		in := inputOf(t, c.here, shared)

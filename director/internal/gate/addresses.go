@@ -146,13 +146,13 @@ func (g *Gate) judgeAddresses(ctx context.Context, v *Verdict, measuring time.Du
 		lacking, noMajority := core.Status{Peers: g.peers()}.LacksMajority(o.Core)
 		switch {
 		case noMajority:
-			g.refuseAddresses(v, held, g.cfg.Cluster.Line, "no director would hold %s: %s", lacking)
+			g.refuseAddresses(v, held, g.cfg.Cluster.Line, "no director could take %s: %s", lacking)
 		case !unfit:
 		case g.question.All:
 			if v.Unfit == nil {
 				v.Unfit = map[core.GroupID]config.Problem{}
 			}
-			text := fmt.Sprintf("no director would hold %s; on this one, %s", names(held), why)
+			text := fmt.Sprintf("no director could take %s; on this one, %s", names(held), why)
 			v.Unfit[core.ID(group.Name)] = g.problem(g.cfg.Cluster.Line, text, "the configuration")
 			v.Stakes = append(v.Stakes, texts(held)...)
 		case slices.ContainsFunc(held, func(addr netip.Addr) bool { return g.dependsOnThisDirector(addr, group.Name) }):

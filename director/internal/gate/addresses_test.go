@@ -81,7 +81,7 @@ func TestAddresses(t *testing.T) {
 		{"a mistyped track", track(`interface = "eht0"`), "eht0 is down"},
 		{"one that only lowers the priority", track("interface = \"eht0\"\nweight = 10"), ""},
 		{"a process that doesn't run", track("process = \"no-such-name\"\nweight = 0"), "no-such-name isn't running"},
-		{"a file", track(fmt.Sprintf("file = %q\nweight = 0", raised)), "raised has"},
+		{"a file", track(fmt.Sprintf("file = %q\nweight = 0", raised)), "raised contains"},
 		{"a third director", with(`"192.0.2.2"`, `"192.0.2.2", "192.0.2.3"`), ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -187,7 +187,7 @@ func (s *stage) past() []event.Event {
 		return []event.Event{{Kind: event.Verdict, Time: s.began, Virtual: hostileText, Cause: hostileText, Text: hostileText, Steps: []string{hostileText}}}
 	case "night":
 		return []event.Event{
-			{Kind: event.Member, Time: at(9*time.Hour + time.Second), Text: "loadb2 fell silent and came back with another file."},
+			{Kind: event.Member, Time: at(9*time.Hour + time.Second), Text: "director loadb2 has a different configuration."},
 			{Kind: event.Role, Time: at(9 * time.Hour), Group: "main", Before: "standby", After: "active", Cause: "no advert from loadb2 for 540 ms", Text: "This director became active for main: no advert from loadb2 for 540 ms.", Took: 543 * time.Millisecond},
 			{Kind: event.Operator, Time: at(26 * time.Minute), Virtual: "shop", Text: "root disabled 10.0.1.103:443 of shop: new kernel.", Steps: []string{"-d -t 192.0.2.11:443 -r 10.0.1.103:443"}},
 			{Kind: event.Operator, Time: at(6 * time.Minute), Virtual: "web", Text: "root drains 10.0.0.104:443 of web, for 30 min at most: new kernel.", Steps: []string{"-e -t 192.0.2.10:443 -r 10.0.0.104:443 -g -w 0"}},

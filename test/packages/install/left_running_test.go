@@ -88,7 +88,7 @@ func TestNeedrestart(t *testing.T) {
 
 	m.sh("root", "rm /etc/ha.d/standby.cf; dpkg --configure ipvsd-ldirectord")
 	m.write("/etc/ha.d/managed.cf", refusedFile)
-	if out := m.dpkg("-i", deb(newer)); !strings.Contains(out, "the old version goes on running") {
+	if out := m.dpkg("-i", deb(newer)); !strings.Contains(out, "the old version keeps running") {
 		t.Fatalf("dpkg:\n%s", out)
 	}
 	m.needrestart(client, "ldirectord", "manager")
@@ -97,7 +97,7 @@ func TestNeedrestart(t *testing.T) {
 	m.sh("root", "systemctl stop manager; systemctl start ipvsd")
 	m.runs(newer)
 	m.write(file, "nonsense = 1\n"+services)
-	if out := m.dpkg("-i", deb(older)); !strings.Contains(out, "the old one goes on running") {
+	if out := m.dpkg("-i", deb(older)); !strings.Contains(out, "the old version keeps running") {
 		t.Fatalf("dpkg:\n%s", out)
 	}
 	m.needrestart(client, "ipvsd")

@@ -67,7 +67,7 @@ func TestUpgradeOwnUnit(t *testing.T) {
 		ipvsd cluster keygen -o /var/lib/ipvsd/key; ln -s /var/lib/ipvsd/key `+keyFile+`; chown -h ipvsd `+keyFile+`
 		install -d -o nobody /etc/ipvsd/weight`)
 	out := m.dpkg("-i", deb(newer))
-	if !strings.Contains(out, "cluster.key is now a copy") || !strings.Contains(out, "weight' stays with user nobody") {
+	if !strings.Contains(out, "cluster.key is now a copy") || !strings.Contains(out, "weight' is still owned by user nobody") {
 		t.Errorf("dpkg says:\n%s", out)
 	}
 	m.sh("root", `test ! -L `+keyFile+`; cmp /var/lib/ipvsd/key `+keyFile+`; test -d /etc/ipvsd/weight; ipvsd realserver status

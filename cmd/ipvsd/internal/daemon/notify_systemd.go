@@ -18,7 +18,7 @@ func notify(ctx context.Context, d *director.Director, log *slog.Logger) error {
 	if cause := d.KernelError(); cause != "" {
 		log.Warn("started, but a change in the kernel fails", "err", cause)
 	} else {
-		log.Info("ready: the IPVS table is in sync")
+		log.Info("ready: the kernel's IPVS table is in sync")
 	}
 	notifySystemd(systemd.SdNotifyReady)
 	every := 10 * time.Second

@@ -46,9 +46,9 @@ const (
 // explain builds the sentences. It returns an error if the question cannot be answered.
 func (s *explainer) explain() error {
 	if s.status == nil {
-		s.say("No director is running at %s; this is from its event log in %s.", s.clock(s.now), s.dir)
+		s.say("No director is running at %s; this is from its event journal in %s.", s.clock(s.now), s.dir)
 		if s.skipped > 0 {
-			s.say("At %s, unreadable lines of the event log were skipped: %d.", s.clock(s.now), s.skipped)
+			s.say("At %s, unreadable lines of the event journal were skipped: %d.", s.clock(s.now), s.skipped)
 		}
 	}
 	if client, ok := ParseClient(s.about); ok && s.asClient {
@@ -125,9 +125,9 @@ func (s *explainer) noEvents(what string) {
 	case s.since > 0:
 		s.say("%s since %s.", what, s.when(s.now.Add(-s.since)))
 	case len(s.entries) > 0:
-		s.say("%s since the event log began, at %s.", what, s.when(s.entries[0].Time))
+		s.say("%s since the event journal began, at %s.", what, s.when(s.entries[0].Time))
 	default:
-		s.say("%s until %s; the event log is empty.", what, s.clock(s.now))
+		s.say("%s until %s; the event journal is empty.", what, s.clock(s.now))
 	}
 }
 

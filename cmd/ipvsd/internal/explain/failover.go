@@ -30,7 +30,7 @@ func (s *explainer) failover() error {
 	case s.status != nil && s.status.Cluster == nil:
 		return errors.New("explain failover: this director is alone, its configuration has no [cluster]; `ipvsd status` shows its VIPs")
 	case len(s.entries) == 0:
-		return errors.New("explain failover: the event log is empty")
+		return errors.New("explain failover: the event journal is empty")
 	default:
 		s.noEvents("No VIP has moved")
 		s.clusterNow()

@@ -122,7 +122,7 @@ func TestInitAnswers(t *testing.T) {
 		{flags: web + ":8080", said: "direct routing can't change the port"},
 		{flags: web + ",fd00::101", said: "different IP versions"},
 		{flags: web + "|vip=fd00::105", said: "fd00::105 needs a real server"},
-		{flags: web + "|join=N.103,N.105", said: "--join: N.105 is a virtual address"},
+		{flags: web + "|join=N.103,N.105", said: "--join: N.105 is a VIP"},
 		{flags: web + "|join=N.103,fd00::104", said: "different address families"},
 		{flags: web + "|join=N.104,N.107", said: "with one of this machine, which has N.103/24"},
 		{flags: web + "|join=10.0.0.4", said: "with one of this machine"},

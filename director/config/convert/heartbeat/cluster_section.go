@@ -28,7 +28,7 @@ func (im *importer) cluster() {
 	t.Comment(im.comments...)
 	members := im.directors(t, vips)
 	im.furtherPaths()
-	t.Set("key_file", "/etc/ipvsd/cluster.key").Note("the same on all directors; \"ipvsd cluster keygen\" writes it")
+	t.Set("key_file", "/etc/ipvsd/cluster.key").Note("the same on all directors; \"ipvsd cluster keygen -o FILE\" writes it")
 	failback := cmp.Or(im.failback, &line{words: []string{"auto_failback", "on"}})
 	word := strings.ToLower(failback.arg(0))
 	on := slices.Contains([]string{"on", "yes", "y", "true", "1", "legacy"}, word)

@@ -97,7 +97,7 @@ func (im *importer) path(l line) {
 		if l.words[0] == "ucast" {
 			a, err := netip.ParseAddr(l.arg(1))
 			if a = a.Unmap(); err != nil || !convert.DirectorAddress(a) {
-				im.Dropped(l.Position, "ucast: %q is not the address of a director", l.arg(1))
+				im.Dropped(l.Position, "ucast: %q is not an IP address at which a director can be reached", l.arg(1))
 				continue
 			}
 			p.addr = a

@@ -71,7 +71,7 @@ func (c *cluster) write() {
 	c.electionVIP()
 	c.routesAndRules()
 	c.directors()
-	c.t.Set("key_file", "/etc/ipvsd/cluster.key").Note("the same on all directors; \"ipvsd cluster keygen\" writes it")
+	c.t.Set("key_file", "/etc/ipvsd/cluster.key").Note("the same on all directors; \"ipvsd cluster keygen -o FILE\" writes it")
 	c.authentication()
 	tracks := c.tracks()
 	c.priorities(tracks)

@@ -11,7 +11,7 @@ import (
 )
 
 // StandbyReason is why a standby gives no weight to the real servers on other machines.
-const StandbyReason = "standby: only the active director balances; this machine acts only as a real server"
+const StandbyReason = "standby: only the active director balances, this machine serves what it gets"
 
 // applyRole changes the weights if directors of a cluster are also real servers.
 //
