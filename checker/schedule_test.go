@@ -426,6 +426,10 @@ func TestOnlyMarkedChecksAreExcused(t *testing.T) {
 func TestSilenceCountsWhileOthersAnswer(t *testing.T) {
 	for silent, want := range map[string]State{"a": Down, "a b": Down, "a b c": Up, "a b c d": Up} {
 		f := newFakes()
+		// Checks that end at the same instant would be counted in the order in which their goroutines happen to run.
+		for i, name := range []string{"/a", "/b", "/c", "/d"} {
+			f.slow(name, time.Duration(i)*time.Millisecond)
+		}
 		turn(t, Options{Probe: f.probe, ExcuseSilence: func(time.Time) string { return "full" }}, func(c *Checker) {
 			c.Set([]Watch{web("a"), web("b"), web("c"), web("d")})
 			time.Sleep(2 * time.Second)
