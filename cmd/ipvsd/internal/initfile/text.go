@@ -42,7 +42,7 @@ func (f *farm) text() []byte {
 	line("fall = 2", "a real server is down after two failed checks in a row")
 	if slices.ContainsFunc(f.services, func(s netip.AddrPort) bool { return config.IsIdlePort(s.Port()) }) {
 		b = append(b, "\n[ipvs]\n"...)
-		line(fmt.Sprintf("tcp_timeout = %q", config.IdleTimeout), "idle connections stay; longer than the 2 h of TCP keepalive")
+		line(fmt.Sprintf("tcp_timeout = %q", config.IdleTimeout), "idle timeout; longer than the 2 h before a TCP keepalive")
 	}
 	pools := map[bool]string{} // by whether their addresses are IPv6
 	for _, a := range f.vips() {
