@@ -181,7 +181,7 @@ var virtualFamilies = []family[status.Virtual]{
 	},
 	{
 		"ipvsd_virtual_packets_out_total", counter,
-		"Packets from real servers to clients, through the director; always 0 with dr and tun.", kernelRead,
+		"Packets from real servers to clients, through the director. Replies bypass it with dr and tun.", kernelRead,
 		func(v *status.Virtual) uint64 { return v.Counters.PacketsOut },
 	},
 	{
@@ -190,7 +190,7 @@ var virtualFamilies = []family[status.Virtual]{
 	},
 	{
 		"ipvsd_virtual_bytes_out_total", counter,
-		"Bytes from real servers to clients, through the director; always 0 with dr and tun.", kernelRead,
+		"Bytes from real servers to clients, through the director. Replies bypass it with dr and tun.", kernelRead,
 		func(v *status.Virtual) uint64 { return v.Counters.BytesOut },
 	},
 }
@@ -274,7 +274,7 @@ var kernelFamilies = []family[status.Real]{
 	},
 	{
 		"ipvsd_real_server_packets_out_total", counter,
-		"Packets from the real server to clients, through the director; always 0 with dr and tun.", inKernel,
+		"Packets from the real server to clients, through the director. Replies bypass it with dr and tun.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.PacketsOut },
 	},
 	{
@@ -284,7 +284,7 @@ var kernelFamilies = []family[status.Real]{
 	},
 	{
 		"ipvsd_real_server_bytes_out_total", counter,
-		"Bytes from the real server to clients, through the director; always 0 with dr and tun.", inKernel,
+		"Bytes from the real server to clients, through the director. Replies bypass it with dr and tun.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.BytesOut },
 	},
 }

@@ -44,3 +44,11 @@ func TestStuckHandshake(t *testing.T) {
 		}
 	}
 }
+
+// TestStuckHandshakeInTunnel has a server without the tunnel. It answers by ICMP, which the kernel counts as outgoing packets.
+func TestStuckHandshakeInTunnel(t *testing.T) {
+	f := newFaultyFarm(t, false)
+	hangOnce("tun")(f)
+	time.Sleep(20 * time.Second) // the kernel's counters lag
+	says(t, f.WantExit(0, "doctor"), "ipvsd realserver setup --vip 192.168.0.105 --method tun --persist")
+}

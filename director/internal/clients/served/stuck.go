@@ -50,7 +50,9 @@ func (f *firstClients) update(r round, all map[path]evidence) {
 			f.served[pair] = true
 		}
 	}
-	maps.DeleteFunc(f.stuck, func(pair table.Pair, s Stuck) bool { return f.served[pair] || !s.explains(r.have.Reals[pair]) })
+	maps.DeleteFunc(f.stuck, func(pair table.Pair, s Stuck) bool {
+		return f.served[pair] || !s.explains(r.have.Reals[pair], isNAT(r, pair))
+	})
 	hasAllServices := len(r.arrivals.clients) > 0
 	if hasAllServices && len(f.served) > len(r.have.Reals) {
 		maps.DeleteFunc(f.served, func(pair table.Pair, _ bool) bool {
@@ -69,8 +71,10 @@ func (f *firstClients) addStuck(pair table.Pair, to netip.AddrPort, synSize uint
 }
 
 // explains reports whether SYNs account for all the traffic of a real server, which may be older than this process.
-func (s Stuck) explains(c table.Counters) bool {
-	return c.PacketsOut == 0 && c.PacketsIn <= maxSYNs*c.Conns && c.BytesIn <= s.synSize*c.PacketsIn
+// Only nat shows replies. With a tunnel, the kernel counts ICMP errors as outgoing packets.
+func (s Stuck) explains(c table.Counters, nat bool) bool {
+	replied := nat && c.PacketsOut > 0
+	return !replied && c.PacketsIn <= maxSYNs*c.Conns && c.BytesIn <= s.synSize*c.PacketsIn
 }
 
 // Stuck returns the real servers with stuck handshakes. The result is valid until the next round.

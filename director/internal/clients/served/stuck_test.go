@@ -43,7 +43,7 @@ func TestTrafficBeforeARestartIsNotStuck(t *testing.T) {
 		var c table.Counters
 		c.Conns, c.PacketsIn = 2, n.in
 		c.BytesIn, c.PacketsOut = n.bytes, n.out
-		if (Stuck{synSize: 60}).explains(c) {
+		if (Stuck{synSize: 60}).explains(c, n.out > 0) {
 			t.Errorf("%s: %+v counts as nothing but SYNs, want as served", name, c)
 		}
 	}
