@@ -37,7 +37,7 @@ func TestWithoutUML(t *testing.T) {
 	h.Run("sh", "-ec", `umask 337; echo 'nobody ALL=NOPASSWD: ALL' >/etc/sudoers.d/nobody`)
 	shows(t, run(2, "TestDoctorCures$"), `left out \[TestDoctorCures\]`)
 	shows(t, run(0, "TestExample|TestDoctorCures$"), "this machine's kernel", "--- PASS: TestExample", `left out \[TestDoctorCures\]`)
-	shows(t, h.Run("cat", "/proc/net/ip_vs"), "size=1048576")
+	shows(t, h.Run("cat", "/proc/net/ip_vs"), "size=(1048576|524288)") // the kernel of Debian 13 limits it by the lab's memory
 	h.Run("test", "!", "-e", "/var/lib/ipvsd")
 
 	// The machine is a real server with the package.
