@@ -50,6 +50,7 @@ func bootWithoutLdirectord(t *testing.T, name string) (m *machine, client *lab.H
 	m = boot(t, n.Host(name, "192.168.0.103/24", vip+"/32"))
 	m.sh("root", `rm -rf /usr/sbin/ldirectord /usr/lib/systemd/system/ldirectord.service /etc/ha.d /etc/*/ldirectord /etc/rc?.d/*ldirectord
 		rm -rf /var/lib/systemd/deb-systemd-helper-enabled /usr/share/doc/ldirectord /usr/share/man/man8/ldirectord.8.gz
+		find /etc/dpkg -type f -exec sed -i /^force-conf/d {} + # these options would hide dpkg's questions
 		mkdir -p /run/lock/subsys; systemctl daemon-reload`)
 	m.written = m.disk()
 	t.Cleanup(func() {
