@@ -1,6 +1,7 @@
 package emit
 
 import (
+	"strings"
 	"testing"
 	"time"
 

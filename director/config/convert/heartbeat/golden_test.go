@@ -102,7 +102,7 @@ func TestConvert(t *testing.T) {
 		{name: "names", config: "bcast eth0\nnode lb1 lb2", want: `join = ["192.0.2.3:7946", "192.0.2.4:7946"]`, not: "listen", note: "names have now on this machine"},
 		{name: "a name of loopback", config: "bcast eth0\nnode self lb2", want: `join = ["192.0.2.1:7946", "192.0.2.2:7946"]`, note: "!--join ADDRESS,ADDRESS"},
 		{name: "a virtual peer", config: "ucast eth0 192.0.2.10", resources: "lb1 192.0.2.10", want: `join = ["192.0.2.1:7946", "192.0.2.2:7946"]`, note: "!is a VIP"},
-		{name: "no peer", config: "ucast eth0 lb2", note: `!"lb2" is not the address`},
+		{name: "no peer", config: "ucast eth0 lb2", note: `!"lb2" is not an IP address`},
 		{name: "failback", config: "auto_failback on", want: "preempt = true"},
 		{name: "none", config: "auto_failback off # stay", want: "preempt = false                              # stay"},
 		{name: "legacy", config: "auto_failback legacy", want: "preempt = true"},
