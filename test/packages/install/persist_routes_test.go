@@ -37,6 +37,23 @@ var routeEntries = []loEntry{
 // expectRoutes is like expectServing, for farClients.
 func (n *rebootingNode) expectRoutes(when string) {
 	n.t.Helper()
+	n.expectRoutesWithSources(when, farClients)
+}
+
+// expectRoutesAfterDeletion is for the time after the operator's software has deleted the VIPs for a moment.
+// The kernel of Debian 13 then clears the source of the IPv6 route, as docs/forwarding.md says. That of Debian 12 keeps it.
+func (n *rebootingNode) expectRoutesAfterDeletion(when string) {
+	n.t.Helper()
+	clients := farClients
+	if !strings.HasPrefix(n.Run("uname", "-r"), "6.1.") {
+		clients = farClients[:1]
+	}
+	n.expectRoutesWithSources(when, clients)
+}
+
+// expectRoutesWithSources wants all farClients served, and a VIP as the source of the routes to some of them.
+func (n *rebootingNode) expectRoutesWithSources(when string, clients []string) {
+	n.t.Helper()
 	for i, gateway := range []string{"192.168.0.101", "fd00::101"} {
 		n.client.Run("ip", "address", "replace", farClients[i], "dev", "lo")
 		lab.Eventually(n.t, "the client can use its address", func() bool {
@@ -45,7 +62,7 @@ func (n *rebootingNode) expectRoutes(when string) {
 		})
 	}
 	n.expectServing(when)
-	for i, client := range farClients {
+	for i, client := range clients {
 		if route := n.Run("ip", "route", "get", client); !strings.Contains(route, "src "+nodeVIPs[i]) {
 			n.t.Errorf("%s: the route is %q, want the source %s", when, route, nodeVIPs[i])
 		}
@@ -93,7 +110,7 @@ func TestPersistRoutesEntryRemoved(t *testing.T) {
 	})
 	n.setUp(newer, "dr")
 	n.change("rm " + file + "; " + networkd.apply)
-	n.expectRoutes("without the entry")
+	n.expectRoutesAfterDeletion("without the entry")
 	n.change("systemctl stop ipvsd-realserver-vips")
 	n.expectNoStandIns("without the unit")
 }
@@ -123,7 +140,7 @@ func TestPersistRoutesAndStanzas(t *testing.T) {
 			n.reboot()
 			n.expectRoutes("after a reboot")
 			n.change(row.then)
-			n.expectRoutes("after " + row.then)
+			n.expectRoutesAfterDeletion("after " + row.then)
 		})
 	}
 }
@@ -206,7 +223,7 @@ func TestPersistIfupdown2(t *testing.T) {
 
 			n.write(interfacesFile, withVIPs(routedStanzas))
 			n.reloadUnderLoad("without the entry")
-			n.expectRoutes("without the entry")
+			n.expectRoutesAfterDeletion("without the entry")
 			n.tearDown()
 		})
 	}
