@@ -196,8 +196,10 @@ func TestSignalsProcess(t *testing.T) {
 		weight  int64
 		want    []string // in the warning; none: no warning
 	}{
-		{"/usr/bin/killall\x00-0\x00haproxy", 0, []string{"runs killall as the user ipvsd",
-			"no director can be active", `process = "NAME"`}},
+		{"/usr/bin/killall\x00-0\x00haproxy", 0, []string{
+			"runs killall as the user ipvsd",
+			"no director can be active", `process = "NAME"`,
+		}},
 		{"/usr/bin/env\x00killall\x00-0\x00haproxy", 20, []string{"runs killall as the user ipvsd", "there is no failover"}},
 		{"/bin/sh\x00-c\x00kill -0 `cat /run/haproxy.pid`", 0, []string{"runs kill as"}},
 		{"/bin/sh\x00-c\x00/bin/pidof nginx || exit 1", 0, nil},

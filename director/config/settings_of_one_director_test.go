@@ -31,8 +31,10 @@ func TestKeepOwnSettings(t *testing.T) {
 		{"dotted", "[check]\n", "director.state_dir = \"/etc\"\n", "", "state_dir is a per-director setting"},
 		{"quoted", "[check]\n", "[director]\n\"state_dir\" = \"/etc\"\n", "", "state_dir is a per-director setting"},
 		{"several lines", "[check]\n", "[director]\nstate_dir = '''\nclean_stop = true\n# '''\n", "", "and its whole value"},
-		{"several lines here", "[cluster]\nname = '''\nlb2'''\n", "[cluster]\n", "",
-			"line 2 of this director's current configuration file: name is a per-director"},
+		{
+			"several lines here", "[cluster]\nname = '''\nlb2'''\n", "[cluster]\n", "",
+			"line 2 of this director's current configuration file: name is a per-director",
+		},
 		{"end of a text", "[check]\n", "http = { a = '''\nlisten = 1 # ''', listen = ':1' }\n", "", "can't merge its per-director settings"},
 		{"too deep", "[check]\n", "a = " + strings.Repeat("[", 1<<20), "", "nested more than"},
 		{"list in a line", "[check]\n", "group = [{ name = \"a\", priority = 1 }]\n", "", "priority is a per-director setting; " +

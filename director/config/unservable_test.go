@@ -48,8 +48,10 @@ func TestUnservable(t *testing.T) {
 		{"network of a [[vip]]", web + real("192.0.2.0") + subnet, ":3: address: in 192.0.2.0/25"},
 		{"255 in a larger subnet", virtual("10.1.0.255:80") + one, ""},
 
-		{"check of the VIP", web + real("192.0.2.11", `check = { address = "192.0.2.10" }`),
-			":3: check: it connects to the virtual service itself"},
+		{
+			"check of the VIP", web + real("192.0.2.11", `check = { address = "192.0.2.10" }`),
+			":3: check: it connects to the virtual service itself",
+		},
 		{"check through the VIP", web + "check = { path = \"vip\" }\n" + one, ""},
 		{"check from loopback", web + "check = { source = \"127.0.0.1\" }\n" + one, ":4: check: no packet from"},
 		{"no body", web + "check = { type = \"http\", status = 204, receive = \"ok\" }\n" + one, ":4: check: a response with status 204"},

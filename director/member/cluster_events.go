@@ -119,14 +119,18 @@ func sharedGroupChanges(old, g cluster.GroupStatus, self string) []event.Event {
 	var out []event.Event
 	for _, name := range g.Holders {
 		if name != self && !slices.Contains(old.Holders, name) {
-			out = append(out, event.Event{Kind: event.Member, Group: g.Name, After: name,
-				Text: fmt.Sprintf("%s has the VIPs of group %s.", name, g.Name)})
+			out = append(out, event.Event{
+				Kind: event.Member, Group: g.Name, After: name,
+				Text: fmt.Sprintf("%s has the VIPs of group %s.", name, g.Name),
+			})
 		}
 	}
 	for _, name := range old.Holders {
 		if name != self && !slices.Contains(g.Holders, name) {
-			out = append(out, event.Event{Kind: event.Member, Group: g.Name, Before: name,
-				Text: fmt.Sprintf("%s no longer has the VIPs of group %s.", name, g.Name)})
+			out = append(out, event.Event{
+				Kind: event.Member, Group: g.Name, Before: name,
+				Text: fmt.Sprintf("%s no longer has the VIPs of group %s.", name, g.Name),
+			})
 		}
 	}
 	return out
@@ -194,8 +198,10 @@ func addressChanges(before, now []status.Address) []event.Event {
 	}
 	for _, a := range before {
 		if _, gone := was[a.Address]; gone {
-			out = append(out, event.Event{Kind: event.Address, Before: a.State, After: "unwanted",
-				Text: fmt.Sprintf("the VIP %s is no longer in the configuration.", a.Address)})
+			out = append(out, event.Event{
+				Kind: event.Address, Before: a.State, After: "unwanted",
+				Text: fmt.Sprintf("the VIP %s is no longer in the configuration.", a.Address),
+			})
 		}
 	}
 	return out
