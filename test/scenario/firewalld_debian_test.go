@@ -28,6 +28,9 @@ func TestDebianFirewalld(t *testing.T) {
 				_, err := w.Host.Try("firewall-cmd", "--state")
 				return err == nil
 			})
+			// As docs/firewall.md says for firewalld 2.
+			w.sh(`case $(firewall-cmd --version) in 1.*) exit 0 ;; esac
+				firewall-cmd --permanent --add-interface=eth0; firewall-cmd --permanent --remove-forward`)
 		},
 		func() { w.sh("firewall-cmd --reload") },
 		func(rules string) { w.sh(rules) })
