@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -165,6 +166,30 @@ func TestInspect(t *testing.T) {
 		}
 		if !cmp.Equal(tt.want, got) || report.NeedsConntrack != tt.conntrack {
 			t.Errorf("%s: %q, conntrack %t; want %q, %t", tt.name, got, report.NeedsConntrack, tt.want, tt.conntrack)
+		}
+	}
+}
+
+func TestFirewalldNeedsZone(t *testing.T) {
+	const hint = "firewalld 2 also needs a zone"
+	for _, tt := range []struct {
+		file, table string
+		want        bool
+	}{
+		{cluster + nat, "firewalld", true},
+		{cluster + nat, "filter", false},
+		{cluster + direct, "firewalld", false},
+		{nat, "firewalld", false},
+	} {
+		cfg, rs := mustParse(t, tt.file), stateful(when(^state(0), accepted))
+		rs.helped, rs.chains[0].table.name = true, tt.table
+		said := rs.rules(cfg, rs.chains[0].format())
+		if strings.Contains(said, hint) != tt.want {
+			t.Errorf("table %s, hint wanted: %t, but the rules are\n%s", tt.table, tt.want, said)
+		}
+		problems := inspect(cfg, rs, &network{}, false).Problems
+		if strings.Contains(fmt.Sprint(problems), hint) != tt.want {
+			t.Errorf("table %s, hint wanted: %t, but the problems are %v", tt.table, tt.want, problems)
 		}
 	}
 }

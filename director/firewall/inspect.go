@@ -90,7 +90,8 @@ func (in *inspector) drops(p packet, kind Kind, object, what string, o opening) 
 	fix := strings.Split(o.fix(r), "\n")
 	i := slices.IndexFunc(in.problems, func(x Problem) bool { return x.Kind == kind && x.Object == object })
 	if i < 0 {
-		in.problems = append(in.problems, Problem{kind, object, r.base.String() + " drops " + what, strings.Join(fix, "\n")})
+		text := r.base.String() + " drops " + what + o.caveat(r.base.format())
+		in.problems = append(in.problems, Problem{kind, object, text, strings.Join(fix, "\n")})
 		return true
 	}
 	lines := slices.DeleteFunc(strings.Split(in.problems[i].Fix, "\n"), func(line string) bool { return line == reloadFirewalld })

@@ -129,7 +129,7 @@ func (rs *ruleset) rules(cfg *config.Config, f Format) string {
 					continue
 				}
 				if o.about != about {
-					about, lines = o.about, append(lines, "# "+o.about)
+					about, lines = o.about, append(lines, "# "+o.about+o.caveat(f))
 				}
 				seen[line], lines = true, append(lines, line)
 			}
@@ -246,6 +246,14 @@ func (o opening) ufw(last *chain) string {
 	w.addIf(!o.dst.IsValid() && o.dstPort != 0, "to", "any")
 	w.addIf(o.dstPort != 0, "port", o.dstPort)
 	return w.String()
+}
+
+// caveat names a step that the rule needs, but that ipvsd doesn't print, because it opens more than the rule does.
+func (o opening) caveat(f Format) string {
+	if f != Firewalld || !o.forward || o.established {
+		return ""
+	}
+	return " (firewalld 2 also needs a zone for the interface to the real servers; see docs/firewall.md)"
 }
 
 const reloadFirewalld = "firewall-cmd --reload"
