@@ -11,6 +11,7 @@ import (
 // A cure that can do harm begins with the step that makes it safe.
 func TestAdviceIsSafe(t *testing.T) {
 	s := Status{Config: Config{File: "/etc/lb.toml"}, Cluster: &cluster.Status{
+		Name:    "lb1",
 		Members: []cluster.Member{{Name: "lb2", State: "alive", Skew: true}},
 		Groups:  []cluster.GroupStatus{{Name: "web", WaitCode: "no-majority"}},
 	}}
@@ -21,8 +22,8 @@ func TestAdviceIsSafe(t *testing.T) {
 		cures[p.Code] = p.Cure
 	}
 	for code, want := range map[string]string{
-		"files_differ": "diff /etc/lb.toml .*apply --all.*replaces",
-		"names_differ": "diff /etc/lb.toml .*apply --all.*replaces",
+		"files_differ": "on lb1.*ssh lb2 cat .*diff /etc/lb.toml .*apply --all.*replaces",
+		"names_differ": "on lb1.*ssh lb3 cat .*diff /etc/lb.toml .*apply --all.*replaces",
 		"no_holder":    "switched off.*join.*ipvsd apply",
 	} {
 		if !regexp.MustCompile(want).MatchString(cures[code]) {

@@ -97,7 +97,7 @@ class Member {
     if (!m.single && alive) facts.push("priority " + m.priority);
     if (m.address) facts.push(m.address);
     setLine(this.facts, facts.join(" · "));
-    setLine(this.fault, [m.skew && "its configuration differs", m.other_hash_tables && "its hash tables differ",
+    setLine(this.fault, [m.skew && "its configuration differs", m.other_hash_tables && "its scheduler hash tables differ",
       m.other_real_servers && "it discovered different real servers", m.withdrawn, m.faults, m.error, ...unserved,
     ].filter(Boolean).join("; "));
   }
