@@ -14,7 +14,7 @@ import (
 // TestFromKeepalived goes over from two running keepalived to ipvsd in the steps
 // of docs/migrating-from-keepalived.md, with a client that opens connections all
 // the time and one that holds one: the standby first, which waits while
-// keepalived has the address elsewhere; then the active one.
+// keepalived has the address elsewhere; then the active one. Then it rolls back.
 func TestFromKeepalived(t *testing.T) {
 	c := farm.NewCluster(t, 2)
 	one, two := c.Directors[0], c.Directors[1]
@@ -70,6 +70,24 @@ func TestFromKeepalived(t *testing.T) {
 		return alive == 2 && one.Status().Ready
 	})
 	noneFailed(t, load.Stop())
+
+	c.AwaitHolder(one.Name) // by preemption
+	load = c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
+	two.Stop()
+	startKeepalived(two, keepalivedFile(1))
+	lab.Eventually(t, "keepalived on loadb2 takes the address, although loadb1 has it", two.HoldsVIP)
+	one.Stop()
+	if one.HoldsVIP() {
+		t.Error("ipvsd has stopped on loadb1, but left the address")
+	}
+	startKeepalived(one, keepalivedFile(0))
+	lab.Eventually(t, "only keepalived on loadb1 has the address", func() bool { return one.HoldsVIP() && !two.HoldsVIP() })
+	time.Sleep(time.Second)
+	r = load.Stop()
+	t.Logf("rollback: %v", r)
+	if out := r.Outage.To.Sub(r.Outage.From); r.OK == 0 || r.Outage.Open || out > 5*time.Second {
+		t.Errorf("in the rollback, nobody answered for %v", out)
+	}
 }
 
 // keepalivedFile is director i's file, as the guide has it.
