@@ -19,17 +19,17 @@ var (
 	waitDead      = wait{"until a silent director counts as dead", 280, 90, 3000}
 	waitVote      = wait{"the same with `majority`; a vote binds for as long, also over a restart", 340, 260, 3000}
 	waitProbes    = wait{"for ARP to show that no machine has the VIPs; it can begin before a director counts as dead", 65, 26, 650}
-	waitRank      = wait{"for each better standby to take over; four times as long if no former holder is known", 50, 30, 250}
+	waitRank      = wait{"for each better standby to take over; four times as long if no previously active director is known", 50, 30, 250}
 	waitRetry     = wait{"after a vote has failed, at most; four times as long beside another candidate", 158, 120, 1438}
-	waitSuccessor = wait{"for a successor to accept, while the holder still serves", 700, 550, 1500}
-	waitUnhealthy = wait{"the same if the holder has a hard fault", 150, 150, 150}
+	waitSuccessor = wait{"for a successor to accept, while the active director still serves", 700, 550, 1500}
+	waitUnhealthy = wait{"the same if the active director has a hard fault", 150, 150, 150}
 	waitQuiet     = wait{"after a stall, after dropping the VIPs, and after a repair if no other director can serve", 200, 50, 1000}
 	waitRecover   = wait{"after a repair if another director [may serve](inside/election.md#after-a-repair), and after a refused VIP", 5000, 5000, 5000}
-	waitTrack     = wait{"until a failed track moves the VIPs, unless it is a `process` or `preempt` acts first", 5000, 5000, 5000}
-	waitRestart   = wait{"after a restart, to listen for a holder if a director is missing, at most", 840, 760, 3500}
+	waitTrack     = wait{"until a failed tracked condition moves the VIPs, unless it is a `process` or `preempt` acts first", 5000, 5000, 5000}
+	waitRestart   = wait{"after a restart, to listen for an active director if a director is missing, at most", 840, 760, 3500}
 	waitBoot      = wait{"the same after a boot, or without a witness or `majority`", 3000, 3000, 5500}
 	waitLifetime  = wait{"until the VIPs of a killed or hanging process expire, while its kernel still serves", 2000, 2000, 5000}
-	waitSwitch    = wait{"until ARP answers that no process confirms stop counting", 2000, 2000, 3000}
+	waitSwitch    = wait{"until ARP replies for the VIP no longer block a takeover, if no ipvsd confirms that it has the VIP", 2000, 2000, 3000}
 	waitYield     = wait{"after giving way to a standby whose messages don't arrive, if that one doesn't take over", 4000, 4000, 7000}
 	waitAnnounce  = wait{"until a neighbor with a wrong ARP entry is told again after a move, at most", 1500, 1500, 1500}
 

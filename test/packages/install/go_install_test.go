@@ -49,7 +49,8 @@ func TestGoInstall(t *testing.T) {
 	}
 
 	user := `sudo() { "$@"; }; export GOPATH=` + folder + "/go GOMODCACHE= GOPROXY=file://" + folder + "/proxy GOSUMDB=off\n"
-	m.sh("root", user+installPage(t, "unit"))
+	const inSourceTree = `cd "$(go list -m -f '{{.Dir}}' github.com/ipvsd/ipvsd@latest)"` + "\n"
+	m.sh("root", user+inSourceTree+installPage(t, "unit"))
 	m.write(file, alone)
 	m.sh("root", "ipvsd cluster keygen -o "+keyFile+"; chown root: "+keyFile+"; systemctl enable --now ipvsd") // a key as scp leaves it
 	m.runs(newer)
