@@ -25,11 +25,11 @@ var (
 	waitUnhealthy = wait{"the same if the active director has a hard fault", 150, 150, 150}
 	waitQuiet     = wait{"after a stall, after dropping the VIPs, and after a repair if no other director can serve", 200, 50, 1000}
 	waitRecover   = wait{"after a repair if another director [may serve](inside/election.md#after-a-repair), and after a refused VIP", 5000, 5000, 5000}
-	waitTrack     = wait{"until a failed tracked condition moves the VIPs, unless it is a `process` or `preempt` acts first", 5000, 5000, 5000}
+	waitTrack     = wait{"until a failed tracked condition moves the VIPs, unless it is a `process` with `fall = 1`, or `preempt` acts first", 5000, 5000, 5000}
 	waitRestart   = wait{"after a restart, to listen for an active director if a director is missing, at most", 840, 760, 3500}
 	waitBoot      = wait{"the same after a boot, or without a witness or `majority`", 3000, 3000, 5500}
 	waitLifetime  = wait{"until the VIPs of a killed or hanging process expire, while its kernel still serves", 2000, 2000, 5000}
-	waitSwitch    = wait{"until ARP replies for the VIP no longer block a takeover, if no ipvsd confirms that it has the VIP", 2000, 2000, 3000}
+	waitSwitch    = wait{"until a standby takes over from a dead director for which a switch still answers ARP", 2000, 2000, 3000}
 	waitYield     = wait{"after giving way to a standby whose messages don't arrive, if that one doesn't take over", 4000, 4000, 7000}
 	waitAnnounce  = wait{"until a neighbor with a wrong ARP entry is told again after a move, at most", 1500, 1500, 1500}
 
@@ -90,7 +90,7 @@ func TestManualShowsWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(text), head)
-	got, _, _ := strings.Cut(rest, "\n\n")
+	got, _, _ := strings.Cut(rest+"\n", "\n\n") // the table may end the page
 	if *update {
 		if err := os.WriteFile(page, []byte(strings.Replace(string(text), head+got, head+want, 1)), 0o644); err != nil {
 			t.Fatal(err)

@@ -74,12 +74,14 @@ func TestFromKeepalived(t *testing.T) {
 	c.AwaitHolder(one.Name) // by preemption
 	load = c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
 	two.Stop()
+	two.Must("clean", "--state-dir", two.StateDir())
 	startKeepalived(two, keepalivedFile(1))
 	lab.Eventually(t, "keepalived on loadb2 takes the address, although loadb1 has it", two.HoldsVIP)
 	one.Stop()
 	if one.HoldsVIP() {
 		t.Error("ipvsd has stopped on loadb1, but left the address")
 	}
+	one.Must("clean", "--state-dir", one.StateDir())
 	startKeepalived(one, keepalivedFile(0))
 	lab.Eventually(t, "only keepalived on loadb1 has the address", func() bool { return one.HoldsVIP() && !two.HoldsVIP() })
 	time.Sleep(time.Second)
