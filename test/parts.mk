@@ -31,9 +31,10 @@ check: lint
 
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
 NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/internal/round/decide ./director/pool ./docs) $(IN_THE_LAB)
+# With several CPUs, the race detector crashes when two timers of synctest fire at once (golang/go#78156).
 test-race: deps-programs
 	@hash promtool # its tests are skipped without it
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -p 3 $(call except,$(PROGRAM) ./test/demo,$(NO_RACE))
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -cpu 1 -p 3 $(call except,$(PROGRAM) ./test/demo,$(NO_RACE))
 	$(TOOK)
 
 SHORTENED = $(sort $(dir $(shell grep -rlF 'testing.Short()' $(filter-out ./cluster/core,$(NO_RACE:/...=)))))
