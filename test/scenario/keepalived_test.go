@@ -46,12 +46,7 @@ func TestFromKeepalived(t *testing.T) {
 	load = c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
 	stopKeepalived(one)
 	lab.Eventually(t, "ipvsd on loadb2 has taken the address", two.HoldsVIP)
-	time.Sleep(time.Second)
-	r := load.Stop()
-	t.Logf("keepalived stopped on the active director: %v", r)
-	if out := r.Outage.To.Sub(r.Outage.From); r.OK == 0 || r.Outage.Open || out > 5*time.Second {
-		t.Errorf("nobody answered for %v", out)
-	}
+	wantShortOutage(t, "keepalived stopped on the active director", load)
 	if held := hold.Stop(); held.Broken != nil {
 		t.Errorf("the held connection: %v", held)
 	}
@@ -84,11 +79,17 @@ func TestFromKeepalived(t *testing.T) {
 	one.Must("clean", "--state-dir", one.StateDir())
 	startKeepalived(one, keepalivedFile(0))
 	lab.Eventually(t, "only keepalived on loadb1 has the address", func() bool { return one.HoldsVIP() && !two.HoldsVIP() })
+	wantShortOutage(t, "rollback", load)
+}
+
+// wantShortOutage stops the load a second after the VIP has moved, and allows an outage of 5 s.
+func wantShortOutage(t *testing.T, step string, load *lab.Load) {
+	t.Helper()
 	time.Sleep(time.Second)
-	r = load.Stop()
-	t.Logf("rollback: %v", r)
-	if out := r.Outage.To.Sub(r.Outage.From); r.OK == 0 || r.Outage.Open || out > 5*time.Second {
-		t.Errorf("in the rollback, nobody answered for %v", out)
+	r := load.Stop()
+	t.Logf("%s: %v", step, r)
+	if r.OK == 0 || r.Outage.Open || r.Outage.Duration() > 5*time.Second {
+		t.Errorf("%s: nobody answered for %v", step, r.Outage.Duration())
 	}
 }
 
