@@ -298,8 +298,8 @@ func TestBusyDirector(t *testing.T) {
 	}
 
 	f.Nodes[1].Run("ip", "route", "flush", "table", "100") // its answers bypass the director
-	for began := time.Now(); !strings.Contains(f.Proc.Output(), `msg="clients fail"`); flood(time.Second, 100) {
-		if time.Since(began) > time.Minute {
+	for began = time.Now(); !strings.Contains(f.Proc.Output(), `msg="clients fail"`); flood(time.Second, 100) {
+		if time.Since(began) > noticeWithin {
 			t.Fatal("the samples don't show that clients fail")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -204,19 +205,72 @@ func TestClientsFail(t *testing.T) {
 	}
 }
 
-// TestClientsFailInLargeTable has more connections than the director reads.
-func TestClientsFailInLargeTable(t *testing.T) {
-	f := newServedFarm(t, "dr", false, "")
+// fillTable gives the first real server more connections than the director reads.
+func (f *servedFarm) fillTable() {
 	f.Host.Run("ipvsadm", "--start-daemon", "backup", "--syncid", "1", "--mcast-interface", "eth0")
 	f.Client.FillTables(netip.MustParseAddrPort(farm.VIP4+":80"), netip.MustParseAddrPort(f.Node(0, false)), func() bool {
 		return farm.FindReal(f.Status(), "web", f.Node(0, false)).Active > 100_000
 	})
-	f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
+}
+
+func TestClientsFailInLargeTable(t *testing.T) {
+	f := newServedFarm(t, "dr", false, "")
+	f.fillTable()
+	load := f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
 	time.Sleep(3 * time.Second)
+	load.Stop() // with dr, a request that is on its way can hide the failure: see exceptions.go of package farm
 	f.iptables(f.Nodes[0], "-I INPUT -d "+farm.VIP4+" -j DROP")
+	f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
 	awaitClientFailure(f.Farm, "handshake", f.Node(0, false))
 	f.iptables(f.Nodes[0], "-F")
 	awaitGreen(f.Farm)
+}
+
+// TestRetransmissionsHideNoNATFailure has a large table, and older connections that keep sending after the replies have stopped.
+func TestRetransmissionsHideNoNATFailure(t *testing.T) {
+	f := newServedFarm(t, "nat", false, "")
+	f.fillTable()
+	var older []net.Conn
+	for range 30 {
+		c, err := f.Client.Dial("tcp", farm.VIP4+":80", time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		older = append(older, c)
+	}
+	load := f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
+	time.Sleep(noticeWithin)
+	noneFailed(t, load.Report())
+	if strings.Contains(f.Proc.Output(), "clients fail") {
+		t.Error("the log says that clients fail while they are served")
+	}
+
+	f.iptables(f.Host, "-I FORWARD -j DROP")
+	for i, c := range older {
+		time.AfterFunc(time.Duration(i)*noticeWithin/30, func() { fmt.Fprintf(c, "GET /%0400d HTTP/1.1\r\n", i) })
+	}
+	awaitClientFailure(f.Farm, "no replies", f.Node(0, false), f.Node(1, false))
+	f.iptables(f.Host, "-F")
+	awaitGreen(f.Farm)
+}
+
+// TestFloodHidesNoFailure sends more bare SYNs to another port than the buffer of a packet socket holds.
+func TestFloodHidesNoFailure(t *testing.T) {
+	f := newServedFarm(t, "dr", false, "")
+	const perSecond = 5000
+	flood := lab.Flood{
+		Via: f.Host.MAC(), To: netip.MustParseAddrPort(farm.VIP4 + ":81"), Flags: lab.SYN, N: 1000, Packets: 20 * perSecond, PerSecond: perSecond,
+	}
+	var flooding sync.WaitGroup
+	defer flooding.Wait()
+	flooding.Go(func() { f.Client.Flood(flood) })
+	load := f.Client.Load(f.url(), lab.Every(400*time.Millisecond))
+	time.Sleep(5 * time.Second)
+	noneFailed(t, load.Report())
+	f.Nodes[0].Run("ip", "address", "flush", "to", f.vip)
+	f.Nodes[1].Run("ip", "address", "flush", "to", f.vip)
+	awaitClientFailure(f.Farm, "handshake", f.Node(0, false), f.Node(1, false))
 }
 
 // TestUDPClientsFail has a service that has answered, and one that never does.

@@ -38,6 +38,9 @@ type evidence struct {
 type change struct {
 	active, inactive        int64
 	conns, in, out, bytesIn uint64
+
+	// With nat, no reply has passed. Then no client was served, whatever else has arrived: older connections repeat their packets.
+	unanswered bool
 }
 
 func changeOf(before, now table.Counters) change {
@@ -62,14 +65,23 @@ func (c change) onePacketEach() bool { return c.conns > 0 && c.in <= c.conns }
 
 // flooded reports whether a few connections with more packets are among many that have only one. If clients repeat their
 // SYN, there are more packets, or all have the same size.
-func (c change) flooded() bool { return c.in > c.conns && 2*c.in < 3*c.conns && c.bytesIn%c.in != 0 }
+func (c change) flooded() bool {
+	return !c.unanswered && c.in > c.conns && 2*c.in < 3*c.conns && c.bytesIn%c.in != 0
+}
 
-func (j *judge) change(r round, p table.Pair) change {
-	before, ok := j.counters[p]
-	if !ok {
-		return change{}
+func (c change) cause() Cause {
+	if c.unanswered {
+		return NoAnswer
 	}
-	return changeOf(before, r.have.Reals[p])
+	return Incomplete
+}
+
+func (j *judge) change(r round, p table.Pair) (c change) {
+	if before, ok := j.counters[p]; ok {
+		c = changeOf(before, r.have.Reals[p])
+	}
+	c.unanswered = c.out == 0 && isNAT(r, p)
+	return c
 }
 
 // accepts reports whether IPVS has made a new connection for the service.
@@ -201,7 +213,7 @@ func (j *judge) collect(r round) map[path]evidence {
 		}
 		p, c := path{f.to, pair.Real}, j.change(r, pair)
 		e := all[p]
-		e.service, e.cause, e.counted = pair.Service, j.cause(r, pair), c.in > 0
+		e.service, e.cause, e.counted = pair.Service, c.cause(), c.in > 0
 		closed := conn.state == "CLOSE" && isNAT(r, pair) // by the real server before the handshake, or by either side after it
 		switch {
 		case closed && c.conns == 0: // only the counters can tell, and they lag
@@ -235,13 +247,6 @@ func isNAT(r round, p table.Pair) bool {
 	return r.have.State[p.Service].Reals[p.Real].Forward == table.NAT
 }
 
-func (j *judge) cause(r round, p table.Pair) Cause {
-	if isNAT(r, p) && j.change(r, p).out == 0 {
-		return NoAnswer
-	}
-	return Incomplete
-}
-
 // collectUnscheduled finds out whether the clients get as far as IPVS. A firewall may be meant to keep some of them out,
 // so this counts as a failure only while it lets none in.
 func (j *judge) collectUnscheduled(r round, s Service, to netip.AddrPort, all map[path]evidence) {
@@ -270,10 +275,10 @@ func (j *judge) collectFromCounters(r round, key table.ServiceKey, all map[path]
 		if _, ok := all[p]; ok || c.conns == 0 {
 			continue
 		}
-		e := evidence{service: key, cause: j.cause(r, pair), counted: true, flooded: c.flooded(), served: int(c.conns)}
+		e := evidence{service: key, cause: c.cause(), counted: true, flooded: c.flooded(), served: int(c.conns)}
 		noneClosed := uint64(r.have.Reals[pair].Active) >= c.conns && c.inactive <= 0
 		onlySYNs := c.small(key.Family) && c.bytesIn >= (synSize-2)*c.in // an ACK is at least 8 bytes smaller
-		if noneClosed && onlySYNs && !e.flooded {
+		if c.unanswered || noneClosed && onlySYNs && !e.flooded {
 			e.served, e.failed = 0, clients[:min(len(clients), int(c.conns))]
 		}
 		all[p] = e

@@ -17,8 +17,12 @@ func FuzzSortArrivals(f *testing.F) {
 		syns := map[netip.AddrPort]int{}
 		for ; len(b) >= 2; b = b[2:] {
 			s := segment{from: realServer(int(b[0] & 15)), to: realServer(int(b[0] >> 4)), seq: uint32(b[1] & 3), reset: b[1]&4 != 0}
-			if !s.reset {
-				s.size = 60 * int(b[1]>>3&1)
+			switch {
+			case s.reset:
+			case b[1]&8 == 0:
+				syns[s.to] += scanStep
+			default:
+				s.size = 60
 				syns[s.to]++
 			}
 			list = append(list, s)

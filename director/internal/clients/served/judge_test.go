@@ -26,10 +26,14 @@ func realServer(i int) netip.AddrPort {
 //	o  served and closed       q  served, stays open and quiet    x  SYN without an answer     y  the same, repeated
 //	s  SYN scan                f  SYN without options             d  dropped before IPVS       r  refused, with nat
 //	X  a hundred times x       O  a hundred times o               -  nothing
+//	b  like x, but answered    B  a hundred times b
+//
+// A "+" is no connection, but a request that an older connection repeats.
 type simulation struct {
 	key      table.ServiceKey
 	forward  table.Forward
 	hidden   bool // the table is too large: the part that is read has none of the connections
+	busy     bool // the clients that were seen count as a sample
 	frozen   bool // run_estimation = 0
 	scanning bool // each connection goes to another port
 	spread   bool // each connection comes from another address
@@ -45,6 +49,10 @@ type simulation struct {
 
 // connect adds a connection to the counters, and returns its packets and its state in the table.
 func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, state string) {
+	if kind == '+' {
+		c.PacketsIn, c.BytesIn = c.PacketsIn+1, c.BytesIn+500
+		return nil, ""
+	}
 	s.n++
 	syn := segment{from: netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), s.n), to: webAddr, size: 60}
 	if s.scanning {
@@ -58,7 +66,7 @@ func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, s
 		in, bytes, out uint64
 	}{
 		'o': {"FIN_WAIT", 6, 420, 5}, 'q': {"ESTABLISHED", 2, 112, 1}, 'x': {"SYN_RECV", 1, 60, 0}, 'y': {"SYN_RECV", 3, 180, 0},
-		's': {"SYN_RECV", 2, 100, 1}, 'f': {"SYN_RECV", 1, 40, 1}, 'r': {"CLOSE", 1, 60, 1},
+		's': {"SYN_RECV", 2, 100, 1}, 'f': {"SYN_RECV", 1, 40, 1}, 'r': {"CLOSE", 1, 60, 1}, 'b': {"SYN_RECV", 1, 60, 1},
 	}[kind]
 	switch effect.state {
 	case "":
@@ -90,7 +98,7 @@ func (s *simulation) play(script string) (result string, last Failure) {
 		reals[realServer(i)] = table.Real{Addr: realServer(i), Forward: s.forward, Weight: 1}
 		s.counters[table.Pair{Service: s.key, Real: realServer(i)}] = table.Counters{}
 	}
-	many := strings.NewReplacer("X", strings.Repeat("x", 100), "O", strings.Repeat("o", 100), "-", "")
+	many := strings.NewReplacer("X", strings.Repeat("x", 100), "O", strings.Repeat("o", 100), "B", strings.Repeat("b", 100), "-", "")
 	for n, word := range append([]string{"-"}, words...) {
 		var packets []segment
 		found := map[flow]connection{}
@@ -107,7 +115,7 @@ func (s *simulation) play(script string) (result string, last Failure) {
 			s.counters[pair] = c
 		}
 		r := round{
-			now: time.Unix(0, 0).Add(time.Duration(n) * interval), services: []Service{{Key: s.key}}, arrivals: sortArrivals(packets, false),
+			now: time.Unix(0, 0).Add(time.Duration(n) * interval), services: []Service{{Key: s.key}}, arrivals: sortArrivals(packets, s.busy),
 			have: table.Have{State: table.State{s.key: {Reals: reals}}, Reals: maps.Clone(s.counters)},
 		}
 		if s.judge.readsTable(r, s.pauseEnd) {
@@ -132,8 +140,8 @@ func TestJudge(t *testing.T) {
 	dr, nat := simulation{key: web, forward: table.DR}, simulation{key: web, forward: table.NAT}
 	large, frozen, spread, mark := dr, dr, dr, dr
 	large.hidden, frozen.frozen, spread.spread, mark.key = true, true, true, table.ByMark(table.IPv4, 7)
-	scanned := mark
-	scanned.scanning = true
+	scanned, largeNAT, busyNAT := mark, nat, nat
+	scanned.scanning, largeNAT.hidden, busyNAT.busy = true, true, true
 	const never = ""
 	for _, tt := range []struct {
 		name         string
@@ -154,6 +162,9 @@ func TestJudge(t *testing.T) {
 		{"large table, repeated SYNs", large, "oo/yy oo/yy oo/yy oo/yy", "- - - 1", Incomplete},
 		{"large table, a few repeated SYNs", large, "O/Xy O/Xy O/Xy O/Xy", "- - - 1", Incomplete},
 		{"nat without answers", nat, "x x x x o", "- - - 0 -", NoAnswer},
+		{"nat, large table, older connections", largeNAT, "O/X+ O/X+ O/X+ O/X+ O/O", "- - - 1 -", NoAnswer},
+		{"nat, large table, patient clients", largeNAT, "yy++ yy++ yy++ yy++ yy++", "- - - 0 0", NoAnswer},
+		{"nat, busy, older connections", busyNAT, "O/X+ O/X+ O/X+ O/X+ O/O", "- - - 1 -", NoAnswer},
 		{"nat refuses", nat, "o/r o/r o/r o/r o/o", "- - - 1 -", Refused},
 		{"closed port", dr, "o d d d d o", "- - - - ! -", NotScheduled},
 		{"the packets lose their mark", mark, "o o d d d d o", "- - - - - ! -", NotScheduled},
@@ -171,6 +182,8 @@ func TestJudge(t *testing.T) {
 		{"flood beside few clients", dr, "Xo/X Xo/X Xo/X Xo/X X/X Xo/X Xo/X", never, 0},
 		{"flood beside one client in 4 s", dr, "X Xo X Xo X Xo X Xo", never, 0},
 		{"flood beside clients, large table", large, "Xo/X Xo/X Xo/X Xo/X Xo/X Xo/X", never, 0},
+		{"flood beside clients, nat, large table", largeNAT, "Bo/B Bo/B Bo/B Bo/B Bo/B Bo/B", never, 0},
+		{"quiet connections, nat, large table", largeNAT, "qq qq qq qq qq qq", never, 0},
 		{"another program has a port of the VIP", mark, "d d d d d d", never, 0},
 		{"a firewall keeps some out", dr, "do do do do do do", never, 0},
 	} {

@@ -2,6 +2,7 @@ package served
 
 import (
 	"context"
+	"math"
 	"net/netip"
 	"slices"
 	"time"
@@ -20,6 +21,9 @@ const (
 	socketBuffer = 208 << 10
 	maxPackets   = 1024 // read from one socket in one round
 
+	// Of so many SYNs that are not fromClient, the filter accepts one. A flood of them would leave no room for clients.
+	scanStep = 16
+
 	sampleTime = 150 * time.Millisecond // in each round of a busy director
 )
 
@@ -34,7 +38,7 @@ type segment struct {
 // arrivals are the attempts to connect to this machine, or through it, in one round.
 type arrivals struct {
 	clients map[netip.AddrPort][]netip.AddrPort // by destination: the clients, without scanners
-	scans   map[netip.AddrPort]int              // by destination: the number of other attempts
+	scans   map[netip.AddrPort]int              // by destination: the estimated number of other attempts
 	sizes   map[netip.AddrPort]int              // by destination: the sum of the sizes of the clients' SYNs
 	partial bool                                // there were more
 }
@@ -51,7 +55,7 @@ func sortArrivals(list []segment, partial bool) arrivals {
 		switch {
 		case s.reset || !seen[s]:
 		case s.size == 0:
-			a.scans[s.to]++
+			a.scans[s.to] += scanStep
 		case seen[segment{from: s.from, to: s.to, seq: s.seq + 1, reset: true}]:
 			a.scans[s.to]++
 			resets[s.to]++
@@ -69,9 +73,10 @@ func sortArrivals(list []segment, partial bool) arrivals {
 	return a
 }
 
-// fromClient reports whether a SYN has more options than the segment size. Operating systems send such options; most scanners
-// and floods don't.
-func fromClient(syn packet.Header) bool { return syn.Options > 4 }
+// segmentSizeOption is the length of the only TCP option that most scanners and floods send. Operating systems send more.
+const segmentSizeOption = 4
+
+func fromClient(syn packet.Header) bool { return syn.Options > segmentSizeOption }
 
 // parseSegment parses an IP packet that has passed the filter.
 func parseSegment(b []byte) (segment, bool) {
@@ -85,10 +90,13 @@ func parseSegment(b []byte) (segment, bool) {
 
 // filter accepts TCP packets with SYN or RST and without ACK that other machines have sent to this one.
 func filter(version uint16) packet.Filter {
+	atRandom := slices.Concat(packet.Filter{bpf.LoadExtension{Num: bpf.ExtRand}}, packet.Require(bpf.JumpLessOrEqual, math.MaxUint32/scanStep))
+	thinScans := slices.Concat(packet.LoadHeaderSize, packet.Unless(bpf.JumpGreaterThan, packet.TCPHeaderSize+segmentSizeOption, atRandom))
 	return slices.Concat(
 		packet.LoadTCPFlags(version),
 		packet.Require(bpf.JumpBitsNotSet, packet.ACK),
 		packet.Require(bpf.JumpBitsSet, packet.SYN|packet.RST),
+		packet.Unless(bpf.JumpBitsSet, packet.RST, thinScans),
 		packet.FromOtherMachines,
 	)
 }

@@ -64,7 +64,7 @@ type Watcher struct {
 	sample  []segment       // received while the sockets were last open, if they are closed between two rounds
 	meter   counters.Meter
 	last    time.Time // of the last round
-	busy    bool      // the last round had something to examine
+	busy    bool      // the last round had something to examine, or sampled clients for the next
 	judge   judge
 
 	nextRead time.Time // of the kernel's table, unless clients seem to fail
@@ -86,7 +86,7 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 	var errPackets, err error
 	r.arrivals, errPackets = w.arrivals(ctx, r.now)
 	tcp := len(r.arrivals.clients) > 0 || w.judge.hasWork()
-	w.busy = tcp || len(udp) > 0
+	w.busy = tcp || len(udp) > 0 || len(sortArrivals(w.sample, true).clients) > 0
 	switch {
 	case tcp:
 		r.have, err = w.Kernel.Read(ctx)

@@ -20,9 +20,14 @@ var (
 	Reject = bpf.RetConstant{}
 )
 
+// Unless runs a part of a filter unless the last value that was loaded passes a test.
+func Unless(test bpf.JumpTest, value uint32, part Filter) Filter {
+	return slices.Concat(Filter{bpf.JumpIf{Cond: test, Val: value, SkipTrue: uint8(len(part))}}, part)
+}
+
 // Require rejects a packet unless the last value that was loaded passes a test.
 func Require(test bpf.JumpTest, value uint32) Filter {
-	return Filter{bpf.JumpIf{Cond: test, Val: value, SkipTrue: 1}, Reject}
+	return Unless(test, value, Filter{Reject})
 }
 
 // LoadProtocol begins a filter for one of IPVersions. It loads the transport protocol, and rejects later fragments.
@@ -41,6 +46,11 @@ var (
 	LoadPorts = bpf.LoadIndirect{Size: 4}
 	LoadSeq   = bpf.LoadIndirect{Off: 4, Size: 4}
 	LoadFlags = bpf.LoadIndirect{Off: 13, Size: 1}
+
+	// LoadHeaderSize counts in bytes, and includes the options.
+	LoadHeaderSize = Filter{
+		bpf.LoadIndirect{Off: 12, Size: 1}, bpf.ALUOpConstant{Op: bpf.ALUOpShiftRight, Val: 4}, bpf.ALUOpConstant{Op: bpf.ALUOpMul, Val: 4},
+	}
 )
 
 // LoadTCPFlags begins a filter for one of IPVersions that rejects all but TCP.
