@@ -9,7 +9,7 @@ import "github.com/ipvsd/ipvsd/director/status"
 //   - Errors after the handshake, UDP and SCTP: the director sees only whether a TCP handshake completes.
 //   - Clients that pause for more than 2.5 s between two attempts: the director can't tell them from a scan.
 //   - Services with a firewall mark or with all ports: the director doesn't know which ports should work.
-//   - A large table, while older connections still send: their packets look like served clients, except with nat and no reply.
+//   - A large table, while older connections still send: their packets can look like served clients.
 //   - A busy director, and a service that has few of its clients: the samples miss them.
 //   - No daemon runs, or one doesn't answer: nothing can log, and "ipvsd status" fails by itself.
 //   - A daemon has run for less than 15 s: it has not seen the whole outage.

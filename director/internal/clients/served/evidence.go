@@ -268,16 +268,17 @@ func (j *judge) collectFromCounters(r round, key table.ServiceKey, all map[path]
 	if r.arrivals.scans[key.Addr] > len(clients) {
 		return
 	}
-	synSize := uint64(r.arrivals.sizes[key.Addr] / len(clients))
+	minSYN := uint64(r.arrivals.sizes[key.Addr]/len(clients) - 2) // an ACK or a scanner's SYN is smaller
 	for addr := range r.have.State[key].Reals {
 		pair, p := table.Pair{Service: key, Real: addr}, path{key.Addr, addr}
 		c := j.change(r, pair)
-		if _, ok := all[p]; ok || c.conns == 0 {
+		hasClients := c.conns > 0 && c.bytesIn >= minSYN*c.conns
+		if _, ok := all[p]; ok || !hasClients {
 			continue
 		}
 		e := evidence{service: key, cause: c.cause(), counted: true, flooded: c.flooded(), served: int(c.conns)}
 		noneClosed := uint64(r.have.Reals[pair].Active) >= c.conns && c.inactive <= 0
-		onlySYNs := c.small(key.Family) && c.bytesIn >= (synSize-2)*c.in // an ACK is at least 8 bytes smaller
+		onlySYNs := c.small(key.Family) && c.bytesIn >= minSYN*c.in
 		if c.unanswered || noneClosed && onlySYNs && !e.flooded {
 			e.served, e.failed = 0, clients[:min(len(clients), int(c.conns))]
 		}

@@ -26,7 +26,7 @@ func realServer(i int) netip.AddrPort {
 //	o  served and closed       q  served, stays open and quiet    x  SYN without an answer     y  the same, repeated
 //	s  SYN scan                f  SYN without options             d  dropped before IPVS       r  refused, with nat
 //	X  a hundred times x       O  a hundred times o               -  nothing
-//	b  like x, but answered    B  a hundred times b
+//	b  like x, but answered    B  a hundred times b               g  like f, but not answered
 //
 // A "+" is no connection, but a request that an older connection repeats.
 type simulation struct {
@@ -67,6 +67,7 @@ func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, s
 	}{
 		'o': {"FIN_WAIT", 6, 420, 5}, 'q': {"ESTABLISHED", 2, 112, 1}, 'x': {"SYN_RECV", 1, 60, 0}, 'y': {"SYN_RECV", 3, 180, 0},
 		's': {"SYN_RECV", 2, 100, 1}, 'f': {"SYN_RECV", 1, 40, 1}, 'r': {"CLOSE", 1, 60, 1}, 'b': {"SYN_RECV", 1, 60, 1},
+		'g': {"SYN_RECV", 1, 44, 0},
 	}[kind]
 	switch effect.state {
 	case "":
@@ -78,6 +79,9 @@ func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, s
 	}
 	if !s.frozen {
 		c.Conns, c.PacketsIn, c.BytesIn, c.PacketsOut = c.Conns+1, c.PacketsIn+effect.in, c.BytesIn+effect.bytes, c.PacketsOut+effect.out
+	}
+	if kind == 'g' {
+		return nil, effect.state // the filter lets few of them pass
 	}
 	if kind == 'f' {
 		syn.size = 0
@@ -108,7 +112,7 @@ func (s *simulation) play(script string) (result string, last Failure) {
 			for _, kind := range part {
 				sent, state := s.connect(kind, &c)
 				packets = append(packets, sent...)
-				if state != "" && !s.hidden && kind != 's' && kind != 'f' {
+				if state != "" && !s.hidden && !strings.ContainsRune("sfg", kind) {
 					found[flow{sent[0].from, sent[0].to}] = connection{real: pair.Real, state: state}
 				}
 			}
@@ -183,6 +187,7 @@ func TestJudge(t *testing.T) {
 		{"flood beside one client in 4 s", dr, "X Xo X Xo X Xo X Xo", never, 0},
 		{"flood beside clients, large table", large, "Xo/X Xo/X Xo/X Xo/X Xo/X Xo/X", never, 0},
 		{"flood beside clients, nat, large table", largeNAT, "Bo/B Bo/B Bo/B Bo/B Bo/B Bo/B", never, 0},
+		{"nat, large table, a server drops scans", largeNAT, "o/g o/g o/g o/g o/g o/g", never, 0},
 		{"quiet connections, nat, large table", largeNAT, "qq qq qq qq qq qq", never, 0},
 		{"another program has a port of the VIP", mark, "d d d d d d", never, 0},
 		{"a firewall keeps some out", dr, "do do do do do do", never, 0},
