@@ -150,8 +150,7 @@ func attemptFilter(version uint16, share float64) packet.Filter {
 	)
 	return slices.Concat(
 		packet.LoadProtocol(version),
-		packet.Filter{bpf.JumpIf{Val: unix.IPPROTO_UDP, SkipTrue: uint8(len(tcp))}},
-		tcp,
+		packet.Unless(bpf.JumpEqual, unix.IPPROTO_UDP, tcp),
 		packet.Filter{packet.LoadPorts, bpf.ALUOpConstant{Op: bpf.ALUOpMul, Val: goldenRatio}},
 		packet.Require(bpf.JumpLessOrEqual, uint32(share*math.MaxUint32)),
 		packet.FromOtherMachines,
