@@ -258,7 +258,7 @@ func TestRetransmissionsHideNoNATFailure(t *testing.T) {
 // TestFloodHidesNoFailure sends more bare SYNs to another port than the buffer of a packet socket holds.
 func TestFloodHidesNoFailure(t *testing.T) {
 	f := newServedFarm(t, "dr", false, "")
-	const perSecond = 3000
+	const perSecond = 5000
 	flood := lab.Flood{
 		Via: f.Host.MAC(), To: netip.MustParseAddrPort(farm.VIP4 + ":81"), Flags: lab.SYN, N: 1000, Packets: 20 * perSecond, PerSecond: perSecond,
 	}
