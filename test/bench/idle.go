@@ -82,7 +82,7 @@ func benchIdle(b *bench) {
 			time.Sleep(10 * time.Second)
 			span := 10 * time.Second
 			if k.beside == "" {
-				span = 30 * time.Second // Go collects garbage about three times a minute
+				span = 2 * time.Minute // Go collects garbage at least once in that time
 			}
 			share[k.name] = shareOfCore(span, d.directors[0].proc.PID(), d.directors[1].proc.PID())
 		})

@@ -29,7 +29,7 @@ func benchSyncCPU(b *bench) {
 		var share float64
 		(&group{duos: []*duo{d}}).unwatched(func() {
 			time.Sleep(5 * time.Second)
-			share = shareOfCore(10*time.Second, active.proc.PID())
+			share = shareOfCore(time.Minute, active.proc.PID()) // long enough for several garbage collections
 		})
 		r := load.Stop()
 		b.tell("[cluster.sync] %s: %s; %d of %d requests failed", sync, percentOfCore(share), len(r.Failed), r.Sent)

@@ -30,9 +30,12 @@ func TuneProcess() {
 // TuneCollector makes the garbage collector run more often for large configurations, because most
 // of the heap lives as long as they do and needs little headroom.
 func TuneCollector(reals int) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
 	ballast = make([]byte, 2<<20)
 	switch {
-	case os.Getenv("GOGC") != "" || reals <= 150: // with few real servers, the first collection comes after the start
+	case reals <= 150: // with few real servers, the first collection comes after the start
 	case reals <= 1500:
 		debug.SetGCPercent(50)
 	case reals <= 5000:

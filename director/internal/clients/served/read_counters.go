@@ -11,22 +11,22 @@ import (
 const wholeInterval = time.Minute // between two readings of all counters, which show the real servers that have come and gone
 
 // readCounters adds the counters to a round. It leaves out the virtual services that rest.
-func (j *judge) readCounters(ctx context.Context, kernel table.Kernel, r *round, udp []table.ServiceKey) (err error) {
+func (w *Watcher) readCounters(ctx context.Context, r *round, tcp bool, udp []table.ServiceKey) (err error) {
 	keys := udp
-	if len(r.arrivals.clients) > 0 || j.hasWork() {
+	if tcp {
 		for _, s := range r.services {
-			if j.connected[s.Key] || r.hasClients(s.Key) || r.arrivals.scans[s.Key.Addr] > 0 {
+			if w.judge.connected[s.Key] || r.hasClients(s.Key) || r.arrivals.scans[s.Key.Addr] > 0 {
 				keys = append(keys, s.Key)
 			}
 		}
 		many := 2*len(keys) > len(r.services) // a virtual service alone costs twice as much
-		r.allCounters = many || j.hasWork() || r.arrivals.partial
+		r.allCounters = many || w.judge.hasWork() || r.arrivals.partial
 	}
-	r.allCounters = r.allCounters || r.now.Sub(j.allRead) >= wholeInterval
+	r.allCounters = r.allCounters || r.now.Sub(w.judge.allRead) >= wholeInterval
 	if r.allCounters {
-		r.have, err = kernel.Read(ctx)
+		r.have, err = w.Kernel.Read(ctx)
 	} else if len(keys) > 0 {
-		r.have, err = kernel.Read(ctx, keys...)
+		r.have, err = w.Kernel.Read(ctx, keys...)
 	}
 	return err
 }
@@ -37,7 +37,7 @@ func (j *judge) keepCounters(r round) {
 		j.allRead = r.now
 	}
 	if r.allCounters || j.counters == nil {
-		j.counters = r.have.Reals
+		j.counters = maps.Clone(r.have.Reals)
 		j.connected = map[table.ServiceKey]bool{}
 	} else {
 		maps.Copy(j.counters, r.have.Reals)

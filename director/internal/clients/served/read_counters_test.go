@@ -43,7 +43,8 @@ func TestRestingServicesChangeNoVerdict(t *testing.T) {
 			kernel.counters[table.Pair{Service: services[port].Key, Real: realServer(0)}] = table.Counters{}
 		}
 		var sim simulation
-		var full, sparing judge
+		watchers := []*Watcher{{Kernel: kernel}, {Kernel: kernel}}
+		full, sparing := &watchers[0].judge, &watchers[1].judge
 		kinds := []rune("o---") // of the clients of the first services; see simulation
 		for n := range 60 {
 			if rng.IntN(3) == 0 {
@@ -67,9 +68,10 @@ func TestRestingServicesChangeNoVerdict(t *testing.T) {
 				kernel.counters[pair] = c
 			}
 			full.allRead = time.Time{}
-			for _, j := range []*judge{&full, &sparing} {
+			for _, w := range watchers {
+				j := &w.judge
 				r := round{now: time.Unix(0, 0).Add(time.Duration(n) * interval), services: services, arrivals: sortArrivals(packets, false)}
-				if err := j.readCounters(t.Context(), kernel, &r, nil); err != nil {
+				if err := w.readCounters(t.Context(), &r, true, nil); err != nil {
 					t.Fatal(err)
 				}
 				if j.readsTable(r, time.Time{}) {

@@ -92,7 +92,7 @@ func (w *Watcher) Round(ctx context.Context, udp []table.ServiceKey, services fu
 		return nil, errPackets
 	}
 	r.services = services()
-	if err := w.judge.readCounters(ctx, w.Kernel, &r, udp); err != nil {
+	if err := w.readCounters(ctx, &r, tcp, udp); err != nil {
 		return w.judge.failures(), fmt.Errorf("read the IPVS counters: %w", err)
 	}
 	if w.judge.readsTable(r, w.nextRead) {
