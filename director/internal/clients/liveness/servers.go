@@ -107,7 +107,6 @@ type servers struct {
 	all              []*server
 	byAddr           map[netip.AddrPort][]*server // by the address in the kernel's table, whose port may be 0
 	natIPv4, natIPv6 bool                         // answers of a server pass through the director
-	services         []*config.Virtual            // those that have servers
 	hasIPv6          bool
 }
 
@@ -155,9 +154,6 @@ func newServers(in Input, before servers, now time.Duration) servers {
 			s.trusted = s.trusted || checked
 			if !slices.Contains(out.byAddr[r.Addr], s) {
 				out.byAddr[r.Addr] = append(out.byAddr[r.Addr], s)
-			}
-			if n := len(out.services); n == 0 || out.services[n-1] != v {
-				out.services = append(out.services, v)
 			}
 			out.hasIPv6 = out.hasIPv6 || v.Service.Family == table.IPv6 || r.Addr.Addr().Is6()
 			if r.Forward == table.NAT {
