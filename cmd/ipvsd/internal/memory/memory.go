@@ -30,13 +30,13 @@ func TuneProcess() {
 // TuneCollector makes the garbage collector run more often for large configurations, because most
 // of the heap lives as long as they do and needs little headroom.
 func TuneCollector(reals int) {
-	if os.Getenv("GOGC") != "" {
-		return
-	}
-	ballast = make([]byte, 2<<20)
+	const ballastSize = 2 << 20
 	switch {
+	case os.Getenv("GOGC") != "":
 	case reals <= 150: // with few real servers, the first collection comes after the start
+		ballast = make([]byte, ballastSize)
 	case reals <= 1500:
+		ballast = make([]byte, ballastSize)
 		debug.SetGCPercent(50)
 	case reals <= 5000:
 		debug.SetGCPercent(25)
@@ -46,7 +46,7 @@ func TuneCollector(reals int) {
 }
 
 // ballast makes room for more garbage beside a small heap, where a collection has mostly fixed costs.
-var ballast []byte //lint:ignore U1000 only the collector reads it
+var ballast []byte
 
 const limitInterval = 10 * time.Second
 

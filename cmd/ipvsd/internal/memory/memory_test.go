@@ -14,7 +14,11 @@ func TestTuneCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for _, c := range []struct{ reals, want int }{{150, 100}, {151, 50}, {1500, 50}, {1501, 25}, {10_000, 12}} {
 		debug.SetGCPercent(100)
+		ballast = nil
 		TuneCollector(c.reals)
+		if small := c.reals <= 1500; (ballast != nil) != small {
+			t.Errorf("%d real servers: the ballast has %d bytes", c.reals, len(ballast))
+		}
 		if got := debug.SetGCPercent(100); got != c.want {
 			t.Errorf("%d real servers: %d %%, want %d %%", c.reals, got, c.want)
 		}
