@@ -16,6 +16,14 @@ func fillTables(c *farm.Cluster, connections uint32) {
 	c.Client.FillTables(netip.MustParseAddrPort(farm.VIP4+":80"), netip.MustParseAddrPort(web1+":80"), func() bool {
 		return !slices.ContainsFunc(c.Directors, func(l *farm.Director) bool { active, _ := l.Connections("web"); return active < connections })
 	})
+	for _, l := range c.Directors {
+		lab.Eventually(c.T, l.Name+"'s kernel has taken the queued connections", func() bool {
+			before, _ := l.Connections("web")
+			time.Sleep(500 * time.Millisecond)
+			after, _ := l.Connections("web")
+			return after <= before
+		})
+	}
 }
 
 // distantClient returns a host that is 200 ms away. The farm's client is its router.
