@@ -60,7 +60,9 @@ func (f *filler) fill(v reflect.Value) {
 		v.Set(f.value(v.Type().Elem()).Addr())
 	case reflect.Struct:
 		for i := range v.NumField() {
-			f.fill(accessField(v, i))
+			if field := v.Type().Field(i); field.IsExported() || field.Type.Kind() != reflect.Pointer { // a private one may form a cycle
+				f.fill(accessField(v, i))
+			}
 		}
 	case reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
