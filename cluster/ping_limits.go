@@ -8,6 +8,7 @@ const (
 	pingOverdue = 1500 * time.Millisecond // after the last answer
 	pingRepeat  = 23 * time.Millisecond   // no divisor of a second, so that no other director always comes just before it
 	limitMemory = 2 * time.Minute         // a witness seems to limit pings for so long after an overdue answer
+	steadyTime  = 10 * time.Second        // answers without a gap for so long show that the gap was an outage
 )
 
 // pingHistory has the witnesses that are asked by ICMP echo.
@@ -15,6 +16,7 @@ type pingHistory map[witness]*pingAnswers
 
 type pingAnswers struct {
 	last         time.Duration // the newest answer, or when the pings began
+	steadySince  time.Duration // the first answer after the newest gap
 	limitedUntil time.Duration
 }
 
@@ -26,7 +28,10 @@ func (h pingHistory) answered(from witness, now time.Duration) {
 		return
 	}
 	if a.overdue(now) {
+		a.steadySince = now
 		a.limitedUntil = now + limitMemory
+	} else if now >= a.steadySince+steadyTime {
+		a.limitedUntil = 0
 	}
 	a.last = now
 }

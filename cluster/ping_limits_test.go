@@ -16,6 +16,10 @@ func TestWitnessSeemsLimited(t *testing.T) {
 		{"steady, then lost", "aaaaa...", false},
 		{"a gap, then silent", "aa.aa...", true},
 		{"a gap, but answers now", "aa.aa", false},
+		{"a gap, then 9 s of answers", "a.a" + strings.Repeat("a", 9) + "...", true},
+		{"a gap, then 10 s of answers", "a.a" + strings.Repeat("a", 10) + "...", false},
+		{"a gap every 6 s", strings.Repeat("aaaaa.", 10) + "..", true},
+		{"a new gap after steady answers", "a.a" + strings.Repeat("a", 20) + ".a...", true},
 		{"a gap long ago", "a.a" + strings.Repeat("a", 120) + "...", false},
 		{"silent for long", "a.a" + strings.Repeat(".", 120), false},
 	} {

@@ -70,3 +70,26 @@ func (p pingLimit) run(t *testing.T) {
 	lab.Within(t, 15*time.Second, "a standby takes over", moved)
 	t.Logf("%d moves without a fault; a takeover after %v", moves, time.Since(began).Round(100*time.Millisecond))
 }
+
+// TestWitnessAfterOutage: a witness without a limit was unreachable for a moment. That must not delay a later takeover.
+func TestWitnessAfterOutage(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	router := c.Net.Host("router", outerRouter+"/24", steadyWitness+"/32")
+	for _, d := range c.Directors {
+		d.Host.Route("default", outerRouter)
+	}
+	c.StartWith(func(i int) string {
+		return c.Head(i, `witnesses = ["`+steadyWitness+`"]`) + "[[vip]]\naddress = \"" + farm.VIP4 + "\"\n"
+	})
+	router.Run("ip", "addr", "del", steadyWitness+"/32", "dev", "eth0")
+	time.Sleep(2 * time.Second)
+	router.AddAddr("eth0", steadyWitness+"/32")
+	time.Sleep(15 * time.Second)
+
+	active, standby := c.Directors[0], c.Directors[1]
+	if !active.HoldsVIP() {
+		t.Fatal("the outage has moved the VIP")
+	}
+	dropInput(router, "-s", active.Host.Addrs("eth0")[0].Addr().String())
+	lab.Within(t, 10*time.Second, "the standby takes over", standby.HoldsVIP)
+}
