@@ -44,23 +44,26 @@ type recentTTLs []recentTTL
 
 type recentTTL struct{ ttl, age time.Duration }
 
-// add takes the TTL of an answer and the time until the next one. It returns the longest recent TTL.
-func (r *recentTTLs) add(ttl, next time.Duration) (longest time.Duration) {
+// add takes the TTL of an answer and the time until the next one. It returns the longest recent TTL, and whether they differ,
+// as they do behind a cache.
+func (r *recentTTLs) add(ttl, next time.Duration) (longest time.Duration, differ bool) {
 	var kept recentTTLs
 	for _, answer := range append(*r, recentTTL{ttl: ttl}) {
 		longest = max(longest, answer.ttl)
+		differ = differ || answer.ttl != ttl
 		answer.age += next
 		if answer.age <= answer.ttl+cacheSlack {
 			kept = append(kept, answer)
 		}
 	}
 	*r = kept
-	return longest
+	return longest, differ
 }
 
 type sighting struct {
 	Server
 	missing float64 // for how many TTLs answers have lacked it; the time without answers doesn't count
+	moved   bool    // its SRV target was seen with other addresses
 }
 
 func newUnion(most int, known []Found) union {
@@ -84,17 +87,36 @@ func (u *union) lacks(servers []Server) bool {
 	return false
 }
 
-// add returns the list after an answer, which is valid for ttl and is followed by another one after next.
+// noteMoves marks the real servers at addresses that an SRV target has given up.
+func (u *union) noteMoves(before, after map[string][]netip.Addr) {
+	left := map[netip.Addr]bool{}
+	for target, addrs := range after {
+		for _, addr := range before[target] {
+			left[addr] = !slices.Contains(addrs, addr)
+		}
+	}
+	for addr, s := range u.seen {
+		s.moved = s.moved || left[addr.Addr()]
+		u.seen[addr] = s
+	}
+}
+
+// add returns the list after an answer. Its list is valid for listTTL, and the answer as a whole for ttl.
 //
 // An answer with n of N real servers lacks a given one k times in a row with a probability below e^(-kn/N).
 // So a server stays for k = 14 N/n TTLs, after which the probability that it exists is below one in a million.
-func (u *union) add(servers []Server, partial bool, ttl, next time.Duration) []Server {
+func (u *union) add(servers []Server, partial bool, listTTL, ttl time.Duration) []Server {
 	if !partial || u.seen == nil {
 		u.seen = map[netip.AddrPort]sighting{}
 	}
-	zoneTTL := u.ttls.add(ttl, next)
+	next := min(ttl, maxTTL)
+	zoneTTL, cached := u.ttls.add(listTTL, next)
 	for addr, s := range u.seen {
-		s.missing += next.Seconds() / zoneTTL.Seconds()
+		if cached && !s.moved {
+			s.missing += next.Seconds() / zoneTTL.Seconds()
+		} else {
+			s.missing += next.Seconds() / ttl.Seconds()
+		}
 		u.seen[addr] = s
 	}
 	for _, s := range servers {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -82,6 +83,53 @@ func TestPartialAnswersBehindCache(t *testing.T) {
 			z.change(func() { z.servers-- })
 			if left := z.watch(t, f, 23*tt.laterTTL); left != 1 {
 				t.Errorf("%d servers have left, want the one that is gone", left)
+			}
+		})
+	}
+}
+
+// TestReplacedAmongEightTargets: a whole list of 8 looks like a part. Its short-lived targets must not stay for 15 of the list's TTLs.
+func TestReplacedAmongEightTargets(t *testing.T) {
+	const listTTL, targetTTL = 40, 2
+	for _, tt := range []struct {
+		name              string
+		cached, newTarget bool
+	}{
+		{"a new address", false, false},
+		{"a new address behind a cache", true, false},
+		{"a new target", false, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var seconds atomic.Uint32
+			replaced := func() bool { return seconds.Load() >= listTTL }
+			f := follow("_web._tcp.test", nameServer(t, func(q, m *dns.Msg) {
+				h := header(q)
+				var n byte
+				if _, err := fmt.Sscanf(h.Name, "%d.test.", &n); err == nil {
+					h.Ttl = targetTTL
+					if n == 1 && replaced() {
+						n = 100
+					}
+					m.Answer = append(m.Answer, &dns.A{Hdr: h, A: net.IPv4(10, 0, 0, n)})
+					return
+				}
+				h.Ttl = listTTL
+				if tt.cached {
+					h.Ttl -= seconds.Load() % listTTL
+				}
+				for i := 1; i <= route53Records; i++ {
+					target := fmt.Sprintf("%d.test.", i)
+					if i == 1 && tt.newTarget && replaced() {
+						target = "100.test."
+					}
+					m.Answer = append(m.Answer, &dns.SRV{Hdr: h, Port: 80, Target: target})
+				}
+			}), List{})
+			for ; seconds.Load() <= listTTL+15*targetTTL; seconds.Add(targetTTL) {
+				f.ask(t)
+			}
+			if n := len(f.list.Servers); n != route53Records {
+				t.Errorf("got %d real servers 30 s after the change, want %d", n, route53Records)
 			}
 		})
 	}
