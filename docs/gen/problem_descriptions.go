@@ -178,8 +178,8 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "{no route to host}; up on {lb2}, so the path from this director is at fault",
 	},
 	"real_no_account": {
-		meaning: "A MySQL or MariaDB server [has no account for the director's address](databases.md#error-1130-host-is-not-allowed-to-connect), " +
-			"but another one of its tier has.",
+		meaning: "A MySQL or MariaDB server [has lost its account for the director's address](databases.md#error-1130-host-is-not-allowed-to-connect), " +
+			"but another one of its tier still has one.",
 		args:   []any{"{db}", "{db2 (192.0.2.12:3306)}"},
 		reason: "it answers this director with MySQL error 1130, unlike another server",
 	},

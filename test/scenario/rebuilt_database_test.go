@@ -75,7 +75,18 @@ real = ["192.168.0.101", "192.168.0.102"]
 
 	expect("both reject the director", 5, "")
 	first.Store(accessDenied)
-	expect("the first admits it", 0, keptOut)
+	expect("the first, now empty, admits it", 5, "")
+	f.StopWith(syscall.SIGUSR2, 10*time.Second)
+	f.LaunchReady()
+	expect("they still differ after a restart", 5, "")
+	if out := f.WantExit(0, "drain", "192.168.0.101"); strings.Contains(out, "may refuse them") {
+		t.Errorf("the drain warns of the healthy server:\n%s", out)
+	}
+	f.Must("enable", "192.168.0.101")
+	second.Store(accessDenied)
+	expect("both admit it", 5, "")
+	second.Store(hostNotAllowed)
+	expect("the second was rebuilt", 0, keptOut)
 	f.StopWith(syscall.SIGUSR2, 10*time.Second)
 	f.LaunchReady()
 	expect("after a restart", 0, keptOut)
@@ -88,6 +99,7 @@ real = ["192.168.0.101", "192.168.0.102"]
 	}
 	expect("the first is drained", 10, "")
 	f.Must("enable", "192.168.0.101")
+	expect("the first is back", 0, keptOut)
 	second.Store(accessDenied)
-	expect("both admit it", 5, "")
+	expect("both admit it again", 5, "")
 }

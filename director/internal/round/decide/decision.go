@@ -30,6 +30,8 @@ type Service struct {
 
 	Reasons map[netip.AddrPort]*Reason // without those that have the rule Up; see Of
 
+	Accounts Accounts
+
 	History pool.History
 	Events  []pool.Event // what has changed in History
 	Next    time.Time    // when a rule of the pool may change a weight without a new fact; zero: never

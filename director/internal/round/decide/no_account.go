@@ -16,23 +16,33 @@ func HasMySQLCheck(r config.Real) bool {
 	return r.AnyCheck(func(s checker.Spec) bool { return s.Type == checker.MySQL })
 }
 
-// preferAdmitting keeps clients from databases that reject the director's address, if a serving one of the same tier admits it.
-// Such a database has probably been rebuilt, and rejects its clients, too. That is not sure, so its sessions continue where
-// they can, and no writer changes.
+// Accounts says which databases are known to have admitted the director. Only from them is error 1130 a sign of a rebuild:
+// the others may be healthy, and have accounts only for their clients.
+type Accounts struct {
+	Admitted map[int]bool            // the tiers whose databases all admitted the director when they last agreed
+	WasOut   map[netip.AddrPort]bool // the databases that the process before this one seems to have kept out
+}
+
+func (a Accounts) expected(r config.Real) bool { return a.Admitted[tierOf(r)] || a.WasOut[r.Addr] }
+
+func tierOf(r config.Real) int { return max(r.Tier, 1) }
+
+// preferAdmitting keeps clients from databases that have begun to reject the director's address, if a serving one of the same tier
+// still admits it. Such a database has probably been rebuilt, and rejects its clients, too. That is not sure, so its sessions
+// continue where they can, and no writer changes.
 func (in input) preferAdmitting(s *Service, v *config.Virtual) {
-	key := v.Service.ServiceKey
-	rejects := func(r config.Real) bool { return in.RejectsDirector[table.Pair{Service: key, Real: r.Addr}] }
-	if v.Exclusive || !slices.ContainsFunc(v.Reals, rejects) {
+	if v.Exclusive || !slices.ContainsFunc(v.Reals, HasMySQLCheck) {
 		return
 	}
+	s.Accounts = in.accounts(v)
 	admits, mayAdmit := in.admittingTiers(s, v)
 	for _, r := range v.Reals {
-		if !rejects(r) || s.Entry.Reals[r.Addr].Weight == 0 {
+		rejects := in.RejectsDirector[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
+		if !rejects || !s.Accounts.expected(r) || s.Entry.Reals[r.Addr].Weight == 0 {
 			continue
 		}
-		tier := max(r.Tier, 1)
-		staysOut := mayAdmit[tier] && in.have.State[key].Reals[r.Addr].Weight == 0 // over a restart of the director
-		if !admits[tier] && !staysOut {
+		staysOut := s.Accounts.WasOut[r.Addr] && mayAdmit[tierOf(r)]
+		if !admits[tierOf(r)] && !staysOut {
 			continue
 		}
 		s.zero(r.Addr, NoAccount, noAccount)
@@ -45,14 +55,67 @@ func (in input) preferAdmitting(s *Service, v *config.Virtual) {
 	}
 }
 
-// RejectingStandIns returns the databases that reject the director and get clients, if an operator took out one that admits it.
+// accounts adds the latest answers to what the last decision knew. A database that is down counts only if it last answered 1130.
+func (in input) accounts(v *config.Virtual) Accounts {
+	key := v.Service.ServiceKey
+	last := in.Last.Of(key).Accounts
+	if in.Last[key] == nil {
+		last.WasOut = in.outInKernel(v)
+	}
+	databases := slices.DeleteFunc(slices.Clone(v.Reals), func(r config.Real) bool { return !HasMySQLCheck(r) })
+	size, admitting, rejecting := map[int]int{}, map[int]int{}, map[int]int{}
+	for _, r := range databases {
+		size[tierOf(r)]++
+		if rejects, known := in.RejectsDirector[table.Pair{Service: key, Real: r.Addr}]; rejects {
+			rejecting[tierOf(r)]++
+		} else if known {
+			admitting[tierOf(r)]++
+		}
+	}
+	next := Accounts{Admitted: map[int]bool{}, WasOut: map[netip.AddrPort]bool{}}
+	for _, r := range databases {
+		pair, tier := table.Pair{Service: key, Real: r.Addr}, tierOf(r)
+		if rejecting[tier] == size[tier] {
+			continue
+		}
+		next.Admitted[tier] = last.Admitted[tier] || admitting[tier] == size[tier]
+		mayReject := in.RejectsDirector[pair] || in.Verdict(pair) == checker.Unknown
+		if last.WasOut[r.Addr] && mayReject && in.Overrides[pair].Effect == 0 {
+			next.WasOut[r.Addr] = true
+		}
+	}
+	return next
+}
+
+// outInKernel returns the real servers that get no clients from the kernel's table, although another one of their tier does.
+func (in input) outInKernel(v *config.Virtual) map[netip.AddrPort]bool {
+	held := in.have.State[v.Service.ServiceKey].Reals
+	serving := map[int]bool{}
+	for _, r := range v.Reals {
+		if held[r.Addr].Weight > 0 {
+			serving[tierOf(r)] = true
+		}
+	}
+	out := map[netip.AddrPort]bool{}
+	for _, r := range v.Reals {
+		real, isHeld := held[r.Addr]
+		if isHeld || v.Service.Scheduler == "dh" { // see preferAdmitting
+			out[r.Addr] = real.Weight == 0 && serving[tierOf(r)]
+		}
+	}
+	return out
+}
+
+// RejectingStandIns returns the databases that have begun to reject the director and get clients,
+// if an operator took out one that admits it.
 func (f *Facts) RejectingStandIns(v *config.Virtual) (standIns []netip.AddrPort) {
 	key := v.Service.ServiceKey
+	last := f.Last.Of(key)
 	takenOut := false
 	for _, r := range v.Reals {
 		pair := table.Pair{Service: key, Real: r.Addr}
 		rejects, known := f.RejectsDirector[pair]
-		if rejects && f.Last.Of(key).Entry.Reals[r.Addr].Weight > 0 {
+		if rejects && last.Accounts.expected(r) && last.Entry.Reals[r.Addr].Weight > 0 {
 			standIns = append(standIns, r.Addr)
 		}
 		if known && !rejects && f.Overrides[pair].Effect != 0 {
@@ -74,10 +137,10 @@ func (in input) admittingTiers(s *Service, v *config.Virtual) (admits, mayAdmit 
 			continue
 		}
 		if rejects, known := in.RejectsDirector[pair]; known && !rejects {
-			admits[max(r.Tier, 1)] = true
+			admits[tierOf(r)] = true
 		}
 		if in.Verdict(pair) == checker.Unknown && HasMySQLCheck(r) {
-			mayAdmit[max(r.Tier, 1)] = true
+			mayAdmit[tierOf(r)] = true
 		}
 	}
 	return admits, mayAdmit
