@@ -33,6 +33,9 @@ import (
 // the address that a cluster manager adds next.
 const firstChecksLimit = time.Second
 
+// placeholderLimit is how long a start waits for a hash scheduler that would refuse some clients.
+const placeholderLimit = 2 * time.Second
+
 // cfDirector adds to a director what an ldirectord.cf asks for besides the table: the log, monitor files, mail, and
 // the instances of execute=. It stands between the reloader and the director.
 type cfDirector struct {
@@ -174,13 +177,20 @@ func foregroundGreeting() string { return fmt.Sprintf("with pid: %d", os.Getpid(
 
 // Programmed must be called when the table was programmed for the first time.
 func (cf *cfDirector) Programmed(ctx context.Context, cfg *config.Config) {
-	limit := time.After(firstChecksLimit)
+	began, limit := time.Now(), time.After(firstChecksLimit)
 	cf.executed.change(cfg.Ldirectord.Execute, strings.TrimPrefix(cf.action, "try-"))
 	select {
 	case <-cf.reporter.Settled():
 	case <-limit:
 	case <-ctx.Done():
 		return
+	}
+	for cf.reporter.HasPlaceholders() && time.Since(began) < placeholderLimit {
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return
+		}
 	}
 	if cf.started != nil {
 		cf.log.Flush()

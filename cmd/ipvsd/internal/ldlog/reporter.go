@@ -44,6 +44,8 @@ type realServer struct {
 
 	suspended bool // see Suspension
 	unlogged  bool // it has weight 0 because it was suspended, and no line says so
+
+	placeholder bool // the table has it only for the order of a hash, until its first check; that gets no line
 }
 
 // NewReporter returns a Reporter for the changes that are made through it. Use must be called first.
@@ -164,6 +166,9 @@ func (r *Reporter) serviceDeleted(key table.ServiceKey, before table.Entry) {
 func (r *Reporter) realChanged(step table.Step) {
 	pair, weight := step.Pair(), step.Real.Weight
 	real := r.reals[config.CheckID(pair)]
+	if real != nil && r.trackPlaceholder(real, step) {
+		return
+	}
 	switch deleted := step.Op == table.DeleteReal; {
 	case real == nil && r.isFallback(pair) && deleted:
 		r.report(pair, notify.Removed, config.Running, "Deleted fallback server: "+pairName(pair))
@@ -183,6 +188,26 @@ func (r *Reporter) realChanged(step table.Step) {
 	case step.Op == table.EditReal && r.virtuals[pair.Service].Quiescent:
 		r.outOfService(real, true)
 	}
+}
+
+// trackPlaceholder reports whether a step adds or deletes a placeholder.
+func (r *Reporter) trackPlaceholder(real *realServer, step table.Step) bool {
+	v, was := r.virtuals[real.Service], real.placeholder
+	addsIdle := step.Op == table.AddReal && step.Real.Weight == 0 && real.weight > 0
+	real.placeholder = addsIdle && v.Service.Hashes() && !v.Quiescent
+	return real.placeholder || was && step.Op == table.DeleteReal
+}
+
+// HasPlaceholders reports whether a hash may still refuse clients, because one of its real servers awaits a check.
+func (r *Reporter) HasPlaceholders() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, real := range r.reals {
+		if real.placeholder {
+			return true
+		}
+	}
+	return false
 }
 
 // Suspension is director.Options.OnSuspension. ldirectord has no suspension, so such a weight of 0 is reported
@@ -267,6 +292,7 @@ func (r *Reporter) Observe(id checker.ID, result checker.Result) {
 		return
 	}
 	real.reason = result.Reason
+	real.placeholder = real.placeholder && !result.OK // one that an operator has drained keeps weight 0
 	if real.isNew && !result.OK {
 		r.outOfService(real, r.virtuals[real.Service].Quiescent) // the table doesn't change, but monitoring needs the log line
 	}

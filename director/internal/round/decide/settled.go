@@ -32,6 +32,9 @@ func (in input) isPlain(v *config.Virtual) bool {
 	if v.Exclusive || v.Pool.Remembers() || len(in.ManualChanges) > 0 || len(in.Roles) > 0 && in.hasDirector(v) {
 		return false
 	}
+	if in.fillsEmptyHash(v) {
+		return false
+	}
 	for i := range v.Reals {
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[i].Addr}
 		id := in.id(pair)

@@ -26,7 +26,7 @@ func pickWord(rng *rand.Rand, text string) string {
 // stir changes one argument of Table.
 func (f *farm) stir(t *testing.T, rng *rand.Rand) {
 	r := &config.Real{Real: table.Real{Addr: server(1 + rng.IntN(4)).Real}} // the last one is not in the configuration
-	switch rng.IntN(10) {
+	switch rng.IntN(12) {
 	case 0, 1:
 		f.describe(t, r, pickWord(rng, `down drained disabled only-here only-here-for-long silent resets outdated admits rejects
 			refuses-check hand=2 hand-removed agent=40 adopted=3 own writer busy`))
@@ -48,6 +48,8 @@ func (f *farm) stir(t *testing.T, rng *rand.Rand) {
 		f.Last = last
 	case 6:
 		f.Verdicts[config.CheckID(server(1))] = []checker.State{checker.Unknown, checker.Up, checker.Up}[rng.IntN(3)]
+	case 7:
+		f.have.State = table.State{web: {Service: f.v.Service}}
 	default:
 		f.now = f.now.Add(time.Duration(rng.IntN(50)) * time.Second)
 	}

@@ -77,7 +77,9 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		if reason := decision.Of(r.Addr); reason.Rule != decide.Overridden {
 			rs.WeightReason, rs.Passing, rs.Damped = reason.Why, reason.Passing, reason.Damped
 			rs.NoAccount = reason.Rule == decide.NoAccount
-			setTime(&rs.WeightUntil, reason.Until)
+			if reason.Rule != decide.NoVerdict { // it has no WeightReason
+				setTime(&rs.WeightUntil, reason.Until)
+			}
 		}
 		if rs.Address == out.Writer {
 			rs.WeightReason = cmp.Or(rs.WeightReason, "the writer")
