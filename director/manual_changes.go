@@ -9,8 +9,8 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Users of ldirectord change its table with ipvsadm. ldirectord leaves such a change until the file is reloaded, and
-// that of a real server until its verdict changes. See Options.KeepZeroWeights.
+// Users of ldirectord change its table with ipvsadm. ldirectord leaves such a change until the file is reloaded,
+// that of a real server until its verdict changes, and that of a fallback while no real server is up. See Options.KeepZeroWeights.
 
 // findManualChanges accepts the changes of other programs. It must run before the reconciler sees have, or that would
 // repair them. have has the virtual services in only, or all if only is nil.
@@ -24,6 +24,8 @@ func (l *loop) findManualChanges(have table.State, only map[table.ServiceKey]boo
 			l.recorder.Add(l.facts.EndManualChanges(l.run, "an operator took it out", pair)...)
 		} else if change.Removed && !pair.Real.IsValid() && present {
 			l.recorder.Add(l.facts.EndManualChanges(l.run, "another program added it again", pair)...)
+		} else if change.Fallback && !l.facts.NeedsFallback(l.run, pair.Service) {
+			l.recorder.Add(l.facts.EndManualChanges(l.run, "the fallback is no longer needed", pair)...)
 		}
 	}
 	programmed := maps.Clone(l.reconciler.Programmed)

@@ -2,6 +2,7 @@ package director_test
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -116,5 +118,68 @@ func TestManualZeroIsRepairedWithoutTheOption(t *testing.T) {
 		b.ipvsadm(web1, 0)
 		time.Sleep(5 * time.Second)
 		b.want("0 without the option", bothServe)
+	})
+}
+
+// runOnFallback returns a director whose real servers are down.
+func runOnFallback(t *testing.T) *bench {
+	b := runBench(t, ipvstest.New(), webConfig(false), func(o *director.Options) { o.KeepZeroWeights = true })
+	b.checks.say(pair(web1), checker.Down, "status 503")
+	b.checks.say(pair(web2), checker.Down, "status 503")
+	synctest.Wait()
+	return b
+}
+
+func (b *bench) byHand(op table.Op, addr netip.AddrPort) {
+	real := table.Real{Addr: addr, Forward: table.DR, Weight: 1}
+	b.kernel.Do(b.t.Context(), []table.Step{{Op: op, Service: table.Service{ServiceKey: webKey}, Real: real}})
+	time.Sleep(time.Minute)
+}
+
+func (b *bench) wantProblem(text string) {
+	b.t.Helper()
+	problems := b.d.Status(b.t.Context()).Problems
+	if !slices.ContainsFunc(problems, func(p status.Problem) bool { return strings.Contains(p.Text, text) }) {
+		b.t.Errorf("got %+v, want a problem with %q", problems, text)
+	}
+}
+
+func TestDeletedFallbackStaysAway(t *testing.T) {
+	ends := map[string]func(*bench){
+		"a reload":       func(b *bench) { b.d.Reload(b.t.Context(), webConfig(false), "SIGHUP") },
+		"ipvsadm undoes": func(b *bench) { b.byHand(table.AddReal, sorry) },
+		"the next outage": func(b *bench) {
+			b.checks.say(pair(web2), checker.Up, "status 200")
+			time.Sleep(time.Second)
+			b.checks.say(pair(web2), checker.Down, "status 503")
+		},
+	}
+	for name, end := range ends {
+		synctest.Test(t, func(t *testing.T) {
+			b := runOnFallback(t)
+			b.byHand(table.AddReal, web1)
+			b.wantProblem("the fallback has a part of the traffic")
+			b.byHand(table.DeleteReal, sorry)
+			b.want("the fallback was deleted", map[string]uint32{web1.String(): 1})
+			b.byHand(table.DeleteReal, web1)
+			b.wantProblem("the fallback is out: another program, such as ipvsadm, removed it")
+			end(b)
+			b.want(name, map[string]uint32{sorry.String(): 1})
+			b.wantProblem("the fallback has the traffic")
+		})
+	}
+}
+
+func TestChangedFallbackGoesWhenARealServerIsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := runOnFallback(t)
+		b.ipvsadm(sorry, 7)
+		time.Sleep(time.Minute)
+		b.want("changed", map[string]uint32{sorry.String(): 7})
+		b.ipvsadm(sorry, 8) // no round sees it before the verdict
+		b.checks.say(pair(web1), checker.Up, "status 200")
+		b.want("one is up", map[string]uint32{web1.String(): 3})
+		b.byHand(table.AddReal, sorry)
+		b.want("added without need", map[string]uint32{web1.String(): 3})
 	})
 }

@@ -170,6 +170,8 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 	}
 	switch {
 	case s.isShadow(): // the other program decides what clients get
+	case v.SharesFallback():
+		text += "; its fallback has a part of the traffic"
 	case v.Fallback:
 		text += "; its fallback has the traffic"
 	case serving == 0 && !v.Serving:

@@ -45,6 +45,7 @@ func TestNagios(t *testing.T) {
 		c.Members[0].Active, c.Members[1].Active = nil, c.Members[0].Active
 	}
 	down1, down2 := server(0, status.StateDown, "refused"), server(1, status.StateDown, "refused")
+	idle1 := func(st *status.Status) { st.Virtuals[0].Reals[0].Weight = 0 }
 	kernel := func(st *status.Status) { st.Kernel.Error = "no memory" }
 	for want, changes := range map[string][]change{
 		"OK - active, 1 service: 1 up, 2 servers: 2 up |":            nil,
@@ -66,7 +67,7 @@ func TestNagios(t *testing.T) {
 
 		"CRITICAL - web: no real server is up |":         {down1, down2},
 		"CRITICAL - web: no real server is up | virt":    {standby, down1, down2},
-		"CRITICAL - web: the fallback has the traffic":   {down1, server(1, status.StateFallback, "")},
+		"CRITICAL - web: the fallback has the traffic":   {down1, idle1, server(1, status.StateFallback, "")},
 		"CRITICAL - kernel: no memory |":                 {down1, kernel},
 		"CRITICAL - group default: no director holds it": {standby, func(st *status.Status) { st.Cluster.Groups[0].Holder = "" }},
 		"CRITICAL - address 192.168.0.105 is missing |":  {func(st *status.Status) { st.Addresses[0].State = status.AddressMissing }},

@@ -10,6 +10,8 @@ type ManualChange struct {
 	Service table.Service
 	Real    table.Real
 	Removed bool
+
+	Fallback bool // it concerns the fallback, and ends when that is no longer needed
 }
 
 // Why returns the reason for the state of p, whose Real is zero for a virtual service.
@@ -17,6 +19,8 @@ func (c ManualChange) Why(p table.Pair) string {
 	what, end := "changed it", `"ipvsd enable" or a reload`
 	if !p.Real.IsValid() {
 		end = "a reload"
+	} else if c.Fallback {
+		end = "a reload or a real server that comes up"
 	}
 	if c.Removed {
 		what = "removed it"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -16,12 +17,14 @@ import (
 func (f *Collector) NoteManualChange(run Running, d table.Deviation, change decide.ManualChange) []event.Event {
 	pair, v := d.Pair, run.Virtuals[d.Pair.Service]
 	_, overridden := f.Overrides[pair]
-	isFallback := v.Fallback != nil && v.Fallback.Addr == pair.Real
-	if overridden || isFallback {
+	change.Fallback = v.Fallback != nil && v.Fallback.Addr == pair.Real
+	if overridden || change.Fallback && !f.NeedsFallback(run, pair.Service) {
 		return nil
 	}
 	asConfigured := change.Service.Normal() == v.Service.Normal() && !change.Removed
-	if pair.Real.IsValid() {
+	if change.Fallback {
+		asConfigured = !change.Removed && change.Real.Normal() == v.Fallback.Normal()
+	} else if pair.Real.IsValid() {
 		i := slices.IndexFunc(v.Reals, func(r config.Real) bool { return r.Addr == pair.Real })
 		if i < 0 {
 			asConfigured = change.Removed
@@ -38,6 +41,12 @@ func (f *Collector) NoteManualChange(run Running, d table.Deviation, change deci
 		Kind: event.Weight, Pair: pair, Level: slog.LevelWarn, Message: "keeping another program's change to the IPVS table", Cause: why,
 		Text: fmt.Sprintf("%s: %s, before: %s; %s", run.Describe(pair), d.After, d.Before, why),
 	}}
+}
+
+// NeedsFallback reports whether the fallback of a virtual service would serve without the changes of other programs.
+func (f *Collector) NeedsFallback(run Running, key table.ServiceKey) bool {
+	v := run.Virtuals[key]
+	return decide.Pool(run.Config, &v, &f.Facts, time.Now()).Fallback
 }
 
 // EndManualChanges returns virtual services and real servers to the file's settings. It returns an event for each that
