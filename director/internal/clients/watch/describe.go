@@ -3,6 +3,8 @@ package watch
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -34,6 +36,11 @@ func Describe(key table.ServiceKey, f served.Failure, names config.RealNames) *s
 		out.Repair = "most likely this director's firewall drops them: open the port. " +
 			"Otherwise rp_filter drops them, or all real servers are at their limit of connections"
 		doctor = `; run "ipvsd doctor"`
+	case f.Cause == served.NoAnswer && allLoopback(f.Reals) && !f.To.Addr().IsLoopback():
+		out.Reason = fmt.Sprintf("the kernel drops their packets, because nat sends them from the network to %s", reals)
+		out.Repair = "write another address of this director for that real server or fallback, " +
+			"or use direct routing and the port of the virtual service"
+		doctor = ""
 	case f.Cause == served.NoAnswer:
 		out.Reason = fmt.Sprintf("their packets go to %s by nat, but no replies come back through this director", reals)
 		out.Repair = "most likely the replies bypass this director: make it the gateway of the real servers, or set snat. " +
@@ -52,6 +59,10 @@ func Describe(key table.ServiceKey, f served.Failure, names config.RealNames) *s
 	}
 	out.Cure = out.Repair + doctor
 	return out
+}
+
+func allLoopback(reals []netip.AddrPort) bool {
+	return len(reals) > 0 && !slices.ContainsFunc(reals, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 }
 
 // statusCommand returns the command that checks a failing real server, also one that was set up by hand.

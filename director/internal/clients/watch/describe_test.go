@@ -70,3 +70,18 @@ func TestHintNamesVIPAndMethod(t *testing.T) {
 		}
 	}
 }
+
+func TestCauseOfNATWithoutReplies(t *testing.T) {
+	const loopback, gateway = "another address of this director", "make it the gateway"
+	for reals, want := range map[string]string{
+		"127.0.0.1:80": loopback, "[::1]:8080": loopback, "10.0.0.1:80": gateway, "10.0.0.1:80 127.0.0.1:80": gateway,
+	} {
+		f := served.Failure{Cause: served.NoAnswer, Forward: table.NAT, To: netip.MustParseAddrPort("192.0.2.10:80")}
+		for real := range strings.FieldsSeq(reals) {
+			f.Reals = append(f.Reals, netip.MustParseAddrPort(real))
+		}
+		if got := Describe(table.ServiceKey{}, f, nil).Cure; !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q in it", reals, got, want)
+		}
+	}
+}
