@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldcommand"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
 	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 )
 
@@ -60,10 +62,11 @@ func (e *env) rehearseTakeOver(ctx context.Context, f configFile, running bool) 
 	if running { // root's daemon runs these checks already
 		f.author = nil
 	}
-	cfg, _, err := f.load()
+	cfg, warnings, err := f.load()
 	if err != nil {
 		return err
 	}
+	e.warn(undeliverable(warnings))
 	if !running && (f.author != nil || len(rights.ChecksOf(cfg.Virtuals...).Writers()) > 0) {
 		fmt.Fprintf(e.stderr, "note: the checks of %s are not tried, because other users than root can change them\n", f.path)
 		return nil
@@ -75,4 +78,9 @@ func (e *env) rehearseTakeOver(ctx context.Context, f configFile, running bool) 
 	defer kernel.Close()
 	_, err = e.report(cfg, nil, director.RehearseTakeOver(ctx, cfg, kernel, running))
 	return err
+}
+
+// undeliverable returns the warnings that nobody should have to run "config check" for.
+func undeliverable(warnings []config.Warning) []config.Warning {
+	return slices.DeleteFunc(warnings, func(w config.Warning) bool { return !w.Undeliverable })
 }

@@ -20,6 +20,8 @@ type Problem struct {
 
 	Key    string // the key with which Text begins; it may be empty although there is one
 	Denied bool   // this user may not read the file
+
+	Undeliverable bool // a warning about an address to which the kernel delivers no client from the network
 }
 
 // TextFor returns the text for a reader who gave the value of a key in another way, such as a flag. It doesn't begin with that key.
