@@ -42,6 +42,9 @@ type Commands struct {
 	// Facts returns what `ipvsd plan` needs to know of the director.
 	Facts func(context.Context) ([]byte, error)
 
+	// Doctor repeats the director's own run of the doctor.
+	Doctor func(context.Context) error
+
 	// Without a cluster, these are nil.
 	ApplyAll func(context.Context, rollout.Request) (reload.Result, error)
 	Failover func(ctx context.Context, group, to string) (status.FailoverResult, error)
@@ -85,6 +88,13 @@ func (c Commands) Register(mux *http.ServeMux) {
 			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 			defer cancel()
 			return c.Facts(ctx)
+		}))
+	}
+	if c.Doctor != nil {
+		mux.Handle("POST /v1/doctor", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
+			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+			defer cancel()
+			return struct{}{}, c.Doctor(ctx)
 		}))
 	}
 	if c.FindClient != nil {

@@ -34,6 +34,7 @@ type PeriodicCheck struct {
 	gauge  *prometheus.GaugeVec
 	status atomic.Pointer[status.Doctor]
 	wake   worker.Signal
+	asked  chan chan struct{} // Run closes each after a round
 
 	tracking conntrack.Drops
 	woken    time.Time // by ExcuseSilence
@@ -64,6 +65,7 @@ func NewPeriodicCheck(log *slog.Logger, metrics prometheus.Registerer, gather fu
 		Help: "Problems that ipvsd doctor finds on this host, by check; the severity note is informational. Updated every ten minutes.",
 	}, []string{"check", "severity"})}
 	r.wake = worker.NewSignal()
+	r.asked = make(chan chan struct{})
 	metrics.MustRegister(r.gauge)
 	return r
 }
@@ -73,6 +75,22 @@ func (r *PeriodicCheck) Status() *status.Doctor { return r.status.Load() }
 
 // Wake makes Run check the host again at once. It never blocks.
 func (r *PeriodicCheck) Wake() { r.wake.Set() }
+
+// Recheck checks the host again and waits for the result. It probes the network only if the last probe found something.
+func (r *PeriodicCheck) Recheck(ctx context.Context) error {
+	done := make(chan struct{})
+	select {
+	case r.asked <- done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 // Run checks the host until ctx ends, then returns nil. It starts soon after programmed
 // is closed, because the director has set its sysctls by then.
@@ -95,6 +113,10 @@ func (r *PeriodicCheck) Run(ctx context.Context, programmed <-chan struct{}) err
 			continue
 		case <-r.wake:
 			r.round(ctx, false)
+			continue
+		case done := <-r.asked:
+			r.round(ctx, Count(r.networkFindings) > 0)
+			close(done)
 			continue
 		case <-next:
 		case <-ctx.Done():

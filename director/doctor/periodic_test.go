@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,4 +134,44 @@ func TestRoundsTellOnce(t *testing.T) {
 	if n := strings.Count(log.String(), "doctor found a problem"); n != 2 || strings.Contains(log.String(), "no longer") {
 		t.Errorf("told %d times, want 2:\n%s", n, log.String())
 	}
+}
+
+func TestRecheckEndsSolvedFindings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var solved atomic.Bool
+		var probes atomic.Int32
+		r := NewPeriodicCheck(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), func(_ context.Context, wire bool) Facts {
+			f := healthy()
+			if wire {
+				probes.Add(1)
+				f.held()
+			}
+			if !solved.Load() {
+				f.set("net/ipv4/vs/expire_nodest_conn", "0")
+			}
+			if wire && !solved.Load() {
+				f.answered(web1)
+			}
+			return *f
+		})
+		programmed := make(chan struct{})
+		close(programmed)
+		go func() { _ = r.Run(t.Context(), programmed) }()
+		time.Sleep(12 * time.Minute)
+		if n := r.Status().Findings; n != 2 {
+			t.Fatalf("got %d findings, want 2", n)
+		}
+		solved.Store(true)
+		for range 2 {
+			if err := r.Recheck(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if n := r.Status().Findings; n != 0 {
+				t.Errorf("got %d findings after the repair, want none", n)
+			}
+		}
+		if n := probes.Load(); n != 2 {
+			t.Errorf("got %d probes, want the periodic one and one for its finding", n)
+		}
+	})
 }

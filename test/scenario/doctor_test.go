@@ -286,4 +286,8 @@ func TestDoctorRounds(t *testing.T) {
 	if !strings.Contains(f.Proc.Output(), "cure=\"sysctl -w net.ipv4.conf.eth0.rp_filter=2\"") {
 		t.Error("the log doesn't have the finding with its cure")
 	}
+	f.Try("doctor", "--fix")
+	if n := f.Status().Doctor.Findings; n != 0 {
+		t.Errorf("after the repair, the status has %d findings", n)
+	}
 }

@@ -165,7 +165,7 @@ func (p *Process) listen() (err error) {
 	p.reloader = reload.New(reloads)
 	commands := api.Commands{
 		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
-		FindClient: d.FindClient, Facts: d.Facts, OverrideAll: d.OverrideAll, Serving: d.Serving,
+		FindClient: d.FindClient, Facts: d.Facts, OverrideAll: d.OverrideAll, Serving: d.Serving, Doctor: p.doctor.Recheck,
 		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
 			noteOtherFile(w, d.Config())
 			return probe.Run(ctx, d.Config(), &p.kernel, request, w)
