@@ -45,7 +45,8 @@ var connected = good("connected")
 type ratioProbe struct {
 	whole, light probe
 	ratio        int
-	left         int // number of light checks before the next full check
+	left         int    // number of light checks before the next full check
+	reason       string // of the last full check that succeeded
 }
 
 func newRatioProbe(spec *Spec, whole probe, with buildContext) (probe, error) {
@@ -55,8 +56,9 @@ func newRatioProbe(spec *Spec, whole probe, with buildContext) (probe, error) {
 		light.Protocol = "udp"
 	}
 	if spec.Datagrams() && spec.Ldirectord { // it connects a UDP socket, which can't fail
-		skip := probeFunc(func(context.Context) Result { return good("not checked this time") })
-		return &ratioProbe{whole: whole, light: skip, ratio: spec.Ratio}, nil
+		p := &ratioProbe{whole: whole, ratio: spec.Ratio}
+		p.light = probeFunc(func(context.Context) Result { return good("at the last full check: " + p.reason) })
+		return p, nil
 	}
 	p, err := connectKind.build(&light, with)
 	return &ratioProbe{whole: whole, light: p, ratio: spec.Ratio}, err
@@ -73,7 +75,7 @@ func (p *ratioProbe) check(ctx context.Context, t *transcript) Result {
 	}
 	r := p.whole.check(ctx, t)
 	if r.OK {
-		p.left = p.ratio
+		p.left, p.reason = p.ratio, r.Reason
 	}
 	return r
 }

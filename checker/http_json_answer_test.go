@@ -106,3 +106,16 @@ func TestRatio(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedCheckHasTheLastReason(t *testing.T) {
+	whole := probeFunc(func(context.Context) Result { return good("A 192.0.2.1") })
+	p, err := newRatioProbe(new(Spec{Type: DNS, Ratio: 1, Ldirectord: true}.normalized()), whole, buildContext{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"A 192.0.2.1", "at the last full check: A 192.0.2.1", "A 192.0.2.1"} {
+		if got := p.check(t.Context(), nil).Reason; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
