@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/pair"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -140,7 +141,7 @@ func Role(st *status.Status) string {
 	if len(st.Addresses) > 0 && st.Addresses[0].Unmanaged {
 		return "VIPs managed by another program"
 	}
-	if st.Cluster == nil && len(st.Addresses) == 0 && slices.ContainsFunc(st.Virtuals, byMark) {
+	if st.Cluster == nil && len(st.Addresses) == 0 && slices.ContainsFunc(st.Virtuals, byMark) && pair.ActsAlone(st) {
 		return "VIPs managed by another program" // the director knows none, so it can't tell whether it is the active one
 	}
 	if st.Active {
