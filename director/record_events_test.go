@@ -98,7 +98,7 @@ func TestStory(t *testing.T) {
 			"drift: another program changed 192.168.0.101:80 of web in the kernel: weight 3 became weight 99; it was repaired.",
 			"  -e -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3")
 		b.happens("a flush", func() { b.kernel.Flush(); time.Sleep(3 * time.Second) },
-			"drift: another program changed web in the kernel: scheduler rr with 2 real servers became missing; it was repaired.",
+			"drift: another program removed web from the kernel (scheduler rr with 2 real servers); it was repaired.",
 			"  -A -t 192.168.0.105:80 -s rr",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.102:80 -g -w 0")

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // maxListed is the maximum number of changes that a message lists.
@@ -202,7 +204,7 @@ func (l digest) text(now time.Time) string {
 		w.line(&b)
 	}
 	if more := len(l.changes) - listed + l.dropped; more > 0 {
-		fmt.Fprintf(&b, "\nand %d further changes; \"ipvsd status\" shows the current state\n", more)
+		fmt.Fprintf(&b, "\nand %s; \"ipvsd status\" shows the current state\n", table.Count(more, "further change"))
 	}
 	fmt.Fprintf(&b, "\nSent by ipvsd %s on the director %s at %s.\n", l.settings.Version, l.settings.Director, now.Format(timeForm))
 	return b.String()

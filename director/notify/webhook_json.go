@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // maxChatLines keeps the text readable, and below the 16383 characters of one post in Mattermost.
@@ -53,7 +55,7 @@ func (l digest) json(director string) []byte {
 		}
 	}
 	if more := all - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("and %d further changes; in all: %s", more, verbatim(l.subject())))
+		lines = append(lines, fmt.Sprintf("and %s; in all: %s", table.Count(more, "further change"), verbatim(l.subject())))
 	}
 	body.Text, body.More = strings.Join(lines, "\n"), all-len(body.Events)
 	data, _ := json.Marshal(body) // plain values

@@ -160,7 +160,7 @@ func (r *renderer) kernel(k *status.Kernel) {
 		text = "IPVS table last in sync " + r.age(k.Synced) + " ago"
 	}
 	if k.Foreign > 0 {
-		text += ", " + table.Count(k.Foreign, "virtual service") + " not managed by ipvsd"
+		text += ", " + table.Count(k.Foreign, "virtual service") + " not managed by this director"
 	}
 	r.labelled("kernel", terminal.Plain, text)
 	if k.Error != "" {
@@ -182,7 +182,9 @@ func driftText(drifts map[string]uint64) string {
 	var parts []string
 	for _, kind := range kinds {
 		if n := drifts[kind]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, strings.ReplaceAll(kind, "_", " ")))
+			noun, state, _ := strings.Cut(kind, "_")
+			noun = cmp.Or(map[string]string{"real": "real server", "service": "virtual service"}[noun], noun)
+			parts = append(parts, table.Count(int(n), noun)+" "+state)
 		}
 	}
 	return strings.Join(parts, ", ")

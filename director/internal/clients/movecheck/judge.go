@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/internal/clients/served"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 const (
@@ -236,7 +237,8 @@ func (e evidence) seen(successor string) string {
 		parts = append(parts, fmt.Sprintf("%d of %d new connections to %s got an answer", tcp.Served, tcp.Served+tcp.Failed, successor))
 	}
 	if udp.Served > 0 {
-		parts = append(parts, fmt.Sprintf("UDP packets of %d clients arrived at %s, but ipvsd can't see the replies", udp.Served, successor))
+		parts = append(parts, fmt.Sprintf("UDP packets of %s arrived at %s, but ipvsd can't see the replies",
+			table.Count(udp.Served, "client"), successor))
 	}
 	switch {
 	case len(unseen) > 0 && e.behind.All.Served+e.behind.All.Failed > 0:

@@ -38,7 +38,8 @@ func (rec *Recorder) Sources(before, now discovery.Lists) {
 		switch {
 		case was.Failed.IsZero() && !is.Failed.IsZero():
 			e.Level, e.Message, e.After, e.Cause = slog.LevelWarn, "discovery source fails, its last list stays in use", "failed", is.Error
-			e.Text = fmt.Sprintf("%s: %s fails: %s; its last list with %d real servers stays in use", v.Name, source, is.Error, len(is.Servers))
+			e.Text = fmt.Sprintf("%s: %s fails: %s; its last list with %s stays in use",
+				v.Name, source, is.Error, table.Count(len(is.Servers), "real server"))
 			rec.Add(e)
 		case !was.Failed.IsZero() && is.Failed.IsZero():
 			e.Level, e.Message, e.After = slog.LevelInfo, "discovery source works again", "works"

@@ -428,10 +428,14 @@ func (rec *Recorder) KernelRecovered() {
 // recordDrift logs a change to the kernel's table that ipvsd did not make. The
 // journal gets the same change at most once per driftLogInterval.
 func (rec *Recorder) recordDrift(d table.Deviation, now time.Time) {
-	e := event.Event{
-		Pair: d.Pair,
-		Kind: event.Drift, Time: now, Before: d.Before, After: d.After, Cause: string(d.Kind),
-		Text: fmt.Sprintf("another program changed %s in the kernel: %s became %s", rec.run.Describe(d.Pair), d.Before, d.After),
+	e := event.Event{Pair: d.Pair, Kind: event.Drift, Time: now, Before: d.Before, After: d.After, Cause: string(d.Kind)}
+	switch name := rec.run.Describe(d.Pair); d.Kind {
+	case table.ServiceMissing, table.RealMissing:
+		e.Text = fmt.Sprintf("another program removed %s from the kernel (%s)", name, d.Before)
+	case table.RealUnexpected:
+		e.Text = fmt.Sprintf("another program added %s to the kernel (%s)", name, d.After)
+	default:
+		e.Text = fmt.Sprintf("another program changed %s in the kernel: %s became %s", name, d.Before, d.After)
 	}
 	rec.log.Warn("another program changed the IPVS table", rec.logAttrs(&e)...)
 	if now.Sub(rec.drifted[d.Pair]) >= driftLogInterval {
