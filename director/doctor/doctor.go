@@ -82,6 +82,7 @@ func Checks() []Check {
 		{"conn-reuse", Warning, "conn_reuse_mode doesn't fit conntrack and the kernel's version: stalls, or clients pinned to a quiescent real server", true, sysctls("conn-reuse")},
 		{"expire", Warning, "connections to removed real servers hang, or persistent clients stay on quiescent ones", true, sysctls("expire")},
 		{"sync", Warning, "connections are synchronized late or incompletely, or a director refuses those of another one: a failover breaks more of them", true, sysctls("sync")},
+		{"undeliverable", Warning, "the kernel delivers no client to a configured address, such as a fallback on 127.0.0.1 by nat", false, undeliverableAddresses},
 		{"interface", Error, "the interface of a VIP is missing or down", false, interfaces},
 		{"vrf", Error, "a real server is in a VRF, whose routes IPVS ignores: it gets no packets", false, realsInVRFs},
 		{"ipv6-off", Error, "IPv6 is off on the interface of an IPv6 VIP", false, ipv6Off},

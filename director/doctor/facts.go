@@ -23,6 +23,8 @@ type Facts struct {
 	Config   *config.Config   // nil: no file, or a file with mistakes
 	Mistakes []config.Problem // mistakes in the configuration file
 
+	undeliverable []config.Warning
+
 	Release string                // version of the running kernel, such as 6.1.0-18-amd64
 	Host    sysctl.KernelFeatures // kernel features on which the right sysctl values depend
 	IPVS    bool                  // whether the kernel has ip_vs, loaded or built in

@@ -50,6 +50,8 @@ type Request struct {
 	KernelError     string // from the same status
 	KernelErrorKind string
 	Shadow          bool
+
+	Undeliverable []config.Warning // those of the file's warnings that have this mark
 }
 
 // SetsItself reports whether the director sets the sysctls of this check when it starts.
@@ -64,6 +66,7 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 	f := Facts{Config: a.Config, Mistakes: a.Mistakes, PID: a.PID, running: a.Virtuals, kernelError: a.KernelError}
 	f.kernelErrorKind = a.KernelErrorKind
 	f.shadow = a.Shadow
+	f.undeliverable = a.Undeliverable
 	if a.Virtuals == nil {
 		f.Blind = append(f.Blind, clientsCheck, handshakeCheck, changesCheck)
 	}

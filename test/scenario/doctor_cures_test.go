@@ -116,6 +116,16 @@ var cureCases = []cureCase{
 		},
 	},
 	{
+		checks: "undeliverable", cause: func(f *faultyFarm) {
+			loopback := map[bool]string{false: "127.0.0.1", true: "::1"}[f.ipv6]
+			f.Write(f.text(webBy("dr", "192.168.0.101", fmt.Sprintf(`fallback = { address = %q, forward = "nat" }`, loopback))))
+		},
+		apply: func(f *faultyFarm, cure string) {
+			f.run(webByDR)
+			f.paste(f.Host, f.quoted(cure, "^edit the file; `(.*)`"))
+		},
+	},
+	{
 		checks: "scheduler", hurts: true, cause: func(f *faultyFarm) { f.Write(f.text(webBy("dr", "192.168.0.101", `scheduler = "twos"`))) },
 		apply: func(f *faultyFarm, cure string) {
 			f.run(webBy("dr", "192.168.0.101", fmt.Sprintf("scheduler = %q", f.quoted(cure, `such as (\w+)`))))
