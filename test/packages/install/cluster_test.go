@@ -48,6 +48,10 @@ func TestCluster(t *testing.T) {
 		standby.runs(newer)
 	})
 	active, standby = roles(t, pair)
+	active.upgradeAgainstPolicy("ipvsd.service", deb(newer))
+	if now, _ := roles(t, pair); now != active {
+		t.Fatalf("the VIP moved to %s, although policy-rc.d forbids the restart", now.Name)
+	}
 	unharmed(t, client, "upgrade of the active director", func() {
 		time.Sleep(syncDelay)
 		active.dpkg("-i", deb(newer))

@@ -123,6 +123,8 @@ func TestOverLdirectord(t *testing.T) {
 		m.sh("root", "cmp /usr/sbin/ldirectord /usr/sbin/ldirectord.distrib; cp -p /run/managed.cf /etc/ha.d")
 	})
 	step("installation", ipvsd, func() { m.dpkg("--configure", "ipvsd-ldirectord") })
+	m.upgradeAgainstPolicy("ldirectord.service", deb(newer))
+	m.upgradeAgainstPolicy("ldirectord", dropIn(older))
 	step("upgrade of ipvsd alone", ipvsd, func() { m.dpkg("-i", deb(newer)) })
 	step("upgrade of ipvsd-ldirectord", ipvsd, func() { m.dpkg("-i", dropIn(newer)) })
 	step("upgrade of ldirectord", ipvsd, func() { m.dpkg("--force-confold", "-i", debians("ldirectord-next")) })
