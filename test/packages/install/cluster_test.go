@@ -41,6 +41,10 @@ func TestCluster(t *testing.T) {
 	for _, m := range pair {
 		m.runs(older)
 	}
+	lab.Within(t, patience, "the doctor can read the clock in the unit's sandbox", func() bool {
+		metrics, _ := pair[0].Try("curl", "-s", "http://127.0.0.1:9117/metrics")
+		return strings.Contains(metrics, `ipvsd_doctor_findings{check="clock",`)
+	})
 
 	active, standby := roles(t, pair)
 	unharmed(t, client, "upgrade of the standby", func() {
