@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
@@ -201,7 +202,7 @@ func TestReadsAreShared(t *testing.T) {
 	})
 }
 
-// A client that goes away ends its own request and nobody else's.
+// A client that goes away ends no read.
 func TestReadsWithoutTheFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStatusReader(&slowSource{})
@@ -219,9 +220,38 @@ func TestReadsWithoutTheFirst(t *testing.T) {
 		all.Go(func() { r.status(gone) }) // reads for those who come now, though it leaves
 		synctest.Wait()
 		ask(t.Context(), 2)
-		ask(gone, 0)
+		ask(gone, 2)
 		leave()
 		all.Wait()
+	})
+}
+
+func TestAbortedScrapeKeepsHistograms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &fakeSource{status: testStatus(), block: make(chan struct{})}
+		metrics := NewMetrics("1.2.3")
+		virtual := source.status.Virtuals[0].Name
+		metrics.ObserveCheck(virtual, 0.1)
+		var log strings.Builder
+		p := newHandlers(source, metrics, slog.New(slog.NewTextHandler(&log, nil)))
+		gone, leave := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		for _, ctx := range []context.Context{t.Context(), t.Context(), gone} {
+			all.Go(func() {
+				p.serveMetrics(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/metrics", nil))
+			})
+			synctest.Wait()
+		}
+		leave()
+		synctest.Wait()
+		close(source.block)
+		all.Wait()
+		if _, kept := metrics.durations.snapshot()[virtual]; !kept {
+			t.Errorf("the histogram of %s is gone", virtual)
+		}
+		if log.Len() > 0 {
+			t.Errorf("the log has %s", &log)
+		}
 	})
 }
 
