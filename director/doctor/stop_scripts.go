@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
@@ -9,7 +10,8 @@ import (
 )
 
 // StopScripts reads the tracked scripts, hooks and check programs of a cluster, and returns a finding for each line that
-// stops keepalived. Without a cluster it finds nothing, because keepalived may still move the VIPs.
+// stops keepalived, and a note for each script that mentions keepalived but can't be parsed. Without a cluster it finds
+// nothing, because keepalived may still move the VIPs.
 func StopScripts(cfg *config.Config) (out []Finding) {
 	if cfg.Cluster == nil {
 		return nil
@@ -19,16 +21,26 @@ func StopScripts(cfg *config.Config) (out []Finding) {
 		return f.Data, err
 	})
 	reported := map[string]bool{}
+	report := func(x Finding) {
+		if key := x.Object + x.Reason; !reported[key] {
+			reported[key] = true
+			out = append(out, x)
+		}
+	}
 	search := func(object string, tracked bool, commands ...string) {
 		for _, command := range commands {
 			if command == "" {
 				continue
 			}
-			for _, stop := range finder.Find(strings.Split(command, "\x00")).Stops {
-				if key := object + stop.String(); !reported[key] {
-					reported[key] = true
-					out = append(out, Finding{Object: object, Reason: stop.String(), Fix: stop.Replacement(tracked)})
-				}
+			found := finder.Find(strings.Split(command, "\x00"))
+			for _, stop := range found.Stops {
+				report(Finding{Severity: Warning, Object: object, Reason: stop.String(), Fix: stop.Replacement(tracked)})
+			}
+			for _, file := range found.Suspects {
+				report(Finding{
+					Severity: Note, Object: object, Reason: file + " mentions keepalived, but ipvsd can't parse all of it",
+					Fix: "check that it doesn't stop, kill or restart keepalived; see " + stopscript.Page,
+				})
 			}
 		}
 	}
@@ -49,4 +61,11 @@ func StopScripts(cfg *config.Config) (out []Finding) {
 		}
 	}
 	return out
+}
+
+// scripts returns the check that reports the findings of StopScripts with one severity.
+func scripts(severity Severity) func(*Facts) []Finding {
+	return func(f *Facts) []Finding {
+		return slices.DeleteFunc(slices.Clone(f.stopScripts), func(x Finding) bool { return x.Severity != severity })
+	}
 }

@@ -28,7 +28,7 @@ func stopsKeepalived(words []string, input string) bool {
 		return false
 	}
 	line := strings.Join(words, " ") + " "
-	if harmlessSignal().MatchString(line) {
+	if !mayConcernKeepalived(input+line) || harmlessSignal().MatchString(line) {
 		return false
 	}
 	name, args := path.Base(words[0]), words[1:]
@@ -49,6 +49,11 @@ func stopsKeepalived(words []string, input string) bool {
 		return named || byPID
 	}
 	return named && stopFunction().MatchString(name)
+}
+
+// mayConcernKeepalived is true of each text that daemonName or daemonPID match, and much faster.
+func mayConcernKeepalived(text string) bool {
+	return strings.Contains(text, "eepalive") || strings.Contains(text, "vrrp.pid")
 }
 
 // unwrap removes the assignments and programs such as sudo before a command.

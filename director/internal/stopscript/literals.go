@@ -17,12 +17,35 @@ var (
 		`((?:(?:` + literalSyntax + `)[\s,+]*)+)|(os\.kill\(.*(?:TERM|KILL|\b9|\b15)\))`)
 )
 
-// literals searches a script in Python, Perl or a similar language. It takes each string, or list of strings, for a command.
+// fragment is a part of a script in Python, Perl or a similar language that concerns keepalived.
+type fragment struct {
+	line  int // the first is 0
+	text  string
+	kills bool // a call that ends keepalived; otherwise the text is taken for a command
+}
+
+// literals searches a script in such a language.
 func (s *search) literals(at scope, text string) {
-	counted := 0
+	first := at.line
+	for _, f := range s.fragments(text) {
+		at.line = first + f.line
+		if f.kills {
+			s.add(at, f.text)
+		} else {
+			s.shell(at, f.text)
+		}
+	}
+}
+
+// findFragments takes each string, or list of strings, for a command.
+func findFragments(text string) (list []fragment) {
+	if !mayConcernKeepalived(text) {
+		return nil
+	}
+	line, counted := 0, 0
 	hasPID := false
 	for _, m := range sourceToken().FindAllStringSubmatchIndex(text, maxCommands) {
-		at.line += strings.Count(text[counted:m[0]], "\n")
+		line += strings.Count(text[counted:m[0]], "\n")
 		counted = m[0]
 		isStrings, isKill := m[2] >= 0, m[4] >= 0
 		switch found := text[m[0]:m[1]]; {
@@ -30,12 +53,13 @@ func (s *search) literals(at scope, text string) {
 			command := joinLiterals(found)
 			hasPID = hasPID || daemonPID().MatchString(command)
 			if strings.Contains(command, "keepalive") && !isDataFile(command) {
-				s.shell(at, command)
+				list = append(list, fragment{line: line, text: command})
 			}
 		case isKill && (hasPID || daemonPID().MatchString(found)):
-			s.add(at, found)
+			list = append(list, fragment{line: line, text: found, kills: true})
 		}
 	}
+	return list
 }
 
 // isDataFile reports whether a string begins with the path of something like a log, whose lines are no commands.

@@ -23,6 +23,7 @@ const (
 	maxCommands = 20_000
 	maxWord     = 1024
 	maxScript   = 256 << 10
+	maxNesting  = 1000 // in calls of the parser, and in nodes of the syntax tree
 )
 
 // Stop is a command that stops keepalived.
@@ -62,19 +63,58 @@ func (s Stop) Replacement(tracked bool) string {
 type Result struct {
 	Stops  []Stop
 	Unread []string // scripts that are missing, closed, too large, in an unknown language or no regular files
+
+	// Suspects are the scripts that mention keepalived, but weren't searched to their end.
+	Suspects []string
 }
 
 // Reader reads a file within the limits of the options.
 type Reader func(path string, o host.ReadOptions) ([]byte, error)
 
-// Finder remembers its results, because many real servers have the same command.
+// Finder reads and parses each file once, and remembers its results, because many real servers have the same program.
 type Finder struct {
-	read    Reader
-	results map[string]Result
+	results   map[string]Result
+	load      func(file string) source
+	lookPath  func(name string) string
+	parse     func(text string) parsed
+	fragments func(text string) []fragment
+}
+
+// source is the beginning of a script, or "" for a compiled program.
+type source struct {
+	text     string
+	complete bool
+}
+
+type parsed struct {
+	commands []simpleCommand
+	complete bool
 }
 
 // NewFinder returns a Finder for the commands of one configuration.
-func NewFinder(read Reader) Finder { return Finder{read, map[string]Result{}} }
+func NewFinder(read Reader) Finder {
+	return Finder{
+		results:   map[string]Result{},
+		load:      cached(read.source),
+		lookPath:  cached(read.lookPath),
+		fragments: cached(findFragments),
+		parse: cached(func(text string) parsed {
+			commands, err := splitCommands(text)
+			return parsed{commands, err == nil}
+		}),
+	}
+}
+
+// cached returns a function that calls f once for each argument.
+func cached[T any](f func(string) T) func(string) T {
+	known := map[string]T{}
+	return func(key string) T {
+		if _, ok := known[key]; !ok {
+			known[key] = f(key)
+		}
+		return known[key]
+	}
+}
 
 // Find searches a command line, the scripts that it runs, and those that they run by a full path.
 func (f Finder) Find(argv []string) Result {
@@ -82,7 +122,7 @@ func (f Finder) Find(argv []string) Result {
 	if known, ok := f.results[key]; ok {
 		return known
 	}
-	s := search{read: f.read, seen: map[string]bool{}}
+	s := search{Finder: f, seen: map[string]bool{}}
 	s.command(scope{vars: map[string]string{}}, argv, "")
 	f.results[key] = s.Result
 	return s.Result
@@ -90,7 +130,7 @@ func (f Finder) Find(argv []string) Result {
 
 type search struct {
 	Result
-	read     Reader
+	Finder
 	seen     map[string]bool // scripts with their arguments
 	commands int
 }
@@ -109,18 +149,18 @@ func (s *search) shell(at scope, text string) bool {
 	if at.depth++; at.depth > maxDepth {
 		return false
 	}
-	commands, err := splitCommands(text, at.line)
-	for _, c := range commands {
+	script, first := s.parse(text), at.line
+	for _, c := range script.commands {
 		if s.commands++; s.commands > maxCommands {
 			return false
 		}
-		at.line = c.line
+		at.line = first + c.line
 		words := expand(c.words, at.vars)
 		input := expand([]string{c.input}, at.vars)[0]
 		assign(at.vars, words, input)
 		s.command(at, words, input)
 	}
-	return err == nil
+	return script.complete
 }
 
 // command searches one command. input has the earlier commands of its pipeline.
@@ -155,9 +195,9 @@ func (s *search) add(at scope, command string) {
 }
 
 // lookPath returns the file of a program in systemd's PATH, or the name if there is none.
-func (s *search) lookPath(name string) string {
+func (read Reader) lookPath(name string) string {
 	for _, dir := range []string{"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/"} {
-		if _, err := s.read(dir+name, host.ReadOptions{Head: true}); err == nil {
+		if _, err := read(dir+name, host.ReadOptions{Head: true}); err == nil {
 			return dir + name
 		}
 	}
@@ -186,10 +226,11 @@ func (s *search) script(at scope, interpreter string, argv []string) {
 		return
 	}
 	s.seen[key] = true
-	text, complete := s.readText(argv[0])
+	file := s.load(argv[0])
 	// What a script calls is mostly a compiled program, which may be on the director only.
-	if !complete && (at.file == "" || path.Ext(argv[0]) == ".sh") {
-		s.Unread = append(s.Unread, argv[0])
+	matters := at.file == "" || path.Ext(argv[0]) == ".sh" || file.text != ""
+	if !file.complete && matters {
+		s.unread(argv[0], file.text)
 	}
 	if interpreter != "." && interpreter != "source" {
 		at.vars = maps.Clone(at.vars)
@@ -197,35 +238,43 @@ func (s *search) script(at scope, interpreter string, argv []string) {
 			at.vars[strconv.Itoa(i)] = arg
 		}
 	}
-	if interpreter == "" && strings.HasPrefix(text, "#!") {
-		interpreter, _, _ = strings.Cut(text, "\n")
+	if interpreter == "" && strings.HasPrefix(file.text, "#!") {
+		interpreter, _, _ = strings.Cut(file.text, "\n")
 	}
 	at.file = argv[0]
 	at.line = 1
-	s.text(at, interpreter, text)
+	s.text(at, interpreter, file.text)
 }
 
 func (s *search) text(at scope, interpreter, text string) {
 	if isOtherLanguage(interpreter) {
 		s.literals(at, text)
-	} else if !s.shell(at, text) && at.file != "" && !slices.Contains(s.Unread, at.file) {
-		s.Unread = append(s.Unread, at.file)
+	} else if !s.shell(at, text) && at.file != "" {
+		s.unread(at.file, text)
 	}
 }
 
-// readText returns the beginning of a script, or "" for a compiled program.
-func (s *search) readText(file string) (text string, complete bool) {
+func (s *search) unread(file, text string) {
+	if !slices.Contains(s.Unread, file) {
+		s.Unread = append(s.Unread, file)
+	}
+	if strings.Contains(text, "keepalived") && !slices.Contains(s.Suspects, file) {
+		s.Suspects = append(s.Suspects, file)
+	}
+}
+
+func (read Reader) source(file string) source {
 	if !path.IsAbs(file) {
-		return "", false
+		return source{}
 	}
-	if magic, _ := s.read(file, host.ReadOptions{Limit: 4, Head: true}); string(magic) == "\x7fELF" {
+	if magic, _ := read(file, host.ReadOptions{Limit: 4, Head: true}); string(magic) == "\x7fELF" {
 		ofSystem := slices.Contains([]string{"/bin", "/sbin", "/usr/bin", "/usr/sbin"}, path.Dir(file))
-		return "", ofSystem
+		return source{complete: ofSystem}
 	}
-	data, err := s.read(file, host.ReadOptions{Limit: maxScript, Head: true})
+	data, err := read(file, host.ReadOptions{Limit: maxScript, Head: true})
 	if err != nil {
-		return "", false
+		return source{}
 	}
 	plain, err := host.Text(data)
-	return string(plain), err == nil && len(data) < maxScript
+	return source{string(plain), err == nil && len(data) < maxScript}
 }

@@ -3,6 +3,7 @@ package stopscript
 import (
 	"fmt"
 	"io/fs"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -176,6 +177,73 @@ func TestUnread(t *testing.T) {
 		if got := NewFinder(machine.read).Find([]string{program}).Unread; !slices.Equal(got, want) {
 			t.Errorf("%s: unread %q, want %q", program, got, want)
 		}
+	}
+}
+
+func TestSuspects(t *testing.T) {
+	const unparsable = "let n+=1 # one more try\n"
+	for text, want := range map[string][]string{
+		unparsable + "systemctl stop keepalived":                {"/s"},
+		"/helper":                                               {"/helper"},
+		unparsable + "systemctl stop nginx":                     nil,
+		"logger keepalived":                                     nil,
+		"logger keepalived\n#" + strings.Repeat(" ", maxScript): {"/s"},
+	} {
+		machine := files{"/s": text, "/helper": "os.execute('pkill keepalived')"}
+		if got := NewFinder(machine.read).Find([]string{"/s"}).Suspects; !slices.Equal(got, want) {
+			t.Errorf("%.60q: suspects %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestNesting(t *testing.T) {
+	defer debug.SetMaxStack(debug.SetMaxStack(16 << 20)) // more ends the test
+	for _, tt := range []struct{ begin, level, end string }{
+		{"", "(", ""},
+		{"", "( ", ""},
+		{"", "{ ", ""},
+		{"", "$(", ""},
+		{"", `"$(`, ""},
+		{"", "${a:-", ""},
+		{"", "<(", ""},
+		{"", "if ", ""},
+		{"", "time ", ""},
+		{"", "f() ", ""},
+		{"[[ ", "! ", ""},
+		{"$((", "!", ""},
+		{"$((", "a=", ""},
+		{"", "a|", "a"},
+		{"", "a&&", "a"},
+		{"echo $((", "1+", "1))"},
+	} {
+		text := "pkill keepalived\n" + tt.begin + strings.Repeat(tt.level, 250_000/len(tt.level)) + tt.end
+		found := NewFinder(files{"/s": text}.read).Find([]string{"/s"})
+		if len(found.Stops) != 1 || len(found.Suspects) != 1 {
+			t.Errorf("%q: found %+v, want the first line, and the script as a suspect", tt, found)
+		}
+	}
+	ordinary := strings.Repeat("if a; then ", 50) + strings.Repeat("a && ", 100) + "pkill keepalived" + strings.Repeat("; fi", 50)
+	if found := NewFinder(files{"/s": ordinary}.read).Find([]string{"/s"}); len(found.Stops) != 1 || found.Unread != nil {
+		t.Errorf("50 levels: found %+v, want the command", found)
+	}
+}
+
+func TestFilesAreReadOnce(t *testing.T) {
+	machine := files{"/usr/bin/check": ". /lib.sh\n/p $1\nsystemctl stop $1", "/lib.sh": "a=1", "/p": "#!/usr/bin/perl\nexit"}
+	reads := 0
+	finder := NewFinder(func(path string, o host.ReadOptions) ([]byte, error) {
+		reads++
+		return machine.read(path, o)
+	})
+	if found := finder.Find([]string{"check", "nginx"}); found.Stops != nil {
+		t.Errorf("with nginx: found %+v", found)
+	}
+	reads = 0
+	if found := finder.Find([]string{"check", "keepalived"}); len(found.Stops) != 1 {
+		t.Errorf("with keepalived: found %+v", found)
+	}
+	if reads > 0 {
+		t.Errorf("another argument caused %d reads", reads)
 	}
 }
 
