@@ -31,7 +31,7 @@ tests:
       - {series: 'up{job="ipvsd-dns",instance="lb5"}', values: '1x60'}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[10m])', eval_time: 10m, exp_samples: []}
-      - {expr: 'ALERTS', eval_time: 12m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdAllDirectorsDown",alertstate="firing",severity="critical",job="ipvsd-web"}', value: 1}]}
+      - {expr: 'ALERTS', eval_time: 12m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdAllDirectorsDown",alertstate="firing",severity="critical",job="ipvsd-web",standby_daemon="stopped"}', value: 1}]}
   # IpvsdNoDirectorScraped: another job is there, a director only at first
   - interval: 15s
     input_series:
@@ -474,3 +474,12 @@ tests:
       - {expr: 'ALERTS{alertname="IpvsdConnectionTableCrowded",alertstate="firing"}', eval_time: 3m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdConnectionTableCrowded",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1"}', value: 1}]}
       - {expr: 'ALERTS{alertname="IpvsdConnectionTableFull",alertstate="firing"}', eval_time: 3m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdConnectionTableFull",alertstate="firing"}', eval_time: 5m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdConnectionTableFull",alertstate="firing",severity="critical",job="ipvsd-web",instance="lb1"}', value: 1}]}
+  # IpvsdCriticalProblem: once for a problem that two directors show; not for that of a standby, which is a warning
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="doctor",director="lb2",severity="warning"}', values: '1x20'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="doctor",director="lb1",severity="critical"}', values: '_x8 1x12'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="doctor",director="lb1",severity="critical"}', values: '_x8 1x12'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdCriticalProblem",alertstate="firing"}', eval_time: 2m45s, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdCriticalProblem",alertstate="firing"}', eval_time: 3m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdCriticalProblem",alertstate="firing",severity="critical",job="ipvsd-web",code="doctor"}', value: 1}]}

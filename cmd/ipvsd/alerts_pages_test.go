@@ -1,0 +1,183 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ipvsd/ipvsd/director/status"
+)
+
+// testRules runs promtool's tests on rules. The cases have the form of those in alerts_test.yml.
+func testRules(t *testing.T, rules, cases string) {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"rules.yml": rules,
+		"test.yml":  "rule_files: [rules.yml]\nevaluation_interval: 15s\ntests:\n" + cases,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	promtool(t, "test", "rules", filepath.Join(dir, "test.yml"))
+}
+
+// TestAlertsKeepLabels repeats the cases of each alert with targets that have one team, and each its own host name.
+// The same alerts must fire, each once, and with the team.
+func TestAlertsKeepLabels(t *testing.T) {
+	const nextCase = "  - interval: "
+	cases := strings.Split(mustRead(t, prometheusDir+"alerts_test.yml"), nextCase)[1:]
+	instance := regexp.MustCompile(`instance="(\w+)"`)
+	for _, a := range alerts(t) {
+		if a.name == "IpvsdNoDirectorScraped" {
+			continue // it has no target
+		}
+		firing := `ALERTS{alertname="` + a.name + `",alertstate="firing"}`
+		check := strings.NewReplacer("'"+firing+"'", "'sum without (host) ("+firing+")'", "labels: 'ALERTS{", `labels: '{team="web",`)
+		var labeled strings.Builder
+		for _, c := range cases {
+			if !strings.Contains(c, firing) {
+				continue
+			}
+			for line := range strings.Lines(nextCase + c) {
+				if strings.Contains(line, firing) {
+					labeled.WriteString(check.Replace(line))
+				} else if !strings.Contains(line, "{expr:") {
+					labeled.WriteString(instance.ReplaceAllString(line, `$0,team="web",host="$1"`))
+				}
+			}
+		}
+		rule := fmt.Sprintf("groups: [{name: one, rules: [{alert: %s, expr: %q, for: %s, labels: {severity: %s}}]}]",
+			a.name, a.expr, cmp.Or(a.after, "0s"), a.severity)
+		testRules(t, rule, labeled.String())
+	}
+}
+
+// story has the series of one job, and its critical alerts, each of which begins once.
+type story struct {
+	name   string
+	series []string // as "lb1 metric{labels} values", with a value every 15 s
+	pages  []string // without "Ipvsd"
+}
+
+// testStories checks that the pages fire within 90 s, which leaves 30 s for a scrape and an evaluation, and that none follows in 8 minutes.
+func testStories(t *testing.T, stories []story) {
+	t.Helper()
+	const (
+		firing = `ALERTS{severity="critical",alertstate="firing"}`
+		early  = `count by (job, alertname) (count_over_time(` + firing + `[2m]))`
+		begins = `sum by (job, alertname) (count_over_time((` + firing + ` unless ` + firing + ` offset 15s)[9m:15s]))`
+	)
+	text := "  - interval: 15s\n    input_series:\n"
+	var samples []string
+	for _, s := range stories {
+		job := fmt.Sprintf(`job="ipvsd: %s"`, s.name)
+		for _, line := range s.series {
+			fields := strings.SplitN(line, " ", 3)
+			name, labels, _ := strings.Cut(strings.TrimSuffix(fields[1], "}"), "{")
+			series := fmt.Sprintf("%s{%s,instance=%[3]q,host=%[3]q,%s}", name, job, fields[0], labels)
+			text += fmt.Sprintf("      - {series: %q, values: %q}\n", series, fields[2])
+		}
+		for _, page := range s.pages {
+			samples = append(samples, fmt.Sprintf(`{labels: '{%s,alertname="Ipvsd%s"}', value: 1}`, job, page))
+		}
+	}
+	want := strings.Join(samples, ", ")
+	text += "    promql_expr_test:\n"
+	text += fmt.Sprintf("      - {expr: %q, eval_time: 90s, exp_samples: [%s]}\n", early, want)
+	text += fmt.Sprintf("      - {expr: %q, eval_time: 8m, exp_samples: [%s]}\n", begins, want)
+	testRules(t, mustRead(t, prometheusDir+"alerts.yml"), text)
+}
+
+// criticalProblem is the series with which a director reports a critical problem of lb1.
+func criticalProblem(reporter, code, values string) string {
+	return fmt.Sprintf(`%s ipvsd_problems{code=%q,director="lb1",severity="critical"} %s`, reporter, code, values)
+}
+
+// TestCriticalProblemsPageOnce goes through the table of problems. The director with the problem is scraped, or only its standby is.
+func TestCriticalProblemsPageOnce(t *testing.T) {
+	ownAlerts := map[string]struct{ alert, series string }{
+		"kernel_differs":       {"KernelNotAsWanted", "ipvsd_kernel_synced_timestamp_seconds 0x40"},
+		"no_holder":            {"NoActiveDirector", `ipvsd_cluster_group_active{group="a"} 0x40`},
+		"required_hook_failed": {"RequiredHookFailed", "ipvsd_ready 1x40"},
+		"address_conflict":     {"AddressConflict", "ipvsd_address_conflict 1x40"},
+		"address_missing":      {"AddressMissing", "ipvsd_address_present 0x40"},
+		"not_serving":          {"VirtualServiceDown", "ipvsd_virtual_serving 0x40"},
+		"on_fallback":          {"VirtualServiceOnFallback", "ipvsd_virtual_fallback 1x40"},
+		"clients_fail":         {"ClientsFail", "ipvsd_virtual_clients_failing 1x40"},
+		"all_fail_open":        {"FailOpen", "ipvsd_virtual_fail_open 1x40"},
+	}
+	var stories []story
+	for _, k := range status.ProblemKinds() {
+		if k.Severity != status.Critical {
+			continue
+		}
+		reported := criticalProblem("lb2", k.Code, "1x40")
+		scraped := story{
+			k.Code, []string{reported, criticalProblem("lb1", k.Code, "1x40"), "lb1 ipvsd_cluster_active 1x40"}, []string{"CriticalProblem"},
+		}
+		unscraped := story{k.Code + ", unscraped", []string{reported, "lb1 up 0x40", "lb2 up 1x40"}, scraped.pages}
+		if own, ok := ownAlerts[k.Code]; ok {
+			scraped.series = append(scraped.series, "lb1 "+own.series)
+			scraped.pages = []string{own.alert}
+		}
+		if k.Code == "required_hook_failed" { // its alert needs only the problem
+			unscraped.pages = scraped.pages
+		}
+		stories = append(stories, scraped, unscraped)
+	}
+	testStories(t, stories)
+}
+
+func TestOverlappingFaults(t *testing.T) {
+	const failing = "lb1 ipvsd_virtual_clients_failing "
+	doctor := criticalProblem("lb1", "doctor", "1x40")
+	general := []string{"CriticalProblem"}
+	testStories(t, []story{
+		{"a firewall that clients run into", []string{doctor, failing + "0 1x40"}, []string{"ClientsFail"}},
+		{"the same with few clients", []string{doctor, failing + strings.Repeat("1 1 0 0 ", 10)}, general},
+		{"the doctor notices the repair later", []string{criticalProblem("lb1", "doctor", "1x12 stale"), failing + "1x10 0x30"}, []string{"ClientsFail"}},
+		{"a later fault that passes", []string{doctor, "lb1 ipvsd_address_present 1x10 0 0 1x30"}, general},
+		{"two writers beside an outage", []string{criticalProblem("lb1", "not_cut", "1x40"), failing + "1x40"}, []string{"ClientsFail", general[0]}},
+		{"the first reporter goes away", []string{criticalProblem("lb2", "doctor", "1x10 stale"), doctor}, general},
+		{"the second reporter goes away", []string{doctor, criticalProblem("lb2", "doctor", "1x10 stale")}, general},
+		{"a problem that passes", []string{criticalProblem("lb1", "doctor", "1 1 1 stale")}, nil},
+	})
+}
+
+func TestUnscrapedDirector(t *testing.T) {
+	const (
+		inactive = `lb2 ipvsd_cluster_group_active{group="a"} 0x40`
+		missing  = "lb2 ipvsd_address_present 0x40"
+	)
+	standby := func(more ...string) []string {
+		return slices.Concat([]string{"lb2 up 1x40", "lb2 ipvsd_cluster_active 0x40"}, more)
+	}
+	down := "lb1 up 0x40"
+	noHolder := criticalProblem("lb2", "no_holder", "1x40")
+	testStories(t, []story{
+		{"the active director", standby(down, inactive), nil},
+		{"one that is no target", standby(inactive, `lb2 ipvsd_cluster_members{state="alive"} 2x40`), nil},
+		{"ECMP, and the other has withdrawn", standby(down, `lb2 ipvsd_cluster_group_active{group="a",holders="all"} 0x40`), nil},
+		{"old values after a restart of Prometheus", standby(down,
+			"lb1 ipvsd_kernel_synced_timestamp_seconds 0",
+			`lb1 ipvsd_cluster_group_active{group="a"} 1`, `lb2 ipvsd_cluster_group_active{group="a"} 1x40`), nil},
+		{"the standby of another program", []string{`lb1 up{standby_daemon="stopped"} 0x40`, `lb2 up{standby_daemon="stopped"} 1x40`}, nil},
+
+		{"a lost VIP", standby(down, inactive, missing, noHolder), []string{"NoActiveDirector", "AddressMissing"}},
+		{"a lost VIP, without the metric of problems", standby(down, inactive, missing), []string{"AddressMissing"}},
+		{"the same, and all are scraped", standby("lb1 up 1x40", inactive), []string{"NoActiveDirector"}},
+		{
+			"one of two groups is lost", standby(down, inactive, `lb2 ipvsd_cluster_group_active{group="b"} 0x40`, missing, noHolder),
+			[]string{"AddressMissing"},
+		},
+		{"a single director", []string{down}, []string{"AllDirectorsDown"}},
+		{"both directors", []string{down, "lb2 up 0x40"}, []string{"AllDirectorsDown"}},
+	})
+}
