@@ -142,9 +142,9 @@ func TestOverlappingFaults(t *testing.T) {
 	testStories(t, []story{
 		{"a firewall that clients run into", []string{doctor, failing + "0 1x40"}, []string{"ClientsFail"}},
 		{"the same with few clients", []string{doctor, failing + strings.Repeat("1 1 0 0 ", 10)}, general},
-		{"the doctor notices the repair later", []string{criticalProblem("lb1", "doctor", "1x12 stale"), failing + "1x10 0x30"}, []string{"ClientsFail"}},
+		{"a repair, noticed late", []string{criticalProblem("lb1", "doctor", "1x12 stale"), failing + "1x10 0x30"}, []string{"ClientsFail"}},
 		{"a later fault that passes", []string{doctor, "lb1 ipvsd_address_present 1x10 0 0 1x30"}, general},
-		{"two writers beside an outage", []string{criticalProblem("lb1", "not_cut", "1x40"), failing + "1x40"}, []string{"ClientsFail", general[0]}},
+		{"two writers, too", []string{criticalProblem("lb1", "not_cut", "1x40"), failing + "1x40"}, []string{"ClientsFail", general[0]}},
 		{"the first reporter goes away", []string{criticalProblem("lb2", "doctor", "1x10 stale"), doctor}, general},
 		{"the second reporter goes away", []string{doctor, criticalProblem("lb2", "doctor", "1x10 stale")}, general},
 		{"a problem that passes", []string{criticalProblem("lb1", "doctor", "1 1 1 stale")}, nil},
