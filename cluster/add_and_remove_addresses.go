@@ -25,6 +25,7 @@ type heldGroups struct {
 
 	leases    map[string]*lease       // by group
 	leftovers map[string][]netip.Addr // by group: VIPs left by an earlier process, neither adopted nor dropped yet
+	adoptable map[netip.Addr]string   // their groups, see reviewAdoption
 	shared    []vip.Want              // the VIPs of shared groups
 }
 
@@ -59,6 +60,11 @@ func (h *heldGroups) order() vip.Order {
 	}
 	for _, name := range sortedKeys(h.leftovers) {
 		o.Retain = append(o.Retain, h.leftovers[name]...)
+	}
+	for a, group := range h.adoptable {
+		if h.leases[group] == nil {
+			o.Retain = append(o.Retain, a)
+		}
 	}
 	o.Wants = append(o.Wants, h.shared...)
 	return o
@@ -105,6 +111,7 @@ func shortestLifetime(f vip.KernelState, addrs []netip.Addr) time.Duration {
 func (h *heldGroups) removeAll() {
 	clear(h.leases)
 	clear(h.leftovers)
+	clear(h.adoptable)
 	h.shared = nil
 	if _, err := h.apply(h.order(), h.limit); err != nil {
 		h.log.Error("cannot remove the VIPs; the kernel removes them when their lifetime ends", "err", err)

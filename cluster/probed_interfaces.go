@@ -16,8 +16,9 @@ type localNetwork struct {
 	probes    map[string][]probeTarget // by group: the VIPs to probe
 	faults    map[string][]core.Fault  // by group
 	groups    map[netip.Addr]string
-	macs      []core.MAC // of the interfaces with VIPs
-	own       [][6]byte  // of all interfaces
+	unmarked  []netip.Addr // the VIPs that this machine has only from another program
+	macs      []core.MAC   // of the interfaces with VIPs
+	own       [][6]byte    // of all interfaces
 	witnesses []witness
 	watched   []vip.WatchedInterface
 }
@@ -74,6 +75,7 @@ func newLocalNetwork(f vip.KernelState, o Options) localNetwork {
 			p.wants[g.Name] = wants
 		}
 	}
+	p.unmarked = unmarkedAddresses(f, p.groups)
 	p.witnesses = findWitnesses(f, o, p.wants)
 	for _, w := range p.witnesses {
 		p.listen(w.link, w.addr)

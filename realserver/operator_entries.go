@@ -18,6 +18,9 @@ type entry struct {
 	stanza     string // the interface of its stanza; "" in a file of networkd
 }
 
+// AddressesAtBoot returns the addresses that ifupdown or systemd-networkd adds at a boot, each with a file that has it.
+func AddressesAtBoot() map[netip.Addr]string { return operatorEntries("/") }
+
 // operatorEntries returns the addresses in the operator's network configuration, each with a file that has it.
 // The entries of netplan are in the files that it generates for networkd.
 func operatorEntries(root string) map[netip.Addr]string {

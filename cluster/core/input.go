@@ -88,6 +88,7 @@ const (
 	Lost                       // the VIPs are gone and could not be restored
 	Failed                     // the VIPs could not be added or renewed
 	Leftover                   // at the start: an earlier process left the VIPs in the kernel
+	Yielded                    // VIPs that were here without a Hold are removed, because another director holds the group
 )
 
 // AddressResult reports what happened to the VIPs of a group, mostly because of Hold.

@@ -287,6 +287,7 @@ func parseAddr(m []byte) (h Held, index int, ok bool) {
 		local = address
 	case address != nil && !bytes.Equal(local, address):
 		bits = len(local) * 8 // point-to-point: the prefix is that of the peer
+		h.HasPeer = true
 	}
 	ip, ok := netip.AddrFromSlice(local)
 	if !ok {

@@ -79,6 +79,7 @@ type Held struct {
 	Managed   bool   // it has the metric Mark
 	Loopback  bool   // its interface is the loopback interface
 	Secondary bool   // the kernel removes it with the primary address of its subnet, unless promoted
+	HasPeer   bool   // it is one end of a point-to-point pair
 	Seconds   uint32 // remaining lifetime, or NoExpiry
 
 	// Only for an IPv4 address that ipvsd added, see Step:

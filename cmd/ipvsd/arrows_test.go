@@ -26,8 +26,9 @@ var arrows = map[string][]string{
 		"director/config/convert/ldirectord", "director/discovery", "director/discovery/orchestrator", "director/doctor",
 		"director/event", "director/firewall", "director/ipvs", "director/member", "director/override", "director/reload",
 		"director/rollout", "director/snat", "director/status", "director/sysctl", "director/table", "realserver", "realserver/host",
-		"test/demo", "test/lab", "cmd/ipvsd/internal/pair", "cmd/ipvsd/internal/advice",
+		"test/demo", "test/lab", "cmd/ipvsd/internal/pair", "cmd/ipvsd/internal/advice", "cmd/ipvsd/internal/adopt",
 	},
+	"cmd/ipvsd/internal/adopt":   {"cluster/vip", "director/config", "director/doctor", "director/member", "realserver"},
 	"cmd/ipvsd/internal/control": {"director/api", "director/reload", "director/status"},
 	"cmd/ipvsd/internal/daemon": {
 		"checker", "cluster/vip", "cluster/worker", "cmd/ipvsd/internal/memory", "cmd/ipvsd/internal/probe",

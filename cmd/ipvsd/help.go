@@ -19,7 +19,7 @@ var commandGroups = []struct{ title, commands string }{
 	{"Write and change the configuration", "init config plan apply confirm rollback firewall"},
 	{"Work with several directors", "failover withdraw announce cluster"},
 	{"Set up a real server (on that machine)", "realserver"},
-	{"Run the daemons", "director ldirectord discover clean"},
+	{"Run the daemons", "director ldirectord discover adopt clean"},
 	{"Other commands", "demo version completion help"},
 }
 

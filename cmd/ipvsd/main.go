@@ -110,7 +110,7 @@ func run(e *env, args []string) int {
 // printsText matches the commands whose standard output is plain text for people. The others print files, rules or
 // log lines, or lay out their text themselves.
 var printsText = regexp.MustCompile(`^ipvsd (explain|probe|drain|disable|enable|real|init|config check|plan|apply|confirm|rollback|` +
-	`failover|withdraw|announce|cluster|realserver)\b`)
+	`failover|withdraw|announce|cluster|realserver|adopt)\b`)
 
 // foldOutput makes what a command prints for people fit the terminal.
 func (e *env) foldOutput(c *cobra.Command) {
@@ -166,6 +166,7 @@ func newRootCommand(e *env) *cobra.Command {
 		newAnnounceCommand(e),
 		newClusterCommand(e),
 		newRealserverCommand(e),
+		newAdoptCommand(e),
 		newCleanCommand(e),
 		newDemoCommand(e),
 		newLabProcessCommand(),

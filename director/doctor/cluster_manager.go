@@ -1,6 +1,10 @@
 package doctor
 
-import "slices"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
 
 // ClusterManagerRuns reports whether heartbeat or Pacemaker runs on the machine. Unlike keepalived, they start and stop daemons.
 func (s Sources) ClusterManagerRuns() bool {
@@ -14,4 +18,20 @@ func (s Sources) runningAddressManagers() []Process {
 	var f Facts
 	s.processes(&f)
 	return slices.DeleteFunc(f.Processes, func(p Process) bool { return addressManagers[p.Name] == "" || !p.movesAddresses() })
+}
+
+// OldPrograms names the running programs that a director replaces, and that may still change the VIPs or the table.
+func (s Sources) OldPrograms() (names []string) {
+	var f Facts
+	s.processes(&f)
+	for _, p := range f.Processes {
+		balances := p.Name == "ldirectord" || p.Name == "keepalived"
+		if balances || addressManagers[p.Name] != "" && p.movesAddresses() {
+			names = append(names, fmt.Sprintf("%s (pid %d)", cmp.Or(addressManagers[p.Name], p.Name), p.PID))
+		}
+	}
+	if f.dropIn {
+		names = append(names, "ipvsd as ldirectord")
+	}
+	return names
 }

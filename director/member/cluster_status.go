@@ -109,6 +109,7 @@ func (m *Member) addresses(s cluster.Status) []status.Address {
 // complete fills in what package cluster does not know.
 func (m *Member) complete(s *cluster.Status) {
 	m.completeSync(s)
+	m.reportUnmarked(s)
 	if why := m.transfer.Problem(); why != "" {
 		s.AddProblem(cluster.Problem{Kind: "handover", Text: "a planned failover to this director may reset new connections: " + why})
 	}

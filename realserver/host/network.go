@@ -54,7 +54,7 @@ func WatchNetwork(ctx context.Context, wake func(), groups ...uint) error {
 	}
 }
 
-// dropFrequentEvents makes the kernel drop the events about addresses that existed before, and
+// dropFrequentEvents makes the kernel drop the events about renewed lifetimes of addresses, and
 // most about routes with a prefix. An active director renews the lifetime of each of its
 // addresses twice a second, and a routing daemon may change routes all the time.
 func dropFrequentEvents(socket int) error {
@@ -67,19 +67,21 @@ func dropFrequentEvents(socket int) error {
 		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWROUTE)), Jt: 7},
 		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_DELROUTE)), Jf: 8},
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 4}, // the table
-		{Code: equal | unix.BPF_K, K: unix.RT_TABLE_LOCAL, Jt: 18},                // it only repeats the addresses
+		{Code: equal | unix.BPF_K, K: unix.RT_TABLE_LOCAL, Jt: 20},                // it only repeats the addresses
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 5}, // who added the route
-		{Code: equal | unix.BPF_K, K: unix.RTPROT_KERNEL, Jt: 15},
-		{Code: equal | unix.BPF_K, K: unix.RTPROT_RA, Jt: 14},
-		{Code: equal | unix.BPF_K, K: RouteProtocol, Jt: 13},
+		{Code: equal | unix.BPF_K, K: unix.RTPROT_KERNEL, Jt: 17},
+		{Code: equal | unix.BPF_K, K: unix.RTPROT_RA, Jt: 16},
+		{Code: equal | unix.BPF_K, K: RouteProtocol, Jt: 15},
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: unix.NLMSG_HDRLEN + 1}, // the length of the prefix
-		{Code: equal | unix.BPF_K, K: 0, Jt: 11, Jf: 12},
-		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWADDR)), Jf: 10},
+		{Code: equal | unix.BPF_K, K: 0, Jt: 13, Jf: 14},
+		{Code: equal | unix.BPF_K, K: uint32(NetworkOrder(unix.RTM_NEWADDR)), Jf: 12},
 		{Code: load | unix.BPF_IMM, K: unix.NLMSG_HDRLEN + unix.SizeofIfAddrmsg},
 		{Code: unix.BPF_LDX | unix.BPF_IMM, K: unix.IFA_CACHEINFO},
 		{Code: load | unix.BPF_ABS, K: findAttribute},
-		{Code: equal | unix.BPF_K, K: 0, Jt: 6},
+		{Code: equal | unix.BPF_K, K: 0, Jt: 8},
 		{Code: unix.BPF_MISC | unix.BPF_TAX},
+		{Code: load | unix.BPF_IND, K: unix.SizeofNlAttr + 4}, // the valid lifetime
+		{Code: equal | unix.BPF_K, K: math.MaxUint32, Jt: 5},  // forever: it is no renewal, and may have a new metric
 		{Code: load | unix.BPF_IND, K: unix.SizeofNlAttr + 8}, // when the address was created
 		{Code: unix.BPF_ST},
 		{Code: load | unix.BPF_IND, K: unix.SizeofNlAttr + 12}, // when it was last changed

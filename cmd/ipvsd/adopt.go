@@ -1,0 +1,32 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/adopt"
+	"github.com/ipvsd/ipvsd/director/config"
+)
+
+func newAdoptCommand(e *env) *cobra.Command {
+	var file string
+	var o adopt.Options
+	c := &cobra.Command{
+		Use:   "adopt [-c FILE] [--dry-run]",
+		Short: "Take over the VIPs that another program left on this machine",
+		Long: `Marks the file's VIPs that this machine already has, so that the director keeps
+them and later moves them. Run it as root, before the start or beside a running
+director. It adds and removes no address, and skips lo. It changes nothing while
+keepalived, heartbeat, Pacemaker or ldirectord runs, if the machine has only a part
+of a group, or if a VIP is the machine's own address. docs/switch.md has the steps.
+
+Exit status: 0 the VIPs are marked, or the machine has none; 1 refused or failed.`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			return adopt.Run(e.stdout, func() (*config.Config, error) { return e.load(readConfig(file)) }, o)
+		},
+	}
+	fileFlag(c, &file)
+	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only print what it would do")
+	c.Flags().StringSliceVar(&o.OnlyVIPs, "only-vips", nil, "this `interface` has no IPv4 address besides the VIPs; may be repeated")
+	return c
+}

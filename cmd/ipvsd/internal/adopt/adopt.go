@@ -1,0 +1,121 @@
+// Package adopt marks the VIPs that another program has left on this machine, so that a director keeps and moves them.
+package adopt
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/doctor"
+	"github.com/ipvsd/ipvsd/director/member"
+	"github.com/ipvsd/ipvsd/realserver"
+)
+
+// Options are the flags of the command.
+type Options struct {
+	DryRun   bool
+	OnlyVIPs []string // the interfaces that have no IPv4 address of their own
+}
+
+// Run marks the VIPs of the configuration that load returns, or none if that is unsafe. load may give up root's rights.
+func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
+	programs, atBoot := doctor.ThisMachine.OldPrograms(), realserver.AddressesAtBoot()
+	cfg, err := load()
+	if err != nil {
+		return err
+	}
+	kernel, err := vip.ReadWithoutDefaults()
+	if err != nil {
+		return err
+	}
+	m := newMachine(cfg, kernel)
+	if len(m.unmarked) == 0 {
+		fmt.Fprintf(out, "nothing changed: this machine has no unmarked VIP of the file (marked: %d)\n", len(m.vips))
+	} else if reasons := m.refusals(programs, o.OnlyVIPs); len(reasons) > 0 {
+		return errors.New("nothing changed:\n  " + strings.Join(reasons, "\n  "))
+	}
+	for _, h := range m.unmarked {
+		if o.DryRun {
+			fmt.Fprintf(out, "would mark %s on %s\n", h.Addr, h.Interface)
+			continue
+		}
+		if err := kernel.Adopt(h); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "marked %s on %s\n", h.Addr, h.Interface)
+	}
+	for _, w := range member.WantedAddresses(cfg) {
+		a := w.Addr.Addr()
+		onLoopback := slices.ContainsFunc(kernel.Held, func(h vip.Held) bool { return h.Loopback && h.Addr.Addr() == a })
+		if file := atBoot[a]; file != "" && !onLoopback {
+			fmt.Fprintf(out, "warning: %s adds %s at the next boot, and two machines may then have it; remove it from that file\n", file, a)
+		}
+	}
+	return nil
+}
+
+// machine is what this machine has of the VIPs of a configuration.
+type machine struct {
+	cfg            *config.Config
+	kernel         vip.KernelState
+	vips, unmarked []vip.Held
+	has            map[netip.Addr]bool // the addresses in vips
+}
+
+func newMachine(cfg *config.Config, kernel vip.KernelState) machine {
+	m := machine{cfg: cfg, kernel: kernel, vips: member.PresentAddresses(cfg, kernel), has: map[netip.Addr]bool{}}
+	for _, h := range m.vips {
+		m.has[h.Addr.Addr()] = true
+		if !h.Managed {
+			m.unmarked = append(m.unmarked, h)
+		}
+	}
+	return m
+}
+
+// refusals returns each reason against the adoption, with its cure.
+func (m machine) refusals(programs, onlyVIPs []string) (out []string) {
+	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	if m.cfg.Director.LeaveAddresses {
+		add("this file leaves the VIPs to another program; use a TOML file without manage_addresses = false")
+	}
+	if len(programs) > 0 {
+		add("the old program still runs: %s; end it without its clean-up, as docs/switch.md shows", strings.Join(programs, ", "))
+	}
+	for _, g := range m.cfg.Groups {
+		missing := slices.DeleteFunc(slices.Clone(g.VIPs), func(a netip.Addr) bool { return m.has[a] })
+		if len(missing) > 0 && len(missing) < len(g.VIPs) && g.Holders == config.OneHolder {
+			add("this machine has only a part of the group %s, and lacks %v; move the rest here first, "+
+				"or give it a [[group]] of its own", g.Name, missing)
+		}
+	}
+	for _, h := range m.unmarked {
+		switch a := h.Addr.Addr(); {
+		case m.isDirector(a):
+			add("%s is a director's own address in [cluster], which a stop of ipvsd would remove; use another address as the VIP", a)
+		case a.Is4() && !m.hasOwnIPv4(h.Interface) && !slices.Contains(onlyVIPs, h.Interface):
+			add("%s may be this machine's own address, which a stop of ipvsd would remove: %s has no IPv4 address besides the VIPs; "+
+				"if that is intended, add --only-vips %[2]s", a, h.Interface)
+		case h.HasPeer:
+			add("%s on %s has a peer address, with which ipvsd can't move it; add it again without one", a, h.Interface)
+		}
+	}
+	return out
+}
+
+func (m machine) isDirector(a netip.Addr) bool {
+	c := m.cfg.Cluster
+	return c != nil && (c.Listen.Addr() == a || slices.ContainsFunc(c.Join, func(j netip.AddrPort) bool { return j.Addr() == a }))
+}
+
+func (m machine) hasOwnIPv4(name string) bool {
+	return slices.ContainsFunc(m.kernel.Held, func(h vip.Held) bool {
+		a := h.Addr.Addr()
+		return h.Interface == name && a.Is4() && !a.IsLinkLocalUnicast() && !h.Managed && !m.has[a]
+	})
+}
