@@ -10,15 +10,14 @@ import (
 )
 
 func unmarkedAddresses(f vip.KernelState, groups map[netip.Addr]string) (list []netip.Addr) {
-	marked := map[netip.Addr]bool{}
 	for _, h := range f.Held {
-		if a := h.Addr.Addr(); h.Managed {
-			marked[a] = true
-		} else if groups[a] != "" && !h.Loopback {
+		a := h.Addr.Addr()
+		isOurs := func(other vip.Held) bool { return other.Managed && other.Addr.Addr() == a }
+		if !h.Managed && !h.Loopback && groups[a] != "" && !slices.ContainsFunc(f.Held, isOurs) {
 			list = append(list, a)
 		}
 	}
-	return slices.DeleteFunc(list, func(a netip.Addr) bool { return marked[a] })
+	return list
 }
 
 // reviewAdoption updates the VIPs that another program has added. When `ipvsd adopt` marks one, the keeper would remove

@@ -1,7 +1,6 @@
 package vip
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 )
@@ -15,8 +14,8 @@ func (f KernelState) Instances(wants []Want) []Held {
 	}
 	return slices.DeleteFunc(slices.Clone(f.Held), func(h Held) bool {
 		name, wanted := on[h.Addr.Addr()]
-		if !wanted || h.Loopback || h.Managed {
-			return !wanted || h.Loopback
+		if !wanted || h.Loopback {
+			return true
 		}
 		if link, named := f.Link(name); named {
 			return f.isNamesake(h, link.Name)
@@ -26,17 +25,13 @@ func (f KernelState) Instances(wants []Want) []Held {
 	})
 }
 
-// Adopt gives the Mark to an address that another program has added. Its prefix, label and interface stay.
-func (f KernelState) Adopt(h Held) error {
+// Adopt gives the Mark to one of the addresses in Held, there and in the kernel. Its prefix, label and interface stay.
+func (f *KernelState) Adopt(h Held) error {
+	f.Held[slices.Index(f.Held, h)].Managed = true
 	s := Step{Op: Change, Addr: h.Addr, Interface: h.Interface, Seconds: NoExpiry}
-	// The kernel keeps the flags of an IPv4 address. An IPv6 address keeps the route to its subnet if no other address has it.
-	s.PrefixRoute = !slices.ContainsFunc(ownAddresses(f.Held, h.Interface, true), func(own Held) bool {
-		return own != h && own.Addr.Masked() == h.Addr.Masked()
-	})
+	// The kernel keeps the flags of an IPv4 address. An IPv6 address keeps the route to its subnet if no own address has it.
+	s.PrefixRoute = !inSubnet(ownAddresses(f.Held, h.Interface, true), h.Addr)
 	var k linux
 	defer k.Close()
-	if err := k.Do(s); err != nil {
-		return fmt.Errorf("mark %s on %s: %w", h.Addr, h.Interface, err)
-	}
-	return nil
+	return k.Do(s)
 }

@@ -20,18 +20,19 @@ func (s Sources) runningAddressManagers() []Process {
 	return slices.DeleteFunc(f.Processes, func(p Process) bool { return addressManagers[p.Name] == "" || !p.movesAddresses() })
 }
 
-// OldPrograms names the running programs that a director replaces, and that may still change the VIPs or the table.
-func (s Sources) OldPrograms() (names []string) {
+// OldPrograms names the running programs that a director replaces, and reports whether one of them writes the IPVS table.
+func (s Sources) OldPrograms() (names []string, balances bool) {
 	var f Facts
-	s.processes(&f)
+	if s.processes(&f); f.dropIn {
+		names, balances = []string{"ipvsd as ldirectord"}, true
+	}
+	f.keepalived = s.keepalived(f.Processes)
 	for _, p := range f.Processes {
-		balances := p.Name == "ldirectord" || p.Name == "keepalived"
-		if balances || addressManagers[p.Name] != "" && p.movesAddresses() {
+		writes := (p.Name == "ldirectord" || p.Name == "keepalived") && f.writesTable(p)
+		if writes || addressManagers[p.Name] != "" && p.movesAddresses() {
 			names = append(names, fmt.Sprintf("%s (pid %d)", cmp.Or(addressManagers[p.Name], p.Name), p.PID))
 		}
+		balances = balances || writes
 	}
-	if f.dropIn {
-		names = append(names, "ipvsd as ldirectord")
-	}
-	return names
+	return names, balances
 }

@@ -151,3 +151,15 @@ func (m *Member) describeOwnFaults(p *cluster.Member) {
 		p.FailedTracks = append(p.FailedTracks, f.Name)
 	}
 }
+
+// reportUnmarked adds a problem for the first VIP that another program has added. One command cures all of them.
+func (m *Member) reportUnmarked(s *cluster.Status) {
+	cfg := m.cfg.Load()
+	for _, h := range PresentAddresses(cfg, m.Node.Interfaces()) {
+		if a := h.Addr.Addr(); !h.Managed && !cfg.IsShared(a) {
+			text := fmt.Sprintf(`ipvsd didn't add %s to %s, so it can't move it; if an old program left it, run "ipvsd adopt"`, a, h.Interface)
+			s.AddProblem(cluster.Problem{Kind: "unmarked", Text: text})
+			return
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
@@ -32,6 +33,18 @@ func WantedAddresses(cfg *config.Config) []vip.Want {
 		}
 	}
 	return out
+}
+
+// PresentAddresses returns the VIPs of a configuration that this machine has, see [vip.KernelState.Instances].
+func PresentAddresses(cfg *config.Config, kernel vip.KernelState) []vip.Held {
+	wants := WantedAddresses(cfg)
+	if c := cfg.Cluster; c != nil {
+		kernel.Home = kernel.HomeOf(c.Listen.Addr(), cfg.Interfaces())
+		for i := range wants {
+			wants[i].Interface = cmp.Or(wants[i].Interface, c.Interface)
+		}
+	}
+	return kernel.Instances(wants)
 }
 
 // Single adds the virtual addresses of a director that has no cluster.

@@ -2,6 +2,7 @@
 package adopt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +25,8 @@ type Options struct {
 
 // Run marks the VIPs of the configuration that load returns, or none if that is unsafe. load may give up root's rights.
 func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
-	programs, atBoot := doctor.ThisMachine.OldPrograms(), realserver.AddressesAtBoot()
+	programs, _ := doctor.ThisMachine.OldPrograms()
+	atBoot := realserver.AddressesAtBoot()
 	cfg, err := load()
 	if err != nil {
 		return err
@@ -33,26 +35,31 @@ func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
 	if err != nil {
 		return err
 	}
-	m := newMachine(cfg, kernel)
+	m := machine{cfg: cfg, held: kernel.Held, has: map[netip.Addr]bool{}}
+	for _, h := range member.PresentAddresses(cfg, kernel) {
+		m.has[h.Addr.Addr()] = true
+		if !h.Managed {
+			m.unmarked = append(m.unmarked, h)
+		}
+	}
 	if len(m.unmarked) == 0 {
-		fmt.Fprintf(out, "nothing changed: this machine has no unmarked VIP of the file (marked: %d)\n", len(m.vips))
+		fmt.Fprintf(out, "nothing changed: this machine has no unmarked VIP of the file (marked: %d)\n", len(m.has))
 	} else if reasons := m.refusals(programs, o.OnlyVIPs); len(reasons) > 0 {
 		return errors.New("nothing changed:\n  " + strings.Join(reasons, "\n  "))
 	}
 	for _, h := range m.unmarked {
+		verb := "marked"
 		if o.DryRun {
-			fmt.Fprintf(out, "would mark %s on %s\n", h.Addr, h.Interface)
-			continue
+			verb = "would mark"
+		} else if err := kernel.Adopt(h); err != nil {
+			return fmt.Errorf("mark %s on %s: %w", h.Addr, h.Interface, err)
 		}
-		if err := kernel.Adopt(h); err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "marked %s on %s\n", h.Addr, h.Interface)
+		fmt.Fprintf(out, "%s %s on %s\n", verb, h.Addr, h.Interface)
 	}
 	for _, w := range member.WantedAddresses(cfg) {
 		a := w.Addr.Addr()
-		onLoopback := slices.ContainsFunc(kernel.Held, func(h vip.Held) bool { return h.Loopback && h.Addr.Addr() == a })
-		if file := atBoot[a]; file != "" && !onLoopback {
+		onLoopback := func(h vip.Held) bool { return h.Loopback && h.Addr.Addr() == a }
+		if file := atBoot[a]; file != "" && !slices.ContainsFunc(m.held, onLoopback) {
 			fmt.Fprintf(out, "warning: %s adds %s at the next boot, and two machines may then have it; remove it from that file\n", file, a)
 		}
 	}
@@ -61,21 +68,10 @@ func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
 
 // machine is what this machine has of the VIPs of a configuration.
 type machine struct {
-	cfg            *config.Config
-	kernel         vip.KernelState
-	vips, unmarked []vip.Held
-	has            map[netip.Addr]bool // the addresses in vips
-}
-
-func newMachine(cfg *config.Config, kernel vip.KernelState) machine {
-	m := machine{cfg: cfg, kernel: kernel, vips: member.PresentAddresses(cfg, kernel), has: map[netip.Addr]bool{}}
-	for _, h := range m.vips {
-		m.has[h.Addr.Addr()] = true
-		if !h.Managed {
-			m.unmarked = append(m.unmarked, h)
-		}
-	}
-	return m
+	cfg      *config.Config
+	held     []vip.Held          // all its addresses
+	has      map[netip.Addr]bool // its VIPs
+	unmarked []vip.Held
 }
 
 // refusals returns each reason against the adoption, with its cure.
@@ -94,9 +90,10 @@ func (m machine) refusals(programs, onlyVIPs []string) (out []string) {
 				"or give it a [[group]] of its own", g.Name, missing)
 		}
 	}
+	c := cmp.Or(m.cfg.Cluster, &config.Cluster{})
 	for _, h := range m.unmarked {
 		switch a := h.Addr.Addr(); {
-		case m.isDirector(a):
+		case a == c.Listen.Addr() || slices.ContainsFunc(c.Join, func(j netip.AddrPort) bool { return j.Addr() == a }):
 			add("%s is a director's own address in [cluster], which a stop of ipvsd would remove; use another address as the VIP", a)
 		case a.Is4() && !m.hasOwnIPv4(h.Interface) && !slices.Contains(onlyVIPs, h.Interface):
 			add("%s may be this machine's own address, which a stop of ipvsd would remove: %s has no IPv4 address besides the VIPs; "+
@@ -108,13 +105,8 @@ func (m machine) refusals(programs, onlyVIPs []string) (out []string) {
 	return out
 }
 
-func (m machine) isDirector(a netip.Addr) bool {
-	c := m.cfg.Cluster
-	return c != nil && (c.Listen.Addr() == a || slices.ContainsFunc(c.Join, func(j netip.AddrPort) bool { return j.Addr() == a }))
-}
-
 func (m machine) hasOwnIPv4(name string) bool {
-	return slices.ContainsFunc(m.kernel.Held, func(h vip.Held) bool {
+	return slices.ContainsFunc(m.held, func(h vip.Held) bool {
 		a := h.Addr.Addr()
 		return h.Interface == name && a.Is4() && !a.IsLinkLocalUnicast() && !h.Managed && !m.has[a]
 	})
