@@ -55,7 +55,8 @@ func arpAnswers(f *Facts) (out []Finding) {
 			// the director that holds the address answers, as it should
 		case f.holds(a.Addr) && len(directors) > 0:
 			add("this machine has the VIP, but another director also answers "+asked+" for it (split brain): "+directors[0],
-				"run `ipvsd status` on both; the usual cause is a network partition")
+				"run `ipvsd status` on both; the usual cause is a network partition; "+
+					"if ipvsd doesn't run there, it is likely keepalived, heartbeat or Pacemaker, left from a migration")
 		case !f.holds(a.Addr) && len(all) == 1:
 			add("another machine answers "+asked+" for this VIP: "+all[0], onlyHolderAdvice)
 		case f.holds(a.Addr):
