@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 )
 
@@ -45,12 +46,14 @@ func (c *cluster) sync() {
 	switch {
 	case c.mixed:
 		t.Set("enabled", false).Note(mixed)
+		c.Info(c.instances[0].Position, convert.WithoutSync+": "+mixed)
 		if n != nil {
 			c.noteDropped(n, mixed)
 		}
 		return
 	case n == nil:
 		t.Set("enabled", false).Note("off, as there was no lvs_sync_daemon; true keeps connections in a failover")
+		c.Info(c.instances[0].Position, convert.WithoutSync+"; to keep them, write enabled = true in [cluster.sync]")
 		return
 	}
 	set(t, n, "enabled", true)
