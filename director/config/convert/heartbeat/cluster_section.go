@@ -48,7 +48,6 @@ func (im *importer) cluster() {
 
 // vips writes the [[vip]] tables and returns their addresses.
 func (im *importer) vips() []netip.Addr {
-	usual := cmp.Or(im.defaultInterface(), "eth0")
 	var list []netip.Addr
 	for i := range im.moves {
 		m := &im.moves[i]
@@ -59,7 +58,9 @@ func (im *importer) vips() []netip.Addr {
 			}
 			t := im.doc.Array("vip")
 			t.Move(&m.l.Comments, "address", a.text)
-			t.Set("interface", cmp.Or(a.iface, usual))
+			if a.iface != "" {
+				t.Set("interface", a.iface)
+			}
 			if a.bad != "" {
 				im.Dropped(m.l.Position, "%s; it is in the output as a comment", a.bad)
 				t.Disable()
@@ -72,31 +73,23 @@ func (im *importer) vips() []netip.Addr {
 					im.Dropped(m.l.Position, "label %s: %s", a.label, problem)
 				}
 			}
-			if a.iface == "" {
-				im.Dropped(m.l.Position, "a VIP has no interface, and heartbeat chose it by the routes; "+
-					"check that %s in the output is right", usual)
-			}
 		}
 	}
 	return list
 }
 
-// defaultInterface returns the interface for addresses that name none: the
-// interface of another address, or the one that the nodes use for heartbeat.
-func (im *importer) defaultInterface() string {
+// defaultInterface returns the interface of the first VIP, unless a VIP names none. heartbeat then chooses by the routes,
+// and so does a director, but only if [cluster] has no interface.
+func (im *importer) defaultInterface() (name string) {
 	for _, m := range im.moves {
 		for _, a := range m.vips {
-			if a.iface != "" {
-				return a.iface
+			if a.iface == "" {
+				return ""
 			}
+			name = cmp.Or(name, a.iface)
 		}
 	}
-	for _, p := range im.paths {
-		if p.iface != "" {
-			return p.iface
-		}
-	}
-	return ""
+	return name
 }
 
 // directors writes join and returns the addresses of the directors.

@@ -120,7 +120,8 @@ func TestConvert(t *testing.T) {
 		{name: "no crm", config: "crm off"},
 		{name: "respawn", config: "respawn root /usr/bin/x", note: "!starts no programs"},
 		{name: "unknown", config: "node a\nfrobnicate 1", note: "!frobnicate: unknown directive"},
-		{name: "address", resources: "lb1 192.0.2.10", want: "priority = 150\naddress = \"192.0.2.10/32\"\ninterface = \"eth0\"", note: "!has no interface"},
+		{name: "address", resources: "lb1 192.0.2.10", want: "priority = 150\naddress = \"192.0.2.10/32\"", not: "interface"},
+		{name: "private link", config: "ucast eth1 10.8.0.2", resources: "lb1 192.0.2.10/24", not: "interface"},
 		{name: "whole address", resources: "lb1 IPaddr2::192.0.2.10/24/eth3/192.0.2.255", want: "address = \"192.0.2.10/24\"\ninterface = \"eth3\"", not: "name"},
 		{name: "quads", resources: "lb1 IPaddr::192.0.2.10/255.255.255.128/eth3", want: `address = "192.0.2.10/25"`},
 		{name: "label", resources: "lb1 IPaddr::192.0.2.10/24/eth3:7", want: "interface = \"eth3\"\nlabel = \"eth3:7\""},
@@ -133,8 +134,8 @@ func TestConvert(t *testing.T) {
 		{name: "twice", resources: "lb1 192.0.2.10/24/eth0\nlb2 192.0.2.10/24/eth0", want: "# [[vip]]", not: "[[group]]", note: "!is listed twice"},
 		{name: "two nodes", resources: "lb1 192.0.2.10/24/eth0\nlb2 192.0.2.11/24/eth0\nlb2 192.0.2.12/24/eth0", want: "name = \"lb2\"\nvips = [\"192.0.2.11\", \"192.0.2.12\"]\npriority = 100", note: "!on lb2 write priority = 150"},
 		{name: "ldirectord", resources: "lb1 ldirectord::/etc/ha.d/shop.cf", note: "!in /etc/ha.d/shop.cf; import that file"},
-		{name: "sync", resources: "lb1 LVSSyncDaemonSwap::master", want: "enabled = true"},
-		{name: "no sync", resources: "lb1 192.0.2.10/24/eth0", want: "enabled = false"},
+		{name: "sync", resources: "lb1 LVSSyncDaemonSwap::master", want: "enabled = true", note: "sync id 0"},
+		{name: "no sync", resources: "lb1 192.0.2.10/24/eth0", want: "enabled = false", note: "each failover breaks"},
 		{name: "no backslash", resources: "lb1 192.0.2.10/24/eth0\nIPaddr2::192.0.2.20/24/eth0", note: "!end the line before it with \\"},
 		{name: "no node", resources: "192.0.2.10 LVSSyncDaemonSwap", note: "!needs the name of a node"},
 		{name: "a script alone", resources: "lb1 192.0.2.10/24/eth0\napache2", note: "!apache2: a line needs"},
@@ -220,4 +221,11 @@ func FuzzConvert(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestInterfaceOfOneVIPIsNoDefault(t *testing.T) {
+	r := Convert([]convert.File{{Name: "haresources", Data: []byte("lb1 10.8.0.1/24/eth1 192.0.2.10/24")}}, convert.Options{Host: names})
+	if got := strings.Count(string(r.TOML()), "interface ="); got != 1 {
+		t.Errorf("%d interfaces, want only that of the first VIP:\n%s", got, r.TOML())
+	}
 }
