@@ -155,6 +155,7 @@ func (l *loop) turn(tick bool) time.Duration {
 	l.witnesses.ask(l.stepAt)
 	l.flush()
 	nextPing := l.witnesses.repeatPings(l.core.AboutToYield(), l.stepAt)
+	l.reviewAdoption()
 	l.share()
 	if l.dirty || len(l.shared.groups)+len(l.shared.reports) > 0 {
 		l.dirty = false
