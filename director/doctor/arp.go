@@ -1,11 +1,16 @@
 package doctor
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/internal/clients/watch"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -77,10 +82,38 @@ const onlyHolderAdvice = `that machine may be serving the clients; see "Another 
 // mayBeActiveDirector reports whether an answer is normal for a farm that runs without ipvsd on this machine.
 // A real server counts only if a program such as heartbeat runs here, because the directors of a pair may also serve.
 func (f *Facts) mayBeActiveDirector(a ARPReply) bool {
-	if f.directs() || f.holds(a.Addr) || len(a.MACs) != 1 {
+	if f.directs() || f.holds(a.Addr) || len(a.MACs) != 1 || f.refusing[a.Addr] {
 		return false
 	}
 	return len(f.Who[a.MACs[0]]) == 0 || f.leftToOthers()
+}
+
+// tryOtherHolders connects to the VIPs that another machine has before a single director starts. The director that ipvsd
+// will replace serves there. A machine whose own address was chosen by mistake usually refuses. Silence proves nothing.
+func (f *Facts) tryOtherHolders(ctx context.Context) {
+	if f.config().Cluster != nil || f.leftToOthers() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	f.refusing = map[netip.Addr]bool{}
+	for _, a := range f.Answers {
+		if !f.mayBeActiveDirector(a) || f.onLoopback(a.Addr) { // with the VIP on lo, this machine would answer
+			continue
+		}
+		for _, v := range f.Config.Virtuals {
+			if v.Service.Protocol != table.TCP || v.Service.Addr.Addr() != a.Addr || v.Service.Addr.Port() == 0 {
+				continue
+			}
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", v.Service.Addr.String())
+			if err == nil {
+				_ = conn.Close()
+			}
+			if f.refusing[a.Addr] = errors.Is(err, unix.ECONNREFUSED); !f.refusing[a.Addr] {
+				break
+			}
+		}
+	}
 }
 
 func otherHolders(f *Facts) (out []Finding) {

@@ -80,6 +80,8 @@ type Facts struct {
 
 	stopScripts []Finding
 
+	refusing map[netip.Addr]bool // the VIPs at which another machine refuses the connections of all TCP services
+
 	wrongSources []udpServer // those that answer from their own address
 
 	kernelErrorKind string                   // see status.Kernel

@@ -97,6 +97,7 @@ func (s Sources) Gather(ctx context.Context, a Request) Facts {
 			f.Blind = append(f.Blind, arpCheck)
 		} else {
 			f.probeNetwork(ctx)
+			f.tryOtherHolders(ctx)
 		}
 		f.measureClocks(ctx)
 	}
