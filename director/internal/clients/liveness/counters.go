@@ -11,6 +11,7 @@ type load struct {
 	settled    int32  // so many active connections are known to be no reason for a suspicion
 	unanswered int32  // new connections since the last sign of life
 	ended      int64  // connections since forget or refuse
+	refused    bool   // a client, since forget
 
 	// A server is brisk if many connections in a row have ended without a suspicion.
 	streak  int32
@@ -31,6 +32,9 @@ func (l *load) stalled() bool { return l.brisk() && l.unanswered >= stalledFrom 
 
 // failing reports whether more connections are unanswered than have ended. The queue of a server that is only busy is shorter.
 func (l *load) failing() bool { return int64(l.unanswered) >= stalledFrom+l.ended }
+
+// served reports whether most of the connections since forget have ended, and none was refused.
+func (l *load) served() bool { return !l.refused && l.ended > int64(l.active-l.settled) }
 
 // update takes the next counts. It reports whether a connection has been open for two reads, while the server gave no sign
 // of life. Connections that end are such a sign, if they are at least half as many as the new ones.
@@ -59,6 +63,7 @@ func (l *load) update(now counts) (suspicious bool) {
 func (l *load) refuse() {
 	l.unanswered += stalledFrom
 	l.ended = 0
+	l.refused = true
 	l.doubted = true
 }
 

@@ -74,7 +74,7 @@ func TestFirstOneBackWithoutBudget(t *testing.T) {
 	for _, answer := range []checker.Result{silent, refuses} {
 		synctest.Test(t, func(t *testing.T) {
 			f := runDefaultFarm(t, 2, silent)
-			time.Sleep(time.Second)
+			time.Sleep(4 * time.Second) // too long for a restart
 			f.answers(answer)
 			time.Sleep(10 * time.Second) // the copies of the last SYN have ended
 			check := func() {

@@ -33,6 +33,7 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 			continue
 		}
 		if s.failure.Outdated && w.failsStill(s, now) {
+			s.noteNextRestart(now)
 			w.renewFailure(s)
 		}
 		if s.stopCopies != nil || now < s.nextTry {
@@ -43,6 +44,10 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 			continue
 		}
 		left := s.attemptsLeft(now)
+		if restarting && left <= 0 {
+			w.tryWithClients(s, now)
+			continue
+		}
 		last := !s.rare && left <= 1 // it is kept for the next death
 		if last && (left <= 0 || !w.isNeeded(s, now)) {
 			s.nextTry = now + 250*time.Millisecond // isNeeded is slow if many have failed

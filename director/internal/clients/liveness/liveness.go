@@ -52,9 +52,9 @@ type Failure struct {
 	Reason  string
 	Since   time.Time
 
-	// It is probably back, because of what another server did. That is no reason to begin a suspension.
+	// It is probably back, but no SYN has shown that. That is no reason to begin a suspension.
 	Outdated bool
-	// The failure is outdated, and too few other servers are left. That ends a suspension, too.
+	// The failure is outdated, and only clients can try the server. That ends a suspension, too.
 	Readmitted bool `json:",omitempty"`
 }
 

@@ -29,6 +29,7 @@ type farm struct {
 	healthy         netip.Addr  // this one accepts, whatever the answer is
 	stalled         bool        // the connections of all have stopped ending
 	clients         *load       // if not nil, the load of all; without unanswered connections, none is suspected
+	crowd           *crowd      // if not nil, the clients of the only server
 	answered        []time.Time // a firewall counts a SYN at this time
 	syns, solicited []time.Time
 	rechecks        int
@@ -113,6 +114,9 @@ func (f *farm) Status(id checker.ID) (s checker.Status, ok bool) {
 func (f *farm) suspects(all *servers, _ time.Time) (list []*server, _ time.Duration) {
 	list = append(list, all.all...)
 	f.do(func() {
+		if f.crowd != nil && !f.crowd.visit(list[0]) {
+			list = nil
+		}
 		for _, s := range list {
 			if f.stalled {
 				s.load.streak, s.load.unanswered = briskStreak, stalledFrom

@@ -37,7 +37,8 @@ type server struct {
 	// the server has answered one, or if a health check connects to the same port.
 	trusted, checked bool
 
-	suspendable bool // in one of its virtual services
+	suspendable   bool // in one of its virtual services
+	wasReadmitted bool // since its failure began
 
 	suspected bool
 	down      bool   // by the verdict on one of its real servers

@@ -1,0 +1,166 @@
+package liveness
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+)
+
+// crowd is the clients of one server, as the kernel counts them.
+type crowd struct {
+	nat      bool
+	page     time.Duration // how long a connection lasts
+	perRound int
+
+	dead   bool
+	counts counts
+	ends   []time.Time // of the open connections
+	failed int
+}
+
+// visit does what kernelTraffic does in one round, and reports whether the server is suspect.
+func (c *crowd) visit(s *server) bool {
+	now := time.Now()
+	for len(c.ends) > 0 && (c.dead || !c.ends[0].After(now)) {
+		c.ends = c.ends[1:]
+		c.counts.active--
+		c.counts.inactive++
+	}
+	arrivals := 0
+	if s.failure == nil || s.failure.Readmitted {
+		arrivals = c.perRound
+	}
+	resets := c.dead && c.nat && arrivals > 0
+	if resets {
+		c.counts.inactive += int32(arrivals)
+	} else {
+		c.counts.active += int32(arrivals)
+	}
+	if c.dead {
+		c.failed += arrivals
+	} else {
+		c.ends = append(c.ends, slices.Repeat([]time.Time{now.Add(c.page)}, arrivals)...)
+	}
+	suspicious := s.load.update(c.counts)
+	if resets {
+		s.load.refuse()
+	}
+	return suspicious || resets
+}
+
+// runCrowd watches a server whose checks never run, so that they can't end a suspension.
+func runCrowd(t *testing.T, interval time.Duration, c crowd) *farm {
+	f := runFarm(t, 1, checkOf(80, interval), checker.Up, accepts)
+	f.do(func() {
+		f.lastCheck = checker.Result{OK: true, Start: time.Now().Add(-time.Second)}
+		f.crowd = &c
+	})
+	return f
+}
+
+func (f *farm) setDead(dead bool) {
+	f.do(func() {
+		f.crowd.dead = dead
+		f.answer = func() checker.Result { return accepts }
+		if dead {
+			f.answer = func() checker.Result { return refuses }
+		}
+	})
+}
+
+func (f *farm) isSuspended() bool {
+	synctest.Wait()
+	for _, failure := range f.Failures() {
+		return !failure.Readmitted
+	}
+	return false
+}
+
+var crowds = []crowd{
+	{page: 10 * time.Millisecond, perRound: 1},
+	{page: 250 * time.Millisecond, perRound: 3},
+	{nat: true, page: 10 * time.Millisecond, perRound: 6},
+	{nat: true, page: 250 * time.Millisecond, perRound: 1},
+}
+
+func TestShortRestartAtAnyMoment(t *testing.T) {
+	for _, seconds := range []time.Duration{2, 5, 8, 10, 15, 20, 60, 600} {
+		for _, c := range crowds {
+			t.Run(fmt.Sprintf("every %d s, nat %t, pages of %v", seconds, c.nat, c.page), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { restartOften(t, seconds*time.Second, c) })
+			})
+		}
+	}
+}
+
+// restartOften restarts a server after pauses that meet every state of its budget.
+func restartOften(t *testing.T, interval time.Duration, c crowd) {
+	f := runCrowd(t, interval, c)
+	suspensions := 0
+	for i, pause := range []time.Duration{1, 0, 7, 29, 0, 3, 13, 33, 1, 23, 31, 0} {
+		time.Sleep(pause * time.Second)
+		lasts := time.Duration(330+i%3*320) * time.Millisecond
+		f.setDead(true)
+		time.Sleep(lasts)
+		f.setDead(false)
+		if f.isSuspended() {
+			suspensions++
+		}
+		time.Sleep(2 * time.Second)
+		for range 10 {
+			if f.isSuspended() {
+				t.Fatalf("restart %d of %v: the server is suspended more than 2 s after its return", i, lasts)
+			}
+			time.Sleep(shortPause)
+		}
+	}
+	if suspensions == 0 {
+		t.Error("no restart was noticed")
+	}
+	f.do(func() {
+		if got, most := mostWithin(f.syns, limitWindow), attemptsBeside(runsPerWindow(interval)); got > most && interval <= rareInterval {
+			t.Errorf("got %d SYNs in 30 s, want at most %d", got, most)
+		}
+	})
+}
+
+func TestDeadServerGetsClientsOnlyOnce(t *testing.T) {
+	for _, c := range crowds {
+		synctest.Test(t, func(t *testing.T) {
+			f := runCrowd(t, 8*time.Second, c) // one SYN
+			time.Sleep(ownWindow + 5*time.Second)
+			f.setDead(true)
+			time.Sleep(time.Second)
+			if !f.isSuspended() {
+				t.Fatalf("%+v: the server isn't suspended", c)
+			}
+			f.do(func() { f.crowd.failed = 0 })
+			time.Sleep(5 * time.Minute)
+			f.do(func() {
+				if got, most := f.crowd.failed, 2*c.perRound; got == 0 || got > most {
+					t.Errorf("%+v: %d more requests failed, want 1 to %d", c, got, most)
+				}
+			})
+		})
+	}
+}
+
+func TestServerThatIsDownWaitsForItsChecks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := runFarm(t, 1, checkOf(80, 8*time.Second), checker.Down, accepts)
+		f.do(func() {
+			f.lastCheck = refuses
+			f.clients = &load{}
+		})
+		time.Sleep(ownWindow + time.Second)
+		f.restart(t, time.Second)
+		time.Sleep(2 * time.Second)
+		if !f.isSuspended() {
+			t.Error("the server was readmitted")
+		}
+	})
+}
