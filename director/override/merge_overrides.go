@@ -9,12 +9,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// maxInactive limits how many Enable overrides are kept, and how many overrides
-// for real servers that are not in the configuration. The oldest are dropped
-// first. This bounds the size of the file and of the messages if addresses come
-// and go for years.
-const maxInactive = 1024
-
 // Set has all known overrides and drain results. Its maps are never modified:
 // each method that changes something returns a new Set. The zero value is
 // empty.
@@ -29,15 +23,21 @@ type Set struct {
 	// bring a real server back on the others; see ended_overrides.go.
 	inConfig map[Key]bool
 	ended    map[Key]ending
+
+	// held is local, too. It has the keys that had a record when another director fell behind; see limit.go.
+	held map[Key]bool
 }
 
 // Next returns the version for a new override: newer than all known ones.
 func (b Set) Next(now time.Time, director string) Version {
-	v := Version{Time: now.UnixNano(), Director: director}
+	return Version{Time: max(now.UnixNano(), b.newestTime()+1), Director: director}
+}
+
+func (b Set) newestTime() (newest int64) {
 	for _, m := range b.records {
-		v.Time = max(v.Time, m.Version.Time+1)
+		newest = max(newest, m.Version.Time)
 	}
-	return v
+	return newest
 }
 
 // Active returns the override in effect for a real server: the newest that covers
@@ -83,7 +83,8 @@ func (b Set) Len() int { return len(b.records) }
 
 // Equal reports whether two sets are equal, including their local maps.
 func (b Set) Equal(o Set) bool {
-	return maps.Equal(b.records, o.records) && maps.Equal(b.inConfig, o.inConfig) && maps.Equal(b.ended, o.ended)
+	sameLocal := maps.Equal(b.inConfig, o.inConfig) && maps.Equal(b.ended, o.ended) && maps.Equal(b.held, o.held)
+	return sameLocal && maps.Equal(b.records, o.records)
 }
 
 // Merge adds records. changed reports whether any of them was new.
@@ -130,34 +131,9 @@ func (b Set) prune() Set {
 	maps.DeleteFunc(b.inConfig, func(k Key, _ bool) bool { _, ok := b.records[recordID{key: k}]; return !ok })
 	maps.DeleteFunc(b.ended, func(k Key, e ending) bool {
 		m, ok := b.records[recordID{key: k}]
-		return !ok || m.Version.Compare(e.Version) > 0
+		return !ok || m.Version.Compare(e.Version) > 0 && !m.isTombstone()
 	})
 	return b
-}
-
-// dropOldest applies maxInactive.
-func (b Set) dropOldest() Set {
-	var enabled, absent []Override
-	for _, m := range b.records {
-		switch {
-		case m.Director != "" || m.Wish == "": // there are as many as directors and drains
-		case m.inactive() && !m.isTombstone(): // a tombstone stays as long as its override would have
-			enabled = append(enabled, m)
-		case !b.inConfig[m.Key]:
-			absent = append(absent, m)
-		}
-	}
-	if max(len(enabled), len(absent)) <= maxInactive {
-		return b
-	}
-	b.records = maps.Clone(b.records)
-	for _, list := range [][]Override{enabled, absent} {
-		slices.SortFunc(list, func(a, b Override) int { return b.Version.Compare(a.Version) })
-		for _, m := range list[min(maxInactive, len(list)):] {
-			delete(b.records, m.id())
-		}
-	}
-	return b.prune()
 }
 
 // SetConfigured updates the set for a configuration; named reports whether a
@@ -168,12 +144,14 @@ func (b Set) dropOldest() Set {
 // configuration with it, unless it has ended there. An operator's AddReal is over,
 // too, once the file has the real server.
 func (b Set) SetConfigured(named func(Key) bool) (out Set, lost []Override) {
-	return b.setConfigured(named, func(Key) bool { return true })
+	out, lost = b.setConfigured(named, func(Key) bool { return true })
+	return out.dropOldest(named, maxInactive), lost
 }
 
-// setConfigured is SetConfigured for a director that may be a standby.
+// setConfigured is SetConfigured for a director that may be a standby. It drops no record.
 func (b Set) setConfigured(named, heldVIP func(Key) bool) (out Set, lost []Override) {
 	out = b.withOwnMaps()
+	newest := b.newestTime()
 	for id, m := range b.records {
 		if !m.canEnd() {
 			continue
@@ -185,7 +163,7 @@ func (b Set) setConfigured(named, heldVIP func(Key) bool) (out Set, lost []Overr
 		case m.fits(named):
 			out.inConfig[k] = true
 		case replaced || b.inConfig[k]:
-			out.ended[k] = ending{Version: m.Version, Tentative: !heldVIP(k)}
+			out.ended[k] = ending{Version: m.Version, Tentative: !heldVIP(k), After: newest}
 			delete(out.inConfig, k)
 			if !replaced {
 				lost = append(lost, m)
@@ -199,7 +177,7 @@ func (b Set) setConfigured(named, heldVIP func(Key) bool) (out Set, lost []Overr
 		}
 	}
 	slices.SortFunc(lost, func(a, b Override) int { return a.Key.compare(b.Key) })
-	return out.dropOldest(), lost
+	return out, lost
 }
 
 // Records returns all records in a stable order: the overrides, then the results.

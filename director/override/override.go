@@ -9,7 +9,7 @@
 //     server out, and how often it is read
 //   - send_to_other_directors.go: how requests reach the other directors, and how long an operator waits for them
 //   - ask_other_directors.go: the lock of `--keep`; follow_reload.go: which new real servers of a file stay out
-//   - merge_overrides.go: which request counts, how many are kept, and that one ends when its server leaves the file
+//   - merge_overrides.go: which request counts, and that one ends when its server leaves the file; limit.go: how many are kept
 //   - ended_overrides.go: how the other directors receive that end; agreement.go: what counts if the server returns
 //   - manager.go: journal entries about requests, and what follows if they can't be saved; state_file.go: also a
 //     damaged file; encoding.go: invalid requests from other directors; format_version.go, and

@@ -32,8 +32,10 @@ func TestFileOfFirstVersion(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, FileName), text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := Read(dir); err != nil || !got.Equal(fullBook()) {
-		t.Errorf("read %v\n%+v\nwant\n%+v", err, got, fullBook())
+	want := fullBook()
+	want.ended[machine(other)] = ending{Version: Version{8, "lb2"}} // that version didn't store After
+	if got, err := Read(dir); err != nil || !got.Equal(want) {
+		t.Errorf("read %v\n%+v\nwant\n%+v", err, got, want)
 	}
 }
 
