@@ -74,7 +74,7 @@ type sharedGroup struct {
 	changedAt time.Duration // when problem began or ended
 	aloneAt   time.Duration // when no other director could serve the group, most recently
 	state     core.State
-	since     time.Duration
+	since     time.Time
 }
 
 // SetServing sets the state that decides whether this director holds the shared groups.
@@ -103,7 +103,7 @@ func (s *sharedAddresses) setGroups(groups []SharedGroup) {
 	for _, g := range groups {
 		i := slices.IndexFunc(old, func(o *sharedGroup) bool { return o.Name == g.Name })
 		if i < 0 {
-			s.groups = append(s.groups, &sharedGroup{SharedGroup: g, state: core.Init, changedAt: -announceDelay})
+			s.groups = append(s.groups, &sharedGroup{SharedGroup: g, state: core.Init, since: time.Now(), changedAt: -announceDelay})
 			continue
 		}
 		old[i].SharedGroup = g
@@ -299,12 +299,12 @@ func (s *sharing) updateState(g *sharedGroup) {
 		return
 	}
 	from := g.state
-	g.state, g.since = state, s.now()
+	g.state, g.since = state, time.Now()
 	s.history.changed = true
 	s.history.transitions[state.String()]++
 	s.log.Info("group changed state", "group", g.Name, "from", from, "to", state, "reason", g.Reason, "code", g.Code)
 	if was, is := roleOf(from), roleOf(state); was != is {
-		s.history.onRoleChange(RoleChange{Group: g.Name, From: was, To: is, Time: s.start.Add(g.since), Holder: s.sharedStatus(g).Holder, Reason: g.Reason})
+		s.history.onRoleChange(RoleChange{Group: g.Name, From: was, To: is, Time: g.since, Holder: s.sharedStatus(g).Holder, Reason: g.Reason})
 	}
 }
 

@@ -41,7 +41,7 @@ func (s *sharing) publishShared(v *view) {
 
 func (s *sharing) sharedStatus(g *sharedGroup) GroupStatus {
 	out := GroupStatus{
-		Name: g.Name, State: g.state.String(), Holders: s.sharedHolders(g), Reason: g.Reason, Code: g.Code, Since: s.start.Add(g.since),
+		Name: g.Name, State: g.state.String(), Holders: s.sharedHolders(g), Reason: g.Reason, Code: g.Code, Since: g.since,
 	}
 	switch {
 	case g.up:

@@ -34,6 +34,10 @@ func (e *env) at(t time.Time) time.Duration {
 	return t.Sub(e.start) + suspended
 }
 
+// wallTime converts a time of now. The clock may have been set since the start, so it counts back from the present.
+// Two calls give slightly different results, so a status must keep the first.
+func (e *env) wallTime(at time.Duration) time.Time { return time.Now().Add(at - e.now()) }
+
 func (e *env) push(in core.Input) { e.inputs = append(e.inputs, in) }
 
 // warnOnce logs a warning, but the same one once a minute at most.

@@ -87,7 +87,7 @@ func (h *history) transition(t core.Transition) {
 	log("group changed state", args...)
 	if from, to := roleOf(t.From), roleOf(t.To); t.From != 0 && from != to {
 		h.onRoleChange(RoleChange{
-			Group: t.Group, From: from, To: to, Time: h.start.Add(t.At), Term: t.Term, Holder: t.Holder, Reason: t.Reason.String(),
+			Group: t.Group, From: from, To: to, Time: h.wallTime(t.At), Term: t.Term, Holder: t.Holder, Reason: t.Reason.String(),
 		})
 	}
 }
@@ -106,7 +106,7 @@ func isUnplanned(t core.Transition) bool {
 // stillActive calls the hook of an active director again. Another holder's hook may have changed something outside of the
 // cluster, such as the machine to which a cloud sends a public address. Or the kernel has removed the hook's routes with a VIP.
 func (h *history) stillActive(group string, term uint32, reason string) {
-	h.onRoleChange(RoleChange{Group: group, From: Active, To: Active, Time: h.start.Add(h.now()), Term: term, Holder: h.name, Reason: reason})
+	h.onRoleChange(RoleChange{Group: group, From: Active, To: Active, Time: time.Now(), Term: term, Holder: h.name, Reason: reason})
 }
 
 func (h *history) failover(t core.Transition) *Failover {
@@ -117,7 +117,7 @@ func (h *history) failover(t core.Transition) *Failover {
 	}
 	after := func(at time.Duration) float64 { return max(at-zero, 0).Seconds() }
 	f := h.claims[t.Group]
-	f.At, f.Decided, f.AddressUp, f.Announced = h.start.Add(p.Decided), after(p.Decided), after(p.AddressUp), after(p.Announced)
+	f.At, f.Decided, f.AddressUp, f.Announced = h.wallTime(p.Decided), after(p.Decided), after(p.AddressUp), after(p.Announced)
 	if p.Suspected > 0 {
 		f.Suspected, f.permitted = after(p.Suspected), after(p.Permitted)
 	}

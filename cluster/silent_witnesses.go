@@ -14,6 +14,7 @@ const witnessSilence = 8 * time.Second
 type witnessWait struct {
 	from, last time.Duration // times of requests: the one that began the wait, and the newest; 0: none
 	length     time.Duration // without stalls of this process, in which no witness was asked
+	since      time.Time     // from, as the status reports it; zero: not reported yet
 }
 
 func (w *witnessWait) asked(now time.Duration) {
@@ -25,7 +26,7 @@ func (w *witnessWait) asked(now time.Duration) {
 	w.last = now
 }
 
-func (w *witnessWait) answered() { w.from, w.length = w.last, 0 }
+func (w *witnessWait) answered() { *w = witnessWait{from: w.last, last: w.last} }
 
 // silence describes the witnesses if a takeover needs one and all are silent.
 func (w *witnesses) silence(o *Options) SilentWitnesses {
@@ -33,9 +34,12 @@ func (w *witnesses) silence(o *Options) SilentWitnesses {
 	if !needed || w.wait.length < witnessSilence {
 		return SilentWitnesses{}
 	}
+	if w.wait.since.IsZero() {
+		w.wait.since = w.wallTime(w.wait.from)
+	}
 	var addresses []string
 	for _, silent := range w.list {
 		addresses = append(addresses, silent.addr.String())
 	}
-	return SilentWitnesses{Addresses: strings.Join(addresses, ", "), Configured: len(o.Witnesses) > 0, Since: w.start.Add(w.wait.from)}
+	return SilentWitnesses{Addresses: strings.Join(addresses, ", "), Configured: len(o.Witnesses) > 0, Since: w.wait.since}
 }

@@ -24,7 +24,7 @@ func TestSilentWitnesses(t *testing.T) {
 		{"one director", options(core.Witness, 1, 1), witnessRetry, time.Minute, false},
 		{"only shared groups", options(core.Witness, 2, 0), witnessRetry, time.Minute, false},
 	} {
-		w := &witnesses{env: &env{start: time.Now()}}
+		w := &witnesses{env: newEnv(func() time.Duration { return 0 }, nil)}
 		for at := time.Duration(0); at <= c.length; at += c.pause {
 			w.wait.asked(time.Hour + at)
 		}

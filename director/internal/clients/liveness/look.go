@@ -112,7 +112,7 @@ func (w *Watcher) applyConfirmation(s *server, a answer, wasBrisk bool, now time
 }
 
 func (w *Watcher) beginFailure(s *server, f Failure, now time.Duration) {
-	f.Since = w.began.Add(now)
+	f.Since = time.Now()
 	s.failure = &f
 	s.wasReadmitted = false
 	w.recallEarlier(s, now) // first, so that both changes are published together
