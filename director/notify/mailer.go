@@ -52,6 +52,7 @@ type Mailer struct {
 func NewMailer(log *slog.Logger, decide func(table.ServiceKey) bool) *Mailer {
 	p := &Mailer{deliver: deliver}
 	p.outbox = newOutbox(transport{"mail", batchDelay, pauseMin, pauseMax, p.sendMail}, log, decide)
+	p.outages = map[object]*outage{}
 	p.settings.Store(new(MailSettings))
 	return p
 }

@@ -123,8 +123,8 @@ type outbox struct {
 	pause    time.Duration
 	dropped  int
 	number   uint64
-	outages  map[object]*outage
-	failed   []failedMessage // the oldest first
+	outages  map[object]*outage // nil: the transport has no reminders
+	failed   []failedMessage    // the oldest first
 
 	// A failure lasts only while its recipients are among these, because otherwise no message could end it.
 	defaultTo []string
@@ -134,7 +134,7 @@ type outbox struct {
 func newOutbox(t transport, log *slog.Logger, isResponsible func(table.ServiceKey) bool) *outbox {
 	return &outbox{
 		transport: t, log: log, isResponsible: isResponsible, wake: worker.NewSignal(),
-		queue: map[object]*queuedChange{}, outages: map[object]*outage{}, serviceTo: map[table.ServiceKey][]string{},
+		queue: map[object]*queuedChange{}, serviceTo: map[table.ServiceKey][]string{},
 	}
 }
 
@@ -163,7 +163,7 @@ func (p *outbox) Enqueue(changes ...Change) {
 	for _, c := range changes {
 		p.serviceTo[c.Service] = c.To
 		delete(p.outages, c.id())
-		if c.State == Down && len(c.To) > 0 {
+		if c.State == Down && len(c.To) > 0 && p.outages != nil {
 			p.outages[c.id()] = &outage{c, now.Add(p.interval)}
 		}
 		if !c.Muted && len(c.To) > 0 {

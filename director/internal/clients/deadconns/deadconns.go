@@ -32,7 +32,7 @@ type Finder struct {
 	mayAsk func(table.ServiceKey) bool
 	log    *slog.Logger
 
-	away map[table.Pair]bool // they went down without accepting connections; only Observe uses it
+	away map[table.Pair]bool // they went down without accepting connections; only Observe and Forget use it
 	wake worker.Signal
 
 	mu   sync.Mutex
@@ -61,6 +61,9 @@ func (f *Finder) Observe(p table.Pair, was checker.State, now checker.Status) {
 		f.wake.Set()
 	}
 }
+
+// Forget drops a real server that has left the configuration. Only the goroutine of Observe may call it.
+func (f *Finder) Forget(p table.Pair) { delete(f.away, p) }
 
 // foundNoServer reports whether the last check that failed got no connection. A server that gives a bad answer still runs.
 func foundNoServer(s checker.Status) bool {

@@ -25,10 +25,16 @@ func TestWhoIsBack(t *testing.T) {
 		"up 503 down refused up":         true,
 		"up 503 down up":                 false,
 		"up refused down up 503 down up": false,
+		"refused down gone 503 down up":  false,
 	} {
 		f := New(nil, func(table.ServiceKey) bool { return true }, nil)
 		var s checker.Status
 		for word := range strings.FieldsSeq(story) {
+			if word == "gone" {
+				f.Forget(web1)
+				s = checker.Status{}
+				continue
+			}
 			if failures[word] != nil {
 				s.LastFailure = failures[word]
 				continue

@@ -1,0 +1,22 @@
+package notify
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// Nothing tells the webhook that a server has left the configuration.
+func TestWebhookKeepsNoOutages(t *testing.T) {
+	w := NewWebhook(slog.New(slog.DiscardHandler), func(table.ServiceKey) bool { return true })
+	w.Set(webhookAt(t, "https://chat.example.org/hooks/x", time.Second), "lb1")
+	w.Enqueue(serverDown(1))
+	if got := len(w.box.queue); got != 1 {
+		t.Errorf("got %d queued changes, want 1", got)
+	}
+	if got := len(w.box.outages); got != 0 {
+		t.Errorf("got %d outages, want 0", got)
+	}
+}
