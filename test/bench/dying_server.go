@@ -146,7 +146,7 @@ func (s *site) suffer(bal balancer, client *lab.Host, kill func()) lab.Report {
 	time.Sleep(300*time.Millisecond + rand.N(200*time.Millisecond))
 	began := time.Now()
 	kill()
-	time.Sleep(time.Second)
+	time.Sleep(3 * time.Second) // ipvsd may let clients try the server again after 1.2 s
 	for {
 		all, latest := load.Report(), load.Between(time.Now().Add(-500*time.Millisecond), time.Now())
 		if waiting := all.Sent - all.OK - len(all.Failed); waiting <= 1 && len(latest.Failed) == 0 {

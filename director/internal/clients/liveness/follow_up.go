@@ -36,6 +36,7 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 			s.noteNextRestart(now)
 			w.renewFailure(s)
 		}
+		w.continueTrial(s, now)
 		if s.stopCopies != nil || now < s.nextTry {
 			continue
 		}
@@ -45,7 +46,7 @@ func (w *Watcher) followUp(ctx context.Context, now time.Duration) {
 		}
 		left := s.attemptsLeft(now)
 		if restarting && left <= 0 {
-			w.tryWithClients(s, now)
+			w.beginTrial(s, now)
 			continue
 		}
 		last := !s.rare && left <= 1 // it is kept for the next death
@@ -121,7 +122,8 @@ func (w *Watcher) failsStill(s *server, now time.Duration) bool {
 	if s.stopCopies != nil {
 		return now >= s.outdatedAt+returnLag
 	}
-	if s.failure.Refused && s.attemptsLeft(now) <= 0 && s.load.doubted && s.load.failing() {
+	clientsFail := s.load.doubted && s.load.failing() || s.awaitsFirstClient(now)
+	if s.failure.Refused && s.attemptsLeft(now) <= 0 && clientsFail {
 		return true
 	}
 	return slices.ContainsFunc(s.reals, func(r real) bool {

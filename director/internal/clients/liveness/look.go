@@ -114,7 +114,7 @@ func (w *Watcher) applyConfirmation(s *server, a answer, wasBrisk bool, now time
 func (w *Watcher) beginFailure(s *server, f Failure, now time.Duration) {
 	f.Since = time.Now()
 	s.failure = &f
-	s.wasReadmitted = false
+	s.trialBegan = 0
 	w.recallEarlier(s, now) // first, so that both changes are published together
 	w.setFailure(s, &f)
 	s.nextTry = now + s.followUpPause(0)

@@ -40,33 +40,6 @@ func (w *Watcher) recallEarlier(latest *server, now time.Duration) {
 func (s *server) readmit(now time.Duration) {
 	s.outdate(now)
 	s.failure.Readmitted = true
-	s.wasReadmitted = true
-}
-
-// tryWithClients replaces the SYN to a server that may have restarted, if the budget has none.
-func (w *Watcher) tryWithClients(s *server, now time.Duration) {
-	switch {
-	case s.down || s.failure.Readmitted:
-		return
-	case !s.wasReadmitted:
-		s.readmit(now)
-	case s.load.served() && !w.failsStill(s, now): // its pages were only slow; the connections that have ended still count
-		s.failure.Outdated = true
-		s.failure.Readmitted = true
-	default:
-		return
-	}
-	w.publish()
-}
-
-// noteNextRestart is for a server that fails again. If it has served since it was readmitted, its failure begins anew.
-func (s *server) noteNextRestart(now time.Duration) {
-	longEnough := now-s.outdatedAt > 2*samplePause // through nat, refused connections look served until a reset is seen
-	if s.failure.Readmitted && longEnough && s.load.brisk() {
-		s.failure.Since = time.Now()
-		s.wasReadmitted = false
-		s.nextTry = now + restartTime
-	}
 }
 
 // onlyRefuses is false if a server's latest check has failed for another reason than a refusal.

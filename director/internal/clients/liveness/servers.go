@@ -37,8 +37,7 @@ type server struct {
 	// the server has answered one, or if a health check connects to the same port.
 	trusted, checked bool
 
-	suspendable   bool // in one of its virtual services
-	wasReadmitted bool // since its failure began
+	suspendable bool // in one of its virtual services
 
 	suspected bool
 	down      bool   // by the verdict on one of its real servers
@@ -60,6 +59,7 @@ type server struct {
 	nextPing   time.Duration
 	lookBegan  time.Duration
 	outdatedAt time.Duration
+	trialBegan time.Duration // see trial.go; 0: not since its failure began
 }
 
 // attemptsLeft returns how many SYNs the server may get now.

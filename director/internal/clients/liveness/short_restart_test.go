@@ -15,6 +15,7 @@ type crowd struct {
 	nat      bool
 	page     time.Duration // how long a connection lasts
 	perRound int
+	delay    time.Duration // so much later, the server has its weight for good: the trial admits many slow clients in steps
 
 	dead   bool
 	counts counts
@@ -82,7 +83,8 @@ func (f *farm) isSuspended() bool {
 
 var crowds = []crowd{
 	{page: 10 * time.Millisecond, perRound: 1},
-	{page: 250 * time.Millisecond, perRound: 3},
+	{page: 100 * time.Millisecond, perRound: 3},
+	{page: 250 * time.Millisecond, perRound: 3, delay: time.Second},
 	{nat: true, page: 10 * time.Millisecond, perRound: 6},
 	{nat: true, page: 250 * time.Millisecond, perRound: 1},
 }
@@ -110,10 +112,10 @@ func restartOften(t *testing.T, interval time.Duration, c crowd) {
 		if f.isSuspended() {
 			suspensions++
 		}
-		time.Sleep(2 * time.Second)
+		time.Sleep(2*time.Second + c.delay)
 		for range 10 {
 			if f.isSuspended() {
-				t.Fatalf("restart %d of %v: the server is suspended more than 2 s after its return", i, lasts)
+				t.Fatalf("restart %d of %v: the server is still suspended", i, lasts)
 			}
 			time.Sleep(shortPause)
 		}
@@ -141,8 +143,8 @@ func TestDeadServerGetsClientsOnlyOnce(t *testing.T) {
 			f.do(func() { f.crowd.failed = 0 })
 			time.Sleep(5 * time.Minute)
 			f.do(func() {
-				if got, most := f.crowd.failed, 2*c.perRound; got == 0 || got > most {
-					t.Errorf("%+v: %d more requests failed, want 1 to %d", c, got, most)
+				if got, want := f.crowd.failed, c.perRound; got != want {
+					t.Errorf("%+v: %d more requests failed, want the %d of one round", c, got, want)
 				}
 			})
 		})
