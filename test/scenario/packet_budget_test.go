@@ -120,7 +120,7 @@ func TestDeathOfLimitedServer(t *testing.T) {
 				load := f.Client.Load("http://"+farm.VIP4, lab.Deadline(4*time.Second))
 				time.Sleep(time.Second)
 				fail()
-				time.Sleep(1500 * time.Millisecond)
+				time.Sleep(2 * time.Second)
 				r := load.Stop()
 				t.Logf("%s: %v", what, r)
 				if len(r.Failed) > most || r.Slowest > 1500*time.Millisecond || allServe(f.Farm) {
@@ -130,7 +130,8 @@ func TestDeathOfLimitedServer(t *testing.T) {
 				lab.Within(t, defaultInterval, "the server has its weight again", func() bool { return allServe(f.Farm) })
 				f.neverRejected(what)
 			}
-			kill := func(what string) { suffer(what, 5, f.webs[0].Close, f.webs[0].Reopen) }
+			const untested = 2 // requests that try the server again if no SYN is left
+			kill := func(what string) { suffer(what, 5+untested, f.webs[0].Close, f.webs[0].Reopen) }
 
 			kill("soon after the start")
 			time.Sleep(31 * time.Second)
