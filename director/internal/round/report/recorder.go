@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,7 @@ func NewRecorder(log *slog.Logger, journal *event.Journal, shadow bool) *Recorde
 // Use sets the configuration whose names the events have.
 func (rec *Recorder) Use(run facts.Running) {
 	rec.run = run
+	maps.DeleteFunc(rec.drifted, func(_ table.Pair, at time.Time) bool { return time.Since(at) >= driftLogInterval })
 	rec.recordCrowded()
 }
 
