@@ -7,7 +7,10 @@ import (
 	"testing"
 )
 
-var vipOnCard = Addr{Prefix: netip.MustParsePrefix("192.168.0.105/24"), Link: "eth0"}
+var (
+	vipOnCard     = Addr{Prefix: netip.MustParsePrefix("192.168.0.105/24"), Link: "eth0"}
+	vipOnLoopback = Addr{Prefix: netip.MustParsePrefix("192.168.0.105/32"), Link: "lo"}
+)
 
 func TestDeletionFromCard(t *testing.T) {
 	own := Addr{Prefix: netip.MustParsePrefix("192.168.0.101/24"), Link: "eth0"}
@@ -54,6 +57,37 @@ func TestActiveDirectorWithoutVIPOnLoopback(t *testing.T) {
 	if !strings.HasSuffix(text.String(), "the notes say what to test\n") {
 		t.Errorf("under a cluster manager, want only notes:\n%s", &text)
 	}
+}
+
+func TestActiveDirectorThatWasPreparedByHand(t *testing.T) {
+	goal := mustGoal(t, Options{VIPs: []string{"192.168.0.105"}})
+	for _, c := range []struct {
+		name       string
+		held       Addr
+		others     []Addr
+		isQuiet    bool
+		wantFaults int
+	}{
+		{"complete", vipOnCard, []Addr{vipOnLoopback}, true, 0},
+		{"without the sysctls", vipOnCard, []Addr{vipOnLoopback}, false, 2},
+		{"without the VIP on lo", vipOnCard, nil, true, 1},
+		{"ipvsd holds the VIP on lo", vipOnLoopback, nil, false, 0},
+	} {
+		have := newFake().withEthernet().state
+		have.Held = []Addr{c.held}
+		have.Addrs = append(have.Addrs, c.others...)
+		if c.isQuiet {
+			setARPSysctls(have)
+		}
+		if got := Check(have, goal, nil).Missing; len(got) != c.wantFaults {
+			t.Errorf("%s: %+v, want %d faults", c.name, got, c.wantFaults)
+		}
+	}
+}
+
+func setARPSysctls(s State) {
+	s.Sysctls[conf4("all", "arp_ignore")] = "1"
+	s.Sysctls[conf4("all", "arp_announce")] = "2"
 }
 
 func TestNoDeletionBesideAddressManager(t *testing.T) {

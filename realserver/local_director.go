@@ -53,6 +53,12 @@ func (d *diagnosis) assumeActive() {
 	})
 }
 
+// keepsFaults reports whether ipvsd itself holds the VIP, so that no cluster manager repairs this machine at a failover.
+// A director that holds it on lo is an exception, unless setup ran there: the ARP settings could take its clients away.
+func (d *diagnosis) keepsFaults(heldByIpvsd []Addr) bool {
+	return slices.ContainsFunc(heldByIpvsd, func(a Addr) bool { return d.isVIP(a) && (d.isRecorded || d.have.isCard(a.Link)) })
+}
+
 // afterFailover turns the faults of an active director into doubts: it serves, and it must answer ARP.
 func (d *diagnosis) afterFailover() {
 	d.assumeActive()
