@@ -117,8 +117,8 @@ func (r *ruleset) parse(program, listing string) {
 			for _, all := range allAddresses[family] {
 				r.rules = append(r.rules, rule{redirectsPackets, netip.MustParsePrefix(all), text})
 			}
-		} else if !localOnly[chain] {
-			r.add(program, hook, words, text)
+		} else {
+			r.add(program, hook, words, text, localOnly[chain] || matchesLocalAddresses(line))
 		}
 	}
 }
@@ -144,16 +144,7 @@ func redirectsAnyAddress(words []string) bool {
 	return false
 }
 
-// chainsForLocalAddresses returns the chains that, like Docker's, get only packets for addresses which the machine has.
-func chainsForLocalAddresses(listing string) map[string]bool {
-	chains := map[string]bool{}
-	for _, jump := range regexp.MustCompile(`(?:--dst-type LOCAL|fib daddr type local).* (?:-j|jump) (\S+)`).FindAllStringSubmatch(listing, -1) {
-		chains[jump[1]] = true
-	}
-	return chains
-}
-
-func (r *ruleset) add(program, hook string, words []string, text string) {
+func (r *ruleset) add(program, hook string, words []string, text string, isLocalOnly bool) {
 	line := " " + strings.Join(words, " ") + " "
 	has := func(phrases ...string) bool {
 		return slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(line, " "+phrase+" ") })
@@ -184,7 +175,7 @@ func (r *ruleset) add(program, hook string, words []string, text string) {
 	if solicits && outgoing && drops {
 		record(dropsOwnSolicitations, "-s", "ip6 saddr")
 	}
-	if incoming && has("-j REDIRECT", "-j DNAT", "-j TPROXY", "redirect", "dnat", "tproxy") {
+	if incoming && !isLocalOnly && has("-j REDIRECT", "-j DNAT", "-j TPROXY", "redirect", "dnat", "tproxy") {
 		record(redirectsPackets, "-d", "ip daddr", "ip6 daddr")
 	}
 	r.setsMarks = r.setsMarks || has("-j MARK", "-j CONNMARK", "mark set")

@@ -27,6 +27,11 @@ func TestFirewallRules(t *testing.T) {
 		{"iptables", "-A DOCKER -p tcp -j DNAT --to-destination 172.17.0.2:80", nil},
 		{"iptables", `-A INPUT -d 192.0.2.1/32 -m comment --comment "no redirect here" -j ACCEPT`, nil},
 		{"iptables", "-A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER\n-A DOCKER -d 192.0.2.1/32 -j DNAT", nil},
+		{"iptables", "-A C -d 192.0.2.1/32 -j DNAT\n-A B -g C\n-A A -j B\n-A PREROUTING -m addrtype --dst-type LOCAL -j A", nil},
+		{"iptables", "-A PREROUTING -m addrtype ! --dst-type LOCAL -j A\n-A A -j B\n-A B -d 192.0.2.1/32 -j DNAT", redirects},
+		{"iptables", "-A A -m addrtype --dst-type LOCAL -j B\n-A A -j C\n-A C -d 192.0.2.1/32 -j DNAT", redirects},
+		{"iptables", "-A PREROUTING -d 192.0.2.1/32 -m addrtype --dst-type LOCAL -j REDIRECT", nil},
+		{"nft", "chain b {\nip daddr 192.0.2.1 redirect\n}\nchain a {\ngoto b\n}\nchain pre {\nfib daddr type local jump a", nil},
 		{"iptables", "-A PREROUTING -j WEB\n-A WEB -d 192.0.2.1/32 -j DNAT", redirects},
 		{"nft", "chain DOCKER {\nip daddr 192.0.2.1 dnat to 172.17.0.2\n}\nchain pre {\nfib daddr type local counter jump DOCKER", nil},
 		{"iptables", "-A PREROUTING -p tcp -m multiport --dports 80,443 -j REDIRECT", redirects},
@@ -50,6 +55,14 @@ func TestFirewallRules(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%q: effects %v, want %v", c.listing, got, c.want)
 		}
+	}
+}
+
+func TestMarksBelowJumpForLocalAddresses(t *testing.T) {
+	var r ruleset
+	r.parse("iptables", "-A PREROUTING -m addrtype --dst-type LOCAL -j A\n-A A -j B\n-A B -j CONNMARK --set-xmark 0x7")
+	if !r.setsMarks {
+		t.Error("the rule that sets a mark doesn't count")
 	}
 }
 
