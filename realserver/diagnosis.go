@@ -34,6 +34,7 @@ type diagnosis struct {
 	have     State // with the addresses that the fixes leave, so that no fix uncovers another fault
 	vip      VIP
 	firewall func() ruleset
+	sockets  []Socket
 	replies  []Route // next hops from the VIP to distant clients
 
 	hadVIP     bool // it is local before the fixes
@@ -114,6 +115,8 @@ func (d *diagnosis) whyNeeded(wanted Addr) string {
 		return "setup has added it, so that this machine accepts the VIP's packets"
 	case d.hadVIP: // a rule may cover fewer ports than the address that a fix deletes
 		return "this machine must accept the VIP's packets, and its present address for that is wrong"
+	case d.hasOnlyPortRules():
+		return "firewall rules redirect only some ports of the VIP; without it, this machine doesn't accept packets for the others"
 	case d.leftToFirewall(redirectsPackets, fmt.Sprintf("accepts packets for %s", d.vip.Addr), clientTest):
 		return ""
 	}

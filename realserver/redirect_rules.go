@@ -1,8 +1,35 @@
 package realserver
 
 import (
+	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 )
+
+// hasOnlyPortRules reports whether the rules that redirect some ports of the VIP leave others to a lost address.
+// arp_ignore shows that the machine was prepared for that address, unless the rules name the ports of all its servers.
+func (d *diagnosis) hasOnlyPortRules() bool {
+	isPrepared := slices.ContainsFunc(d.facingCards(), func(card string) bool { return d.have.effective(card, "arp_ignore") > 0 })
+	rules := filter(d.firewall().rules, func(r rule) bool { return r.effect == redirectsPackets && r.match.Contains(d.vip.Addr) })
+	if !isPrepared || len(rules) == 0 || slices.ContainsFunc(rules, rule.standsForAddress) {
+		return false
+	}
+	servers := filter(serving(d.sockets, d.vip.Addr), Socket.isService)
+	lacksRule := func(s Socket) bool { return !slices.ContainsFunc(rules, func(r rule) bool { return r.names(s) }) }
+	return len(servers) == 0 || slices.ContainsFunc(servers, lacksRule)
+}
+
+// standsForAddress reports whether a redirect is for any address (see redirectsAnyAddress), or has no list of ports.
+func (r rule) standsForAddress() bool {
+	return r.match.Bits() == 0 || !regexp.MustCompile(`[^!] (--dports?|dport) [^!]`).MatchString(r.text)
+}
+
+// names reports whether a redirect has the socket's port, as the old or the new one.
+func (r rule) names(s Socket) bool {
+	port := regexp.MustCompile(fmt.Sprintf(`[ ,:]%d([ ,]|$)`, s.Addr.Port()))
+	return strings.Contains(r.text, s.Protocol) && port.MatchString(r.text)
+}
 
 // matchesLocalAddresses reports whether a rule, like Docker's, gets only packets for addresses that the machine has.
 // Such a rule can't replace a lost VIP.
