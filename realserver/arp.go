@@ -12,7 +12,7 @@ func (d *diagnosis) checkARP() {
 		return
 	}
 	if d.mayDirectFromLoopback() {
-		d.assumeActive()
+		d.seemsActive = true
 		return
 	}
 	d.checkCards(d.answersOn, d.answersAreFiltered, arpIgnore(d.have))
@@ -90,6 +90,10 @@ func (d *diagnosis) announcesOn(card string) bool {
 		return false
 	}
 	return d.have.hasIPv4(card)
+}
+
+func (d *diagnosis) hasRuleAgainstAnswers() bool {
+	return d.firewall().find(dropsARPQuestions, d.vip.Addr) != "" || d.firewall().find(hidesARPSender, d.vip.Addr) != ""
 }
 
 func (d *diagnosis) answersAreFiltered() bool {

@@ -37,8 +37,9 @@ type diagnosis struct {
 	sockets  []Socket
 	replies  []Route // next hops from the VIP to distant clients
 
-	hadVIP     bool // it is local before the fixes
-	isRecorded bool // setup has added the VIP, so its method is known, and no rule is meant to replace it
+	hadVIP      bool // it is local before the fixes
+	isRecorded  bool // setup has added the VIP, so its method is known, and no rule is meant to replace it
+	seemsActive bool // this may be the active director, which must answer for the VIP
 }
 
 func newDiagnosis(have State, vip VIP, firewall func() ruleset) *diagnosis {

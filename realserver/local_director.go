@@ -32,7 +32,7 @@ func (d *diagnosis) mayDirectFromLoopback() bool {
 	if d.isRecorded || !d.hadVIP || balancedHere(d.have, d.vip) == nil {
 		return false
 	}
-	return slices.ContainsFunc(d.facingCards(), d.answersOn) && !d.have.hasAddressManager()
+	return slices.ContainsFunc(d.facingCards(), d.answersNeighborsOn) && !d.have.hasAddressManager()
 }
 
 // checkDirector notes what IPVS on this machine leaves open.
@@ -45,14 +45,6 @@ func (d *diagnosis) checkDirector() {
 	}
 }
 
-// assumeActive notes that the machine may answer for the VIP. A table that was left behind on a real server looks the same.
-func (d *diagnosis) assumeActive() {
-	d.doubt(Finding{
-		What: fmt.Sprintf("this machine counts as the active director, because it answers ARP for %s and has an IPVS table", d.vip.Addr),
-		Why:  "if another machine is the director, this one takes its clients; " + d.arpTest(),
-	})
-}
-
 // keepsFaults reports whether ipvsd itself holds the VIP, so that no cluster manager repairs this machine at a failover.
 // A director that holds it on lo is an exception, unless setup ran there: the ARP settings could take its clients away.
 func (d *diagnosis) keepsFaults(heldByIpvsd []Addr) bool {
@@ -61,7 +53,7 @@ func (d *diagnosis) keepsFaults(heldByIpvsd []Addr) bool {
 
 // afterFailover turns the faults of an active director into doubts: it serves, and it must answer ARP.
 func (d *diagnosis) afterFailover() {
-	d.assumeActive()
+	d.seemsActive = true
 	for _, f := range d.faults {
 		f.Why = "on the active director, that matters only after a failover; " +
 			"a cluster manager may then put the VIP on lo (lvs_support). To test it, run this command on a standby"

@@ -25,7 +25,10 @@ type State struct {
 	hostScoped    []Addr         // the addresses with scope host
 	balancesMarks bool           // IPVS has a virtual service for a firewall mark
 
-	managerRuns func() bool // see Node.AddressManagerRuns
+	balancesWithoutNAT bool // IPVS has a real server with dr or tun
+
+	managerRuns  func() bool                                               // see Node.AddressManagerRuns
+	otherHolders func(string, []netip.Addr) (map[netip.Addr]string, error) // see Node.OtherHolders
 }
 
 // Link is a network interface.
