@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -39,6 +41,10 @@ func TestNodeLookalikes(t *testing.T) {
 		onCard   = plain + "ip addr add $VIP/$HOST dev eth0 preferred_lft 0; "
 		redirect = "$IPTABLES -t nat -A PREROUTING -p tcp -j REDIRECT --dport "
 		drop     = "$IPTABLES -A OUTPUT -s $VIP -p icmpv6 -j DROP --icmpv6-type "
+		onLo     = plain + "ip addr add $VIP/32 dev lo; "
+		quiet    = plain + "sysctl -w net.ipv4.conf.all.arp_ignore=1; "
+		table    = "ipvsadm -A -t $VIP:81"
+		arpRules = "arptables-legacy -A INPUT -d $VIP -j DROP; arptables-legacy -A OUTPUT -s $VIP -j mangle --mangle-ip-s $LAN.101; "
 		noSubnet = "ip addr add $LAN.101/32 dev eth0; ip route add default via $LAN.1 dev eth0 onlink; "
 	)
 	dr := nodeRecipe{method: "dr"}
@@ -51,6 +57,11 @@ func TestNodeLookalikes(t *testing.T) {
 		{"redirect by port", dr, plain + redirect + "80", "working"},
 		{"redirect to another port", dr, plain + redirect + "443 --to-ports 8443", "fault"},
 		{"redirect beside a wrong address", dr, onCard + redirect + "443", "fault"},
+		{"rule for another port", dr, quiet + redirect + "443 --to-ports 8443 -d $VIP", "fault"},
+		{"rule for the only server", nodeRecipe{method: "dr", webPort: "8080"}, quiet + redirect + "80 --to-ports 8080 -d $VIP", "working"},
+		{"ipvsd without sysctls", nodeRecipe{method: "dr", heldByIpvsd: true}, onLo, "fault"},
+		{"table without sysctls", nodeRecipe{method: "dr", hasTable: true}, onLo + table, "fault"},
+		{"table behind ARP rules", nodeRecipe{method: "dr", hasTable: true}, onCard + arpRules + table, "working"},
 		{"no discovery", nodeRecipe{method: "dr", ipv6: true, knowsRouter: true}, onCard + drop + "136; " + drop + "135", "working"},
 		{"only no advertisements", nodeRecipe{method: "dr", ipv6: true}, onCard + drop + "136", "fault"},
 		{"tunnel that looks remote", nodeRecipe{method: "tun"}, noSubnet + "ip link set tunl0 up; ip addr add $VIP/32 dev tunl0", "fault"},
@@ -106,9 +117,10 @@ func newNodeTrial(t *testing.T, r *nodeRecipe) *nodeTrial {
 	}
 	// A node that answers ARP must not decide where the client's packets go.
 	x.sh(x.router, "ip neigh replace $VIP dev eth0 lladdr "+x.owner.String())
-	for _, h := range []*lab.Host{x.client, x.router, x.node} {
+	for _, h := range []*lab.Host{x.client, x.router} {
 		h.Web(":80", h.Name)
 	}
+	x.node.Web(":"+cmp.Or(r.webPort, "80"), x.node.Name)
 	return x
 }
 
@@ -167,6 +179,10 @@ func isNeighborSolicitation(frame []byte) bool {
 func (x *nodeTrial) args() []string { return strings.Fields(x.expand(strings.Join(x.flags, " "))) }
 
 func (x *nodeTrial) status() (r nodeReport) {
+	if x.heldByIpvsd {
+		x.sh(x.node, fmt.Sprintf("ip addr add $VIP/$HOST dev $CARD metric %d", vip.Mark))
+		defer x.sh(x.node, "ip addr del $VIP/$HOST dev $CARD")
+	}
 	_, text := nodeStatus(x.t, x.node, x.args()...)
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
 		x.t.Fatal(err)
@@ -182,9 +198,13 @@ func (x *nodeTrial) judge() (class string) {
 	switch works := s == (nodeSymptoms{}); {
 	case works && hasFault:
 		x.t.Fatalf("a working node gets a fault: %+v", report)
+	case works && x.hasTable: // setup refuses a machine that balances to others
+		return "working"
 	case works:
 		x.mustWorkAfter("setup", func() { realserver(x.node, append([]string{"setup"}, x.args()...)...) })
 		return "working"
+	case len(notesNaming(report.Missing, []string{"both this machine and"})) > 0:
+		return x.judgeWithoutTable(report)
 	case hasFault:
 		class = "fault"
 	case s.drops && len(dropNotes) == 0, s.leaks && len(leakNotes) == 0, s.losesNeighbors:
@@ -199,6 +219,19 @@ func (x *nodeTrial) judge() (class string) {
 		}
 	})
 	return class
+}
+
+// judgeWithoutTable goes on as an operator does who knows that the node is no director.
+func (x *nodeTrial) judgeWithoutTable(report nodeReport) (class string) {
+	if slices.ContainsFunc(report.Missing, func(f nodeFinding) bool { return f.Cure != "" }) {
+		x.t.Fatalf("a node that may be the director gets a command: %+v", report)
+	}
+	if !x.hasTable {
+		x.t.Fatalf("a node without a table counts as a director: %+v", report)
+	}
+	x.hasTable = false
+	x.sh(x.node, "ipvsadm -C")
+	return x.judge()
 }
 
 func (x *nodeTrial) mustWorkAfter(what string, change func()) {

@@ -17,7 +17,10 @@ type nodeRecipe struct {
 	commands []string
 	flags    []string // for ipvsd realserver
 
-	knowsRouter bool // it has a permanent neighbor entry for the router
+	knowsRouter bool   // it has a permanent neighbor entry for the router
+	heldByIpvsd bool   // ipvsd holds the VIP while the status runs; the node is observed after a failover
+	hasTable    bool   // IPVS has a service for the VIP, although the node is no director
+	webPort     string // default: 80
 
 	// The ingredients whose effect a node can't see, as a note must name them.
 	mayDrop, mayLeak []string
@@ -72,12 +75,14 @@ func randomNode(seed uint64) *nodeRecipe {
 		r.addDirector()
 	case r.method == "nat":
 		r.addNAT()
+	case r.method == "dr" && r.oneIn(3):
+		r.addLookalike()
 	case r.method == "dr":
 		r.addDirectRouting()
 	default:
 		r.addTunnel()
 	}
-	if !r.ipv6 && !r.active {
+	if !r.ipv6 && !r.active && !r.hasTable {
 		r.addARPRules()
 	}
 	return r
@@ -158,6 +163,36 @@ func (r *nodeRecipe) addDirectRouting() {
 	r.set("all", "rp_filter", filter)
 	if filter == "1" && r.inner {
 		r.mayDrop = append(r.mayDrop, "rp_filter is strict on eth1")
+	}
+}
+
+// addLookalike makes a real server that resembles an active director, or one whose rules replace the VIP.
+func (r *nodeRecipe) addLookalike() {
+	const (
+		onLoopback = "ip addr add $VIP/$HOST dev lo"
+		onDummy    = "ip link add kube-ipvs0 up type dummy; ip addr add $VIP/$HOST dev kube-ipvs0"
+		nat        = "$IPTABLES -t nat "
+		redirect   = " -d $VIP -p tcp -j REDIRECT --dport "
+	)
+	r.add("ip route add default via $LAN.1")
+	r.set("all", "rp_filter", "0")
+	switch r.oneOf("ipvsd", "table", "table", "rule for another port", "rule for the server", "rule for local addresses") {
+	case "ipvsd":
+		r.heldByIpvsd = true
+		r.add(r.oneOf(onLoopback, onLoopback, "true"))
+	case "table":
+		r.hasTable = true
+		r.add(r.oneOf(onDummy, onLoopback, "ip addr add $VIP/$HOST dev $CARD"))
+		r.add("ipvsadm -A -t [$VIP]:81", "ipvsadm -a -t [$VIP]:81 -r [$INNER.77]:81 "+r.oneOf("-m", "-g"))
+	case "rule for another port":
+		r.set("all", "arp_ignore", "1") // without it, the node gets only a note
+		r.add(r.oneOf(onLoopback, "true"), nat+"-A PREROUTING"+redirect+r.oneOf("443", "443 --to-ports 8443"))
+	case "rule for the server":
+		r.webPort = "8080"
+		r.add(r.oneOf(onLoopback, "true"), nat+"-A PREROUTING"+redirect+"80 --to-ports 8080")
+	case "rule for local addresses":
+		r.add(nat+"-N PORTS", nat+"-N WEB", nat+"-A PREROUTING -m addrtype --dst-type LOCAL -j PORTS", nat+"-A PORTS -j WEB")
+		r.add(r.oneOf(onLoopback, "true"), nat+"-A WEB"+redirect+"80")
 	}
 }
 
