@@ -39,6 +39,7 @@ func (d *diagnosis) checkCards(reveals func(card string) bool, isFiltered func()
 		f := s.step().finding()
 		if isFault {
 			d.fault(f)
+			d.wasRevealed = d.hadVIP
 			continue
 		}
 		f.What += fmt.Sprintf(", so %s is not hidden on %s", d.vip.Addr, someOf(cards))

@@ -40,6 +40,7 @@ type diagnosis struct {
 	hadVIP      bool // it is local before the fixes
 	isRecorded  bool // setup has added the VIP, so its method is known, and no rule is meant to replace it
 	seemsActive bool // this may be the active director, which must answer for the VIP
+	wasRevealed bool // neighbors may have learned this machine's MAC address for the VIP
 }
 
 func newDiagnosis(have State, vip VIP, firewall func() ruleset) *diagnosis {

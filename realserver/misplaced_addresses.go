@@ -12,6 +12,7 @@ func (d *diagnosis) removeMisplaced() (faults []Finding) {
 		f := Finding{What: fmt.Sprintf("%s is on %s as %s", d.vip.Addr, a.Link, a.Prefix)}
 		if d.have.isCard(a.Link) {
 			f.Why, f.Cure = d.damageOnCard(a)
+			d.wasRevealed = d.wasRevealed || f.Cure != ""
 		} else {
 			f.Why, f.Cure = d.damageByMask(a, f.What), d.deletion(a)
 		}

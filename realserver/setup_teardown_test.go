@@ -459,6 +459,8 @@ missing: fd00::105/128 is not on lo
 missing: eth0 answers neighbor solicitations for fd00::105 as a proxy
   why:  clients then reach this machine directly, bypassing the director
   fix: ip -6 neigh del proxy fd00::105 dev eth0
+note: neighbors may keep this machine's MAC address for 192.168.0.105, and bypass the director
+  why:  after the fixes, ` + "run `arping -U -c 3 -I INTERFACE 192.168.0.105` on the active director" + `
 note: no server listens on fd00::105, nor on all addresses
 `
 	if diff := cmp.Diff(want, b.String()); diff != "" {

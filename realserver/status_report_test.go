@@ -18,3 +18,25 @@ func TestStatusWithoutVIP(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceForNeighborCaches(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		addrs               []Addr
+		isQuiet, wantAdvice bool
+	}{
+		{"no sysctls", []Addr{vipOnLoopback}, false, true},
+		{"the VIP on the card", []Addr{vipOnCard}, true, true},
+		{"a healthy node", []Addr{vipOnLoopback}, true, false},
+		{"a new node", nil, false, false},
+	} {
+		h := newHost(t)
+		h.kernel.state.Addrs = append(h.kernel.state.Addrs, c.addrs...)
+		if c.isQuiet {
+			setARPSysctls(h.kernel.state)
+		}
+		if text := h.statusText(t, "dr"); strings.Contains(text, "arping -U") != c.wantAdvice {
+			t.Errorf("%s: want the advice: %v\n%s", c.name, c.wantAdvice, text)
+		}
+	}
+}
