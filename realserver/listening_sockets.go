@@ -104,3 +104,20 @@ func serving(all []Socket, addr netip.Addr) []Socket {
 	}
 	return list
 }
+
+// checkListeners notes servers that can pass their health checks while clients fail. Only the director knows which ports are balanced.
+func checkListeners(have State, vip netip.Addr, all []Socket) (v verdict) {
+	onVIP := serving(all, vip)
+	if len(onVIP) == 0 {
+		v.doubt(Finding{What: fmt.Sprintf("no server listens on %s, nor on all addresses", vip)})
+		return v
+	}
+	own := filter(have.ownAddrs(vip.Is6()), func(a Addr) bool { return have.isCard(a.Link) })
+	for _, s := range filter(all, Socket.isService) {
+		isServed := slices.ContainsFunc(onVIP, func(o Socket) bool { return o.Protocol == s.Protocol && o.Addr.Port() == s.Addr.Port() })
+		if hasAddr(own, s.Addr.Addr()) && !isServed {
+			v.doubt(Finding{What: fmt.Sprintf("a server listens on %s, but not on %s", s, vip), Why: "if that port is balanced, its clients fail"})
+		}
+	}
+	return v
+}

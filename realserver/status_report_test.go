@@ -1,6 +1,7 @@
 package realserver
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -37,6 +38,31 @@ func TestAdviceForNeighborCaches(t *testing.T) {
 		}
 		if text := h.statusText(t, "dr"); strings.Contains(text, "arping -U") != c.wantAdvice {
 			t.Errorf("%s: want the advice: %v\n%s", c.name, c.wantAdvice, text)
+		}
+	}
+}
+
+func TestServerOnOwnAddressOnly(t *testing.T) {
+	const sure, unsure = "nothing is missing\n", "the notes say what to test\n"
+	for listeners, want := range map[string]string{
+		"192.168.0.101:80":                  unsure,
+		"192.168.0.101:80 0.0.0.0:22":       unsure,
+		"192.168.0.101:80 [::]:9100":        unsure,
+		"192.168.0.101:80 192.168.0.105:80": sure,
+		"0.0.0.0:80 192.168.0.101:22":       sure,
+		"0.0.0.0:80 127.0.0.1:3306":         sure,
+	} {
+		h := newHost(t)
+		h.kernel.state.Addrs = append(h.kernel.state.Addrs, vipOnLoopback)
+		setARPSysctls(h.kernel.state)
+		h.Sockets = func() (list []Socket, _ error) {
+			for addr := range strings.FieldsSeq(listeners) {
+				list = append(list, Socket{"tcp", netip.MustParseAddrPort(addr)})
+			}
+			return list, nil
+		}
+		if text := h.statusText(t, "dr"); !strings.HasSuffix(text, want) {
+			t.Errorf("%s: want the verdict %q:\n%s", listeners, want, text)
 		}
 	}
 }
