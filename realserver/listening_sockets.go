@@ -116,7 +116,7 @@ func checkListeners(have State, vip netip.Addr, all []Socket) (v verdict) {
 	for _, s := range filter(all, Socket.isService) {
 		isServed := slices.ContainsFunc(onVIP, func(o Socket) bool { return o.Protocol == s.Protocol && o.Addr.Port() == s.Addr.Port() })
 		if hasAddr(own, s.Addr.Addr()) && !isServed {
-			v.doubt(Finding{What: fmt.Sprintf("a server listens on %s, but not on %s", s, vip), Why: "if that port is balanced, its clients fail"})
+			v.doubt(Finding{What: fmt.Sprintf("a server listens on %s, but not on %s; if that port is balanced, clients fail", s, vip)})
 		}
 	}
 	return v

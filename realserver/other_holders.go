@@ -42,8 +42,9 @@ func (d *diagnosis) checkOtherHolders(probe *holderProbe) {
 		asked = "neighbor solicitations"
 	}
 	note := Finding{
-		What: fmt.Sprintf("this machine counts as the active director, because it answers %s for %s and has an IPVS table", asked, d.vip.Addr),
-		Why:  "if another machine is the director, this one takes its clients; " + d.arpTest(),
+		What: fmt.Sprintf("this machine counts as the active director, because it answers %s for %s and has an IPVS table",
+			asked, d.vip.Addr),
+		Why: "if another machine is the director, this one takes its clients; " + d.arpTest(),
 	}
 	for _, card := range filter(d.facingCards(), d.answersNeighborsOn) {
 		other, err := probe.otherHolder(card, d.vip.Addr)
