@@ -1,6 +1,6 @@
 # The parts of CI, for the Makefile. .ci/run has their order, and CONTRIBUTING.md what they cover.
 SCENARIO_PARTS := test-scenarios-1 test-scenarios-2 test-scenarios-3
-CI_PARTS := test check test-race test-units test-election $(SCENARIO_PARTS) test-releases test-install test-ansible test-lintian \
+CI_PARTS := test check test-race test-units test-election $(SCENARIO_PARTS) test-releases test-install test-switch test-ansible test-lintian \
 	test-ordinary-sample test-nftables test-new-kernel test-servers test-browser
 .PHONY: $(CI_PARTS)
 # The compiler, the linters and the election's simulator spend less time on garbage.
@@ -76,6 +76,14 @@ test-releases: deps-programs
 
 test-install: deps-programs
 	cd test/packages/install && $(GOTEST) -run .
+	$(TOOK)
+
+# docs/switch.md under systemd. CI has each old program once, a single director, and the reboots with keepalived.
+.PHONY: test-switch-all
+test-switch: SWITCHES = ^Test(KeepalivedNAT|KeepalivedSingle|HeartbeatDropIn|Pacemaker|RebootsWithKeepalived)$$
+test-switch-all: SWITCHES = .
+test-switch test-switch-all: deps-programs
+	cd test/packages/inplace && $(GOTEST) -run '$(SWITCHES)'
 	$(TOOK)
 
 test-ansible: deps-long

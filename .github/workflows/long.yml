@@ -19,6 +19,7 @@ jobs:
           - command: make test-arm64
           - command: make test-without-uml
           - command: make test-nodes
+          - command: make test-switch-all
           - command: make test-recipes
           - command: make test-kernels
           - command: make test-swarm

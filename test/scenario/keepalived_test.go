@@ -11,10 +11,9 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestFromKeepalived goes over from two running keepalived to ipvsd in the steps
-// of docs/migrating-from-keepalived.md, with a client that opens connections all
-// the time and one that holds one: the standby first, which waits while
-// keepalived has the address elsewhere; then the active one. Then it rolls back.
+// TestFromKeepalived replaces two running keepalived one after the other, with a client that opens connections all
+// the time and one that holds one: the standby first, which waits while keepalived has the address elsewhere and gets
+// its connections by multicast; then the active one. test/packages/inplace has the steps of the manual.
 func TestFromKeepalived(t *testing.T) {
 	c := farm.NewCluster(t, 2)
 	one, two := c.Directors[0], c.Directors[1]
@@ -67,19 +66,6 @@ func TestFromKeepalived(t *testing.T) {
 	noneFailed(t, load.Stop())
 
 	c.AwaitHolder(one.Name) // by preemption
-	load = c.Client.Load("http://192.168.0.105/", lab.Deadline(3*time.Second))
-	two.Stop()
-	two.Must("clean", "--state-dir", two.StateDir())
-	startKeepalived(two, keepalivedFile(1))
-	lab.Eventually(t, "keepalived on loadb2 takes the address, although loadb1 has it", two.HoldsVIP)
-	one.Stop()
-	if one.HoldsVIP() {
-		t.Error("ipvsd has stopped on loadb1, but left the address")
-	}
-	one.Must("clean", "--state-dir", one.StateDir())
-	startKeepalived(one, keepalivedFile(0))
-	lab.Eventually(t, "only keepalived on loadb1 has the address", func() bool { return one.HoldsVIP() && !two.HoldsVIP() })
-	wantShortOutage(t, "rollback", load)
 }
 
 // wantShortOutage stops the load a second after the VIP has moved, and allows an outage of 5 s.
@@ -93,7 +79,7 @@ func wantShortOutage(t *testing.T, step string, load *lab.Load) {
 	}
 }
 
-// keepalivedFile is director i's file, as the guide has it.
+// keepalivedFile is director i's file.
 func keepalivedFile(i int) string {
 	servers := func(port int, reals ...string) string {
 		s := fmt.Sprintf("virtual_server 192.168.0.105 %d {\n delay_loop 2\n lvs_sched rr\n lvs_method DR\n protocol TCP\n", port)
@@ -139,7 +125,7 @@ func stopKeepalived(l *farm.Director) {
 	l.Proc.Signal(syscall.SIGTERM)
 	_ = l.Proc.Wait(20 * time.Second) // its status is its own affair
 	if table := l.Host.Run("ipvsadm", "-Sn"); table != "" {
-		l.T.Errorf("the guide says that keepalived empties the table when it stops; on %s it left\n%s", l.Name, table)
+		l.T.Errorf("docs/switch.md says that keepalived empties the table when it stops; on %s it left\n%s", l.Name, table)
 	}
 }
 
