@@ -46,12 +46,12 @@ func TestCluster(t *testing.T) {
 		return strings.Contains(metrics, `ipvsd_doctor_findings{check="clock",`)
 	})
 
-	active, standby := roles(t, pair)
+	_, standby := roles(t, pair)
 	unharmed(t, client, "upgrade of the standby", func() {
 		standby.dpkg("-i", deb(newer))
 		standby.runs(newer)
 	})
-	active, standby = roles(t, pair)
+	active, standby := roles(t, pair)
 	active.upgradeAgainstPolicy("ipvsd.service", deb(newer))
 	if now, _ := roles(t, pair); now != active {
 		t.Fatalf("the VIP moved to %s, although policy-rc.d forbids the restart", now.Name)
