@@ -151,7 +151,7 @@ type Options struct {
 	// and before that ends, with its new weight.
 	OnSuspension func(p table.Pair, suspended bool, weight uint32)
 
-	OnDeleted    func()                              // called when another program has deleted real servers, and with them their connections; may be nil
+	OnDeleted    func()                              // called when real servers lack their connections, after a deletion or a late start; may be nil
 	OnStuck      func(stuck bool)                    // called when a loop gets stuck, and when all respond again; may be nil
 	OwnAddresses func() (map[netip.Addr]bool, error) // of this machine; nil: the kernel's
 }
