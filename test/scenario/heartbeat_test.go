@@ -79,3 +79,27 @@ func TestHeartbeat(t *testing.T) {
 	p.killDaemon(p.one, file)
 	monitors.raiseAlarm()
 }
+
+// TestFromHeartbeat replaces heartbeat and ldirectord by a cluster of ipvsd, on one machine after the other.
+func TestFromHeartbeat(t *testing.T) {
+	p := startHeartbeats(t)
+	key := p.one.sh("ipvsd cluster keygen 2>/dev/null")
+	for _, n := range []*managedNode{p.one, p.two} {
+		n.sh(`mkdir -p /etc/ipvsd; cd /etc/ha.d
+			ipvsd config import ha.cf haresources authkeys ldirectord.cf >/etc/ipvsd/ipvsd.toml || test $? = 3`)
+	}
+	p.write("/etc/ipvsd/cluster.key", key)
+	replace := func(n *managedNode) {
+		n.Run("/usr/libexec/heartbeat/heartbeat", "-k")
+		n.Start("/usr/bin/ipvsd", "director")
+		p.await("ipvsd on "+n.Name+" has checked the real servers", func() bool { return n.reals(farm.VIP4) == 2 })
+	}
+	p.underTraffic("the standby switches", 0, func() {
+		replace(p.two)
+		time.Sleep(10 * time.Second)
+	})
+	p.underTraffic("the active director switches", managerOutage, func() {
+		replace(p.one)
+		p.awaitActive(p.two, farm.VIP4)
+	})
+}
