@@ -14,10 +14,8 @@ func newAdoptCommand(e *env) *cobra.Command {
 		Use:   "adopt [-c FILE] [--dry-run]",
 		Short: "Take over the VIPs that another program left on this machine",
 		Long: `Marks the file's VIPs that this machine already has, so that the director keeps
-them and later moves them. Run it as root, before the start or beside a running
-director. It adds and removes no address, and skips lo. It changes nothing while
-keepalived, heartbeat, Pacemaker or ldirectord runs, if the machine has only a part
-of a group, or if a VIP is the machine's own address. docs/switch.md has the steps.
+them and later moves them. It adds and removes no address, and skips lo. Run it as
+root, after the old program has ended. docs/switch.md has the steps.
 
 Exit status: 0 the VIPs are marked, or the machine has none; 1 refused or failed.`,
 		Args: cobra.NoArgs,

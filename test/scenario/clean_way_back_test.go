@@ -42,6 +42,22 @@ func TestCleanKeepsConnections(t *testing.T) {
 	}
 }
 
+// An operator who sets the sysctl at boot wants it for the old program, too.
+func TestCleanKeepsOperatorsSysctl(t *testing.T) {
+	f, _ := farm.NewDR(t, 1)
+	f.Host.Run("mount", "-t", "tmpfs", "tmpfs", "/etc/sysctl.d")
+	for line, want := range map[string]string{expireNodest + " = 1": "1", "# " + expireNodest + " = 1": "0"} {
+		f.Host.Run("sh", "-c", `echo "$0" >/etc/sysctl.d/ipvs.conf`, line)
+		f.StartReady(farm.WebFile("", farm.Real1))
+		f.AwaitTable(cfWeb1)
+		f.Stop()
+		f.Must("clean", "--state-dir", f.StateDir())
+		if got := f.Host.Sysctl(expireNodest); got != want {
+			t.Errorf("with the line %q, it is %s, want %s", line, got, want)
+		}
+	}
+}
+
 // Removing the package after the way back runs `ipvsd clean` beside the old program.
 func TestCleanBesideOldProgram(t *testing.T) {
 	f, _ := farm.NewDR(t, 1)
