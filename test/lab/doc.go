@@ -20,7 +20,8 @@
 //
 // # Running
 //
-// "go test ./test/scenario" runs a sample. -run, -v, -count, -timeout, -coverprofile, -cpuprofile and GOCOVERDIR work as usual.
+// "go test ./test/scenario" runs a sample. -run, -v, -count, -timeout, -coverprofile and -cpuprofile work as usual.
+// GOCOVERDIR gets nothing from a daemon that the end of a test kills.
 // Any command, in real time:
 //
 //	go run ./test/lab/labexec bash -c 'uname -r; ipvsadm -Ln'
