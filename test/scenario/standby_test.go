@@ -312,7 +312,7 @@ func (s *site) postinst() string {
 	standIns := fmt.Sprintf("getent() { :; }; setpriv() { :; }; systemctl() { :; }; ipvsd() { %s \"$@\" --socket %s; }\n",
 		farm.Binary(), s.one.Socket())
 	standIns += strings.NewReplacer("/usr/lib/ipvsd/secure-directories", ":", "deb-systemd-helper", ":", "deb-systemd-invoke", "echo",
-		"/run/systemd/system", "/").Replace(script)
+		"/run/systemd/system", "/", "/usr/sbin/policy-rc.d", "/bin/true").Replace(script)
 	return s.one.Host.Run("sh", "-c", "exec 2>&1\n"+standIns, "postinst", "configure", "0.5")
 }
 
