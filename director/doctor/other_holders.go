@@ -8,7 +8,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 )
 
-// OtherHolders asks on an interface who has the VIPs, and returns the MAC address of another machine for each that has one.
+// OtherHolders probes for the VIPs on an interface. For each VIP that another machine answers for, it returns that MAC address.
 // A machine that also answers for this interface's own addresses is a proxy, and doesn't count. It needs CAP_NET_RAW.
 func OtherHolders(card string, vips []netip.Addr) (map[netip.Addr]string, error) {
 	machine, err := vip.Read()

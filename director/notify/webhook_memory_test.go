@@ -8,7 +8,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Nothing tells the webhook that a server has left the configuration.
+// The webhook isn't notified when a server leaves the configuration, so it must not store outages.
 func TestWebhookKeepsNoOutages(t *testing.T) {
 	w := NewWebhook(slog.New(slog.DiscardHandler), func(table.ServiceKey) bool { return true })
 	w.Set(webhookAt(t, "https://chat.example.org/hooks/x", time.Second), "lb1")

@@ -221,7 +221,7 @@ func (x *nodeTrial) judge() (class string) {
 	return class
 }
 
-// judgeWithoutTable goes on as an operator does who knows that the node is no director.
+// judgeWithoutTable judges the node as an operator would who knows that it is not a director.
 func (x *nodeTrial) judgeWithoutTable(report nodeReport) (class string) {
 	if slices.ContainsFunc(report.Missing, func(f nodeFinding) bool { return f.Cure != "" }) {
 		x.t.Fatalf("a node that may be the director gets a command: %+v", report)

@@ -134,7 +134,7 @@ func (f *farm) await(what string, ok func() bool) {
 	const patience = 3 * time.Minute
 	for end := time.Now().Add(patience); !ok(); time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(end) {
-			f.t.Fatalf("waited %v in vain for: %s", patience, what)
+			f.t.Fatalf("timeout after %v: %s", patience, what)
 		}
 	}
 }

@@ -11,7 +11,7 @@ func TestRebootsWithHeartbeat(t *testing.T) { rebootAfterEachStep(t, setup{old: 
 
 func TestRebootsWithPacemaker(t *testing.T) { rebootAfterEachStep(t, setup{old: pacemaker}) }
 
-// rebootAfterEachStep cuts the power of lb1 and then of lb2 after each step, and goes on with the next one.
+// rebootAfterEachStep reboots lb1 and then lb2 without a shutdown after each step, and then runs the next step.
 func rebootAfterEachStep(t *testing.T, s setup) {
 	f := newFarm(t, s)
 	for _, step := range f.steps() {

@@ -37,7 +37,7 @@ func (w *Watcher) continueTrial(s *server, now time.Duration) {
 	w.publish()
 }
 
-// noteNextRestart begins a failure anew if the server has served since it was readmitted, and now refuses clients through nat.
+// noteNextRestart records a new failure if a readmitted server has served clients, and now refuses them. Only nat shows that.
 func (s *server) noteNextRestart(now time.Duration) {
 	longEnough := now-s.outdatedAt > 2*samplePause // refused connections look served until a reset is seen
 	hasServed := s.failure.Readmitted && longEnough && s.load.brisk()
