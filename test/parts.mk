@@ -1,10 +1,11 @@
 # The parts of CI, for the Makefile. .ci/run has their order, and CONTRIBUTING.md what they cover.
-SCENARIO_PARTS := test-scenarios-1 test-scenarios-2 test-scenarios-3
+SUBJECTS := $(patsubst test/scenario/%/main_test.go,%,$(sort $(wildcard test/scenario/*/main_test.go)))
+SCENARIO_PARTS := $(addprefix test-scenarios-,$(SUBJECTS))
 CI_PARTS := test check test-race test-units test-election $(SCENARIO_PARTS) test-releases test-install test-switch test-ansible test-lintian \
 	test-ordinary-sample test-nftables test-new-kernel test-servers test-browser
 .PHONY: $(CI_PARTS)
 # The compiler, the linters and the election's simulator spend less time on garbage.
-$(CI_PARTS): export GOGC ?= 400
+build $(CI_PARTS): export GOGC ?= 400
 
 BEGAN := $(shell date +%s)
 TOOK = @echo "make $@: $$(($$(date +%s) - $(BEGAN))) s"
@@ -18,11 +19,10 @@ PROGRAM := ./checker/... ./cluster/... ./cmd/... ./director/... ./docs/... ./rea
 IN_THE_LAB := ./director/ipvs ./director/internal/connsync/udpsockets
 
 # The unit tests of the program, and in the lab some scenarios of the main job and the cluster.
-# A later go test ./... finds the compiled packages and the results of the unit tests in Go's cache.
 test: deps-test
-	$(PLAIN) $(GO) test -vet=off -p 4 $(call except,$(PROGRAM),$(IN_THE_LAB))
-	cd test/scenario && $(PLAIN) $(GOTEST)
-	$(PLAIN) $(GOTEST) -p 1 $(IN_THE_LAB)
+	$(GO) test -vet=off -p 4 $(call except,$(PROGRAM),$(IN_THE_LAB))
+	cd test/scenario && $(GOTEST)
+	$(GOTEST) -p 1 $(IN_THE_LAB)
 	$(TOOK)
 
 # lint, and the exported Go names beside those of the releases.
@@ -39,7 +39,7 @@ test-race: deps-programs
 	$(TOOK)
 
 SHORTENED = $(sort $(dir $(shell grep -rlF 'testing.Short()' $(NO_RACE:/...=))))
-SUITES := ./test/scenario ./test/ordinary ./test/packages/... ./test/releases ./test/ansible ./test/demo/...
+SUITES := $(addprefix ./test/scenario/,$(SUBJECTS)) ./test/ordinary ./test/packages/... ./test/releases ./test/ansible ./test/demo/...
 # The packages that no other part runs in full length, and the importer beside ldirectord's own parser.
 test-units: deps-programs test-demo
 	$(GOTEST) -run . $(SHORTENED) $(call except,./...,$(PROGRAM) $(SUITES))
@@ -55,14 +55,16 @@ test-election: need-go
 	$(GOTEST) ./cluster/core -sim.full -plant
 	$(TOOK)
 
-.PHONY: test-scenarios
+# All scenarios. The numbered targets run a third of the subjects each.
+.PHONY: test-scenarios test-scenarios-1 test-scenarios-2 test-scenarios-3
 test-scenarios: $(SCENARIO_PARTS)
+	cd test/scenario && $(GOTEST) -run .
+test-scenarios-1: $(wordlist 1,5,$(SCENARIO_PARTS))
+test-scenarios-2: $(wordlist 6,10,$(SCENARIO_PARTS))
+test-scenarios-3: $(wordlist 11,$(words $(SUBJECTS)),$(SCENARIO_PARTS))
 
-# All scenarios, dealt out to the parts in turn.
 $(SCENARIO_PARTS): test-scenarios-%: deps-long
-	$(GO) test -vet=off -c -o bin/test/scenario.test ./test/scenario
-	@names="$$(bin/test/scenario.test -test.list . | sed -n '$*~$(words $(SCENARIO_PARTS))p' | paste -sd '|')"; \
-	cd test/scenario && ../../bin/test/scenario.test -test.timeout 30m -test.run "^($$names)\$$"
+	cd test/scenario/$* && $(GOTEST) -run .
 	$(TOOK)
 
 # A sample of the cells of make test-ordinary.

@@ -18,6 +18,8 @@ jobs:
           - command: make test-image
           - command: make test-arm64
           - command: make test-without-uml
+          - command: make test-all-releases
+          - command: make test-planted-faults
           - command: make test-nodes
           - command: make test-switch-all
           - command: make test-recipes
@@ -30,8 +32,8 @@ jobs:
           - command: make soak-election
           - command: make fuzz
           - command: make test-stress
-          - command: make deps-long && go test -timeout 3h ./test/scenario -run TestAnyValue -values.rounds=100 -values.seed=2
-          - command: make deps-long && go test -timeout 3h ./test/scenario -run TestStreamFaults -stream.rounds=50 -stream.seed=2
+          - command: make deps-long && SEED=2 go test -timeout 3h ./test/scenario/reload -run TestAnyValue -values.rounds=100
+          - command: make deps-long && SEED=2 go test -timeout 3h ./test/scenario/sync -run TestStreamFaults -stream.rounds=50
           - command: make test-kubernetes
             conda: kubernetes-server kubernetes-client etcd
           - command: make deps-test test-hashicorp

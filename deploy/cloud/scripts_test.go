@@ -238,7 +238,7 @@ func TestKeyInFile(t *testing.T) {
 func TestShellcheck(t *testing.T) {
 	scripts := []string{"move-elastic-ip", "move-reserved-ip"}
 	for _, lab := range []string{"apt", "scp", "systemctl"} {
-		scripts = append(scripts, "../../test/scenario/testdata/tutorial/"+lab)
+		scripts = append(scripts, "../../test/scenario/manual/testdata/tutorial/"+lab)
 	}
 	out, err := exec.CommandContext(t.Context(), "shellcheck", scripts...).CombinedOutput()
 	if err != nil {

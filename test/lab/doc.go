@@ -20,8 +20,8 @@
 //
 // # Running
 //
-// "go test ./test/scenario" runs a sample. -run, -v, -count, -timeout, -coverprofile and -cpuprofile work as usual.
-// GOCOVERDIR gets nothing from a daemon that the end of a test kills.
+// "go test ./test/scenario/cluster" runs a subject, and "go test ./..." only samples. -run, -v, -count, -timeout,
+// -coverprofile and -cpuprofile work as usual. GOCOVERDIR gets nothing from a daemon that the end of a test kills.
 // Any command, in real time:
 //
 //	go run ./test/lab/labexec bash -c 'uname -r; ipvsadm -Ln'

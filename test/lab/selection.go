@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -20,6 +21,18 @@ func LeaveOut(m interface{ Run() int }, why string) {
 
 // Requested reports whether the command line names tests.
 func Requested() bool { return testFlag("run")+testFlag("bench")+testFlag("fuzz") != "" }
+
+// Selects reports whether -run matches one of these tests. Without that flag, it matches all.
+func Selects(names ...string) bool {
+	pattern, err := regexp.Compile(topPattern())
+	return err == nil && slices.ContainsFunc(names, pattern.MatchString)
+}
+
+// topPattern is the part of -run that isn't about subtests.
+func topPattern() string {
+	pattern, _, _ := strings.Cut(testFlag("run"), "/")
+	return pattern
+}
 
 // selection says which tests of a suite run.
 type selection struct {
@@ -39,9 +52,22 @@ func (s Suite) selectTests(way way) (selection, error) {
 	if unknown := without(s.Sample, all); len(unknown) > 0 {
 		return selection{}, fmt.Errorf("the sample names %s, which this package doesn't have", unknown[0])
 	}
-	parents, _, _ := strings.Cut(testFlag("run"), "/")
-	wanted, err := listTests(parents)
-	return s.choose(way, all, wanted, Requested()), err
+	wanted, err := listTests(topPattern())
+	return s.choose(way, all, wanted, Requested() || s.WholeIfNamed && !isSweep(parentArgs())), err
+}
+
+// parentArgs returns the command line of the program that has started this one. go test passes no package names on.
+func parentArgs() []string {
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", os.Getppid())) // without it, the whole suite runs
+	return strings.Split(string(line), "\x00")
+}
+
+// isSweep reports whether a command line has a pattern for the whole module or all of its tests.
+func isSweep(args []string) bool {
+	return slices.ContainsFunc(args, func(arg string) bool {
+		folder, isPattern := strings.CutSuffix(arg, "/...")
+		return isPattern && !strings.Contains(folder, "test/")
+	})
 }
 
 // choose leaves out the rest of a long suite unless it is requested, and what must not run on this machine's kernel.

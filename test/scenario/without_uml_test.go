@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -35,15 +36,15 @@ func TestWithoutUML(t *testing.T) {
 	}
 
 	h.Run("sh", "-ec", `umask 337; echo 'nobody ALL=NOPASSWD: ALL' >/etc/sudoers.d/nobody`)
-	shows(t, run(2, "TestDoctorCures$"), `left out \[TestDoctorCures\]`)
-	shows(t, run(0, "TestExample|TestDoctorCures$"), "this machine's kernel", "--- PASS: TestExample", `left out \[TestDoctorCures\]`)
-	shows(t, h.Run("cat", "/proc/net/ip_vs"), "size=(1048576|524288)") // the kernel of Debian 13 limits it by the lab's memory
+	scenario.Shows(t, run(2, "TestWithoutUML$"), `left out \[TestWithoutUML\]`)
+	scenario.Shows(t, run(0, "TestExample|TestWithoutUML$"), "this machine's kernel", "--- PASS: TestExample", `left out \[TestWithoutUML\]`)
+	scenario.Shows(t, h.Run("cat", "/proc/net/ip_vs"), "size=(1048576|524288)") // the kernel of Debian 13 limits it by the lab's memory
 	h.Run("test", "!", "-e", "/var/lib/ipvsd")
 
 	// The machine is a real server with the package.
 	h.Run("mkdir", "-p", "/var/lib/ipvsd", "/var/lib/ipvsd-realserver")
 	h.Run("/usr/local/bin/ipvsd", "realserver", "setup", "--vip", "192.0.2.77", "--persist")
 	run(0, "TestKill$|TestRealserverARP$")
-	shows(t, h.Run("cat", "/var/lib/ipvsd-realserver/realserver.json", "/etc/sysctl.d/90-ipvsd-realserver.conf"), "192.0.2.77")
+	scenario.Shows(t, h.Run("cat", "/var/lib/ipvsd-realserver/realserver.json", "/etc/sysctl.d/90-ipvsd-realserver.conf"), "192.0.2.77")
 	h.Run("rmdir", "/srv/tmp")
 }

@@ -1,0 +1,13 @@
+// Package sync has the scenarios for connections and sticky sessions that survive a failover.
+package sync
+
+import (
+	"testing"
+
+	"github.com/ipvsd/ipvsd/test/internal/scenario"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+func TestMain(m *testing.M) {
+	scenario.Main(m, lab.Suite{Long: []string{"TestSlowHandshakesInLargeTable"}})
+}
