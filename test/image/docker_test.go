@@ -12,7 +12,7 @@ import (
 
 const (
 	containerPage = root + "/docs/container.md"
-	upgradePage   = root + "/docs/upgrade.md"
+	upgradePage   = root + "/docs/upgrade-from-earlier.md"
 	composeFile   = root + "/deploy/container/compose.yaml"
 )
 
@@ -45,7 +45,7 @@ func TestDockerSingleDirector(t *testing.T) {
 }
 
 // TestDockerUpgrade upgrades a cluster of release 0.5 under traffic. The standby first gets only the new image, and serves with
-// its old files. Then each director follows the notes in upgrade.md.
+// its old files. Then each director follows the notes in upgrade-from-earlier.md.
 func TestDockerUpgrade(t *testing.T) {
 	n, client := newFarm(t)
 	first, second := startOldCluster(t, n)

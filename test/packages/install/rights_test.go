@@ -211,7 +211,7 @@ func rootsCommands(t *testing.T, m *machine) {
 	m.write(file, alone)
 }
 
-// backToSticky follows docs/upgrade.md.
+// backToSticky follows docs/upgrade-from-earlier.md.
 func backToSticky(t *testing.T, m *machine) {
 	m.sh("root", "mv -T "+record+" /var/lib/ipvsd/realserver.json")
 	m.dpkg("-i", deb(sticky))
