@@ -37,10 +37,10 @@ func startWithQdiscs(c *farm.Cluster) {
 	}
 }
 
-// followUpgradeNote runs the commands of docs/upgrade.md whose block has this name.
+// followUpgradeNote runs the commands of docs/upgrade-from-earlier.md whose block has this name.
 func followUpgradeNote(d *farm.Director, name string) {
 	d.T.Helper()
-	d.Host.Run("sh", "-ec", scenario.ShellBlock(d.T, "docs/upgrade.md", name))
+	d.Host.Run("sh", "-ec", scenario.ShellBlock(d.T, "docs/upgrade-from-earlier.md", name))
 }
 
 // TestQdiscEndsWithStop: the qdisc stays over a restart, and a later process removes it.
