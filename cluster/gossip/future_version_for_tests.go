@@ -4,7 +4,7 @@ package gossip
 
 import "slices"
 
-// version simulates a later ipvsd, for compatibility tests in test/scenario.
+// version simulates a later ipvsd, for compatibility tests in test/scenario/cluster.
 const version = 9
 
 const laterFields = "fields of a later version"

@@ -5,7 +5,7 @@ package override
 import "bytes"
 
 // later is a record of a future version, for the compatibility tests in
-// test/scenario.
+// test/scenario/cluster.
 const later = `{"wish":"pause","real":"192.0.2.9:80","until":"noon"}`
 
 func extendFile(text []byte) []byte {
