@@ -23,7 +23,8 @@
 //   - status_report.go: what `ipvsd realserver status` checks and prints (cmd/ipvsd/realserver.go: its exit status);
 //     listening_sockets.go: which programs serve the VIP
 //   - diagnosis.go: judges what the node does with a VIP, however it was set up. Its parts are arp.go, tunnel.go,
-//     misplaced_addresses.go, local_director.go and return_path.go; route_lookup.go and firewall_rules.go ask the kernel;
+//     misplaced_addresses.go, local_director.go and return_path.go; route_lookup.go and firewall_rules.go judge
+//     the routes and rules that machine.go gets from the kernel;
 //     redirect_rules.go: which rules can't replace a lost VIP; other_holders.go: who else answers for a VIP
 //   - read_and_change_kernel.go: reads the machine's addresses and routes, and makes the changes; present_state.go
 package realserver

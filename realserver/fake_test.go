@@ -22,8 +22,9 @@ import (
 
 // fakeKernel obeys the rules of contract: what it refuses, Linux refuses.
 type fakeKernel struct {
-	mu     sync.Mutex
-	state  State
+	mu    sync.Mutex
+	state State
+	*fakeMachine
 	failAt int // the step that fails, counted from 1; 0 none
 	steps  int
 }
@@ -33,6 +34,9 @@ var errInjected = errors.New("injected failure")
 // newFake is a host with lo and eth0, all sysctls at their defaults.
 func newFake() *fakeKernel {
 	f := &fakeKernel{state: State{Links: map[string]Link{"lo": {Up: true, Loopback: true}}, Sysctls: map[host.Sysctl]string{}}}
+	f.fakeMachine = &fakeMachine{}
+	f.state.machine = f.fakeMachine
+	f.state.linkNames = map[int]string{loIndex: "lo", eth0Index: "eth0", dummyIndex: "dummy0"}
 	for _, link := range []string{"all", "default", "lo"} {
 		f.addConf(link)
 	}
@@ -46,7 +50,7 @@ func (f *fakeKernel) withEthernet() *fakeKernel {
 	f.addConf("eth0")
 	f.state.Addrs = append(f.state.Addrs,
 		Addr{Prefix: netip.MustParsePrefix("192.168.0.101/24"), Link: "eth0", Label: "eth0"})
-	f.state.Routes = []Route{{Gateway: netip.MustParseAddr("192.168.0.1"), Link: "eth0"}}
+	f.addRoutes(route("192.168.0.0/24", "", eth0Index), route("0.0.0.0/0", "192.168.0.1", eth0Index))
 	return f
 }
 
@@ -191,7 +195,7 @@ func contract(t *testing.T, k Kernel) {
 		}
 	}
 	sorted := cmpopts.SortSlices(func(a, b Addr) bool { return fmt.Sprint(a) < fmt.Sprint(b) })
-	if diff := cmp.Diff(before, read(), sorted, cmp.AllowUnexported(State{}, Link{}),
+	if diff := cmp.Diff(before, read(), sorted, cmp.AllowUnexported(State{}, Link{}, fakeMachine{}),
 		cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }),
 		cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("not as before (-want +got):\n%s", diff)

@@ -2,14 +2,10 @@ package realserver
 
 import (
 	"cmp"
-	"context"
 	"net/netip"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 // effect is what a firewall rule does for an address.
@@ -52,10 +48,8 @@ func (r ruleset) whyNoRule() string {
 
 // readFirewall asks the programs that are installed. Those for a back end that the kernel lacks fail.
 func (s State) readFirewall() (r ruleset) {
-	if !s.isLive {
-		return r
-	}
-	if os.Geteuid() != 0 {
+	m := s.ask()
+	if m.lacksRoot() {
 		return ruleset{unread: "run this command as root to check the firewall's rules"}
 	}
 	commands := []string{
@@ -63,11 +57,11 @@ func (s State) readFirewall() (r ruleset) {
 		"arptables-nft-save", "nft --stateless list ruleset",
 	}
 	for _, command := range commands {
-		r.read(command)
+		r.read(m, command)
 	}
 	// Without this condition, the listing would create the table.
-	if tables, _ := os.ReadFile("/proc/thread-self/net/arp_tables_names"); len(tables) > 0 {
-		if !r.read("arptables-legacy -L -n") && !r.read("arptables -L -n") {
+	if m.hasLegacyARPTables() {
+		if !r.read(m, "arptables-legacy -L -n") && !r.read(m, "arptables -L -n") {
 			r.unread = cmp.Or(r.unread, "install arptables to check the firewall's rules")
 		}
 	}
@@ -75,17 +69,11 @@ func (s State) readFirewall() (r ruleset) {
 }
 
 // read adds the rules that a command lists, and reports whether it succeeded.
-func (r *ruleset) read(command string) bool {
-	words := strings.Fields(command)
-	program, err := exec.LookPath(words[0])
-	if err != nil {
-		program = "/sbin/" + words[0] // PATH often doesn't contain /sbin
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, program, words[1:]...).Output()
-	r.parse(strings.TrimSuffix(words[0], "-save"), string(out))
-	return err == nil
+func (r *ruleset) read(m machine, command string) bool {
+	listing, ok := m.output(command)
+	program, _, _ := strings.Cut(command, " ")
+	r.parse(strings.TrimSuffix(program, "-save"), listing)
+	return ok
 }
 
 // parse adds the rules in a listing of iptables, arptables or nft.

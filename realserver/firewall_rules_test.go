@@ -83,3 +83,41 @@ func TestNeighborDiscoveryRules(t *testing.T) {
 		}
 	}
 }
+
+func TestReadFirewall(t *testing.T) {
+	const arp, redirect = "-j DROP -d 192.0.2.1", "-A PREROUTING -d 192.0.2.1/32 -j REDIRECT"
+	const nft = "ip daddr 192.0.2.1 redirect"
+	const anyAddress = "-A PREROUTING -p tcp -m tcp --dport 80 -j REDIRECT"
+	for _, c := range []struct {
+		name             string
+		machine          fakeMachine
+		command, listing string
+		want, wantUnread string
+	}{
+		{name: "no programs"},
+		{name: "iptables", command: "iptables-legacy-save", listing: redirect, want: "iptables-legacy: " + redirect},
+		{name: "another IP version", command: "ip6tables-nft-save", listing: anyAddress},
+		{name: "nft", command: "nft --stateless list ruleset", listing: nft, want: "nft: " + nft},
+		{
+			name: "not root", machine: fakeMachine{isUser: true}, command: "iptables-save", listing: redirect,
+			wantUnread: "run this command as root to check the firewall's rules",
+		},
+		{name: "the listing would create the ARP table", command: "arptables-legacy -L -n", listing: arp},
+		{
+			name: "arptables-legacy", machine: fakeMachine{hasARPTables: true}, command: "arptables-legacy -L -n", listing: arp,
+			want: "arptables-legacy: " + arp,
+		},
+		{name: "arptables", machine: fakeMachine{hasARPTables: true}, command: "arptables -L -n", listing: arp, want: "arptables: " + arp},
+		{name: "no arptables", machine: fakeMachine{hasARPTables: true}, wantUnread: "install arptables to check the firewall's rules"},
+	} {
+		c.machine.listings = map[string]string{c.command: c.listing}
+		r := State{machine: &c.machine}.readFirewall()
+		vip := netip.MustParseAddr("192.0.2.1")
+		if got := r.find(redirectsPackets, vip) + r.find(dropsARPQuestions, vip); got != c.want {
+			t.Errorf("%s: rule %q, want %q", c.name, got, c.want)
+		}
+		if r.unread != c.wantUnread {
+			t.Errorf("%s: unread %q, want %q", c.name, r.unread, c.wantUnread)
+		}
+	}
+}

@@ -20,7 +20,7 @@ type State struct {
 	Balance []LocalService // virtual services of this node's own IPVS
 	Held    []Addr         // addresses that a director on this node added
 
-	isLive        bool           // it is that of the running kernel, which can be asked for more
+	machine       machine        // nil if another program has built the state
 	linkNames     map[int]string // by index
 	hostScoped    []Addr         // the addresses with scope host
 	balancesMarks bool           // IPVS has a virtual service for a firewall mark

@@ -7,8 +7,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // routeQuery is a question as `ip route get` asks it. It sends no packet.
@@ -26,34 +24,24 @@ func distantClient(ipv6 bool) netip.Addr {
 	return netip.MustParseAddr("1.0.0.0")
 }
 
-// matches returns the route that the kernel chooses. The kernel reports the lack of one as an error.
-func (q routeQuery) matches() []netlink.Route {
-	routes, _ := netlink.RouteGetWithOptions(q.to.AsSlice(), &netlink.RouteGetOptions{SrcAddr: q.from.AsSlice(), Mark: q.mark, FIBMatch: true})
-	return routes
-}
-
 // nextHops returns where such a packet goes.
 func (s State) nextHops(q routeQuery) []Route {
-	if !s.isLive {
+	if s.machine == nil { // another program has built the state, which has only default routes
 		return filter(s.Routes, func(r Route) bool { return r.IPv6 == q.to.Is6() })
 	}
-	return s.hopsOf(q.matches())
+	return s.hopsOf(s.machine.routeGet(q))
 }
 
 // hasLocalRoute reports whether the operator has made an address local by `ip route add local`.
 func (s State) hasLocalRoute(addr netip.Addr) bool {
-	return s.isLive && slices.ContainsFunc(routeQuery{to: addr}.matches(), func(r netlink.Route) bool {
+	return slices.ContainsFunc(s.ask().routeGet(routeQuery{to: addr}), func(r netlink.Route) bool {
 		return r.Type == unix.RTN_LOCAL && r.Protocol != unix.RTPROT_KERNEL && r.Priority != standInMetric
 	})
 }
 
 // routingMarks returns the firewall marks for which `ip rule` has a rule.
 func (s State) routingMarks(ipv6 bool) (marks []uint32) {
-	if !s.isLive {
-		return nil
-	}
-	rules, _ := host.Dump(func() ([]netlink.Rule, error) { return netlink.RuleList(netlinkFamily(ipv6)) }) // a kernel may lack rules
-	for _, r := range rules {
+	for _, r := range s.ask().ruleList(netlinkFamily(ipv6)) {
 		if r.Mark != 0 {
 			marks = with(marks, r.Mark)
 		}
@@ -63,10 +51,7 @@ func (s State) routingMarks(ipv6 bool) (marks []uint32) {
 
 // gateways returns the next hops of the routes with a gateway in the main table, except for the default routes.
 func (s State) gateways(ipv6 bool) []Route {
-	if !s.isLive {
-		return nil
-	}
-	routes, _ := host.Dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlinkFamily(ipv6)) }) // Read has succeeded with it
+	routes := s.ask().routeList(netlinkFamily(ipv6))
 	routes = filter(routes, func(r netlink.Route) bool { return r.Dst != nil && !r.Dst.IP.IsUnspecified() })
 	return filter(s.hopsOf(routes), func(r Route) bool { return r.Gateway.IsValid() })
 }

@@ -426,7 +426,7 @@ func TestBadRecord(t *testing.T) {
 func TestCheck(t *testing.T) {
 	k := newFake().withEthernet()
 	k.state.Addrs = append(k.state.Addrs, Addr{Prefix: netip.MustParsePrefix("192.168.0.105/32"), Link: "eth0", Label: "eth0"})
-	k.state.Routes = append(k.state.Routes, Route{IPv6: true, Link: "eth0"})
+	k.addRoutes(route("::/0", "", eth0Index))
 	k.state.Proxies = []Proxy{{netip.MustParseAddr("fd00::105"), "eth0"}}
 	have, _ := k.Read()
 	sockets := []Socket{
