@@ -213,11 +213,12 @@ func TestContractFake(t *testing.T) { contract(t, newFake()) }
 // TestContractLinux runs on this machine's kernel, in a namespace of its own.
 func TestContractLinux(t *testing.T) {
 	runtime.LockOSThread() // not unlocked: the thread ends with its namespace
+	skip := t.Skipf
+	if os.Getenv("REQUIRE_KERNEL") != "" {
+		skip = t.Fatalf
+	}
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		if os.Getenv("REQUIRE_KERNEL") == "1" {
-			t.Fatalf("new network namespace: %v", err)
-		}
-		t.Skipf("new network namespace: %v (needs root)", err)
+		skip("new network namespace: %v (needs root)", err)
 	}
 	link, err := netlink.LinkByName("lo")
 	if err != nil {
@@ -227,7 +228,7 @@ func TestContractLinux(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat("/proc/thread-self/net/if_inet6"); err != nil {
-		t.Skipf("this kernel has no IPv6: %v", err)
+		skip("this kernel has no IPv6: %v", err)
 	}
 	contract(t, Linux{})
 }
