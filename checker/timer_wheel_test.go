@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // TestWheel compares the wheel with a plain list.
 func TestWheel(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		var w wheel
 		model := map[*entry]int64{}

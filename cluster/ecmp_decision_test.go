@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // TestSharedDecision has the cases of sharedView.decide.
@@ -148,7 +150,7 @@ func (s *sharedSimulation) holders() (n int) {
 // one, whatever the network does with the reports.
 func TestLastHolderStays(t *testing.T) {
 	withdrawals, alone := 0, 0
-	for seed := range uint64(300) {
+	for seed := range seed.Series(300) {
 		s := &sharedSimulation{random: rand.New(rand.NewPCG(seed, 1)), delays: map[[2]int]time.Duration{}}
 		for range 1 + seed%3 {
 			d := newSharedAddresses([]SharedGroup{{Name: "edge"}})

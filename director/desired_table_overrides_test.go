@@ -11,6 +11,7 @@ import (
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // TestDesiredHolds: a hold takes its own real server's traffic and nothing else.
@@ -49,7 +50,7 @@ func TestDesiredHolds(t *testing.T) {
 // held back ever gets a new connection, whatever the kernel holds, and the
 // others' weights are what they were.
 func TestHoldsProperty(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 1))
+	r := rand.New(rand.NewPCG(seed.Or(1), 1))
 	states := []checker.State{checker.Unknown, checker.Up, checker.Down}
 	for range 5000 {
 		cfg := webConfig(r.IntN(2) == 0)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // agingFarm has directors with files and state directories of their own. The files differ in one real server, the subject.
@@ -148,7 +149,7 @@ func asInFile(listed bool) treatment {
 
 // TestCommandsInRandomHistories compares three directors with a model of one: a command applies until the file changes.
 func TestCommandsInRandomHistories(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range seed.Series(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runHistory(t, rand.New(rand.NewPCG(seed, 1))) })
 		})

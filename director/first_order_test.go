@@ -13,6 +13,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func numbered(n int) netip.AddrPort {
@@ -50,7 +51,7 @@ func (b *bench) wantOrder(when string, want ...int) {
 }
 
 func TestEachStartHasTheSameOrder(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range seed.Series(60) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			cfg, want := unsortedFile(oneOf(r, "sh", "dh", "mh")), []int{1, 2, 3, 4}

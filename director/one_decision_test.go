@@ -26,6 +26,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/pool"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 var seeds = flag.Int("seeds", 40, "number of random runs of TestOneDecision")
@@ -94,7 +95,7 @@ func (f *fakeChecks) forgetOthers() {
 // TestOneDecision gives a director random files and facts. The plan must be the steps of the reload, and each
 // output must agree with the kernel on whether a new client is served.
 func TestOneDecision(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	for seed := range seed.Series(*seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 38))

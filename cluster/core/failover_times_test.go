@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // idle is a cluster without faults in which lb1 (or who was first) is active.
@@ -130,8 +132,8 @@ func TestFigures(t *testing.T) {
 			{"failover", func(n *node) { n.step(Failover{ID: 1}) }, 0},
 		} {
 			worst := time.Duration(0)
-			for s := range seeds {
-				w := idle(uint64(s), plan{n: m.n, quorum: m.q, timers: m.t})
+			for s := range seed.Series(seeds) {
+				w := idle(s, plan{n: m.n, quorum: m.q, timers: m.t})
 				n := w.active()
 				w.check.touch(w)
 				f.begin(n)

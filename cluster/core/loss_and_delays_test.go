@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // noticed reports whether the director that decides about a takeover uses the longer times.
@@ -63,7 +65,7 @@ func TestLongerTimesEnd(t *testing.T) {
 // TestFailoverWithLongerTimes keeps the figures in docs/inside/election.md true.
 func TestFailoverWithLongerTimes(t *testing.T) {
 	for _, p := range shippedPlans {
-		for seed := range uint64(10) {
+		for seed := range seed.Series(10) {
 			w := idle(seed, p.plan)
 			w.pinSymptoms(longTimes)
 			w.run(w.now + time.Second)

@@ -88,7 +88,8 @@ func TestJoinSchedules(t *testing.T) {
 	if !fullSize() {
 		runs = 20
 	}
-	for seed := *simFirst; seed < *simFirst+runs; seed++ {
+	first := simFirst()
+	for seed := first; seed < first+runs; seed++ {
 		if failed := joinSchedule(seed); failed != "" {
 			t.Fatalf("seed %d: %s", seed, failed)
 		}

@@ -187,7 +187,7 @@ func TestAbilitySchedules(t *testing.T) {
 	if !fullSize() {
 		runs = 40
 	}
-	first := *simFirst
+	first := simFirst()
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1
 	}

@@ -329,7 +329,7 @@ func lastingPlan(seed uint64) plan {
 }
 
 func runLasting(t *testing.T, planFor func(seed uint64) plan, damages []damage) {
-	first, runs := *simFirst, uint64(max(*simRuns/10, 200))
+	first, runs := simFirst(), uint64(max(*simRuns/10, 200))
 	if !fullSize() {
 		runs = 20
 	}

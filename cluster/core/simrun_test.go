@@ -11,13 +11,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 var (
 	simSeed     = flag.Uint64("sim.seed", 0, "replay the schedule of this seed and print what happens")
 	simRuns     = flag.Int("sim.runs", 0, "how many random schedules; 0: 500, or 4,000 with -sim.full")
 	simFull     = flag.Bool("sim.full", false, "run the whole simulator instead of a sample, as make test-election does")
-	simFirst    = flag.Uint64("sim.first", 1, "the first seed")
+	simFirst    = seed.Flag("sim.first", 1, "the first seed")
 	simSlow     = flag.Duration("sim.slow", time.Hour, "print the schedules in which nobody held a group for longer")
 	simFailures = flag.Int("sim.failures", 10, "stop after so many failed schedules")
 	simTable    = flag.Bool("sim.table", false, "print what the schedules came to by mode")
@@ -128,6 +130,7 @@ func TestSchedules(t *testing.T) {
 			runs = 500
 		}
 	}
+	first := simFirst()
 	start := time.Now()
 	var (
 		mu     sync.Mutex
@@ -145,7 +148,7 @@ func TestSchedules(t *testing.T) {
 				if i >= uint64(runs) {
 					return
 				}
-				seed := *simFirst + i
+				seed := first + i
 				w := newWorld(seed, planOf(seed))
 				msg := w.schedule()
 				mu.Lock()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // These phrases deliver the Readiness of a director, as in "lb2 ready:AA 2". The number says how many of two witnesses answer it.
@@ -119,7 +121,7 @@ func TestFailedTrackBesideLostWitness(t *testing.T) {
 
 func TestReadinessKeepsLevels(t *testing.T) {
 	const room = 1280 - 100 // the least MTU of IPv6, without the rest of the frame
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(seed.Or(1), 2))
 	for range 100 {
 		var want, names Ability
 		for range rng.IntN(maxLevels / 2) {

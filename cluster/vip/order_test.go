@@ -8,12 +8,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // TestOwnAddressStaysPrimary removes and adds addresses in a random order. The keeper never removes an own address, and
 // each time it ends with the own address ahead of all VIPs.
 func TestOwnAddressStaysPrimary(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range seed.Series(50) {
 		synctest.Test(t, func(t *testing.T) {
 			random, k := rand.New(rand.NewPCG(seed, 1)), newFake(eth(1, "eth0"))
 			r := newRig(t, k)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func want(addr, name string) Want {
@@ -180,7 +182,7 @@ func TestRenewals(t *testing.T) {
 // what is wanted is there afterwards, the host's own is untouched, and a second
 // plan is empty.
 func TestPlanConverges(t *testing.T) {
-	for seed := range uint64(2000) {
+	for seed := range seed.Series(2000) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		k := newFake(eth(1, "eth0"), eth(2, "eth1"))
 		name := func() string { return fmt.Sprintf("eth%d", r.IntN(2)) }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // samples has a file of each format, with a place for further text in a comment and in a line that is wrong.
@@ -25,7 +26,7 @@ func TestImportEncodings(t *testing.T) {
 	for format, sample := range samples {
 		clean := fmt.Sprintf(sample, "")
 		want := fmt.Sprint(importing(t, map[string]string{"x": clean}, "--from", format, "x"))
-		for seed := range uint64(20) {
+		for seed := range seed.Series(20) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			text := strings.Map(func(c rune) rune {
 				if c == ' ' {

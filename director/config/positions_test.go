@@ -8,6 +8,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // places flattens an index: "virtual[0].real[1].weight" → line.
@@ -265,7 +267,7 @@ func (d *document) pairs(path string) {
 // TestIndexGenerated compares the index of generated files with where their
 // keys were written.
 func TestIndexGenerated(t *testing.T) {
-	for seed := range uint64(2000) {
+	for seed := range seed.Series(2000) {
 		d := &document{rand: rand.New(rand.NewPCG(seed, 0)), line: 1, lines: map[string]int{}}
 		d.pairs("")
 		for i := range d.number(0, 3) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // TestEveryTextKeyIsJudged fails for a new key that takes text, until somebody has decided
@@ -178,11 +180,10 @@ func (s speller) file() string {
 // TestNoTextBringsPrivileges: whatever passes the guard, also in a row, loads with no
 // more than the first file granted, and with the director's own settings.
 func TestNoTextBringsPrivileges(t *testing.T) {
-	for name, value := range map[string]string{"rapid.seed": "27", "rapid.checks": "2000"} {
-		if f := flag.Lookup(name); f.Value.String() == f.DefValue {
-			_ = f.Value.Set(value)
-			t.Cleanup(func() { _ = f.Value.Set(f.DefValue) })
-		}
+	seed.Rapid(27)
+	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
+		_ = f.Value.Set("2000")
+		t.Cleanup(func() { _ = f.Value.Set(f.DefValue) })
 	}
 	first, _, err := Parse("/etc/ipvsd/ipvsd.toml", []byte(presentFile))
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 const someKey = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA=\n"
@@ -215,7 +217,7 @@ func TestSpellingAndEncoding(t *testing.T) {
 	same := 0
 	for n, text := range validFiles(t) {
 		want, text := meaning(t, []byte(text)), strings.ReplaceAll(text, "\r\n", "\n")
-		for seed := range uint64(12) {
+		for seed := range seed.Series(12) {
 			random, causes := rand.New(rand.NewPCG(seed, uint64(n))), ""
 			lines := strings.Split(text, "\n")
 			for i := range lines {

@@ -22,6 +22,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // words describes an answer: addresses with weight and tier where they aren't 1.
@@ -156,7 +157,7 @@ func TestSpellings(t *testing.T) {
 		"list.json": "[\n {\"targets\": [\"10.0.0.1:80\"],\n  \"labels\": {\"weight\": 3, \"tier\": \"2\"}}\n]\n",
 		"list.yml":  "# web\n- targets:\n  - 10.0.0.1:80\n  labels:\n    weight: 3\n    tier: \"2\"\n",
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(seed.Or(1), 2))
 	for range 200 {
 		for _, name := range []string{"list.json", "list.yml"} {
 			text := lists[name]

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // mustIpvsadm runs the real ipvsadm with the words of one line.
@@ -98,7 +99,7 @@ func randomReal(r *rand.Rand, k table.ServiceKey) table.Real {
 // Do and once by the printed steps in the hands of the real ipvsadm.
 func TestPrintedStepsMeanTheSame(t *testing.T) {
 	tbl := mustOpen(t)
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(seed.Or(1), 2))
 	ctx := context.Background()
 	for range 12 {
 		a, b := randomState(r), randomState(r)

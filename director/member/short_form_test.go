@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // randomForms returns a random file in the long form of earlier releases, and in the short form with names.
@@ -70,7 +71,7 @@ func suffixOf(one string, all []string) string {
 // TestShortFormMeansTheSame: the directors of a cluster can get the short form one by one. The fingerprint
 // covers all that the kernel's table and the checks are made of.
 func TestShortFormMeansTheSame(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range seed.Series(150) {
 		long, short := randomForms(rand.New(rand.NewPCG(seed, 0)))
 		before, _, err1 := config.Parse("long", []byte(long))
 		after, _, err2 := config.Parse("short", []byte(short))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func TestLimitKeepsWhatCancels(t *testing.T) {
@@ -286,7 +287,7 @@ func (f *agingFarm) step() {
 
 func TestLimitChangesNoServer(t *testing.T) {
 	for directors := 1; directors <= 2; directors++ {
-		for seed := range uint64(3) {
+		for seed := range seed.Series(3) {
 			t.Run(fmt.Sprintf("%d directors, seed %d", directors, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					f := newAgingFarm(t, seed, directors)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 var (
@@ -92,7 +93,7 @@ func someRecords(r *rand.Rand, n int) []Override {
 // TestMergeInAnyOrder tells three directors the same in three orders, in parts
 // and repeatedly: they end with the same.
 func TestMergeInAnyOrder(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(seed.Or(1), 2))
 	for round := range 500 {
 		records := someRecords(r, 12)
 		// The end of a drain is only ever told by who knows the drain.
@@ -120,7 +121,7 @@ func TestMergeInAnyOrder(t *testing.T) {
 // TestNews brings two books together as directors do: one takes the other's
 // records and gives what the other lacks.
 func TestNews(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 4))
+	r := rand.New(rand.NewPCG(seed.Or(3), 4))
 	for range 500 {
 		a, _ := Set{}.Merge(someRecords(r, r.IntN(10)))
 		b, _ := Set{}.Merge(someRecords(r, r.IntN(10)))

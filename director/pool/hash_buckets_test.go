@@ -11,6 +11,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func kernelWeights(scheduler string, servers []pool.Server) (list []uint32) {
@@ -51,6 +52,7 @@ func TestHashWeights(t *testing.T) {
 // TestEveryServerGetsBuckets fills the table as sh does. Up to 256 real servers each get
 // a bucket, and up to 8 get their share.
 func TestEveryServerGetsBuckets(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		most := rapid.SampledFrom([]int{8, 256}).Draw(t, "most")
 		heaviest := rapid.SampledFrom([]uint32{10, 200, 65535}).Draw(t, "heaviest")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func genRules() *rapid.Generator[pool.Rules] {
@@ -73,6 +74,7 @@ func change(t *rapid.T, servers []pool.Server) []pool.Server {
 
 // TestCourses takes random pools through random times.
 func TestCourses(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		rules, servers := genRules().Draw(t, "rules"), genServers().Draw(t, "servers")
 		now := time.Unix(1e9, 0)
@@ -166,6 +168,7 @@ func settle(t *rapid.T, rules pool.Rules, servers []pool.Server, memory pool.His
 // TestMassFailureTakesNobodyOut lets more of a good pool fail at once than
 // fail_open allows: nobody loses weight.
 func TestMassFailureTakesNobodyOut(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		rules := genRules().Draw(t, "rules")
 		rules.FailOpen = pool.FailOpen{Percent: rapid.IntRange(1, 99).Draw(t, "percent"), Within: 20 * sec, Hold: 60 * sec}
@@ -205,6 +208,7 @@ func TestMassFailureTakesNobodyOut(t *testing.T) {
 // TestSlowStartRises lets a server come up: its weight only grows, by at least
 // something and never above its own.
 func TestSlowStartRises(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		rules := pool.Rules{FineWeights: rapid.Bool().Draw(t, "fine")}
 		rules.SlowStart = time.Duration(rapid.Int64Range(int64(sec), int64(time.Hour)).Draw(t, "slow_start"))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 var mhKey = table.ByAddr(table.TCP, netip.MustParseAddrPort("192.0.2.10:80"))
@@ -47,6 +48,7 @@ func genHashed(scheduler string) *rapid.Generator[table.State] {
 // restarts of the director. The kernel's hash table must always become the one that
 // a fresh start leads to, while at least one real server serves.
 func TestHashTable(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		k := ipvstest.New()
 		known := table.State{}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func every(table.ServiceKey) bool { return true }
@@ -26,6 +27,7 @@ func holding(t *rapid.T, st table.State) *ipvstest.Fake {
 }
 
 func TestPlanLeadsThere(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := genState().Draw(t, "a"), genState().Draw(t, "b")
 		k := holding(t, a)
@@ -40,6 +42,7 @@ func TestPlanLeadsThere(t *testing.T) {
 }
 
 func TestPlanOfNothing(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		b := genState().Draw(t, "b")
 		if steps := table.Plan(b, b, every); len(steps) > 0 {
@@ -63,6 +66,7 @@ func starved(before, now, after table.State) (table.ServiceKey, bool) {
 }
 
 func TestPlanKeepsTrafficFlowing(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := genState().Draw(t, "a"), genState().Draw(t, "b")
 		k := holding(t, a)
@@ -95,6 +99,7 @@ func checkQuiet(t *rapid.T, a table.State, before []table.Step, deleted table.St
 }
 
 func TestPlanLeavesForeignServicesAlone(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := genState().Draw(t, "a"), genState().Draw(t, "b")
 		mine := map[table.ServiceKey]bool{}
@@ -119,6 +124,7 @@ func TestPlanLeavesForeignServicesAlone(t *testing.T) {
 // TestFailureAtEveryStep fails step k for every k, then plans again on what
 // the kernel really holds, as the director does.
 func TestFailureAtEveryStep(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := genState().Draw(t, "a"), genState().Draw(t, "b")
 		steps := table.Plan(holding(t, a).State(), b, every)
@@ -153,6 +159,7 @@ func TestFailureAtEveryStep(t *testing.T) {
 }
 
 func TestStepsAreValidAndReadBack(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := genState().Draw(t, "a"), genState().Draw(t, "b")
 		for _, s := range table.Plan(a, b, every) {
@@ -177,6 +184,7 @@ func TestStepsAreValidAndReadBack(t *testing.T) {
 }
 
 func TestDriftOfNothing(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a := genState().Draw(t, "a")
 		if ds := table.Drift(a, holding(t, a).State()); len(ds) > 0 {
@@ -188,6 +196,7 @@ func TestDriftOfNothing(t *testing.T) {
 // TestDriftMeansPlan: where there is drift there is something to do, and the
 // other way round, foreign services apart.
 func TestDriftMeansPlan(t *testing.T) {
+	seed.Rapid(1)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := genState().Draw(t, "a"), genState().Draw(t, "b")
 		if ds, steps := table.Drift(a, b), table.Plan(b, a, none); (len(ds) > 0) != (len(steps) > 0) {

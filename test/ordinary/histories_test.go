@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 var histories = flag.Int("histories", 200, "the number of seeded histories")
@@ -52,15 +53,17 @@ func historyCells() (cells []cell) {
 	add(three, "of-replacement", history{[]string{"replace-director"}, "standby-dies"}, true)
 
 	farms := []setup{setupNamed("dr"), three, proxy, setupNamed("preempt")}
-	for seed := range *histories {
-		s := farms[seed%len(farms)]
-		add(s, fmt.Sprint(seed), randomHistory(s, seed), seed < len(farms))
+	first := seed.Or(0)
+	for i := range uint64(*histories) {
+		n := first + i
+		s := farms[n%uint64(len(farms))]
+		add(s, fmt.Sprint(n), randomHistory(s, n), i < uint64(len(farms)))
 	}
 	return cells
 }
 
-func randomHistory(s setup, seed int) (h history) {
-	random := rand.New(rand.NewPCG(uint64(seed), 0))
+func randomHistory(s setup, seed uint64) (h history) {
+	random := rand.New(rand.NewPCG(seed, 0))
 	for range 2 + random.IntN(3) {
 		h.past = append(h.past, randomChore(s, random))
 	}

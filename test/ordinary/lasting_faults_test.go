@@ -1,7 +1,6 @@
 package ordinary
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,9 +9,10 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
-var pastSeed = flag.Uint64("past", 0, "another number gives the lasting faults other chores as their past")
+var pastSeed = seed.Flag("past", 0, "another number gives the lasting faults other chores as their past")
 
 // fault is a defect of one director that stays until it is repaired.
 type fault struct {
@@ -151,7 +151,7 @@ type lastingHistory struct {
 }
 
 func (h lastingHistory) run(t *testing.T, s setup) {
-	past := randomChore(s, rand.New(rand.NewPCG(uint64(h.seed), *pastSeed)))
+	past := randomChore(s, rand.New(rand.NewPCG(uint64(h.seed), pastSeed())))
 	t.Log("past:", past)
 	f := newFarm(t, s, prepareHistory)
 	f.startWithPast(past)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // pool is what may stand where something else should.
@@ -21,7 +22,7 @@ var pool = []string{
 // TestMutated changes words of realistic files at random, drops and doubles
 // lines. What comes of it is valid all the same.
 func TestMutated(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(1, 2))
+	rnd := rand.New(rand.NewPCG(seed.Or(1), 2))
 	var files [][]string
 	for _, name := range golden(t) {
 		data, err := os.ReadFile(name)

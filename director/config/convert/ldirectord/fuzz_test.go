@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord/ldirectordtest"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // FuzzConvert: nothing panics, every output is valid, no secret is in it, and
@@ -43,7 +44,7 @@ func FuzzConvert(f *testing.F) {
 // every virtual service that was read is in the output, or a note says why not.
 func TestGenerated(t *testing.T) {
 	for n := range uint64(400) {
-		data := generated(rand.New(rand.NewPCG(7, n)), float64(n%4)/25)
+		data := generated(rand.New(rand.NewPCG(seed.Or(7), n)), float64(n%4)/25)
 		r := imported(t, string(data), testOptions())
 		p := parse(convert.File{Name: "x", Data: data}, testOptions(), false)
 		if got := len(r.Doc.Arrays("virtual")); got != len(p.virtuals) {
@@ -62,7 +63,7 @@ func TestFarm(t *testing.T) {
 		data := ldirectordtest.Farm{
 			VIPs: []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}, Mark: 10,
 			Reals: []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, Sorry: "10.0.0.9", Command: "/bin/true",
-		}.File(rand.New(rand.NewPCG(3, n)))
+		}.File(rand.New(rand.NewPCG(seed.Or(3), n)))
 		if note, ok := Accepts(convert.File{Name: "x", Data: data}, testOptions()); !ok {
 			t.Fatalf("file %d: %s\n%s", n, note, data)
 		}

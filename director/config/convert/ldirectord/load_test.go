@@ -14,6 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func loadText(text string) (*config.Config, []config.Warning, error) {
@@ -199,7 +200,7 @@ func TestIsFile(t *testing.T) {
 func TestLoadGenerated(t *testing.T) {
 	started := 0
 	for n := range uint64(400) {
-		data := generated(rand.New(rand.NewPCG(9, n)), float64(n%4)/50)
+		data := generated(rand.New(rand.NewPCG(seed.Or(9), n)), float64(n%4)/50)
 		cfg, messages, err := Loader{OtherMachine: true, lookups: new(testOptions())}.LoadText("x.cf", data)
 		if _, accepts := Accepts(convert.File{Name: "x", Data: data}, testOptions()); (cfg == nil) != (err != nil) || !accepts && err == nil {
 			t.Fatalf("file %d: ldirectord accepts it: %t; %v\n%s", n, accepts, err, data)

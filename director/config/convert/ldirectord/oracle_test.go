@@ -20,12 +20,13 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // TestOracle compares what is accepted with the real ldirectord, for generated
 // files. It takes a third of a second for each and needs Debian's package, so it
 // has a tag of its own: go test -tags oracle -run TestOracle. LDIRECTORD_FILES
-// says how many files, LDIRECTORD_SEED which.
+// says how many files, SEED or LDIRECTORD_SEED which.
 func TestOracle(t *testing.T) {
 	count, err := strconv.Atoi(cmp.Or(os.Getenv("LDIRECTORD_FILES"), "200"))
 	if err != nil {
@@ -35,9 +36,11 @@ func TestOracle(t *testing.T) {
 		port, err := net.LookupPort(cmp.Or(protocol, "ip"), name)
 		return uint16(port), err == nil
 	}}
-	seed := uint64(time.Now().UnixNano())
+	seed := seed.Or(uint64(time.Now().UnixNano()))
 	if s := os.Getenv("LDIRECTORD_SEED"); s != "" {
-		seed, _ = strconv.ParseUint(s, 10, 64)
+		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
+			t.Fatalf("LDIRECTORD_SEED: %v", err)
+		}
 	}
 	t.Logf("seed %d", seed)
 	dir := t.TempDir()

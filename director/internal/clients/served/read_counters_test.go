@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // countingKernel has one real server in each virtual service.
@@ -34,7 +35,7 @@ func (k countingKernel) Read(_ context.Context, only ...table.ServiceKey) (table
 // One judge reads all counters in each round, and the other only those that it wants.
 func TestRestingServicesChangeNoVerdict(t *testing.T) {
 	partial, failures := 0, 0
-	for seed := range uint64(25) {
+	for seed := range seed.Series(25) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		kernel := countingKernel{counters: map[table.Pair]table.Counters{}}
 		var services []Service

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func TestStoreIsLikeAMap(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 1))
+	r := rand.New(rand.NewPCG(seed.Or(1), 1))
 	s, model := newStore(), map[uint64]entry{}
 	for step := range uint32(100_000) {
 		hash := r.Uint64N(12_000) * 0x9e3779b97f4a7c15

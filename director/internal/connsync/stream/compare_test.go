@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/internal/connsync/compare"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // noticeTime is how long a loss that nothing reports may go unnoticed: three samples.
@@ -27,7 +28,7 @@ func (d *director) lose(n int) {
 
 // TestSilentLosses: whatever is lost without a word is noticed within three samples, and repaired when the fault is over.
 func TestSilentLosses(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range seed.Series(30) {
 		inCluster(t, 2, func(t *testing.T, c cluster) {
 			r, active, standby := rand.New(rand.NewPCG(seed, 1)), c[0], c[1]
 			for step := range 8 {

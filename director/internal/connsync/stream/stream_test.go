@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/internal/connsync/compare"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // director has a kernel whose records are lines, and whose table is their set.
@@ -228,7 +229,7 @@ func (c cluster) move(from, to *director) {
 
 // TestCompleteIsAFact: whatever was lost, a director that is called complete has all connections.
 func TestCompleteIsAFact(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range seed.Series(30) {
 		inCluster(t, 3, func(t *testing.T, c cluster) {
 			r, active := rand.New(rand.NewPCG(seed, 0)), c[0]
 			for step := range 120 {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 // changingList is the kernel's table. Entries with odd numbers come and go.
@@ -59,7 +61,7 @@ func (f *listFile) Read(b []byte) (int, error) {
 }
 
 func TestWhole(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range seed.Series(40) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			lasting, churn := r.IntN(1500), int(seed%4)*10
