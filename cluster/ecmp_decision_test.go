@@ -161,7 +161,7 @@ func TestLastHolderStays(t *testing.T) {
 		for before := s.holders(); s.now < 5*time.Minute; {
 			s.step()
 			now := s.holders()
-			if now == 0 {
+			if now == 0 && before > 0 { // if all checks fail in the first step, there is no holder yet
 				t.Fatalf("seed %d: no director has the VIPs after %v:\n%s", seed, s.now, strings.Join(s.log, "\n"))
 			}
 			withdrawals += max(before-now, 0)
