@@ -33,6 +33,8 @@ check: lint
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
 NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/internal/round/decide ./director/pool ./docs) $(IN_THE_LAB)
 # With several CPUs, the race detector crashes when two timers of synctest fire at once (golang/go#78156).
+# Some unit tests need namespaces. With REQUIRE_KERNEL, they fail instead of being skipped.
+test-race: export REQUIRE_KERNEL ?= $(if $(filter 0,$(shell id -u)),1)
 test-race: deps-programs
 	@hash promtool # its tests are skipped without it
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -run . -race -cpu 1 -p 3 $(call except,$(PROGRAM) ./test/demo,$(NO_RACE))
@@ -43,7 +45,7 @@ SUITES := $(addprefix ./test/scenario/,$(SUBJECTS)) ./test/ordinary ./test/packa
 # The packages that no other part runs in full length, and the importer beside ldirectord's own parser.
 test-units: deps-programs test-demo
 	$(GOTEST) -run . $(SHORTENED) $(call except,./...,$(PROGRAM) $(SUITES))
-	LDIRECTORD_FILES=15 LDIRECTORD_SEED=1 $(GOTEST) -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
+	LDIRECTORD_FILES=15 SEED=$${SEED:-1} $(GOTEST) -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
 	$(TOOK)
 
 # ipvsd demo as a user starts it, also with a planted fault.
