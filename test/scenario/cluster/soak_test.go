@@ -21,7 +21,7 @@ import (
 var (
 	soakMinutes   = flag.Int("soak.minutes", 3, "TestSoak: how long it runs, by the lab's clock")
 	soakDirectors = flag.Int("soak.directors", 3, "TestSoak: 3 with a majority, or 2 with a witness")
-	soakSeed      = flag.Uint64("soak.seed", seed.Or(1), "TestSoak: seed of the first round; each round adds one")
+	soakSeed      = seed.Flag("soak.seed", 1, "TestSoak: seed of the first round; each round adds one")
 )
 
 // What TestSoak demands as long as a majority of the directors and one real server are healthy.
@@ -214,7 +214,7 @@ func (s *soak) file(l *farm.Director) string {
 func TestSoak(t *testing.T) {
 	s := newSoak(t)
 	end := time.Now().Add(time.Duration(*soakMinutes) * time.Minute)
-	for seed := *soakSeed; time.Now().Before(end); seed++ {
+	for seed := soakSeed(); time.Now().Before(end); seed++ {
 		s.history = nil
 		s.round(seed)
 		if t.Failed() {

@@ -22,14 +22,14 @@ import (
 
 var (
 	nodeCount = flag.Uint64("nodes.count", 16, "random real servers of TestNodeProperty")
-	nodeSeed  = flag.Uint64("nodes.seed", seed.Or(1), "seed of the first of them")
+	nodeSeed  = seed.Flag("nodes.seed", 1, "seed of the first of them")
 )
 
 // TestNodeProperty compares `ipvsd realserver status` with what the kernel does on random real servers.
 func TestNodeProperty(t *testing.T) {
 	lab.New(t).Bare("loader").Run("modprobe", "-a", "ipip", "ip6_tunnel", "ip_gre", "ip6_gre")
 	counts := make(map[string]int)
-	for seed := *nodeSeed; seed < *nodeSeed+*nodeCount; seed++ {
+	for seed := nodeSeed(); seed < nodeSeed()+*nodeCount; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { counts[newNodeTrial(t, randomNode(seed)).judge()]++ })
 	}
 	t.Logf("nodes: %v", counts)

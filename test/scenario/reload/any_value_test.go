@@ -21,7 +21,7 @@ import (
 
 var (
 	valueRounds = flag.Int("values.rounds", 12, "TestAnyValue: how many files it loads")
-	valueSeed   = flag.Uint64("values.seed", seed.Or(1), "TestAnyValue: chooses the values and what they become")
+	valueSeed   = seed.Flag("values.seed", 1, "TestAnyValue: chooses the values and what they become")
 )
 
 // anyFile is the file of both directors, except for what each has of its own.
@@ -211,7 +211,7 @@ func TestAnyValue(t *testing.T) {
 		c.Client.Run("ip", "neigh", "flush", "all")
 	}
 	c.StartWith(func(i int) string { return own(c.Directors[i], good) })
-	r, results := rand.New(rand.NewPCG(*valueSeed, 49)), map[string]int{}
+	r, results := rand.New(rand.NewPCG(valueSeed(), 49)), map[string]int{}
 	for round := range *valueRounds {
 		file, key, what := mutate(r, good)
 		way, before := ways[round%len(ways)], good

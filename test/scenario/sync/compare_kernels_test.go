@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	streamSeed   = flag.Uint64("stream.seed", seed.Or(1), "TestStreamFaults: seed of the order and the times")
+	streamSeed   = seed.Flag("stream.seed", 1, "TestStreamFaults: seed of the order and the times")
 	streamRounds = flag.Int("stream.rounds", 4, "TestStreamFaults: how many failovers; each follows two faults")
 )
 
@@ -159,7 +159,7 @@ var streamFaults = []streamFault{
 // faults or after them. No connection that was opened before may break.
 func TestStreamFaults(t *testing.T) {
 	c, active, standby := startQuietPair(t, "true")
-	r := rand.New(rand.NewPCG(*streamSeed, 0))
+	r := rand.New(rand.NewPCG(streamSeed(), 0))
 	var order []int
 	for round := 0; round < *streamRounds; round, active, standby = round+1, standby, active {
 		if len(order) < 2 {
@@ -167,7 +167,7 @@ func TestStreamFaults(t *testing.T) {
 		}
 		lab.Eventually(t, "the standby has all connections", standby.HasAllConnections)
 		resting := []*lab.Resting{c.Client.Rest(3, farm.VIP4+":9")}
-		what, heals := fmt.Sprintf("seed %d, round %d", *streamSeed, round), []func(){}
+		what, heals := fmt.Sprintf("seed %d, round %d", streamSeed(), round), []func(){}
 		for _, i := range order[:2] {
 			what, heals = what+"; "+streamFaults[i].name, append(heals, streamFaults[i].hurt(active, standby))
 			resting = append(resting, c.Client.Rest(1+r.IntN(6), farm.VIP4+":9"))
