@@ -14,6 +14,7 @@ import (
 
 // TestMaintenanceBesideRelease has a preferred director of this tree and one of 0.4, which knows nothing of abilities.
 func TestMaintenanceBesideRelease(t *testing.T) {
+	builds.Need(t, "0.4")
 	c := newPair(t)
 	for i, release := range []string{thisTree, builds.Commit("0.4")} {
 		d := c.Directors[i]

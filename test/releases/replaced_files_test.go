@@ -6,7 +6,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -14,27 +13,37 @@ import (
 // TestReplacedFileOfRelease: a release has kept the file that apply --all replaced. After the upgrade, that copy
 // undoes the change, and the next copy doesn't overwrite it.
 func TestReplacedFileOfRelease(t *testing.T) {
-	for _, release := range builds.Since("0.7") {
-		t.Run(release, func(t *testing.T) { replacedFile(t, release) })
-	}
+	withBuilt(t, "0.7", replaceFile, func(c *farm.Cluster, _ string) {
+		c.Directors[1].StopWith(syscall.SIGUSR2, stopLimit)
+		expectUndo(c)
+	})
 }
 
-func replacedFile(t *testing.T, release string) {
-	c := newPair(t)
-	one, two := c.Directors[0], c.Directors[1]
-	file := func(i, weight int) string {
-		return witnessedTable(c, i) + service("web", 80, fmt.Sprintf(`real = [{ address = "192.0.2.254", weight = %d }]`, weight))
-	}
+func TestStoredReplacedFile(t *testing.T) {
+	withStored(t, "0.7", replaceFile, func(c *farm.Cluster, _ string) {
+		start(c.Directors[0], thisTree, weightedFile(c, 0, 2))
+		expectUndo(c)
+	})
+}
+
+func weightedFile(c *farm.Cluster, i, weight int) string {
+	return witnessedTable(c, i) + service("web", 80, fmt.Sprintf(`real = [{ address = "192.0.2.254", weight = %d }]`, weight))
+}
+
+func replaceFile(c *farm.Cluster, release string) {
+	one := c.Directors[0]
 	for i, d := range c.Directors {
-		start(d, release, file(i, 1))
-		lab.Eventually(t, "lb1 has the VIP", one.HoldsVIP)
+		start(d, release, weightedFile(c, i, 1))
+		lab.Eventually(c.T, "lb1 has the VIP", one.HoldsVIP)
 	}
 	c.AwaitHolder(one.Name)
-	one.Write(noHTTP + file(0, 2))
+	one.Write(noHTTP + weightedFile(c, 0, 2))
 	one.Must("apply", "--all")
+}
 
-	two.StopWith(syscall.SIGUSR2, stopLimit)
-	start(two, thisTree, file(1, 2))
+func expectUndo(c *farm.Cluster) {
+	t, one, two := c.T, c.Directors[0], c.Directors[1]
+	start(two, thisTree, weightedFile(c, 1, 2))
 	c.AwaitHolder(one.Name)
 	two.Must("apply", "--all", two.Config()+".replaced.1")
 	for _, d := range c.Directors {

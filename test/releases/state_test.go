@@ -38,6 +38,7 @@ func build(dir string) error {
 	for _, commit := range builds.Since("0.1") {
 		versions[commit] = builds.Released + commit
 	}
+	fmt.Printf("%d of %d releases run here; make test-all-releases runs all\n", len(versions)-1, len(builds.Versions("0.1")))
 	for name, version := range versions {
 		if err := builds.Packages(dir, version); err != nil {
 			return err
@@ -86,46 +87,57 @@ func service(name string, port int, more string) string {
 }
 
 // TestStateOfEachRelease lets a release fill its state directory, and starts this tree's director with it.
-func TestStateOfEachRelease(t *testing.T) {
-	for _, release := range builds.Since("0.1") {
-		// Discovery, and real servers that are added at run time, came with 0.2.
-		hasLists := release != builds.Commit("0.1")
-		t.Run(release, func(t *testing.T) {
-			d := farm.NewDirector(t, lab.New(t).Host("director", "192.0.2.1/24"))
-			file := service("web", 80, `real = [{ address = "192.0.2.11" }, { address = "192.0.2.12" }, { address = "192.0.2.13" }]`)
-			want := map[string]string{
-				"web 192.0.2.11:80": "weight 0, drain for new kernel", "web 192.0.2.12:80": "weight 0, disable for bad disk", "web 192.0.2.13:80": "weight 1",
-			}
-			if hasLists {
-				farm.WriteFile(t, d.Path("list.json"), `[{"targets": ["192.0.2.21:81"], "labels": {"weight": "3"}}]`, 0o644)
-				file += service("listed", 81, fmt.Sprintf("discover = { file = %q }", d.Path("list.json")))
-				want["listed 192.0.2.21:81"], want["web 192.0.2.14:80"] = "weight 3", "weight 2"
-			}
-			start(d, release, file+service("gone", 82, `real = [{ address = "192.0.2.31" }]`))
-			d.Must("drain", "192.0.2.11", "--reason", "new kernel")
-			d.Must("disable", "192.0.2.12", "--reason", "bad disk")
-			d.Must("drain", "192.0.2.13", "--reason", "by mistake")
-			d.Must("enable", "192.0.2.13")
-			if hasLists {
-				d.Must("real", "add", "web", "192.0.2.14", "--weight", "2")
-			}
-			d.StopWith(syscall.SIGTERM, stopLimit)
+func TestStateOfEachRelease(t *testing.T) { withBuilt(t, "0.1", fillState, expectState) }
 
-			// From now on, only the state directory knows all this, and that port 82 is ours and port 83 is not.
-			_ = os.Remove(d.Path("list.json"))
-			d.Host.Run("ipvsadm", "-C")
-			d.Host.Run("ipvsadm", "-A", "-t", "192.0.2.10:82")
-			d.Host.Run("ipvsadm", "-A", "-t", "192.0.2.10:83")
-			start(d, thisTree, file)
-			if diff := cmp.Diff(want, reals(d)); diff != "" {
-				t.Errorf("real servers (-want +got):\n%s\n%s", diff, d.Proc.Output())
-			}
-			if table := d.Host.Run("ipvsadm", "-Sn"); strings.Contains(table, ":82 ") || !strings.Contains(table, ":83 ") {
-				t.Errorf("want port 82 removed and port 83 left alone:\n%s", table)
-			}
-			if story := d.Must("explain", "192.0.2.13"); !strings.Contains(story, "by mistake") {
-				t.Errorf("the journal has lost the drain:\n%s", story)
-			}
-		})
+func TestStoredState(t *testing.T) { withStored(t, "0.1", fillState, expectState) }
+
+// hasLists: discovery, and real servers that are added at run time, came with 0.2.
+func hasLists(release string) bool { return release != builds.Commit("0.1") }
+
+func stateFile(d *farm.Director, release string) string {
+	file := service("web", 80, `real = [{ address = "192.0.2.11" }, { address = "192.0.2.12" }, { address = "192.0.2.13" }]`)
+	if hasLists(release) {
+		file += service("listed", 81, fmt.Sprintf("discover = { file = %q }", d.Path("list.json")))
+	}
+	return file
+}
+
+func fillState(c *farm.Cluster, release string) {
+	d := c.Directors[0]
+	farm.WriteFile(c.T, d.Path("list.json"), `[{"targets": ["192.0.2.21:81"], "labels": {"weight": "3"}}]`, 0o644)
+	start(d, release, stateFile(d, release)+service("gone", 82, `real = [{ address = "192.0.2.31" }]`))
+	d.Must("drain", "192.0.2.11", "--reason", "new kernel")
+	d.Must("disable", "192.0.2.12", "--reason", "bad disk")
+	d.Must("drain", "192.0.2.13", "--reason", "by mistake")
+	d.Must("enable", "192.0.2.13")
+	if hasLists(release) {
+		d.Must("real", "add", "web", "192.0.2.14", "--weight", "2")
+	}
+	d.StopWith(syscall.SIGTERM, stopLimit)
+}
+
+func expectState(c *farm.Cluster, release string) {
+	t, d := c.T, c.Directors[0]
+	want := map[string]string{
+		"web 192.0.2.11:80": "weight 0, drain for new kernel", "web 192.0.2.12:80": "weight 0, disable for bad disk", "web 192.0.2.13:80": "weight 1",
+	}
+	if hasLists(release) {
+		want["listed 192.0.2.21:81"], want["web 192.0.2.14:80"] = "weight 3", "weight 2"
+	}
+
+	// From now on, only the state directory knows all this, and that port 82 is ours and port 83 is not.
+	_ = os.Remove(d.Path("list.json"))
+	d.Host.Run("ipvsadm", "-C")
+	d.Host.Run("ipvsadm", "-A", "-t", "192.0.2.10:82")
+	d.Host.Run("ipvsadm", "-A", "-t", "192.0.2.10:83")
+	start(d, thisTree, stateFile(d, release))
+	if diff := cmp.Diff(want, reals(d)); diff != "" {
+		t.Errorf("real servers (-want +got):\n%s\n%s", diff, d.Proc.Output())
+	}
+	if table := d.Host.Run("ipvsadm", "-Sn"); strings.Contains(table, ":82 ") || !strings.Contains(table, ":83 ") {
+		t.Errorf("want port 82 removed and port 83 left alone:\n%s", table)
+	}
+	if story := d.Must("explain", "192.0.2.13"); !strings.Contains(story, "by mistake") {
+		t.Errorf("the journal has lost the drain:\n%s", story)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -39,7 +40,10 @@ func Binary(file, tags string) error {
 func Packages(dir string, versions ...string) error {
 	for _, version := range versions {
 		script := treePackages
-		if strings.HasPrefix(version, Released) {
+		if commit, ok := strings.CutPrefix(version, Released); ok {
+			if !slices.Contains(Since("0.1"), commit) {
+				return fmt.Errorf("build %s: only make test-all-releases builds so old a release", version)
+			}
 			script = releasePackages
 		}
 		const settings = `export GO=go VERSION=$2 LDFLAGS="-s -w -X main.version=$2"`

@@ -31,6 +31,14 @@ var (
 
 // releasesSince returns the package versions of a release and of all later ones.
 func releasesSince(first string) (versions []string) {
+	for _, version := range builds.Versions(first) {
+		versions = append(versions, builds.Released+builds.Commit(version))
+	}
+	return versions
+}
+
+// builtSince is like releasesSince, but returns only the releases whose packages the tests have.
+func builtSince(first string) (versions []string) {
 	for _, commit := range builds.Since(first) {
 		versions = append(versions, builds.Released+commit)
 	}
@@ -38,7 +46,7 @@ func releasesSince(first string) (versions []string) {
 }
 
 func TestMain(m *testing.M) {
-	long := []string{"TestOverLdirectord", "TestStalePIDFile", "TestRights", "TestRepository", "TestNeedrestart"}
+	long := []string{"TestOverLdirectord", "TestStalePIDFile", "TestRights", "TestRightsAfterSticky", "TestRepository", "TestNeedrestart"}
 	lab.Suite{Prepare: buildPackages, Separate: true, Long: long, Rest: "make test-install"}.Main(m)
 }
 
@@ -47,10 +55,10 @@ func buildPackages(dir string) error {
 	if os.Getenv(folderVar) != "" {
 		return nil
 	}
-	if err := builds.Packages(dir, append(persistReleases(), sticky, credulous, older, newer)...); err != nil {
+	if err := builds.Packages(dir, append(builtSince("0.1"), older, newer)...); err != nil {
 		return err
 	}
-	for _, version := range append(persistReleases(), newer) {
+	for _, version := range append(builtSince("0.1"), newer) {
 		if out, err := exec.Command("dpkg-deb", "-x", builds.Deb(dir, version), filepath.Join(dir, version)).CombinedOutput(); err != nil {
 			return fmt.Errorf("unpack %s: %v\n%s", version, err, out)
 		}
@@ -67,6 +75,11 @@ func buildPackages(dir string) error {
 		return fmt.Errorf("download ifupdown2; apt-get update may help: %v\n%s", err, out)
 	}
 	return os.Setenv(folderVar, dir)
+}
+
+// unpacked returns the path of a version's binary.
+func unpacked(version string) string {
+	return filepath.Join(os.Getenv(folderVar), version, "usr/bin/ipvsd")
 }
 
 func deb(version string) string { return builds.Deb(os.Getenv(folderVar), version) }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -60,6 +61,7 @@ func TestRealServer(t *testing.T) {
 // TestUpgradeOwnUnit: the boot unit that `setup --persist` wrote without a package finds the record after an upgrade.
 // The machine also has a key behind a link, which the earlier unit gave to the director, and a directory that root gave away.
 func TestUpgradeOwnUnit(t *testing.T) {
+	builds.Need(t, "0.2")
 	m := boot(t, lab.New(t).Host("own", "192.168.0.101/24"))
 	m.dpkg("-i", deb(sticky))
 	m.sh("root", `rm /lib/systemd/system/ipvsd-realserver.service; ipvsd realserver setup --vip `+vip+` --persist

@@ -157,7 +157,7 @@ func TestPersistRoutesUpgrade(t *testing.T) {
 						t.Errorf("want a note on the earlier release: %t, got:\n%s", want, out)
 					}
 				}
-				n.setUp(release, "dr")
+				n.setUpRelease(release, e.name)
 				n.write(e.file, withVIPs(e.text))
 				n.change(e.software.apply)
 				n.install(newer)

@@ -140,21 +140,13 @@ func TestPersistIfup(t *testing.T) {
 	n.expectServing("after a call of the hook as ifupdown2 makes it")
 }
 
-// persistReleases returns the releases whose files TestPersistUpgrade replaces.
-func persistReleases() []string {
-	if !*allNodes {
-		return slices.Compact([]string{credulous, lateVIPs, ipv6Clash, latest})
-	}
-	return releases
-}
-
 // TestPersistUpgrade: the files of an earlier release keep working, until setup --persist replaces them.
 func TestPersistUpgrade(t *testing.T) {
-	for _, release := range persistReleases() {
+	for _, release := range releases {
 		for name, software := range map[string]networkSoftware{"ifupdown": ifupdown, "networkd": networkd} {
 			runRow(t, name+","+release, []string{"networkd," + credulous}, func(t *testing.T) {
 				n := bootNode(t, software, nil)
-				n.setUp(release, "dr")
+				n.setUpRelease(release, name)
 				n.change(software.apply)
 				n.install(newer)
 				n.change(software.restart)

@@ -133,7 +133,7 @@ func (n *rebootingNode) reboot() {
 // install installs only the binary of a version, which is much quicker than its package.
 func (n *rebootingNode) install(version string) {
 	n.t.Helper()
-	n.run("ln", "-sf", filepath.Join(os.Getenv(folderVar), version, "usr/bin/ipvsd"), "/usr/bin/ipvsd")
+	n.run("ln", "-sf", unpacked(version), "/usr/bin/ipvsd")
 }
 
 // setUp installs a version, runs setup --persist, and enables a web server that binds to the VIPs.

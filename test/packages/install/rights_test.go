@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -36,9 +37,32 @@ func (m *machine) sh(user, script string) string {
 	return strings.TrimSpace(out)
 }
 
-// TestRights upgrades a machine that used all of the sticky /etc/ipvsd, for good and for ill. Then it tries what
-// docs/security.md denies to local users, and goes back.
+// TestRights tries what docs/security.md allows and denies to local users, after an upgrade from the latest release.
 func TestRights(t *testing.T) {
+	n, client := farm(t)
+	m := boot(t, n.Host("shared", "192.168.0.103/24"))
+	installShared(m, latest)
+	m.sh("root", `cd /etc/ipvsd; mkdir -p conf.d discover; echo '# of root' >conf.d/root.toml; echo source=nomad >discover/web.conf`)
+	m.sh("root", "chgrp ipvsd /etc/ipvsd; chmod 1775 /etc/ipvsd") // as the package of 0.2 did
+	m.sh("member", "ln -s /etc/shadow /etc/ipvsd/link")
+	var out string
+	unharmed(t, client, "upgrade", func() {
+		out = m.dpkg("-i", deb(newer))
+		m.runs(newer)
+	})
+	if !strings.Contains(out, "not trusted: '/etc/ipvsd/link'") {
+		t.Errorf("dpkg says nothing of the member's link:\n%s", out)
+	}
+	ownFiles(t, m)
+	denied(t, m)
+	rootsCommands(t, m)
+	purgeShared(m)
+}
+
+// TestRightsAfterSticky upgrades a machine that used all of the sticky /etc/ipvsd, for good and for ill. Then it tries what
+// docs/security.md denies to local users, and goes back.
+func TestRightsAfterSticky(t *testing.T) {
+	builds.Need(t, "0.2")
 	n, client := farm(t)
 	m := boot(t, n.Host("shared", "192.168.0.103/24"))
 	upgradeFromSticky(t, m, client)
@@ -46,19 +70,28 @@ func TestRights(t *testing.T) {
 	denied(t, m)
 	rootsCommands(t, m)
 	backToSticky(t, m)
+	purgeShared(m)
+}
+
+func purgeShared(m *machine) {
 	m.sh("root", "userdel member; userdel other; rm /etc/root.secret")
 	m.dpkg("-P", "ipvsd")
 	m.clean()
 }
 
-func upgradeFromSticky(t *testing.T, m *machine, client *lab.Host) {
-	m.dpkg("-i", deb(sticky))
+// installShared starts a release on a machine with more users, which is a real server, too.
+func installShared(m *machine, release string) {
+	m.dpkg("-i", deb(release))
 	m.write(file, alone)
 	m.sh("root", `useradd -l -U -G ipvsd member; useradd -l -U other
 		chown ipvsd: `+file+`; ipvsd cluster keygen -o `+keyFile+`
 		ipvsd realserver setup --vip 192.168.0.77 --persist
 		systemctl enable --now ipvsd`)
-	m.runs(sticky)
+	m.runs(release)
+}
+
+func upgradeFromSticky(t *testing.T, m *machine, client *lab.Host) {
+	installShared(m, sticky)
 	m.sh("member", `cd /etc/ipvsd; mkdir conf.d discover; echo secret >planted.password; ln -s /etc/shadow link; mkfifo pipe
 		echo source=nomad >discover/planted.conf`)
 	m.sh("root", `cd /etc/ipvsd; ipvsd cluster rotate
@@ -178,7 +211,7 @@ func denied(t *testing.T, m *machine) {
 			t.Errorf("discover uses settings of %s: %v\n%s", user, err, out)
 		}
 	}
-	m.sh("ipvsd", "cd /var/lib/ipvsd; rm realserver.json; sed s/0.77/0.78/g "+record+" >realserver.json; chmod 666 realserver.json")
+	m.sh("ipvsd", "cd /var/lib/ipvsd; rm -f realserver.json; sed s/0.77/0.78/g "+record+" >realserver.json; chmod 666 realserver.json")
 	m.dpkg("-i", deb(newer))
 	m.runs(newer)
 	if out := m.sh("root", `ipvsd realserver setup; ipvsd doctor --fix >/dev/null || true; ip address show dev lo
