@@ -16,7 +16,7 @@ import (
 
 // This file runs TCP connect checks and plain HTTP checks in the Run goroutine. Nearly all checks
 // are of this kind. While such a check waits, it has no goroutine and no buffer, so ten thousand
-// real servers that hang need little more memory than healthy ones. docs/inside/profiles.md has the figures.
+// real servers that hang need little more memory than healthy ones.
 
 // isAsync reports whether the Run goroutine can run a check itself.
 func isAsync(s *Spec) bool {

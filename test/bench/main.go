@@ -20,7 +20,7 @@
 //   - topology.go: a director with thousands of servers; pair.go: two directors, ours or keepalived's; wire_pair.go: two under a flood
 //   - serve.go, fakeserver.go: the servers that are checked; addresswatch.go: who has an address, and when
 //   - in_the_lab.go, debian_kernel.go: where a part runs; pause.go: pauses of the lab; proc.go: processes; testing.go: errors
-//   - report.go: the printed lines; page.go: the table in docs/performance.md
+//   - report.go: the printed lines; page.go: the tables in docs/performance.md
 package main
 
 import (

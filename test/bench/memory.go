@@ -7,10 +7,13 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// benchMemory has 10,000 real servers checked every 30 s: the emulated processor can't do much more.
+// tenThousand real servers are checked every 30 s: the emulated processor can't do much more.
+var tenThousand = plan{virtuals: 1000, reals: 10, check: "http", interval: 30 * time.Second, timeout: 5 * time.Second}
+
+// benchMemory compares the highest resident sizes in the first round of checks and the beginning of the second.
 func benchMemory(b *bench) {
 	const most = 65
-	p := plan{virtuals: 1000, reals: 10, check: "http", interval: 30 * time.Second, timeout: 5 * time.Second}
+	p := tenThousand
 	s := b.site()
 	web := s.web()
 	now, high, rate := s.resident(s.ipvsd(p), s.requests)

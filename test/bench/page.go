@@ -15,9 +15,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The results are kept in the first table of this page. A later run replaces the rows of the parts that
+// The results are kept in the tables of this page. A later run replaces the rows of the parts that
 // it measures, and prints what has changed.
 const resultsPage = "docs/performance.md"
+
+// questions are headings of the page. The first table below each has the rows of its parts.
+var questions = map[string][]string{
+	"How long do clients wait in a failover?":     {"partition", "haproxy", "failover", "loss"},
+	"What happens when a real server dies?":       {"death", "dying", "persistent", "mixed"},
+	"How much CPU time and memory does it need?":  {native, "watching", "cpu", "traffic", "https", "small", "memory", "idle"},
+	"What does connection sync cost and achieve?": {"sync", "standby", "million", "connections", "survival", "path"},
+	"How many packets does it forward?":           {"scale", "forwarding"},
+	"How long do commands and scrapes take?":      {"table", "start", "ldirectord", "scrape"},
+}
+
+// questionOf returns the heading for the rows of a part, or "" if it has none.
+func questionOf(part string) string {
+	group, _, _ := strings.Cut(part, "/")
+	for question, parts := range questions {
+		if slices.Contains(parts, group) {
+			return question
+		}
+	}
+	return ""
+}
 
 // result is a row of the page.
 type result struct {
@@ -99,10 +120,9 @@ func updatePage(m measurement, results string) error {
 
 // withRows returns the page with the measured rows, all of one part, in the place of that part's old ones.
 func withRows(page string, measured []result) (string, error) {
-	const rule = "|---|---|---|---|---|---|---|\n"
-	head, rest, ok := strings.Cut(page, rule)
-	if !ok {
-		return "", errors.New(resultsPage + " has no table with seven columns")
+	head, rest, err := cutAtRows(page, questionOf(strings.Trim(measured[0].Part, "`")))
+	if err != nil {
+		return "", err
 	}
 	var rows []result
 	for strings.HasPrefix(rest, "|") {
@@ -124,7 +144,18 @@ func withRows(page string, measured []result) (string, error) {
 	for _, r := range rows {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join([]string{r.What, r.Ours, r.Peer, r.Ratio, r.Part, r.Kernel, r.Date}, " | "))
 	}
-	return head + rule + b.String() + rest, nil
+	return head + b.String() + rest, nil
+}
+
+// cutAtRows cuts the page before the first row of the table that answers a question.
+func cutAtRows(page, question string) (head, rest string, _ error) {
+	const rule = "|---|---|---|---|---|---|---|\n"
+	_, below, _ := strings.Cut(page, "\n## "+question+"\n")
+	intro, rest, ok := strings.Cut(below, rule)
+	if !ok || strings.Contains(intro, "\n## ") {
+		return "", "", fmt.Errorf("%s has no table with seven columns below the heading %q", resultsPage, question)
+	}
+	return strings.TrimSuffix(page, rest), rest, nil
 }
 
 // tellChange prints a row whose ratio is more than a tenth away from that of the last run.

@@ -1,15 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,70 +13,51 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// benchScrape has Prometheus' question answered for 10,000 real servers, beside
-// ipvsadm, which lists the same counters. Runs differ, so the median of five counts, each with a new daemon.
+// benchScrape has Prometheus' question answered for 10,000 checked real servers, beside ipvsadm, which lists the same
+// counters. The two take turns, so that the checks and the director's other work disturb both alike.
 func benchScrape(b *bench) {
-	p := big
-	p.check, p.interval, p.timeout, p.http = "on", time.Minute, time.Second, "127.0.0.1:9117"
+	const turns, together = 11, 8
+	p := tenThousand
+	p.http = "127.0.0.1:9117"
 	s := b.site()
-	var runs []scrapeRun
-	for i := range rounds {
-		b.stage.must(os.RemoveAll(filepath.Join(s.dir, "state")))
-		_, _, daemon := s.untilReady(p)
-		lab.Within(b.stage, time.Minute, "all real servers are in", func() bool { return s.get(p, "/readyz") == nil })
-		time.Sleep(afterStart)
-		b.stage.must(s.get(p, "/metrics"))
-		if i == 0 {
-			s.scrapeMemory(p, daemon)
-		}
-		runs = append(runs, s.timeScrapes(p))
-		b.tell("run %d: %s, ipvsadm %s", i+1, ms(runs[i].ours), ms(runs[i].peer))
-		s.end(daemon)
-	}
-	slices.SortFunc(runs, func(a, b scrapeRun) int { return cmp.Compare(a.ratio(), b.ratio()) })
-	r := runs[rounds/2]
-	b.report.row(row{
-		what: "scrape 1,000 virtual services × 10 real servers", ours: ms(r.ours), peer: "ipvsadm -Ln --stats " + ms(r.peer),
-		ratio: r.ratio(), bar: "≤ 1.5 ×", pass: r.ratio() <= 1.5,
-	})
-	b.report.note("the ratios of %d runs ranged from %.2f to %.2f", rounds, runs[0].ratio(), runs[rounds-1].ratio())
-}
+	s.web()
+	_, _, daemon := s.untilReady(p)
+	time.Sleep(p.interval) // until then, each question would make the director list what it waits for
+	lab.Within(b.stage, time.Minute, "all real servers are in", func() bool { return s.get(p, "/readyz") == nil })
+	s.requireHistograms(p)
 
-// scrapeRun has the median times of a scrape and of ipvsadm's list.
-type scrapeRun struct{ ours, peer time.Duration }
-
-func (r scrapeRun) ratio() float64 { return quotient(r.ours, r.peer) }
-
-func (s *site) timeScrapes(p plan) scrapeRun {
-	var ours, peer []time.Duration
-	for range 3 {
-		ours = append(ours, s.b.timed(func() error { return s.get(p, "/metrics") }))
-		peer = append(peer, s.b.timed(s.list))
-	}
-	return scrapeRun{median(ours), median(peer)}
-}
-
-// scrapeMemory reports how the memory of a daemon that was scraped once grows with more scrapes.
-func (s *site) scrapeMemory(p plan, daemon *lab.Proc) {
-	const scrapes, together = 21, 8
-	b := s.b
-	var alone, many []time.Duration
 	before, _ := memory(daemon.PID())
-	for range scrapes {
-		alone = append(alone, b.timed(func() error { return s.get(p, "/metrics") }))
+	var scrapes, lists []time.Duration
+	for i := range turns {
+		scrapes = append(scrapes, b.timed(func() error { return s.get(p, "/metrics") }))
+		lists = append(lists, b.timed(s.list))
+		b.tell("turn %d: %s, ipvsadm %s", i+1, ms(scrapes[i]), ms(lists[i]))
 	}
 	after, high := memory(daemon.PID())
-	for range rounds {
-		many = append(many, b.timed(func() error { return s.getTogether(p, together) }))
-	}
+	many := b.timed(func() error { return s.getTogether(p, together) })
 	_, crowd := memory(daemon.PID())
+	meter{site: s, plan: p}.requireHealthy(&director{host: s.director, proc: daemon})
 
+	ours, peer := median(scrapes), median(lists)
+	ratio := quotient(ours, peer)
+	b.report.row(row{
+		what: "scrape 1,000 virtual services × 10 real servers", ours: ms(ours), peer: "ipvsadm -Ln --stats " + ms(peer),
+		ratio: ratio, bar: "≤ 1.5 ×", pass: ratio <= 1.5,
+	})
+	b.report.note("%d at once take as long as %.1f", together, quotient(many, ours))
+	b.report.row(row{what: "  peak memory", ours: fmt.Sprintf("%.0f MB", high), peer: fmt.Sprintf("with %d at once %.0f MB", together, crowd)})
 	b.report.row(row{
 		aside: true, what: "memory after all scrapes, compared with one", ours: fmt.Sprintf("%.0f MB", after), peer: fmt.Sprintf("before %.0f MB", before),
 		ratio: quotient(after, before), bar: "≤ 1.25 ×", pass: after <= 1.25*before,
 	})
-	b.report.note("at most %.0f MB, with %d at once %.0f MB", high, together, crowd)
-	b.report.note("%d at once take as long as %.1f", together, quotient(median(many), median(alone)))
+}
+
+// requireHistograms fails unless a scrape has the durations of the checks for each virtual service.
+func (s *site) requireHistograms(p plan) {
+	text := s.director.Run("curl", "--silent", "--fail", "http://"+p.http+"/metrics")
+	if n := strings.Count(text, "\nipvsd_check_duration_seconds_count{"); n != p.virtuals {
+		s.b.stage.Fatalf("the scrape has %d histograms of checks, want %d", n, p.virtuals)
+	}
 }
 
 // get asks the daemon as Prometheus does: gzip is taken as it comes, because
@@ -135,7 +112,7 @@ func (s *site) getTogether(p plan, n int) error {
 // list has ipvsadm print what the scrape has.
 func (s *site) list() error {
 	out := s.director.Run("ipvsadm", "-Ln", "--stats", "--exact")
-	if n := strings.Count(out, "->"); n < big.virtuals*big.reals {
+	if n := strings.Count(out, "->"); n < tenThousand.virtuals*tenThousand.reals {
 		return fmt.Errorf("ipvsadm lists %d real servers", n)
 	}
 	return nil
