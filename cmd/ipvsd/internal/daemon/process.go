@@ -156,7 +156,9 @@ func (p *Process) observe(id checker.ID, r checker.Result) {
 // listen opens the control socket and the HTTP port, and connects the operators' commands.
 func (p *Process) listen() (err error) {
 	d, m := p.director, p.member
-	p.server, err = api.Listen(d, p.metrics, api.Options{Log: p.Log, Socket: p.Socket, HTTP: p.Config.HTTP.Listen, Journal: p.journal})
+	p.server, err = api.Listen(d, p.metrics, api.Options{
+		Log: p.Log, Socket: p.Socket, HTTP: p.Config.HTTP.Listen, Journal: p.journal, OnScrape: sync.OnceFunc(memory.TuneForScrapes),
+	})
 	if err != nil {
 		return err
 	}

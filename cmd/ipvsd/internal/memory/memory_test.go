@@ -25,6 +25,21 @@ func TestTuneCollector(t *testing.T) {
 	}
 }
 
+func TestTuneForScrapes(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	for _, c := range []struct {
+		gogc         string
+		before, want int
+	}{{"", 12, 30}, {"", 25, 30}, {"", 50, 50}, {"", 100, 100}, {"12", 12, 12}, {"off", -1, -1}} {
+		t.Setenv("GOGC", c.gogc)
+		debug.SetGCPercent(c.before)
+		TuneForScrapes()
+		if got := debug.SetGCPercent(100); got != c.want {
+			t.Errorf("GOGC=%q and %d %%: got %d %%, want %d %%", c.gogc, c.before, got, c.want)
+		}
+	}
+}
+
 func TestCgroupMemory(t *testing.T) {
 	for _, c := range []struct {
 		name, groups, limit string
