@@ -35,8 +35,6 @@ type Options struct {
 	HTTP   string // [http] listen; "": off
 
 	Journal Journal // source of past events for the dashboard; nil: none
-
-	OnScrape func() // called at the start of each scrape, from any goroutine; may be nil
 }
 
 // Server consists of the control socket and the HTTP port. [Listen] opens both, and
@@ -54,7 +52,6 @@ func Listen(source Source, metrics *Metrics, o Options) (*Server, error) {
 	if o.Journal != nil {
 		p.feed.journal = o.Journal
 	}
-	p.onScrape = o.OnScrape
 	control, err := listenControl(o.Socket, p)
 	if err != nil {
 		return nil, err

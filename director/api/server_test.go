@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -111,25 +110,6 @@ func TestPortTakenAtStart(t *testing.T) {
 	cancel()
 	if err := <-done; err != nil {
 		t.Error(err)
-	}
-}
-
-func TestOnScrape(t *testing.T) {
-	var scrapes atomic.Int32
-	s, err := Listen(&fakeSource{}, NewMetrics(""), Options{
-		Log: quiet(), Socket: t.TempDir() + "/ipvsd.sock", HTTP: "127.0.0.1:0", OnScrape: func() { scrapes.Add(1) },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan error, 1)
-	go func() { done <- s.Run(t.Context()) }()
-	t.Cleanup(func() { <-done })
-	for want, path := range []string{"/api/v1/status", "/metrics"} {
-		mustGet(t, "http://"+s.Addr().String()+path)
-		if got := int(scrapes.Load()); got != want {
-			t.Errorf("after %s: got %d calls, want %d", path, got, want)
-		}
 	}
 }
 

@@ -109,7 +109,7 @@ func (p *Process) createDirector() (err error) {
 		parts.OnStuck, parts.OnDeleted = p.member.SetStuck, p.member.Resync
 		parts.OwnAddresses = p.member.ServerAddresses
 	}
-	p.metrics.Registerer().MustRegister(doctor.TableMetrics(&p.kernel))
+	p.metrics.Registerer().MustRegister(doctor.TableMetrics(&p.kernel), new(memory.ScrapeTuner))
 	p.guard = &sysctl.MemoryGuard{
 		Kernel: &p.kernel, Config: func() *config.Config { return p.director.Config() }, Changed: p.onPressure, Log: p.Log,
 	}
@@ -156,9 +156,7 @@ func (p *Process) observe(id checker.ID, r checker.Result) {
 // listen opens the control socket and the HTTP port, and connects the operators' commands.
 func (p *Process) listen() (err error) {
 	d, m := p.director, p.member
-	p.server, err = api.Listen(d, p.metrics, api.Options{
-		Log: p.Log, Socket: p.Socket, HTTP: p.Config.HTTP.Listen, Journal: p.journal, OnScrape: sync.OnceFunc(memory.TuneForScrapes),
-	})
+	p.server, err = api.Listen(d, p.metrics, api.Options{Log: p.Log, Socket: p.Socket, HTTP: p.Config.HTTP.Listen, Journal: p.journal})
 	if err != nil {
 		return err
 	}

@@ -45,18 +45,6 @@ func TuneCollector(reals int) {
 	}
 }
 
-// TuneForScrapes gives the garbage collector more headroom if TuneCollector has left it little. A scrape allocates about
-// half as much as the heap holds, and would otherwise wait for several collections.
-func TuneForScrapes() {
-	const least = 30
-	if os.Getenv("GOGC") != "" {
-		return
-	}
-	if before := debug.SetGCPercent(least); before > least {
-		debug.SetGCPercent(before)
-	}
-}
-
 // ballast makes room for more garbage beside a small heap, where a collection has mostly fixed costs.
 var ballast []byte
 

@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"testing/fstest"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 func TestTuneCollector(t *testing.T) {
@@ -25,7 +27,7 @@ func TestTuneCollector(t *testing.T) {
 	}
 }
 
-func TestTuneForScrapes(t *testing.T) {
+func TestScrapeTuner(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for _, c := range []struct {
 		gogc         string
@@ -33,7 +35,14 @@ func TestTuneForScrapes(t *testing.T) {
 	}{{"", 12, 30}, {"", 25, 30}, {"", 50, 50}, {"", 100, 100}, {"12", 12, 12}, {"off", -1, -1}} {
 		t.Setenv("GOGC", c.gogc)
 		debug.SetGCPercent(c.before)
-		TuneForScrapes()
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(new(ScrapeTuner))
+		if got := debug.SetGCPercent(c.before); got != c.before {
+			t.Errorf("GOGC=%q: got %d %% before a scrape, want %d %%", c.gogc, got, c.before)
+		}
+		if _, err := registry.Gather(); err != nil {
+			t.Fatal(err)
+		}
 		if got := debug.SetGCPercent(100); got != c.want {
 			t.Errorf("GOGC=%q and %d %%: got %d %%, want %d %%", c.gogc, c.before, got, c.want)
 		}
