@@ -16,6 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/pool"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/test/seed"
 )
 
 func pickWord(rng *rand.Rand, text string) string {
@@ -55,12 +56,39 @@ func (f *farm) stir(t *testing.T, rng *rand.Rand) {
 	}
 }
 
+// countFields counts the fields of a struct, and of the project's structs that they lead to.
+func countFields(t reflect.Type, seen map[reflect.Type]bool) (n int) {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return countFields(t.Elem(), seen)
+	case reflect.Struct:
+		isForeign := t.Name() != "" && !strings.HasPrefix(t.PkgPath(), "github.com/ipvsd/")
+		if isForeign || seen[t] {
+			return 0
+		}
+		seen[t] = true
+		for field := range t.Fields() {
+			n += 1 + countFields(field.Type, seen)
+		}
+	}
+	return n
+}
+
+// TestSkippingKnowsEachKey fails for a new key, because each key becomes a field. Skipping would silently ignore a rule for it.
+func TestSkippingKnowsEachKey(t *testing.T) {
+	const known = 320
+	if n := countFields(reflect.TypeFor[config.Config](), map[reflect.Type]bool{}); n != known {
+		t.Errorf("the configuration has %d fields, not %d. If the new one makes a weight depend on the time or on a fact, "+
+			"add it to isPlain and to the settings of TestSkippingDecidesTheSame. Then correct this number", n, known)
+	}
+}
+
 func TestSkippingDecidesTheSame(t *testing.T) {
 	if n := reflect.TypeFor[Facts]().NumField(); n != 18 {
 		t.Fatalf("there are %d facts now: add the new one to isPlain and to stir", n)
 	}
 	skipped := 0
-	for seed := range uint64(250) {
+	for seed := range seed.Series(250) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		const settings = "sh mh dh persistent not-quiescent exclusive min-up-2 fail-open discover cluster held-by-all ldirectord"
 		f := newFarm(t, pickWord(rng, settings)+" "+pickWord(rng, settings), "admits, up, up "+pickWord(rng, "up nat backup fallback"))
