@@ -250,6 +250,7 @@ var arrows = map[string][]string{
 	"test/demo": {
 		"cluster", "cmd/ipvsd/terminal", "deploy/routing", "director/api", "director/status", "director/table", "test/lab",
 	},
+	"test/internal/scenario": {"cluster/core", "director/status", "test/internal/farm", "test/lab"},
 	"test/internal/farm": {
 		"cluster", "director/api", "director/ipvs", "director/status", "director/table", "test/internal/builds", "test/lab",
 	},
