@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -28,7 +29,17 @@ func (r rule) standsForAddress() bool {
 // names reports whether a redirect has the socket's port, as the old or the new one.
 func (r rule) names(s Socket) bool {
 	port := regexp.MustCompile(fmt.Sprintf(`[ ,:]%d([ ,]|$)`, s.Addr.Port()))
-	return strings.Contains(r.text, s.Protocol) && port.MatchString(r.text)
+	return strings.Contains(r.text, s.Protocol) && (port.MatchString(r.text) || r.hasRangeWith(s.Addr.Port()))
+}
+
+// hasRangeWith reports whether a port is in a range of destination ports, such as 80:90 of iptables or 80-90 of nft.
+func (r rule) hasRangeWith(port uint16) bool {
+	ports := regexp.MustCompile(`dports? [-:,{ \d]+`).FindString(r.text)
+	return slices.ContainsFunc(regexp.MustCompile(`(\d+)[:-](\d+)`).FindAllStringSubmatch(ports, -1), func(ends []string) bool {
+		first, _ := strconv.Atoi(ends[1])
+		last, _ := strconv.Atoi(ends[2])
+		return first <= int(port) && int(port) <= last
+	})
 }
 
 // matchesLocalAddresses reports whether a rule, like Docker's, gets only packets for addresses that the machine has.

@@ -27,6 +27,11 @@ func TestPortRulesOnNodeWithoutVIP(t *testing.T) {
 		{"each server has a rule", https + http, []uint16{22, 8080, 8443}, true, false},
 		{"a list of ports", forVIP + "-m multiport --dports 80,443 -j REDIRECT", []uint16{80, 443}, true, false},
 		{"a rule for all ports", https + forVIP + "-j REDIRECT", []uint16{80, 8443}, true, false},
+		{"a range", forVIP + "-m tcp --dport 8080:8090 -j REDIRECT", []uint16{8080, 8081, 8090}, true, false},
+		{"a range in a list", forVIP + "-m multiport --dports 80,8080:8090 -j REDIRECT", []uint16{80, 8081}, true, false},
+		{"a range of nftables", "ip daddr 192.168.0.105 tcp dport { 80, 8080-8090 } redirect", []uint16{80, 8081}, true, false},
+		{"a port beside the range", forVIP + "-m tcp --dport 8080:8090 -j REDIRECT", []uint16{8081, 8091}, true, true},
+		{"a range of source ports", forVIP + "-m tcp --sport 1024:65535 --dport 80 -j REDIRECT", []uint16{80, 8081}, true, true},
 		{"all ports but one", forVIP + "-m tcp ! --dport 22 -j REDIRECT", []uint16{80}, true, false},
 		{"any address", "-A PREROUTING -p tcp -m tcp --dport 80 -j REDIRECT", []uint16{80, 9100}, true, false},
 	} {
