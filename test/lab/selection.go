@@ -62,12 +62,10 @@ func parentArgs() []string {
 	return strings.Split(string(line), "\x00")
 }
 
-// isSweep reports whether a command line has a pattern for the whole module or all of its tests.
+// isSweep reports whether a command line has a pattern such as "./...", and names no folder of scenarios.
 func isSweep(args []string) bool {
-	return slices.ContainsFunc(args, func(arg string) bool {
-		folder, isPattern := strings.CutSuffix(arg, "/...")
-		return isPattern && !strings.Contains(folder, "test/")
-	})
+	line := strings.Join(args, " ")
+	return strings.Contains(line, "/...") && !strings.Contains(line, "test/scenario/")
 }
 
 // choose leaves out the rest of a long suite unless it is requested, and what must not run on this machine's kernel.
