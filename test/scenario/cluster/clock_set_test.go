@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -19,7 +20,7 @@ func TestClockSetAfterStart(t *testing.T) {
 	}
 	f, webs := farm.NewDR(t, 2)
 	c := farm.ClusterOf(f, 2)
-	c.StartAll(farm.Witnessed)
+	c.StartServices(scenario.PairFile("scheduler = \"rr\"\n"+scenario.Rarely, false)) // no check may find the dead server first
 	active, standby := c.Directors[0], c.Directors[1]
 	stepClock(t, 2*time.Hour)
 	defer stepClock(t, -2*time.Hour)
