@@ -53,19 +53,7 @@ func (s Suite) selectTests(way way) (selection, error) {
 		return selection{}, fmt.Errorf("the sample names %s, which this package doesn't have", unknown[0])
 	}
 	wanted, err := listTests(topPattern())
-	return s.choose(way, all, wanted, Requested() || s.WholeIfNamed && !isSweep(parentArgs())), err
-}
-
-// parentArgs returns the command line of the program that has started this one. go test passes no package names on.
-func parentArgs() []string {
-	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", os.Getppid())) // without it, the whole suite runs
-	return strings.Split(string(line), "\x00")
-}
-
-// isSweep reports whether a command line has a pattern such as "./...", and names no folder of scenarios.
-func isSweep(args []string) bool {
-	line := strings.Join(args, " ")
-	return strings.Contains(line, "/...") && !strings.Contains(line, "test/scenario/")
+	return s.choose(way, all, wanted, Requested()), err
 }
 
 // choose leaves out the rest of a long suite unless it is requested, and what must not run on this machine's kernel.

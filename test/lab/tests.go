@@ -28,9 +28,6 @@ type Suite struct {
 	Rest   string
 	Sample []string
 
-	// WholeIfNamed lets a long suite run in full without -run, too, unless go test has only come across it, as with "./...".
-	WholeIfNamed bool
-
 	// Contained is [Job].Contained for all tests, or in a long suite for its sample. Without user-mode-linux, the others
 	// are named and left out, and the package fails if none remains.
 	Contained bool
@@ -75,10 +72,8 @@ func (s Suite) selectAndRun(m interface{ Run() int }) (int, error) {
 	case tests.needsUML:
 		return 2, errors.New(tests.note + "\ngo test -short runs only the tests that need no kernel")
 	default:
-		if s.WholeIfNamed {
-			// Without this file, go test caches no result. It would give the same one when the package is named.
-			_ = flag.Set("test.testlogfile", "")
-		}
+		// Without this file, go test caches no result. It would repeat this one when it is asked for the whole package.
+		_ = flag.Set("test.testlogfile", "")
 		LeaveOut(m, tests.note)
 	}
 	return s.run(way, tests)
