@@ -44,12 +44,13 @@ func TestSubjects(t *testing.T) {
 	if len(subjects) == 0 {
 		t.Fatal("test/scenario has no subject")
 	}
+	contributing := readText(t, "CONTRIBUTING.md")
 	for _, main := range subjects {
 		folder := filepath.Dir(main)
 		if files, _ := filepath.Glob(folder + "/*.go"); len(files) > limit {
 			t.Errorf("%s has %d files, want at most %d: split it", folder, len(files), limit)
 		}
-		if !strings.Contains(readText(t, "CONTRIBUTING.md"), "\n| `"+filepath.Base(folder)+"` |") {
+		if !strings.Contains(contributing, "\n| `"+filepath.Base(folder)+"` |") {
 			t.Errorf("CONTRIBUTING.md has no row for %s", folder)
 		}
 	}

@@ -88,7 +88,7 @@ func (f ShadowUsers) Put(path, text string) {
 	f.Host.Run("sh", "-c", `umask 022; printf %s "$1" >"$0"`, path, text)
 }
 
-// Users returns who has run a check since the last call. Only root may have had capabilities.
+// Users returns the IDs of the users that ran a check since the last call. Only root may have had capabilities.
 func (f ShadowUsers) Users() string {
 	f.T.Helper()
 	time.Sleep(5 * time.Second)

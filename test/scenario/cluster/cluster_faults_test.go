@@ -72,7 +72,7 @@ func unmoved(tr *scenario.Trial) {
 	}
 
 	// The other way is in TestClusterPartition.
-	tr.Steady("the active one doesn't hear the standby", func() {
+	tr.Steady("the active director receives nothing from the standby", func() {
 		one.Host.Run("iptables", "-I", "INPUT", "-s", "192.168.0.112", "-j", "DROP")
 		time.Sleep(5 * time.Second)
 		one.Host.Run("iptables", "-F", "INPUT")
