@@ -27,6 +27,7 @@ func TestSwarm(t *testing.T) {
 	s.outside = s.prepareDirector(s.net.Host("director", "192.0.2.2/24"), s.m3)
 	s.outside.StartReady(s.virtuals(swarmVIP))
 	s.inside = s.prepareDirector(s.m2.Host, s.m2)
+	s.inside.Except(farm.FaultBesideTraffic) // Docker changes conn_reuse_mode on its machines, and the director warns
 	s.inside.StartReady(s.virtuals(managerVIP))
 	s.awaitServing(s.m1, s.m2, s.m3)
 	s.openFirewall()
