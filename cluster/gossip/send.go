@@ -72,7 +72,6 @@ func (g *Gossip) everybody() []netip.AddrPort {
 const (
 	metaEvery   = time.Second // minimum interval between updates
 	metaTimeout = 500 * time.Millisecond
-	metaRepeat  = 2 * time.Second
 )
 
 // SetMeta publishes metadata of this director by gossip, at most once a second.
@@ -89,32 +88,21 @@ func (g *Gossip) SetMeta(meta []byte) error {
 
 // pushMeta publishes changed metadata. It has its own goroutine, since
 // UpdateNode blocks until the change is sent.
-// It repeats the last change once, because memberlist can drop one when other directors send theirs at the same time
-// (hashicorp/memberlist#263). Otherwise they would keep the old value until the next state exchange.
 func (g *Gossip) pushMeta(ctx context.Context) {
-	var repeat <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-repeat:
-			g.updateNode(time.Nanosecond) // the next change must not wait for it
-			continue
 		case <-g.metaWake:
 		}
-		g.updateNode(metaTimeout)
-		repeat = time.After(metaRepeat)
+		if !g.left.Load() {
+			// The only error is a timeout. The update stays queued, and each
+			// join carries it.
+			_ = g.list.Load().UpdateNode(metaTimeout)
+		}
 		if !worker.Sleep(ctx, metaEvery) {
 			return
 		}
-	}
-}
-
-func (g *Gossip) updateNode(wait time.Duration) {
-	if !g.left.Load() {
-		// The only error is a timeout. The update stays queued, and each
-		// join carries it.
-		_ = g.list.Load().UpdateNode(wait)
 	}
 }
 
