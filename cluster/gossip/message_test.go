@@ -101,6 +101,24 @@ func TestMeta(t *testing.T) {
 	})
 }
 
+// TestLostMeta: no packet with a change arrives, as when memberlist drops it from its queue.
+func TestLostMeta(t *testing.T) {
+	inRig(t, 3, func(r *rig) {
+		nodes := r.startAll()
+		time.Sleep(5 * time.Second) // until nothing else is queued
+		r.net.NoPackets(nodes[0].addr.Addr(), true)
+		meta := []byte("new")
+		if err := nodes[0].SetMeta(meta); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * probeInterval) // memberlist sends a change four times
+		r.net.NoPackets(nodes[0].addr.Addr(), false)
+		r.within(syncAfterChange, "the value everywhere", func() bool {
+			return bytes.Equal(nodes[1].see("lb1").Meta, meta) && bytes.Equal(nodes[2].see("lb1").Meta, meta)
+		})
+	})
+}
+
 func TestEnvelope(t *testing.T) {
 	for _, e := range []envelope{
 		{kindMessage, 1, addrOf(1), "lb1", []byte("x")},

@@ -100,6 +100,11 @@ func (g *Gossip) pushMeta(ctx context.Context) {
 			// join carries it.
 			_ = g.list.Load().UpdateNode(metaTimeout)
 		}
+		for _, p := range *g.peers.Load() {
+			if g.view.joinedAt(p.addr) { // the others get it when they join
+				p.news.Set()
+			}
+		}
 		if !worker.Sleep(ctx, metaEvery) {
 			return
 		}
