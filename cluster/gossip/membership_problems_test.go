@@ -109,6 +109,24 @@ func TestBlackHole(t *testing.T) {
 	})
 }
 
+// TestCutIsNoFirewall: TCP fails while UDP arrives, but only as a cut begins and as it ends.
+func TestCutIsNoFirewall(t *testing.T) {
+	inRig(t, 2, func(r *rig) {
+		r.net.NoStreams(addrOf(1).Addr(), true)
+		a, b := r.start(0, nil), r.start(1, nil)
+		defer r.adverts(a, b)()
+		time.Sleep(2 * streamTimeout)
+		r.net.Partition(side(a), side(b))
+		time.Sleep(reportDelay)
+		r.net.Heal()
+		time.Sleep(2 * streamTimeout)
+		if text := a.problem("tcp"); text != "" {
+			t.Errorf("after the cut: %s", text)
+		}
+		r.within(2*reportDelay, "told, since TCP stays blocked", func() bool { return a.problem("tcp") != "" })
+	})
+}
+
 func TestNoUDP(t *testing.T) {
 	inRig(t, 2, func(r *rig) {
 		nodes := r.startAll()
