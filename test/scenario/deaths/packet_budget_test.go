@@ -100,8 +100,7 @@ func TestDeathOfLimitedServer(t *testing.T) {
 				lab.Within(t, defaultInterval, "the server has its weight again", func() bool { return scenario.AllServe(f.Farm) })
 				f.NeverRejected(what)
 			}
-			const untested = 2 // requests that try the server again if no SYN is left
-			kill := func(what string) { suffer(what, 5+untested, f.WebServers[0].Close, f.WebServers[0].Reopen) }
+			kill := func(what string) { suffer(what, 5, f.WebServers[0].Close, f.WebServers[0].Reopen) }
 
 			kill("soon after the start")
 			time.Sleep(31 * time.Second)
@@ -114,7 +113,7 @@ func TestDeathOfLimitedServer(t *testing.T) {
 			f.WebServers[0].Reopen()
 			time.Sleep(31 * time.Second)
 			openSessions(f.Farm, 20, 300*time.Millisecond)
-			kill("after false suspicions")
+			suffer("after false suspicions", 10, f.WebServers[0].Close, f.WebServers[0].Reopen) // open connections are usual now
 			time.Sleep(31 * time.Second)
 			openSessions(f.Farm, 20, 300*time.Millisecond)
 			suffer("its machine dies after false suspicions", 1, func() { f.Nodes[0].Cut() }, func() { f.Nodes[0].Heal() })

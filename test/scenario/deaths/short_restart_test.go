@@ -11,6 +11,7 @@ import (
 )
 
 // TestRestartWithoutTestConnection: in a director's first 30 s, the only test connection finds the refusal.
+// The server then waits for its next check.
 func TestRestartWithoutTestConnection(t *testing.T) {
 	for _, method := range []string{"dr", "nat"} {
 		t.Run(method, func(t *testing.T) {
@@ -27,8 +28,7 @@ func TestRestartWithoutTestConnection(t *testing.T) {
 			f.WebServers[0].Close()
 			time.Sleep(900 * time.Millisecond)
 			f.WebServers[0].Reopen()
-			time.Sleep(1900 * time.Millisecond)
-			awaitServer(t, load, "web1", 100*time.Millisecond)
+			awaitServer(t, load, "web1", defaultInterval)
 			if !strings.Contains(f.Proc.Output(), scenario.Unresponsive) {
 				t.Error("web1 was not suspended")
 			}
