@@ -92,33 +92,3 @@ func (c *Checker) runBetween(ctx context.Context, probe func(context.Context, *e
 	}
 	return run(ctx, probeFunc(func(ctx context.Context) Result { return probe(ctx, <-envs) }), nil)
 }
-
-// Recheck runs the checks of a real server that is down at once, if their last result was bad. Only a good result counts, so
-// this can only bring the real server back sooner. It doesn't wait for a scheduled run, which may hang in a connect.
-func (c *Checker) Recheck(ctx context.Context, id ID) {
-	_ = c.do(ctx, func(s *schedule) {
-		for _, w := range s.all[id] {
-			if j := w.job.Load(); j != nil && !j.rechecking && w.health.State == Down && w.health.Streak < 0 {
-				s.recheck(j)
-			}
-		}
-	})
-}
-
-func (s *schedule) recheck(j *sharedCheck) {
-	if j.running && j.spec.Type == External { // a program may not expect a second instance
-		return
-	}
-	j.rechecking = true
-	p := s.compile(j)
-	s.running.Go(func() {
-		result, _ := recoverPanic(func() Result { return s.check(j, p) }) // the next scheduled run reports a panic
-		_ = s.do(s.ctx, func(s *schedule) {
-			j.rechecking = false
-			if running := j.running; result.OK && !j.last.OK && len(j.watches) > 0 {
-				s.finish(outcome{job: j, result: result})
-				j.running = running
-			}
-		})
-	})
-}

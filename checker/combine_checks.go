@@ -75,6 +75,7 @@ func Decisive(checks []Status) int {
 		func(s Status) bool { return s.State == Down },
 		func(s Status) bool { return s.State == Unknown },
 		func(s Status) bool { return s.Streak < 0 },
+		func(s Status) bool { return s.LastFailure != nil && *s.LastFailure == s.Last }, // by CheckNow
 	} {
 		if i := slices.IndexFunc(checks, decides); i >= 0 {
 			return i

@@ -314,7 +314,7 @@ func (s *schedule) closeAsync(f *asyncRun) {
 // outcome sets the times of a result.
 func (f *asyncRun) outcome(r Result, stack []byte) outcome {
 	r.Start, r.Duration = f.start, time.Since(f.start)
-	return outcome{f.job, r, stack}
+	return outcome{job: f.job, result: r, stack: stack}
 }
 
 func (s *schedule) forget(f *asyncRun) {

@@ -52,7 +52,7 @@ import (
 const (
 	resyncInterval  = 2 * time.Second        // compares the whole table, so that drift is repaired within 5 s
 	largeInterval   = 4 * time.Second        // the same from largeTable real servers on, because reading them is half of the idle work
-	leavingInterval = 500 * time.Millisecond // while a removed real server finishes its connections
+	leavingInterval = 500 * time.Millisecond // while a removed real server finishes its connections, or one returns
 	maxVerdictDelay = 50 * time.Millisecond  // until a round applies new verdicts
 )
 
@@ -144,6 +144,10 @@ type Options struct {
 	// It needs CAP_NET_RAW.
 	WatchNetwork bool
 
+	// CheckNow is that method of the checker. With it, a real server that is back from a drain, a disable, maintenance or
+	// a removal waits for a new check. If it is nil, the last verdict applies at once.
+	CheckNow func(context.Context, []checker.ID)
+
 	// Failures, if not nil, returns those of parts that the caller runs, such as a Mailer of its own.
 	Failures func() []status.Failure
 
@@ -166,6 +170,8 @@ type Director struct {
 	opts           Options
 	started        time.Time
 	programmedOnce chan struct{} // closed after the first programming, even if steps failed
+	stopped        chan struct{} // closed when the context of Run ends
+	markStopped    func()
 	snapshot       atomic.Pointer[view]
 	fileNotes      atomic.Pointer[[]string]
 	stuck          atomic.Pointer[[]string] // names of loops
@@ -210,12 +216,14 @@ func New(cfg *config.Config, opts Options) *Director {
 		opts:           opts,
 		started:        time.Now(),
 		programmedOnce: make(chan struct{}),
+		stopped:        make(chan struct{}),
 
 		commands:  make(chan command),
 		overrides: override.NewManager(cfg, opts.Log),
 		hooks:     notify.NewHooks(opts.Log),
 		liveness:  liveness.New(opts.Prober, opts.Checks, opts.Log),
 	}
+	d.markStopped = sync.OnceFunc(func() { close(d.stopped) })
 	d.counters = owntable.View{Kernel: opts.Kernel, Config: d.Config}
 	d.overrides.Disk = new(worker.Task)
 	d.writers = writers.New(opts.holds, new(worker.Task))
@@ -328,6 +336,7 @@ func (d *Director) Hung(ctx context.Context) (hung []string) {
 func (d *Director) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	context.AfterFunc(ctx, d.markStopped)
 	go d.overrides.Run(ctx) // not waited for: it may hang forever while it reads a directory
 	defer d.runNotifiers()()
 	l := newLoop(d)

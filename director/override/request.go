@@ -212,6 +212,9 @@ func nextStep(r *status.Real, service table.ServiceKey) string {
 	case status.StateLeaving:
 		return r.Reason
 	case status.StateUp:
+		if r.Returning {
+			return awaitedCheck(r)
+		}
 		text := fmt.Sprintf("in service, with weight %d", r.Weight)
 		if r.Weight == 0 && r.WeightReason != "" {
 			text += " here; " + r.WeightReason
@@ -223,6 +226,18 @@ func nextStep(r *status.Real, service table.ServiceKey) string {
 		return "in service as soon as its check succeeds; it has no check result yet"
 	}
 	return fmt.Sprintf("in service as soon as its check succeeds; it is %s: %s", status.StateDown, r.Reason)
+}
+
+// awaitedCheck describes a real server that is up by a check from before its return.
+func awaitedCheck(r *status.Real) string {
+	text := "in service as soon as a new check succeeds"
+	if r.Weight > 0 {
+		text = fmt.Sprintf("in service, with weight %d, although no new check has succeeded yet", r.Weight)
+	}
+	if last := r.Check.Last; last != nil && !last.OK {
+		text += "; the last one failed: " + r.Reason
+	}
+	return text
 }
 
 // NewOverride returns an override with its texts and deadline in the form in

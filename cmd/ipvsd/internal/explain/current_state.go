@@ -160,6 +160,8 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 		all++
 		if r.Weight > 0 {
 			serving++
+		} else if r.Returning && r.WeightReason != "" {
+			out = append(out, fmt.Sprintf("%s: %s; %s", r.Label(), open(r.WeightReason), open(r.Reason)))
 		} else {
 			out = append(out, fmt.Sprintf("%s is %s: %s", r.Label(), render.StateWords(r.State), open(r.Reason)))
 		}

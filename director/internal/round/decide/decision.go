@@ -60,6 +60,7 @@ const (
 	Checking               // it carries a health check with path = "vip"
 	Reserve                // it is healthy, but not the writer
 	NoAccount              // a database that rejects the director's address, while another one admits it
+	Returning              // it is back from an override or a removal, and waits for a new check
 )
 
 // Reason says why a real server has its weight.

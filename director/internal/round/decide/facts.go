@@ -26,6 +26,7 @@ type Facts struct {
 	Unresponsive map[table.Pair]liveness.Failure // found to accept no connections, whatever the verdict is
 	DownHere     map[table.Pair]DownHere
 	Overrides    map[table.Pair]Override
+	Returning    map[table.Pair]Return
 
 	RejectsDirector map[table.Pair]bool // see checker.Status; an entry with false is a database that is up and admits it
 

@@ -21,7 +21,7 @@ var (
 	start = time.Unix(1e9, 0)
 
 	ruleNames = strings.Fields(`up no-verdict down pooled fallback overridden stand-in leaving gone manual standby other-role suspended checking
-		reserve no-account`)
+		reserve no-account returning`)
 )
 
 // server returns the real server 192.0.2.n of web.
@@ -54,6 +54,7 @@ func newFarm(t *testing.T, settings, reals string) *farm {
 		Refusing: map[table.Pair]bool{}, Unresponsive: map[table.Pair]liveness.Failure{}, DownHere: map[table.Pair]DownHere{},
 		Overrides: map[table.Pair]Override{}, ManualChanges: map[table.Pair]ManualChange{}, RejectsDirector: map[table.Pair]bool{},
 		Own: map[netip.Addr]bool{}, Ours: map[table.ServiceKey]bool{web: true}, Writers: map[table.ServiceKey]netip.AddrPort{},
+		Returning: map[table.Pair]Return{},
 	}
 	for word := range strings.FieldsSeq(settings) {
 		f.setting(t, word)
@@ -151,6 +152,8 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 		f.Overrides[pair] = Override{override.Quiesce, "drained by root"}
 	case "disabled":
 		f.Overrides[pair] = Override{override.Remove, "disabled by root"}
+	case "back":
+		f.Returning[pair] = Return{Since: f.now}
 	case "only-here", "only-here-for-long":
 		f.DownHere[pair] = DownHere{UpOn: []string{"lb2"}, Until: start.Add(time.Second), Settled: word != "only-here"}
 	case "silent", "resets", "outdated":

@@ -11,7 +11,7 @@ import (
 // unlessSettled is like virtual, but returns the last decision if that followed from the configuration alone, and still does.
 func (in input) unlessSettled(v *config.Virtual) *Service {
 	if !in.isPlain(v) {
-		return in.virtual(v)
+		return in.unlessReturning(v)
 	}
 	key := v.Service.ServiceKey
 	inKernel := func(s *Service) bool { // they share the map until something in it changes
@@ -39,9 +39,11 @@ func (in input) isPlain(v *config.Virtual) bool {
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[i].Addr}
 		id := in.id(pair)
 		_, overridden := in.Overrides[pair]
+		_, returns := in.Returning[pair]
 		_, downHere := in.DownHere[pair]
 		_, unresponsive := in.Unresponsive[pair]
-		if in.Verdicts[id] != checker.Up || in.Percent(id) != 100 || overridden || downHere || unresponsive || in.RejectsDirector[pair] {
+		hasFact := overridden || returns || downHere || unresponsive || in.RejectsDirector[pair]
+		if in.Verdicts[id] != checker.Up || in.Percent(id) != 100 || hasFact {
 			return false
 		}
 	}

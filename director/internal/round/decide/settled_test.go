@@ -29,7 +29,7 @@ func (f *farm) stir(t *testing.T, rng *rand.Rand) {
 	r := &config.Real{Real: table.Real{Addr: server(1 + rng.IntN(4)).Real}} // the last one is not in the configuration
 	switch rng.IntN(12) {
 	case 0, 1:
-		f.describe(t, r, pickWord(rng, `down drained disabled only-here only-here-for-long silent resets outdated admits rejects
+		f.describe(t, r, pickWord(rng, `back down drained disabled only-here only-here-for-long silent resets outdated admits rejects
 			refuses-check hand=2 hand-removed agent=40 adopted=3 own writer busy`))
 	case 2:
 		held := table.Entry{Service: f.v.Service, Reals: map[netip.AddrPort]table.Real{}}
@@ -84,7 +84,7 @@ func TestSkippingKnowsEachKey(t *testing.T) {
 }
 
 func TestSkippingDecidesTheSame(t *testing.T) {
-	if n := reflect.TypeFor[Facts]().NumField(); n != 18 {
+	if n := reflect.TypeFor[Facts]().NumField(); n != 19 {
 		t.Fatalf("there are %d facts now: add the new one to isPlain and to stir", n)
 	}
 	skipped := 0
@@ -101,7 +101,7 @@ func TestSkippingDecidesTheSame(t *testing.T) {
 		f.spare = spareMaps{}
 		for step := range 60 {
 			f.stir(t, rng)
-			want, before := f.virtual(f.v), f.Last[web]
+			want, before := f.unlessReturning(f.v), f.Last[web]
 			got := f.decide()
 			want.settled = got.settled
 			if !reflect.DeepEqual(got, want) {

@@ -25,7 +25,7 @@ type Collector struct {
 func New(checks Checker) *Collector {
 	return &Collector{Checker: checks, Facts: decide.Facts{
 		Verdicts: map[checker.ID]checker.State{}, DownHere: map[table.Pair]decide.DownHere{},
-		ManualChanges: map[table.Pair]decide.ManualChange{},
+		ManualChanges: map[table.Pair]decide.ManualChange{}, Returning: map[table.Pair]decide.Return{},
 	}}
 }
 

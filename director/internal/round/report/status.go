@@ -20,12 +20,13 @@ import (
 // Snapshot is what the status needs of a round. It is never modified, so any goroutine may read it.
 type Snapshot struct {
 	facts.Running
-	Decision decide.Decision
-	Causes   map[table.Pair]override.Cause // the overrides in effect
-	DownHere map[table.Pair]decide.DownHere
-	Refused  []config.Refusal // the discovered real servers that can't be used
-	NotCut   map[table.ServiceKey]string
-	Spared   map[table.Pair]string // what a cut has left to other virtual services
+	Decision  decide.Decision
+	Causes    map[table.Pair]override.Cause // the overrides in effect
+	DownHere  map[table.Pair]decide.DownHere
+	Returning map[table.Pair]decide.Return
+	Refused   []config.Refusal // the discovered real servers that can't be used
+	NotCut    map[table.ServiceKey]string
+	Spared    map[table.Pair]string // what a cut has left to other virtual services
 
 	// The latest results of checks and sources don't wait for a round.
 	Checker   facts.Checker
@@ -84,6 +85,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		if rs.Address == out.Writer {
 			rs.WeightReason = cmp.Or(rs.WeightReason, "the writer")
 		}
+		_, rs.Returning = s.Returning[pair]
 		rs.UpOn = s.DownHere[pair].UpOn
 		out.Up = out.Up || rs.State == status.StateUp || rs.State == status.StateUnknown && rs.Weight > 0
 		out.Reals = append(out.Reals, rs)

@@ -1,0 +1,79 @@
+package facts
+
+import (
+	"time"
+
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/internal/round/decide"
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+const (
+	secondTry = 3 * time.Second // for a program that was still starting at the first
+
+	// ReturnTime covers both additional checks of a returning real server, unless they are slow.
+	ReturnTime = 5 * time.Second
+)
+
+// UpdateReturns adds the real servers that are back, and returns those that no longer wait for a check.
+func (f *Collector) UpdateReturns(back []table.Pair, now time.Time) (ended []table.Pair) {
+	for _, pair := range back {
+		f.Returning[pair] = decide.Return{Since: now}
+	}
+	for pair, r := range f.Returning {
+		var passed bool
+		passed, r.Failed = f.resultsSince(pair, r.Since)
+		f.Returning[pair] = r
+		_, overridden := f.Overrides[pair]
+		followsRise := f.Verdict(pair) == checker.Down && r.Tries > 1 && now.Sub(r.Since) >= ReturnTime
+		if passed || overridden || followsRise || f.Checks[pair] == "" {
+			delete(f.Returning, pair)
+			ended = append(ended, pair)
+		}
+	}
+	return ended
+}
+
+// resultsSince reports whether each check of a real server has passed since a time or can't tell, and whether one has failed.
+func (f *Collector) resultsSince(pair table.Pair, since time.Time) (passed, failed bool) {
+	status, passed := f.Checker.Status(f.Checks[pair])
+	for _, c := range eachCheck(status) {
+		switch {
+		case c.Last.Start.IsZero(): // it is never run, or its first result will be new anyway
+		case c.Last.Start.Before(since):
+			passed = false
+		case !c.Last.OK && !c.Last.Void:
+			return false, true
+		}
+	}
+	return passed, false
+}
+
+func eachCheck(status checker.Status) []checker.Status {
+	if status.Checks == nil {
+		return []checker.Status{status}
+	}
+	return status.Checks
+}
+
+// CheckReturns passes the real servers that are due for an additional check to run, which returns those that get one.
+func (f *Collector) CheckReturns(now time.Time, run func(due map[table.Pair]bool) []table.Pair) {
+	due := map[table.Pair]bool{}
+	for pair, r := range f.Returning {
+		underWay := r.Checked && !r.Failed
+		again := r.Tries == 1 && !underWay && now.Sub(r.Since) >= secondTry
+		if r.Tries == 0 || again {
+			r.Tries++
+			f.Returning[pair] = r
+			due[pair] = true
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
+	for _, pair := range run(due) {
+		r := f.Returning[pair]
+		r.Checked = true
+		f.Returning[pair] = r
+	}
+}
