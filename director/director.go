@@ -165,6 +165,12 @@ func (o *Options) holds(key table.ServiceKey) bool {
 	return o.Cluster == nil || o.Cluster.HoldsAddress(key)
 }
 
+// sessionsMove reports whether the kernel gives sticky clients another real server if theirs has weight 0.
+func (o *Options) sessionsMove() bool {
+	value, _ := host.Sysctl("net/ipv4/vs/expire_quiescent_template").Get(o.SysctlRoot) // its default is 0
+	return value == "1"
+}
+
 // Director programs the kernel's IPVS table. New creates it, Run runs it.
 type Director struct {
 	opts           Options

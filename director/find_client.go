@@ -10,7 +10,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // FindClient searches the kernel's connections for a client, for at most the given time. The loop doesn't wait for the search.
@@ -29,8 +28,7 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 	if s.Table, err = d.opts.Kernel.ReadState(ctx); err != nil {
 		return status.Client{}, err
 	}
-	expire, _ := host.Sysctl("net/ipv4/vs/expire_quiescent_template").Get(d.opts.SysctlRoot) // its default is 0
-	s.ExpireQuiesced = expire == "1"
+	s.ExpireQuiesced = d.opts.sessionsMove()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return s.Run(conns.List(ctx)), nil
