@@ -30,6 +30,7 @@ type view struct {
 	kernel    status.Kernel
 	directors map[string]override.Override // operators' requests, by director
 	others    facts.OtherDirectors
+	joined    map[table.Pair]bool
 }
 
 func (l *loop) publish() {
@@ -39,33 +40,12 @@ func (l *loop) publish() {
 			Refused: l.refused, NotCut: l.cutter.Problems(), Spared: l.cutter.Spared(), Returning: maps.Clone(l.facts.Returning),
 			Checker: l.opts.Checks, Discovery: l.opts.Discovery,
 		},
-		config: l.configStatus, kernel: l.kernelStatus, directors: l.sharing.Directors, others: l.others,
+		config: l.configStatus, kernel: l.kernelStatus, directors: l.sharing.Directors, others: l.others, joined: maps.Clone(l.joined),
 	}
 	v.config.Notes, v.config.Reloads = l.overrides.RemovedReals(), maps.Clone(v.config.Reloads)
 	v.kernel.Drifts, v.kernel.Foreign = maps.Clone(v.kernel.Drifts), l.reconciler.Foreign
 	v.kernel.Leaving = len(v.Decision.With(decide.Leaving))
 	l.snapshot.Store(&v)
-}
-
-// Ready reports whether the kernel is programmed and every real server has had
-// its first verdict.
-func (d *Director) Ready() bool { return d.snapshot.Load().isReady(d.opts.Checks) }
-
-func (v *view) isReady(checks Checks) bool {
-	if !v.kernel.Programmed {
-		return false
-	}
-	states := checks.States()
-	for _, virtual := range v.Config.Virtuals {
-		for _, r := range virtual.Reals {
-			id := v.Checks[table.Pair{Service: virtual.Service.ServiceKey, Real: r.Addr}]
-			applied := v.Decision.Of(virtual.Service.ServiceKey).Of(r.Addr).Rule != decide.NoVerdict
-			if r.Check.Type != checker.Off && (states[id] == checker.Unknown || !applied) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // KernelError returns why the kernel's table is not as wanted, or "".
@@ -77,7 +57,7 @@ func (d *Director) KernelError() string { return d.snapshot.Load().kernel.Error 
 func (d *Director) Status(ctx context.Context) status.Status {
 	v := d.snapshot.Load()
 	have, err := d.counters.Read(ctx)
-	ready := v.isReady(d.opts.Checks) // first, so that a ready status has all verdicts
+	ready := v.isReady(d.opts.Checks, nil) // first, so that a ready status has all verdicts
 	s := d.ownStatus(v, v.Config.Virtuals, have, err)
 	s.Ready = ready
 	if s.Cluster != nil {

@@ -123,7 +123,7 @@ type Source interface {
 	Connections(ctx context.Context) status.ConnectionCounts
 
 	// Ready reports whether the kernel's table was programmed and every real server
-	// has a first health check result.
+	// has a first health check result, except those that discovery has added later.
 	Ready() bool
 
 	// Active reports whether this director holds the addresses.
