@@ -15,6 +15,7 @@ import (
 
 const (
 	accessDenied   = 1045
+	hostBlocked    = 1129
 	hostNotAllowed = 1130
 )
 
@@ -29,8 +30,12 @@ func refuseLogins(t *testing.T, h *lab.Host) *atomic.Uint32 {
 	number.Store(hostNotAllowed)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			payload := binary.LittleEndian.AppendUint16([]byte{0xff}, uint16(number.Load()))
-			payload = append(payload, "#28000"+h.Name...)
+			n := number.Load()
+			payload := binary.LittleEndian.AppendUint16([]byte{0xff}, uint16(n))
+			if n != hostBlocked { // this SQL state means that only the login is wrong
+				payload = append(payload, "#28000"...)
+			}
+			payload = append(payload, h.Name...)
 			_, _ = conn.Write(append([]byte{byte(len(payload)), 0, 0, 0}, payload...))
 			conn.Close()
 		}
