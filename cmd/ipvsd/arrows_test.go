@@ -154,7 +154,7 @@ var arrows = map[string][]string{
 	"director/internal/connsync/relay": {
 		"cluster/worker", "director/internal/connsync/records", "director/internal/connsync/udpsockets",
 		"director/internal/kernel/counters", "director/internal/kernel/nft", "director/internal/kernel/packet",
-		"director/internal/kernel/tc", "director/ipvs/syncd", "director/table", "realserver/host",
+		"realserver/host/tc", "director/ipvs/syncd", "director/table", "realserver/host",
 	},
 	"director/internal/connsync/stream":     {"cluster/worker", "director/internal/connsync/compare"},
 	"director/internal/connsync/udpsockets": {"realserver/host"},
@@ -170,7 +170,6 @@ var arrows = map[string][]string{
 	"director/internal/kernel/owntable":  {"director/config", "director/table"},
 	"director/internal/kernel/packet":    {"realserver/host"},
 	"director/internal/kernel/sockopt":   {"director/table"},
-	"director/internal/kernel/tc":        {"realserver/host"},
 	"director/internal/peers":            {"cluster/gossip"},
 	"director/internal/peers/problems": {
 		"cluster/gossip", "cluster/worker", "director/config", "director/internal/peers", "director/status",
@@ -209,13 +208,13 @@ var arrows = map[string][]string{
 	"director/ipvs/syncd/syncdtest": {"director/ipvs/syncd"},
 	"director/ipvs/transfer": {
 		"cluster/worker", "director/internal/clients/served", "director/internal/connsync/records", "director/internal/connsync/relay",
-		"director/internal/kernel/conns", "director/internal/kernel/tc", "director/ipvs/syncd", "director/table", "realserver/host",
+		"director/internal/kernel/conns", "realserver/host/tc", "director/ipvs/syncd", "director/table", "realserver/host",
 	},
 	"director/member": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
 		"director/internal/ability", "director/internal/clients/movecheck", "director/internal/connsync/mirror",
 		"director/internal/connsync/relay", "director/internal/connsync/stream", "director/internal/kernel/conns",
-		"director/internal/kernel/owntable", "director/internal/kernel/tc", "director/internal/peers", "director/internal/state",
+		"director/internal/kernel/owntable", "realserver/host/tc", "director/internal/peers", "director/internal/state",
 		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
 		"director/table", "realserver/host",
 	},
@@ -241,8 +240,9 @@ var arrows = map[string][]string{
 		"cluster/worker", "director/config", "director/internal/kernel/conns", "director/internal/kernel/counters",
 		"director/internal/state", "director/table", "realserver/host",
 	},
-	"docs/gen":   {"director/config", "director/config/convert", "director/status"},
-	"realserver": {"realserver/host"},
+	"docs/gen":           {"director/config", "director/config/convert", "director/status"},
+	"realserver":         {"realserver/host", "realserver/host/tc"},
+	"realserver/host/tc": {"realserver/host"},
 	"test/bench": {
 		"checker", "director/api", "director/ipvs", "director/status", "director/table", "test/lab",
 	},

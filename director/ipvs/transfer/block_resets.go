@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/tc"
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/tc"
 )
 
 // The priorities of our traffic control filters. No other program is expected

@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/tc"
+	"github.com/ipvsd/ipvsd/realserver/host/tc"
 )
 
 // The backup daemon believes every message, and any user may send multicast on lo. So two filters (tc-u32(8)) let only
