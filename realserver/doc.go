@@ -20,6 +20,7 @@
 //     values that teardown restores; validate.go: a damaged record is refused
 //   - after_reboot.go: the files that restore the setup after a reboot (--persist), for networkd, ifupdown or systemd
 //   - restore_script.go: the script among those files; operator_entries.go: the VIPs that the operator configures, too
+//   - retry.go: the ports and interfaces of --retry; retry_filter.go: the tc filter that drops their resets
 //   - status_report.go: what `ipvsd realserver status` checks and prints (cmd/ipvsd/realserver.go: its exit status);
 //     listening_sockets.go: which programs serve the VIP
 //   - diagnosis.go: judges what the node does with a VIP, however it was set up. Its parts are arp.go, tunnel.go,

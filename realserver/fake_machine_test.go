@@ -50,6 +50,8 @@ func (m *fakeMachine) ruleList(family int) []netlink.Rule {
 	return filter(m.rules, func(r netlink.Rule) bool { return r.Family == family })
 }
 
+func (m *fakeMachine) egress(string) egress { return egress{} }
+
 func (m *fakeMachine) lacksRoot() bool { return m.isUser }
 
 func (m *fakeMachine) hasLegacyARPTables() bool { return m.hasARPTables }

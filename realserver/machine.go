@@ -20,6 +20,7 @@ type machine interface {
 	lacksRoot() bool
 	hasLegacyARPTables() bool
 	output(command string) (text string, ok bool)
+	egress(link string) egress
 }
 
 // ask returns the machine that the state was read from.
@@ -39,6 +40,7 @@ func (emptyMachine) ruleList(int) []netlink.Rule         { return nil }
 func (emptyMachine) lacksRoot() bool                     { return false }
 func (emptyMachine) hasLegacyARPTables() bool            { return false }
 func (emptyMachine) output(string) (string, bool)        { return "", false }
+func (emptyMachine) egress(string) egress                { return egress{} }
 
 func (Linux) routeGet(q routeQuery) []netlink.Route {
 	options := &netlink.RouteGetOptions{SrcAddr: q.from.AsSlice(), Mark: q.mark, FIBMatch: true}

@@ -70,6 +70,7 @@ type Options struct {
 	Port    uint16 // gue: UDP port; 0: the one in use, or DefaultPort
 	Gateway string // nat: the director's address on the real servers' side; "": not checked
 	Persist bool
+	Retry   []string // lists of TCP ports such as "80,443", or "none"
 }
 
 // Goal is the validated and sorted setup that the operator asked for.
@@ -79,6 +80,7 @@ type Goal struct {
 	NAT     bool       `json:"nat,omitempty"`     // some packets arrive by nat
 	Gateway netip.Addr `json:"gateway,omitzero"`  // nat: required gateway of the default route
 	Persist bool       `json:"persist,omitempty"` // keep the setup across reboots
+	Retry   []uint16   `json:"retry,omitempty"`   // TCP ports whose clients retry instead of being refused
 }
 
 func (g Goal) empty() bool { return len(g.VIPs) == 0 && !g.NAT }
@@ -127,6 +129,12 @@ func (o Options) Goal() (Goal, error) {
 			goal.Gateway = addr
 		}
 	}
+	ports, err := parseRetry(o.Retry)
+	if len(ports) > 0 && method == NAT {
+		err = errRetryWithNAT
+	}
+	goal.Retry = ports
+	errs = append(errs, err)
 	slices.SortFunc(goal.VIPs, VIP.compare)
 	return goal, errors.Join(errs...)
 }
@@ -158,6 +166,7 @@ func parseVIP(text string) (netip.Addr, error) {
 func (v VIP) compare(other VIP) int { return v.Addr.Compare(other.Addr) }
 
 // Extend returns g with more added to it. The method of a VIP and the port in use cannot change.
+// Retry is replaced, unless it is nil in more.
 func (g Goal) Extend(more Goal) (Goal, error) {
 	out := Goal{
 		VIPs:    slices.Clone(g.VIPs),
@@ -165,6 +174,10 @@ func (g Goal) Extend(more Goal) (Goal, error) {
 		NAT:     g.NAT || more.NAT,
 		Gateway: cmp.Or(more.Gateway, g.Gateway),
 		Persist: g.Persist || more.Persist,
+		Retry:   g.Retry,
+	}
+	if more.Retry != nil {
+		out.Retry = more.Retry
 	}
 	var errs []error
 	if old := cmp.Or(g.Port, DefaultPort); cmp.Or(more.Port, old) != old && slices.ContainsFunc(g.VIPs, func(v VIP) bool { return v.Method == GUE }) {

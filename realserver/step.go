@@ -2,6 +2,7 @@ package realserver
 
 import (
 	"fmt"
+	"net/netip"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -24,6 +25,11 @@ const (
 	opStop   Op = "stop"   // the same
 	opFlush  Op = "flush"  // the routes that stand in for the VIPs
 	opUnlink Op = "unlink" // the interface standInLink
+
+	opAddQdisc      Op = "add qdisc"      // Link
+	opDeleteQdisc   Op = "delete qdisc"   // Link
+	opAddFilter     Op = "add filter"     // Link, service
+	opDeleteFilters Op = "delete filters" // Link
 )
 
 // Step is one change to the node. Steps are comparable with ==.
@@ -37,6 +43,8 @@ type Step struct {
 	Port     Port
 	File     File
 	Why      string // the problem that the step fixes
+
+	service netip.AddrPort
 }
 
 // Command returns the equivalent shell command.
@@ -116,6 +124,19 @@ func (s Step) texts() (command, done, problem string) {
 	case opUnlink:
 		command = "ip link del " + standInLink
 		done = "removed the interface " + standInLink
+	case opAddQdisc:
+		command = fmt.Sprintf("tc qdisc add dev %s clsact && tc chain add dev %[1]s egress chain 7760", s.Link) // as tc.AddOwn
+		done = "added the qdisc clsact to " + s.Link
+	case opDeleteQdisc:
+		command = fmt.Sprintf("tc qdisc del dev %s clsact", s.Link)
+		done = "removed the qdisc clsact from " + s.Link
+	case opAddFilter:
+		keys := formatKeys(refusalKeys(s.service))
+		command = fmt.Sprintf("tc filter add dev %s egress pref %d protocol all u32 %s action drop", s.Link, retryPreference, keys)
+		done = fmt.Sprintf("added a filter to %s, so that clients of %s retry", s.Link, s.service)
+	case opDeleteFilters:
+		command = fmt.Sprintf("tc filter del dev %s egress pref %d", s.Link, retryPreference)
+		done = "removed the filters of --retry from " + s.Link
 	default:
 		panic("realserver: step without operation")
 	}

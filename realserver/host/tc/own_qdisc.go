@@ -25,14 +25,20 @@ func AddOwn(link int) error {
 	return nil
 }
 
+// IsOwn reports whether AddOwn of any process has added the qdisc clsact of an interface.
+func IsOwn(link int) (bool, error) {
+	chains, err := host.Dump(func() ([]netlink.Chain, error) { return netlink.ChainList(linkAt(link), ownMark.Parent) })
+	return slices.Contains(chains, ownMark), err
+}
+
 // RemoveOwn deletes the qdisc clsact of an interface, if AddOwn of any process has added it and it has no filter.
 // Meanwhile, the kernel drops all that the interface sends or has queued.
 func RemoveOwn(link int) (removed bool, err error) {
-	chains, err := host.Dump(func() ([]netlink.Chain, error) { return netlink.ChainList(linkAt(link), ownMark.Parent) })
+	isOwn, err := IsOwn(link)
 	if err != nil {
 		return false, err
 	}
-	if !slices.Contains(chains, ownMark) || !Unused(link) {
+	if !isOwn || !Unused(link) {
 		return false, nil
 	}
 	err = netlink.QdiscDel(Clsact(link))

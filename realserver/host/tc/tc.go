@@ -15,6 +15,17 @@ func Clsact(link int) netlink.Qdisc {
 	}
 }
 
+// Kind returns the type of the qdisc that an interface is known to have in the place of clsact, or "".
+func Kind(link netlink.Link) string {
+	qdiscs, _ := host.Dump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(link) })
+	for _, q := range qdiscs {
+		if q.Attrs().Parent == netlink.HANDLE_CLSACT {
+			return q.Type()
+		}
+	}
+	return ""
+}
+
 func linkAt(index int) netlink.Link {
 	return &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}}
 }
