@@ -76,13 +76,14 @@ func (s State) leadsOutOfContainer(link string, goal Goal) bool {
 // chooseRetryLinks returns the interfaces that get the filters, now and at boot. It leaves out those with the qdisc ingress,
 // because the operator could not add that after clsact.
 func chooseRetryLinks(have State, rec Record) ([]string, error) {
-	if len(rec.Goal.retryServices()) == 0 {
-		return nil, errRetryWithNAT
-	}
 	links := filter(knownRetryLinks(have, rec), func(link string) bool {
 		return matches(shellWord, link) && !have.ask().egress(link).blocked()
 	})
-	if len(links) == 0 {
+	switch {
+	case len(rec.Goal.Retry) == 0: // they only lose their filters
+	case len(rec.Goal.retryServices()) == 0:
+		return nil, errRetryWithNAT
+	case len(links) == 0:
 		return nil, errors.New("retry: no network card can take the filter; if one has the qdisc ingress, use clsact for your own filters")
 	}
 	return links, nil
@@ -114,7 +115,7 @@ func planRetry(have State, links []string, services []netip.AddrPort) (steps []S
 			steps = append(steps, Step{Op: opDeleteFilters, Link: link})
 			now.filters = nil
 		}
-		if len(services) == 0 && now.isOnlyOurs {
+		if len(services) == 0 && now.isOnlyOurs && !have.isDirector() { // a director removes it when it stops
 			steps = append(steps, Step{Op: opDeleteQdisc, Link: link})
 		}
 		if len(services) > 0 && now.qdisc == "" {

@@ -67,8 +67,10 @@ func (Linux) egress(name string) (e egress) {
 	if err != nil {
 		return e
 	}
+	if e.qdisc = tc.Kind(link); e.qdisc != "clsact" {
+		return e
+	}
 	index := link.Attrs().Index
-	e.qdisc = tc.Kind(link)
 	outgoing, _ := tc.Filters(index, netlink.HANDLE_MIN_EGRESS)
 	incoming, _ := tc.Filters(index, netlink.HANDLE_MIN_INGRESS)
 	for _, f := range outgoing {
