@@ -1,10 +1,13 @@
 package ansible
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // TestRoles goes from empty machines to a farm with the example's files, and then changes it.
@@ -12,6 +15,7 @@ func TestRoles(t *testing.T) {
 	newFarm(t).steps(
 		step{"first install", install},
 		step{"second run", runAgain},
+		step{"end of retry", endRetry},
 		step{"broken file", brokenFile},
 		step{"new file and new package", upgrade},
 	)
@@ -31,6 +35,7 @@ func TestCheckOnEmptyMachines(t *testing.T) {
 }
 
 func install(f *farm) {
+	f.write("host_vars/web1.yml", "ipvsd_retry: [80, 82]")
 	f.succeeds("site.yml")
 	if key := f.lb1.read(keyFile); key == "" || key != f.lb2.read(keyFile) {
 		f.Error("the directors don't have the same key")
@@ -46,6 +51,23 @@ func runAgain(f *farm) {
 	}
 	if now := f.lb1.status(); !now.Config.Loaded.Equal(before.Config.Loaded) {
 		f.Error("the director has loaded its file again")
+	}
+}
+
+// endRetry empties ipvsd_retry, which web1 has had since the first install.
+func endRetry(f *farm) {
+	f.write("host_vars/web1.yml", "ipvsd_retry: []")
+	f.write("nodes.yml", "[{hosts: web1, become: true, gather_facts: false, roles: [ipvsd_real_server]}]")
+	f.client.Route(vip+"/32", "192.168.0.101")
+	defer f.client.Run("ip", "route", "del", vip)
+	for _, flag := range []string{"--check", "--diff"} {
+		if out := f.succeeds("nodes.yml", flag); !strings.Contains(out, "changed=1") {
+			f.Errorf("%s: want one change:\n%s", flag, out)
+		}
+		_, err := f.client.Dial("tcp", vip+":82", time.Second)
+		if want := flag != "--check"; errors.Is(err, syscall.ECONNREFUSED) != want {
+			f.Errorf("%s: got %v, want a refusal: %t", flag, err, want)
+		}
 	}
 }
 

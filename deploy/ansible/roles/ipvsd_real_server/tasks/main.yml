@@ -9,6 +9,7 @@
     cmd: >-
       ipvsd realserver setup --persist --method={{ ipvsd_method | quote }} {{ '--dry-run' if ansible_check_mode else '' }}
       {% for vip in [ipvsd_vips] | flatten %} --vip={{ vip | quote }}{% endfor %}
+      {% if ipvsd_retry is defined %} --retry={{ [ipvsd_retry] | flatten | join(',') | default('none', true) | quote }}{% endif %}
   when: not ansible_check_mode or ipvsd_package.installed | default('') is truthy
   check_mode: false
   register: ipvsd_setup
