@@ -10,8 +10,7 @@ import (
 	"strings"
 )
 
-var errRetryWithNAT = errors.New("retry: only for dr and tunnels; with nat, clients and health checks connect to the same address, " +
-	"so the checks would hang, too")
+var errRetryWithNAT = errors.New("retry: only for dr and tunnels; with nat, clients and health checks use one address, so both would hang")
 
 // parseRetry returns the sorted ports. The result is nil without the flag, and empty for "none".
 func parseRetry(lists []string) ([]uint16, error) {
@@ -49,68 +48,40 @@ func (g Goal) retryServices() (list []netip.AddrPort) {
 	return list
 }
 
-// uplinks returns the interfaces through which packets leave this machine. A filter there also covers the bonds, VLANs and
-// bridges above them, which appear late in the boot. It never sees packets to the machine's own programs and containers,
-// whose repeated SYN would not reach a director.
-func (s State) uplinks(goal Goal) []string {
+// uplinks returns the network cards; in a container, they are named eth0 and so on. restore_retry.sh has the same rule.
+// A filter there covers the bonds, VLANs and bridges above them. It never sees packets to this machine's own programs and
+// containers, whose repeated SYN would not reach a director.
+func (s State) uplinks() []string {
 	return filter(slices.Sorted(maps.Keys(s.Links)), func(name string) bool {
-		switch link := s.Links[name]; link.kind {
-		case "device":
-			return !link.Loopback
-		case "veth", "macvlan", "ipvlan":
-			return s.leadsOutOfContainer(name, goal)
-		}
-		return false
+		isHardware := s.Links[name].kind == "device" && !s.Links[name].Loopback
+		return isHardware || matches(`^eth[0-9]{1,2}$`, name)
 	})
 }
 
-// leadsOutOfContainer tells the interfaces of a machine that is a container from those that lead to its own containers.
-func (s State) leadsOutOfContainer(link string, goal Goal) bool {
-	hasDefaultRoute := slices.ContainsFunc(s.Routes, func(r Route) bool { return r.Link == link })
-	isInVIPSubnet := slices.ContainsFunc(s.Addrs, func(a Addr) bool {
-		return a.Link == link && slices.ContainsFunc(goal.VIPs, func(v VIP) bool { return a.Prefix.Contains(v.Addr) })
-	})
-	return strings.HasPrefix(link, "eth") || hasDefaultRoute || isInVIPSubnet
-}
-
-// chooseRetryLinks returns the interfaces that get the filters, now and at boot. It leaves out those with the qdisc ingress,
-// because the operator could not add that after clsact.
-func chooseRetryLinks(have State, rec Record) ([]string, error) {
-	links := filter(knownRetryLinks(have, rec), func(link string) bool {
-		return matches(shellWord, link) && !have.ask().egress(link).blocked()
-	})
-	switch {
-	case len(rec.Goal.Retry) == 0: // they only lose their filters
-	case len(rec.Goal.retryServices()) == 0:
-		return nil, errRetryWithNAT
-	case len(links) == 0:
-		return nil, errors.New("retry: no network card can take the filter; if one has the qdisc ingress, use clsact for your own filters")
+// retryConflict returns the reason why --retry can't work on this node, if there is one.
+func retryConflict(have State, goal Goal) error {
+	if len(goal.retryServices()) == 0 {
+		return errRetryWithNAT
 	}
-	return links, nil
-}
-
-// knownRetryLinks returns the recorded interfaces that exist, and the uplinks.
-func knownRetryLinks(have State, rec Record) []string {
-	links := slices.Concat(have.existing(rec.RetryLinks), have.uplinks(rec.Goal))
-	slices.Sort(links)
-	return slices.Compact(links)
-}
-
-func (s State) existing(links []string) []string {
-	return filter(links, func(name string) bool { _, ok := s.Links[name]; return ok })
+	for _, link := range have.uplinks() {
+		if have.ask().egress(link).qdisc == "ingress" {
+			return fmt.Errorf("retry: %s has the qdisc ingress, which can't filter outgoing packets; use clsact for your filters", link)
+		}
+	}
+	if len(have.uplinks()) == 0 {
+		return errors.New("retry: this machine has no network card for the filter; in a container, it must have a name such as eth0")
+	}
+	return nil
 }
 
 // planRetry returns the steps after which the interfaces have filters for exactly these services.
-func planRetry(have State, links []string, services []netip.AddrPort) (steps []Step) {
+func planRetry(have State, services []netip.AddrPort, links ...string) (steps []Step) {
 	var wanted []string
 	for _, service := range services {
 		wanted = append(wanted, formatKeys(refusalKeys(service)))
 	}
-	for _, link := range have.existing(links) {
+	for _, link := range links {
 		now := have.ask().egress(link)
-		if now.blocked() {
-			continue
-		}
 		if slices.ContainsFunc(now.filters, func(keys string) bool { return !slices.Contains(wanted, keys) }) {
 			steps = append(steps, Step{Op: opDeleteFilters, Link: link})
 			now.filters = nil
@@ -118,7 +89,7 @@ func planRetry(have State, links []string, services []netip.AddrPort) (steps []S
 		if len(services) == 0 && now.isOnlyOurs && !have.isDirector() { // a director removes it when it stops
 			steps = append(steps, Step{Op: opDeleteQdisc, Link: link})
 		}
-		if len(services) > 0 && now.qdisc == "" {
+		if len(services) > 0 && now.qdisc != "clsact" { // beside ingress this fails, before any filter is added
 			steps = append(steps, Step{Op: opAddQdisc, Link: link})
 		}
 		for i, service := range services {
@@ -131,23 +102,15 @@ func planRetry(have State, links []string, services []netip.AddrPort) (steps []S
 }
 
 // retryNotes names the interfaces on which clients are refused in spite of --retry.
-func retryNotes(have State, rec Record) (notes []Finding) {
-	services := rec.Goal.retryServices()
-	if len(services) == 0 {
-		return nil
-	}
-	for _, link := range knownRetryLinks(have, rec) {
-		note := Finding{
-			What: "the filter of --retry is not in place on " + link,
-			Why:  "while a port is closed, clients behind that interface are refused",
-			Cure: "ipvsd realserver setup --retry " + formatPorts(rec.Goal.Retry),
+func retryNotes(have State, goal Goal) (notes []Finding) {
+	for _, link := range have.uplinks() {
+		if len(goal.Retry) > 0 && len(planRetry(have, goal.retryServices(), link)) > 0 {
+			notes = append(notes, Finding{
+				What: "the filter of --retry is not in place on " + link,
+				Why:  "while a port is closed, clients behind that interface are refused",
+				Cure: "ipvsd realserver setup --retry " + formatPorts(goal.Retry),
+			})
 		}
-		if have.ask().egress(link).blocked() {
-			note.Why = "its qdisc ingress can't filter outgoing packets; first use clsact for your own filters"
-		} else if len(planRetry(have, []string{link}, services)) == 0 {
-			continue
-		}
-		notes = append(notes, note)
 	}
 	return notes
 }

@@ -59,8 +59,6 @@ type egress struct {
 	isOnlyOurs bool     // ipvsd added the qdisc, and it has no other filter
 }
 
-func (e egress) blocked() bool { return e.qdisc == "ingress" }
-
 // egress treats what it can't read as missing. A kernel may lack traffic control.
 func (Linux) egress(name string) (e egress) {
 	link, err := netlink.LinkByName(name)
@@ -91,12 +89,10 @@ func changeEgress(s Step) error {
 	}
 	index := link.Attrs().Index
 	// With the protocol IP, the filter would miss packets that have a VLAN tag.
-	f := &netlink.U32{FilterAttrs: netlink.FilterAttrs{
-		LinkIndex: index, Parent: netlink.HANDLE_MIN_EGRESS, Priority: retryPreference, Protocol: unix.ETH_P_ALL,
-	}}
+	at := netlink.FilterAttrs{LinkIndex: index, Parent: netlink.HANDLE_MIN_EGRESS, Priority: retryPreference, Protocol: unix.ETH_P_ALL}
 	switch s.Op {
 	case opDeleteFilters:
-		return netlink.FilterDel(f)
+		return netlink.FilterDel(&netlink.U32{FilterAttrs: at})
 	case opDeleteQdisc:
 		_, err = tc.RemoveOwn(index)
 		return err
@@ -104,12 +100,12 @@ func changeEgress(s Step) error {
 		err = tc.AddOwn(index)
 	case opAddFilter:
 		keys := refusalKeys(s.service)
-		f.Sel = &netlink.TcU32Sel{Flags: netlink.TC_U32_TERMINAL, Nkeys: uint8(len(keys)), Keys: keys}
-		f.Actions = []netlink.Action{&netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}}
-		err = netlink.FilterAdd(f)
+		sel := &netlink.TcU32Sel{Flags: netlink.TC_U32_TERMINAL, Nkeys: uint8(len(keys)), Keys: keys}
+		drop := &netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}
+		err = netlink.FilterAdd(&netlink.U32{FilterAttrs: at, Sel: sel, Actions: []netlink.Action{drop}})
 	}
 	if err != nil {
-		return fmt.Errorf("%w; --retry needs the kernel modules sch_ingress, cls_u32 and act_gact, and `--retry none` turns it off", err)
+		return fmt.Errorf("%w; --retry needs the qdisc clsact and the modules cls_u32 and act_gact; `--retry none` turns it off", err)
 	}
 	return nil
 }

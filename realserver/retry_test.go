@@ -27,17 +27,11 @@ func TestRetryPorts(t *testing.T) {
 }
 
 func TestUplinks(t *testing.T) {
-	have := State{
-		Links: map[string]Link{
-			"lo": {kind: "device", Loopback: true}, "enp1s0": {kind: "device"}, "bond0": {kind: "bond"}, "eth0.7": {kind: "vlan"},
-			"docker0": {kind: "bridge"}, "veth1a2b": {kind: "veth"}, "vnet0": {kind: "tuntap"},
-			"eth1": {kind: "veth"}, "host0": {kind: "veth"}, "mv-lan": {kind: "macvlan"},
-		},
-		Routes: []Route{{Link: "host0"}, {Link: "bond0"}},
-		Addrs:  []Addr{{Prefix: lo("192.0.2.7/24", "").Prefix, Link: "mv-lan"}},
-	}
-	got := have.uplinks(mustGoal(t, Options{VIPs: []string{"192.0.2.1"}}))
-	if want := []string{"enp1s0", "eth1", "host0", "mv-lan"}; !slices.Equal(got, want) {
+	have := State{Links: map[string]Link{
+		"lo": {kind: "device", Loopback: true}, "enp1s0": {kind: "device"}, "bond0": {kind: "bond"}, "eth0.7": {kind: "vlan"},
+		"docker0": {kind: "bridge"}, "veth1a2b": {kind: "veth"}, "vnet0": {kind: "tuntap"}, "eth1": {kind: "veth"},
+	}}
+	if got, want := have.uplinks(), []string{"enp1s0", "eth1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -49,17 +43,10 @@ func TestRetryWithoutModules(t *testing.T) {
 	if _, err := h.setup(t, Options{VIPs: []string{"192.168.0.105"}, Retry: []string{"80"}, Persist: true}); err == nil {
 		t.Error("setup --retry has succeeded, want an error")
 	}
-	if out, err := h.setup(t, Options{}); err != nil || !strings.Contains(out, "note: the filter of --retry is not in place") {
+	if out, err := h.setup(t, Options{}); err != nil || !strings.Contains(out, "note: tc qdisc add") {
 		t.Errorf("setup without flags: got %v and %q, want only a note", err, out)
 	}
 	if r, err := h.Status(Goal{}); err != nil || !r.OK() {
 		t.Errorf("status: got %v and %v, want nothing missing", err, r.Missing)
-	}
-}
-
-// TestRetryInterfaceNames: the script has the names without escapes.
-func TestRetryInterfaceNames(t *testing.T) {
-	if err := (Record{Version: recordVersion, RetryLinks: []string{"eth0'; true"}}).validate(); err == nil {
-		t.Error("the record is valid, want an error")
 	}
 }

@@ -22,8 +22,6 @@ type Record struct {
 	Ports     []Port   `json:"ports,omitempty"`     // ports for GUE that were closed
 	Persist   string   `json:"persist,omitempty"`   // way to restore the setup after a reboot
 	Files     []string `json:"files,omitempty"`     // files that ipvsd wrote
-
-	RetryLinks []string `json:"retry_links,omitempty"` // interfaces that may have the filters of --retry
 }
 
 // Saved is a changed sysctl: its value before the first setup, and the value that setup set.

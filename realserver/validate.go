@@ -36,11 +36,6 @@ func (r Record) validate() error {
 			return fmt.Errorf("%q is not an interface that setup uses", link)
 		}
 	}
-	for _, link := range r.RetryLinks {
-		if !matches(shellWord, link) {
-			return fmt.Errorf("%q is not an interface that setup uses", link)
-		}
-	}
 	for _, a := range r.Addresses {
 		if _, err := parseVIP(a.Prefix.Addr().String()); err != nil || !a.Prefix.IsSingleIP() || !holdsVIPs(a.Link) ||
 			a.Label != "" && !matches(ownLabel, a.Label) {
