@@ -76,7 +76,7 @@ func (d *Director) awaitEnabled(ctx context.Context, pairs []table.Pair, first *
 
 	before, after := table.State{}, table.State{}
 	last := d.snapshot.Load().Decision
-	for key := range facts.ServicesOf(pairs) {
+	for key := range facts.ServicesOf(checked) {
 		if last.Of(key).Wanted && first.Decision.Of(key).Wanted {
 			before[key], after[key] = first.Decision.Of(key).Entry, last.Of(key).Entry
 		}
