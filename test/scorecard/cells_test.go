@@ -1,0 +1,150 @@
+package scorecard
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A row of the table is a farm, with the stories that it plays. CI plays those that begin with a star.
+//
+// A farm is one director and three real servers. Its name has the forwarding method, the scheduler, the requests a second,
+// the check interval in seconds, the traffic, and then any options.
+type row struct{ farm, stories string }
+
+// coreRows have the 46 cells whose failed requests have a limit together.
+var coreRows = []row{
+	{"dr wlc 50 10 quick", "killed dead *restart0.3 restart3 rolling pause2 loop *relapse"},
+	{"dr rr 500 10 lull", "killed restart0.3"},
+	{"nat wlc 500 10 lull", "*killed restart0.3"},
+	{"nat wlc 50 10 mixed", "*killed dead restart0.3 rolling"},
+	{"dr wlc 50 5 mixed", "killed restart0.3 restart3 rolling"},
+	{"nat rr 50 5 lull", "killed restart3 pause2 *loop"},
+	{"dr rr 50 2 mixed", "killed *dead restart0.3 loop"},
+	{"nat wlc 500 2 lull", "killed restart3"},
+	{"dr wrr 50 10 lull cf", "*killed dead restart0.3 rolling"},
+	{"dr wlc 5 2 long", "calm killed"},
+	{"dr rr 50 10 mixed ufw", "*calm *killed restart0.3 pause2"},
+	{"nat rr 50 10 lull ufw", "restart3 rolling loop"},
+	{"dr wlc 5 10 long ufw", "calm killed dead"},
+}
+
+var moreRows = []row{
+	{"dr rr 50 8 mixed ufw", "killed restart0.3 rolling"},
+	{"nat wlc 50 8 quick", "restart0.3 relapse"},
+	{"dr rr 50 10 quick sticky", "killed dead restart3"},
+	{"dr wlc 50 10 keepalive", "killed dead restart0.3"},
+	{"nat rr 50 5 keepalive", "rolling"},
+	{"dr rr 20 10 mixed http", "deploy2 deploy8 *broken maintenance"},
+	{"dr rr 20 10 quick http cf", "*maintenance"},
+	{"dr rr 20 5 bursts http limit12", "*calm90"},
+	{"dr rr 50 5 mixed limit12", "calm90"},
+	{"dr rr 50 10 quick retry", "killed restart3 relapse"},
+	{"dr rr 50 10 mixed retry", "*killed restart3 relapse"},
+	{"dr wrr 50 10 quick cf sysctls retry", "killed relapse"},
+}
+
+// The options of a farm. Without any, checks only connect, with a timeout of 5 s, and one failure takes a server out.
+const (
+	httpChecks     = "http"    // checks request a page
+	sticky         = "sticky"  // persistence, with twelve client addresses
+	ldirectordFile = "cf"      // ipvsd runs an ldirectord.cf, and the sysctls have the kernel's defaults
+	twoSysctls     = "sysctls" // with cf: the two sysctls of docs/ldirectord.md are set
+	ufwLimit       = "ufw"     // the real servers have the rules of "ufw limit": 5 connections in 30 s
+	looseLimit     = "limit12" // the same with 12 connections
+	retry          = "retry"   // the real servers have "realserver setup --retry", and clients wait longer
+)
+
+var knownOptions = []string{httpChecks, sticky, ldirectordFile, twoSysctls, ufwLimit, looseLimit, retry}
+
+// setup is a farm's name, parsed.
+type setup struct {
+	name      string
+	forward   string
+	scheduler string
+	rate      int
+	interval  time.Duration
+	traffic   traffic
+	options   []string
+}
+
+func (s setup) has(option string) bool { return slices.Contains(s.options, option) }
+
+func mustParseSetup(name string) setup {
+	s := setup{name: name}
+	var seconds int
+	var kind string
+	if _, err := fmt.Sscan(name, &s.forward, &s.scheduler, &s.rate, &seconds, &kind); err != nil {
+		panic(fmt.Sprintf("scorecard: farm %q: %v", name, err))
+	}
+	s.interval = time.Duration(seconds) * time.Second
+	s.traffic = mustFind(traffics, kind)
+	s.options = strings.Fields(name)[5:]
+	for _, option := range s.options {
+		if !slices.Contains(knownOptions, option) {
+			panic(fmt.Sprintf("scorecard: farm %q: unknown option %q", name, option))
+		}
+	}
+	return s
+}
+
+func mustFind[V any](table map[string]V, name string) V {
+	v, ok := table[name]
+	if !ok {
+		panic(fmt.Sprintf("scorecard: a row has the unknown word %q", name))
+	}
+	return v
+}
+
+// A cell is one story on one farm.
+type cell struct {
+	name    string
+	setup   setup
+	story   story
+	core    bool
+	sampled bool
+}
+
+// moments is the number of runs in a round. They begin at evenly spread times between two checks of the first server.
+func (c cell) moments() int {
+	if c.story.once {
+		return 1
+	}
+	return 3
+}
+
+func allCells() (cells []cell) {
+	for i, r := range slices.Concat(coreRows, moreRows) {
+		for word := range strings.FieldsSeq(r.stories) {
+			name, sampled := strings.CutPrefix(word, "*")
+			cells = append(cells, cell{
+				name:    r.farm + " " + name,
+				setup:   mustParseSetup(r.farm),
+				story:   mustFind(stories, name),
+				core:    i < len(coreRows),
+				sampled: sampled,
+			})
+		}
+	}
+	return cells
+}
+
+// selectCells returns the cells that match a regular expression, or for "sample" those of CI.
+func selectCells(pattern string) ([]cell, error) {
+	wanted, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil, err
+	}
+	cells := slices.DeleteFunc(allCells(), func(c cell) bool {
+		if pattern == "sample" {
+			return !c.sampled
+		}
+		return !wanted.MatchString(c.name)
+	})
+	if len(cells) == 0 {
+		return nil, fmt.Errorf("no cell matches %q", pattern)
+	}
+	return cells, nil
+}

@@ -1,0 +1,63 @@
+package scorecard
+
+import (
+	"fmt"
+	"strings"
+)
+
+func (d *director) ipvsdTOML() string {
+	s := d.setup
+	var b strings.Builder
+	fmt.Fprintf(&b, "[director]\nmanage_addresses = false\nmaintenance_dir = %q\n", d.maintenanceDir)
+	fmt.Fprintf(&b, "[[virtual]]\nname = \"web\"\naddress = \"%s:%d\"\n", s.vip(), port)
+	fmt.Fprintf(&b, "scheduler = %q\nforward = %q\n", s.scheduler, s.forward)
+	fmt.Fprintf(&b, "real = [%q, %q, %q]\n", serverAddrs[0], serverAddrs[1], serverAddrs[2])
+	if s.has(sticky) {
+		b.WriteString("persistence = \"5m\"\n")
+	}
+	check := `type = "connect"`
+	if s.has(httpChecks) {
+		check = `type = "http", request = "/"`
+	}
+	fmt.Fprintf(&b, "check = { %s, interval = %q }\n", check, s.interval)
+	return b.String()
+}
+
+func (d *director) ldirectordCF() string {
+	s := d.setup
+	var b strings.Builder
+	b.WriteString("supervised=yes\nquiescent=yes\nchecktimeout=5\nnegotiatetimeout=5\n")
+	fmt.Fprintf(&b, "checkinterval=%.0f\nmaintenancedir=%s\n", s.interval.Seconds(), d.maintenanceDir)
+	fmt.Fprintf(&b, "virtual=%s:%d\n\tprotocol=tcp\n\tscheduler=%s\n", s.vip(), port, s.scheduler)
+	method := map[string]string{"dr": "gate", "nat": "masq"}[s.forward]
+	for _, addr := range serverAddrs {
+		fmt.Fprintf(&b, "\treal=%s:%d %s\n", addr, port, method)
+	}
+	if s.has(sticky) {
+		b.WriteString("\tpersistent=300\n")
+	}
+	if s.has(httpChecks) {
+		b.WriteString("\tchecktype=negotiate\n\tservice=http\n\trequest=\"/\"\n")
+	} else {
+		b.WriteString("\tchecktype=connect\n")
+	}
+	return b.String()
+}
+
+func (d *director) keepalivedConf() string {
+	s := d.setup
+	var b strings.Builder
+	fmt.Fprintf(&b, "virtual_server %s %d {\nprotocol TCP\ndelay_loop %.0f\n", s.vip(), port, s.interval.Seconds())
+	fmt.Fprintf(&b, "lb_algo %s\nlb_kind %s\n", s.scheduler, strings.ToUpper(s.forward))
+	if s.has(sticky) {
+		b.WriteString("persistence_timeout 300\n")
+	}
+	check := "TCP_CHECK {"
+	if s.has(httpChecks) {
+		check = "HTTP_GET {\nurl {\npath /\n}"
+	}
+	for _, addr := range serverAddrs {
+		fmt.Fprintf(&b, "real_server %s %d {\ninhibit_on_failure\n%s\nconnect_timeout 5\nretry 0\n}\n}\n", addr, port, check)
+	}
+	return b.String() + "}\n"
+}

@@ -1,0 +1,113 @@
+package scorecard
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// The programs that can be the director.
+const (
+	ipvsd      = "ipvsd"
+	ldirectord = "ldirectord"
+	keepalived = "keepalived"
+)
+
+func isRival(name string) bool { return name == ldirectord || name == keepalived }
+
+// programOf tells the rivals by the names of their files.
+func programOf(binary string) string {
+	if name := filepath.Base(binary); isRival(name) {
+		return name
+	}
+	return ipvsd
+}
+
+func canPlay(program string, c cell) bool { return program != keepalived || !c.story.takesOut }
+
+// hasRetry reports whether a binary has "realserver setup --retry".
+func hasRetry(binary string) bool {
+	if programOf(binary) != ipvsd {
+		return false
+	}
+	help, _ := exec.Command(binary, "realserver", "setup", "-h").CombinedOutput()
+	return strings.Contains(string(help), "-retry")
+}
+
+// director is the program under test, on its host.
+type director struct {
+	program        string
+	setup          setup
+	host           *lab.Host
+	proc           *lab.Proc
+	maintenanceDir string
+	table          int // the host's /proc/net/ip_vs
+}
+
+func startDirector(t *testing.T, h *lab.Host, s setup) *director {
+	d := &director{program: programOf(farm.Binary()), setup: s, host: h, maintenanceDir: t.TempDir()}
+	h.Private("/run", "/var/lib/ipvsd", "/var/lib/ipvsd-ldirectord")
+
+	// With its own file, ipvsd sets these itself. The rivals then get them, too.
+	if s.has(twoSysctls) || d.program != ipvsd && !s.has(ldirectordFile) {
+		h.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1")
+		h.SetSysctl("net.ipv4.vs.expire_quiescent_template", "1")
+	}
+	must(t, h.Do(func() (err error) {
+		d.table, err = unix.Open("/proc/thread-self/net/ip_vs", os.O_RDONLY|unix.O_CLOEXEC, 0)
+		return err
+	}))
+	t.Cleanup(func() { unix.Close(d.table) })
+
+	save := func(name, text string) string {
+		path := filepath.Join(t.TempDir(), name)
+		farm.WriteFile(t, path, text, 0o644)
+		return path
+	}
+	switch {
+	case d.program == keepalived:
+		d.proc = h.Start(farm.Binary(), "--dont-fork", "--log-console", "--check", "--use-file", save("web.conf", d.keepalivedConf()))
+	case d.program == ldirectord:
+		d.proc = h.Start(farm.Binary(), save("web.cf", d.ldirectordCF()), "start")
+	case s.has(ldirectordFile):
+		d.proc = h.Start(farm.Binary(), "director", "-c", save("web.cf", d.ldirectordCF()))
+	default:
+		d.proc = h.Start(farm.Binary(), "director", "-c", save("web.toml", d.ipvsdTOML()))
+	}
+	return d
+}
+
+// warmUp is the time after which the director behaves as it does for the rest of its life.
+func (d *director) warmUp() time.Duration {
+	if d.program == ipvsd {
+		return 31500 * time.Millisecond // it has fewer test connections in its first 31 s
+	}
+	return d.setup.interval + 2*time.Second
+}
+
+// weights returns the weight of each real server in the kernel's table.
+func (d *director) weights(t *testing.T) map[netip.Addr]int {
+	var text [1024]byte
+	n, err := unix.Pread(d.table, text[:], 0)
+	must(t, err)
+	weights := map[netip.Addr]int{}
+	for line := range strings.Lines(string(text[:n])) {
+		var addr []byte
+		var serverPort, weight int
+		var method string
+		if _, err := fmt.Sscanf(line, " -> %X:%X %s %d", &addr, &serverPort, &method, &weight); err == nil {
+			weights[netip.AddrFrom4([4]byte(addr))] = weight
+		}
+	}
+	return weights
+}

@@ -1,0 +1,87 @@
+package scorecard
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// runsVar names the file to which a lab writes the outcomes of its runs, by the cell's name.
+const runsVar = "SCORECARD_RUNS"
+
+// labs start kernels with a virtual clock, in which this test binary plays cells.
+type labs struct {
+	dir   string
+	clock string
+	free  chan struct{} // has an element for each lab that runs
+}
+
+// play boots a lab, and returns the outcomes of each cell's runs.
+func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[string][]outcome, _ error) {
+	dir, err := os.MkdirTemp(l.dir, "")
+	if err != nil {
+		return nil, err
+	}
+	exe, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, c := range cells {
+		names = append(names, regexp.QuoteMeta(c.name))
+	}
+	file := filepath.Join(dir, "runs.json")
+	var output bytes.Buffer
+	status, err := lab.Exec(ctx, lab.Job{
+		Argv: []string{
+			exe, "-test.run=^TestScorecard$", fmt.Sprint("-test.v=", *trace),
+			"-cells=^(" + strings.Join(names, "|") + ")$", fmt.Sprint("-rounds=", rounds),
+		},
+		Env:      append(os.Environ(), runsVar+"="+file),
+		Writable: []string{dir},
+		Clock:    l.clock,
+		Limit:    time.Duration(rounds) * 20 * time.Minute,
+		Stdout:   &output,
+		Stderr:   &output,
+	})
+	if err != nil || status != 0 {
+		return nil, fmt.Errorf("play %s: exit status %d, %v\n%s", cells[0].setup.name, status, err, &output)
+	}
+	if *trace {
+		fmt.Print(&output)
+	}
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(data, &runs)
+	return runs, err
+}
+
+// playInside is the part of labs.play that runs in the lab.
+func playInside(t *testing.T, cells []cell) {
+	runs := map[string][]outcome{}
+	withRetry := cells[0].setup.has(retry) && hasRetry(farm.Binary()) // all cells have the same farm
+	for _, c := range cells {
+		for i := range c.moments() * *rounds {
+			t.Run(c.name, func(t *testing.T) {
+				o := playOnce(t, c, i%c.moments(), withRetry)
+				t.Log("outcome:", o.score)
+				runs[c.name] = append(runs[c.name], o)
+			})
+		}
+	}
+	data, err := json.Marshal(runs)
+	must(t, err)
+	must(t, os.WriteFile(os.Getenv(runsVar), data, 0o600))
+}

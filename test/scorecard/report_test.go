@@ -1,0 +1,110 @@
+package scorecard
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// report prints a line for each cell, and the sums. It has a column for this run, and one for each name in the stored file.
+type report struct {
+	stored stored
+	names  []string
+	core   sums
+	all    sums
+}
+
+// sums adds up each column.
+type sums struct {
+	cells  int
+	mine   score
+	stored map[string]score
+}
+
+func (s *sums) add(mine score, entries []entry) {
+	s.cells++
+	s.mine = s.mine.plus(mine)
+	for _, e := range entries {
+		s.stored[e.who] = s.stored[e.who].plus(e.score)
+	}
+}
+
+func newReport(s stored) *report {
+	r := &report{stored: s}
+	r.core.stored = map[string]score{}
+	r.all.stored = map[string]score{}
+	for _, e := range s.entries {
+		if e.isRelease() && !slices.Contains(r.names, e.who) {
+			r.names = append(r.names, e.who)
+		}
+	}
+	// 0.9 comes before 0.10.
+	slices.SortStableFunc(r.names, func(a, b string) int { return len(a) - len(b) })
+	r.names = append(r.names, ldirectord, keepalived)
+	fmt.Println("Each figure is: failed requests / requests slower than a second / seconds that a healthy server had no weight.")
+	r.print("", "cell", "this run", func(who string) string { return who })
+	return r
+}
+
+func (r *report) print(mark, name, mine string, column func(who string) string) {
+	line := fmt.Sprintf("%-5s %-44s %14s", mark, name, mine)
+	for _, who := range r.names {
+		line += fmt.Sprintf(" %14s", column(who))
+	}
+	fmt.Println(line)
+}
+
+func (r *report) note(text string) { fmt.Println(strings.Repeat(" ", 7), text) }
+
+func (r *report) printCell(mark string, c cell, mine string) {
+	entries := r.stored.of(c.name)
+	r.print(mark, c.name, mine, func(who string) string {
+		if i := slices.IndexFunc(entries, func(e entry) bool { return e.who == who }); i >= 0 {
+			return entries[i].score.String()
+		}
+		if !canPlay(who, c) {
+			return "can't play"
+		}
+		return "-"
+	})
+}
+
+// add prints a cell. The problem is its verdict.
+func (r *report) add(c cell, mine score, problem string) {
+	entries := r.stored.of(c.name)
+	if problem == "" {
+		r.printCell("ok", c, mine.String())
+	} else {
+		r.printCell("WORSE", c, mine.String())
+		r.note(problem)
+	}
+	for _, e := range entries {
+		if e.who == accepted {
+			r.note(fmt.Sprintf("accepted, %s: %s", e.score, e.reason))
+		}
+	}
+	r.all.add(mine, entries)
+	if c.core {
+		r.core.add(mine, entries)
+	}
+}
+
+// printRounds shows the noise of a cell that was played in several rounds.
+func (r *report) printRounds(c cell, runs []outcome) {
+	var scores []string
+	for round := range slices.Chunk(runs, c.moments()) {
+		scores = append(scores, combine(round).String())
+	}
+	if len(scores) > 1 {
+		r.note("rounds: " + strings.Join(scores, " "))
+	}
+}
+
+func (r *report) printSums() {
+	r.printSum(fmt.Sprintf("sum of %d core cells", r.core.cells), r.core)
+	r.printSum(fmt.Sprintf("sum of all %d cells", r.all.cells), r.all)
+}
+
+func (r *report) printSum(name string, s sums) {
+	r.print("", name, s.mine.String(), func(who string) string { return s.stored[who].String() })
+}

@@ -1,0 +1,154 @@
+package scorecard
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// To a client, a server answers with one byte. A new connection is the first request, and a byte from the client the next.
+const (
+	goodAnswer  = '2'
+	errorAnswer = '5'
+	nextRequest = 'G'
+)
+
+// server is a real server with its program.
+type server struct {
+	run  *run
+	host *lab.Host
+	addr netip.Addr
+
+	listener    *socket
+	connections []*connection
+	silent      bool      // the machine drops all packets
+	readyAt     time.Time // until then, the program answers 503
+	takenOut    bool      // the operator wants no clients on it
+	weighted    bool      // as last read from the director's kernel
+	checkedAt   time.Time
+	lost        int // requests that the program had accepted when it was killed
+}
+
+// connection is the server's end of a client's connection.
+type connection struct {
+	*socket
+	unanswered bool
+}
+
+func (s *server) starting() bool { return s.run.sockets.now.Before(s.readyAt) }
+
+func (s *server) sick() bool { return s.listener.closed() || s.silent || s.starting() }
+
+func (s *server) start() {
+	var fd int
+	must(s.run.t, s.host.Do(func() (err error) {
+		fd, err = newSocket()
+		return err
+	}))
+	must(s.run.t, errors.Join(
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
+		unix.Bind(fd, &unix.SockaddrInet4{Port: port}),
+		unix.Listen(fd, 511),
+	))
+	s.listener = s.run.sockets.add(fd)
+	s.listener.readable = s.accept
+}
+
+func (s *server) kill() {
+	s.accept() // the kernel has accepted these for the program
+	s.listener.close()
+	for _, c := range s.connections {
+		if c.unanswered && !c.closed() {
+			s.lost++
+		}
+		c.close()
+	}
+}
+
+// deploy restarts the program with a release that answers 503 at first.
+func (s *server) deploy(startup time.Duration) {
+	s.kill()
+	s.start()
+	s.readyAt = time.Now().Add(startup)
+}
+
+func (s *server) setSilent(silent bool) {
+	s.silent = silent
+	var percent float64
+	if silent {
+		percent = 100
+	}
+	s.host.LossIn(percent)
+	s.host.LossOut(percent)
+}
+
+func (s *server) accept() {
+	s.connections = slices.DeleteFunc(s.connections, (*connection).closed)
+	for {
+		fd, peer, err := unix.Accept4(s.listener.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		if err != nil {
+			return
+		}
+		c := &connection{socket: s.run.sockets.add(fd)}
+		s.connections = append(s.connections, c)
+		if peer.(*unix.SockaddrInet4).Addr == directorAddr.As4() {
+			s.serveCheck(c)
+		} else {
+			s.beginPage(c)
+		}
+	}
+}
+
+func (s *server) serveCheck(c *connection) {
+	s.checkedAt = time.Now()
+	if !s.run.setup.has(httpChecks) {
+		c.close()
+		return
+	}
+	c.readable = func() {
+		status := "200 OK"
+		if s.starting() {
+			status = "503 Service Unavailable"
+		}
+		c.read()
+		c.write(fmt.Appendf(nil, "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status)...)
+		c.close()
+	}
+}
+
+func (s *server) beginPage(c *connection) {
+	c.unanswered = true
+	c.readable = nil
+	s.run.sockets.after(s.run.page(s.run.random), c.socket, func() { s.answer(c) })
+}
+
+func (s *server) answer(c *connection) {
+	c.unanswered = false
+	if s.starting() {
+		c.write(errorAnswer)
+	} else {
+		c.write(goodAnswer)
+	}
+	switch traffic := s.run.setup.traffic; {
+	case traffic.keepAlive:
+		c.readable = func() { s.readRequest(c) }
+	case traffic.hold > 0:
+		s.run.sockets.after(traffic.hold, c.socket, c.close)
+	default:
+		c.close()
+	}
+}
+
+func (s *server) readRequest(c *connection) {
+	if c.read() == nextRequest {
+		s.beginPage(c)
+	} else {
+		c.close()
+	}
+}

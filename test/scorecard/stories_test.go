@@ -1,0 +1,106 @@
+package scorecard
+
+import (
+	"slices"
+	"time"
+)
+
+// A story is what happens to a farm. Clients send requests while it waits.
+type story struct {
+	play     func(*run)
+	once     bool // nothing happens, so the moment of the checks doesn't matter
+	takesOut bool // an operator takes servers out, for which keepalived has no command
+}
+
+var stories = map[string]story{
+	"calm":        {play: calm(20 * time.Second), once: true},
+	"calm90":      {play: calm(90 * time.Second), once: true},
+	"killed":      {play: func(r *run) { r.servers[0].kill() }},
+	"dead":        {play: func(r *run) { r.servers[0].setSilent(true) }},
+	"pause2":      {play: pause},
+	"restart0.3":  {play: restart(300 * time.Millisecond)},
+	"restart3":    {play: restart(3 * time.Second)},
+	"rolling":     {play: rollingRestart},
+	"loop":        {play: crashLoop},
+	"relapse":     {play: restartThenCrash},
+	"deploy2":     {play: rollingUpdate(2 * time.Second), takesOut: true},
+	"deploy8":     {play: rollingUpdate(8 * time.Second), takesOut: true},
+	"broken":      {play: rollingUpdate(never), takesOut: true},
+	"maintenance": {play: earlyEndOfMaintenance, takesOut: true},
+}
+
+// never is the time that a broken release needs to start.
+const never = 24 * time.Hour
+
+func calm(d time.Duration) func(*run) {
+	return func(r *run) { r.wait(d) }
+}
+
+func pause(r *run) {
+	r.servers[0].setSilent(true)
+	r.wait(2 * time.Second)
+	r.servers[0].setSilent(false)
+}
+
+func restart(closed time.Duration) func(*run) {
+	return func(r *run) { r.restart(r.servers[0], closed) }
+}
+
+// restart kills a server's program without a drain, and starts it again later.
+func (r *run) restart(s *server, closed time.Duration) {
+	s.kill()
+	r.wait(closed)
+	s.start()
+}
+
+func rollingRestart(r *run) {
+	for i, s := range r.servers {
+		if i > 0 {
+			r.wait(time.Second)
+		}
+		r.restart(s, 2*time.Second)
+	}
+}
+
+func crashLoop(r *run) {
+	for i := range 4 {
+		if i > 0 {
+			r.wait(3 * time.Second)
+		}
+		r.restart(r.servers[0], time.Second)
+	}
+}
+
+func restartThenCrash(r *run) {
+	r.restart(r.servers[0], 300*time.Millisecond)
+	r.wait(11700 * time.Millisecond)
+	r.servers[0].kill()
+}
+
+// rollingUpdate is that of docs/drain.md. It stops at the first step that fails.
+func rollingUpdate(startup time.Duration) func(*run) {
+	return func(r *run) {
+		for _, s := range r.servers {
+			if !r.drain(s) {
+				break
+			}
+			s.deploy(startup)
+			if !r.enable(s) {
+				break
+			}
+		}
+		if startup != never {
+			r.waitFor(startup, func() bool { return !slices.ContainsFunc(r.servers, (*server).sick) })
+		}
+	}
+}
+
+// earlyEndOfMaintenance removes a server's maintenance file while its application starts.
+func earlyEndOfMaintenance(r *run) {
+	s := r.servers[0]
+	r.beginMaintenance(s)
+	s.deploy(12 * time.Second)
+	r.wait(500 * time.Millisecond)
+	r.endMaintenance(s)
+	r.wait(11500 * time.Millisecond)
+}

@@ -1,0 +1,53 @@
+package scorecard
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestVerdict(t *testing.T) {
+	by := func(who string, failed, slow, unweighted float64) entry {
+		return entry{who: who, score: score{failed, slow, unweighted}}
+	}
+	scored := func(failed, slow, unweighted float64) outcome { return outcome{score: score{failed, slow, unweighted}} }
+	releases := []entry{by("0.9", 10, 0, 8), by("0.10", 30, 0, 1)}
+	trade := append([]entry{by(accepted, 40, 0, 0)}, releases...)
+	for _, tt := range []struct {
+		name    string
+		mine    outcome
+		entries []entry
+		want    string // how the verdict begins
+	}{
+		{"as good as the best", scored(10, 0, 8), releases, ""},
+		{"within the noise", scored(18, 0, 8), releases, ""},
+		{"beyond the noise", scored(19, 0, 8), releases, "failed: 19.0, but 0.9 has 10.0"},
+		{"the newest release isn't the best", scored(30, 0, 1), releases, "failed: 30.0, but 0.9 has"},
+		{"slow instead of failed", scored(0, 10, 8), releases, ""},
+		{"many more are slow", scored(0, 30, 8), releases, "failed or slow: 30.0"},
+		{"failed instead of slow", scored(10, 0, 0), []entry{by("0.9", 0, 10, 0)}, "failed: 10.0"},
+		{"longer without weight", scored(10, 0, 20), releases, "without weight: 20.0, but 0.9 has 8.0"},
+		{"longer without weight, but far fewer failed", scored(2, 0, 20), releases, ""},
+		{"a rival is better", scored(10, 0, 8), append([]entry{by(keepalived, 0, 0, 0)}, releases...), ""},
+		{"an accepted trade", scored(45, 0, 1), trade, ""},
+		{"beyond an accepted trade", scored(70, 0, 1), trade, "failed: 70.0, but accepted has 40.0"},
+		{"a trade excuses no other figure", scored(40, 0, 9), trade, "without weight: 9.0, but 0.10 has 1.0"},
+		{"a trade sets no stricter bar", scored(10, 0, 8), trade, ""},
+		{"the director was rejected", outcome{Rejected: 1}, releases, "a firewall limit"},
+		{"a client was refused in spite of --retry", outcome{Unaccepted: 1}, releases, "1 requests failed"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := verdict(mustParseSetup("dr rr 50 10 quick"), tt.mine, tt.entries)
+			if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestSelectCells(t *testing.T) {
+	for _, pattern := range []string{"no such cell", "("} {
+		if cells, err := selectCells(pattern); err == nil {
+			t.Errorf("%q: got %d cells, want an error", pattern, len(cells))
+		}
+	}
+}
