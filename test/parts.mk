@@ -2,7 +2,7 @@
 SUBJECTS := $(patsubst test/scenario/%/main_test.go,%,$(sort $(wildcard test/scenario/*/main_test.go)))
 SCENARIO_PARTS := $(addprefix test-scenarios-,$(SUBJECTS))
 CI_PARTS := test check test-race test-units test-election $(SCENARIO_PARTS) test-releases test-install test-switch test-ansible test-lintian \
-	test-ordinary-sample test-nftables test-new-kernel test-servers test-browser
+	test-ordinary-sample test-scorecard-sample test-nftables test-new-kernel test-servers test-browser
 .PHONY: $(CI_PARTS)
 # The compiler, the linters and the election's simulator spend less time on garbage.
 build $(CI_PARTS): export GOGC ?= 400
@@ -41,7 +41,7 @@ test-race: deps-programs
 	$(TOOK)
 
 SHORTENED = $(sort $(dir $(shell grep -rlF 'testing.Short()' $(NO_RACE:/...=))))
-SUITES := $(addprefix ./test/scenario/,$(SUBJECTS)) ./test/ordinary ./test/packages/... ./test/releases ./test/ansible ./test/demo/...
+SUITES := $(addprefix ./test/scenario/,$(SUBJECTS)) ./test/ordinary ./test/scorecard ./test/packages/... ./test/releases ./test/ansible ./test/demo/...
 # The packages that no other part runs in full length, and the importer beside ldirectord's own parser.
 test-units: deps-programs test-demo
 	$(GOTEST) -run . $(SHORTENED) $(call except,./...,$(PROGRAM) $(SUITES))
@@ -72,6 +72,11 @@ $(SCENARIO_PARTS): test-scenarios-%: deps-long
 # A sample of the cells of make test-ordinary.
 test-ordinary-sample: deps-programs
 	cd test/ordinary && $(GOTEST) -cells sample
+	$(TOOK)
+
+# A sample of the cells of make scorecard.
+test-scorecard-sample: deps-programs
+	cd test/scorecard && $(GOTEST) -cells sample
 	$(TOOK)
 
 test-releases: deps-programs

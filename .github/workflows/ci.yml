@@ -10,8 +10,8 @@ jobs:
       matrix:
         debian: [12, 13]
         target: [test, check, test-race, test-units, test-election, test-scenarios-1, test-scenarios-2, test-scenarios-3,
-          test-ordinary-sample, test-releases, test-install, test-switch, test-ansible, test-lintian, test-nftables, test-new-kernel,
-          test-servers, test-browser]
+          test-ordinary-sample, test-scorecard-sample, test-releases, test-install, test-switch, test-ansible, test-lintian,
+          test-nftables, test-new-kernel, test-servers, test-browser]
     runs-on: ubuntu-24.04
     # The tests compare with Debian's own programs. They need root, network namespaces and sysctls.
     container:

@@ -27,6 +27,7 @@ jobs:
           - command: make test-swarm
           - command: make test-million GUEST_JOBS=1 # each virtual machine takes 6 GB
           - command: make test-ordinary
+          - command: make scorecard
           - command: make soak SEED=${{ github.run_number }}
           - command: make soak-loss
           - command: make soak-election
