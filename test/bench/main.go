@@ -57,8 +57,6 @@ func measurements() []measurement {
 		{name: "start", run: benchStart},
 		{name: "ldirectord", run: benchLdirectordCommand, debian: true, needs: "ldirectord perl"},
 		{name: "death", run: benchDeath},
-		{name: "dying", run: benchDyingServer, clocked: true},
-		{name: "persistent", run: benchPersistentDeath},
 		{name: "watching", run: benchWatching, debian: true},
 		{name: "cpu", run: benchCPU, debian: true},
 		{name: "traffic", run: benchTraffic, debian: true},

@@ -22,7 +22,7 @@ const resultsPage = "docs/performance.md"
 // questions are headings of the page. The first table below each has the rows of its parts.
 var questions = map[string][]string{
 	"How long do clients wait in a failover?":     {"partition", "haproxy", "failover", "loss"},
-	"What happens when a real server dies?":       {"death", "dying", "persistent", "mixed"},
+	"What happens when a real server dies?":       {"death", "mixed"},
 	"How much CPU time and memory does it need?":  {native, "watching", "cpu", "traffic", "https", "small", "memory", "idle"},
 	"What does connection sync cost and achieve?": {"sync", "standby", "million", "connections", "survival", "path"},
 	"How many packets does it forward?":           {"scale", "forwarding"},
