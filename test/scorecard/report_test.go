@@ -101,7 +101,9 @@ func (r *report) printRounds(c cell, runs []outcome) {
 }
 
 func (r *report) printSums() {
-	r.printSum(fmt.Sprintf("sum of %d core cells", r.core.cells), r.core)
+	if r.core.cells > 0 {
+		r.printSum(fmt.Sprintf("sum of %d core cells", r.core.cells), r.core)
+	}
 	r.printSum(fmt.Sprintf("sum of all %d cells", r.all.cells), r.all)
 }
 

@@ -92,7 +92,7 @@ func playAndJudge(t *testing.T, cells []cell, before stored) map[string]score {
 		must(t, err)
 		o := combine(runs[c.name])
 		scores[c.name] = o.score
-		problem := verdict(c.setup, o, before.of(c.name))
+		problem := verdict(c, o, before.of(c.name))
 		r.add(c, o.score, problem)
 		r.printRounds(c, runs[c.name])
 		if c.setup.has(retry) && !hasRetry(farm.Binary()) {
@@ -121,7 +121,7 @@ func playFarm(ctx context.Context, kernels labs, cells []cell, before stored) (m
 		return runs, err
 	}
 	doubtful := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool {
-		return worse(c.setup, combine(runs[c.name]).score, before.of(c.name)) == ""
+		return worse(c, combine(runs[c.name]).score, before.of(c.name)) == ""
 	})
 	if len(doubtful) == 0 {
 		return runs, nil

@@ -9,6 +9,7 @@ import (
 type story struct {
 	play     func(*run)
 	once     bool // nothing happens, so the moment of the checks doesn't matter
+	rolls    bool // it affects all servers, and only the first one's checks come at a known moment
 	takesOut bool // an operator takes servers out, for which keepalived has no command
 }
 
@@ -20,12 +21,12 @@ var stories = map[string]story{
 	"pause2":      {play: pause},
 	"restart0.3":  {play: restart(300 * time.Millisecond)},
 	"restart3":    {play: restart(3 * time.Second)},
-	"rolling":     {play: rollingRestart},
+	"rolling":     {play: rollingRestart, rolls: true},
 	"loop":        {play: crashLoop},
 	"relapse":     {play: restartThenCrash},
-	"deploy2":     {play: rollingUpdate(2 * time.Second), takesOut: true},
-	"deploy8":     {play: rollingUpdate(8 * time.Second), takesOut: true},
-	"broken":      {play: rollingUpdate(never), takesOut: true},
+	"deploy2":     {play: rollingUpdate(2 * time.Second), rolls: true, takesOut: true},
+	"deploy8":     {play: rollingUpdate(8 * time.Second), rolls: true, takesOut: true},
+	"broken":      {play: rollingUpdate(never), rolls: true, takesOut: true},
 	"maintenance": {play: earlyEndOfMaintenance, takesOut: true},
 }
 

@@ -1,69 +1,53 @@
 package scorecard
 
 import (
-	"fmt"
+	"strings"
+	"testing"
 )
 
-// mostCoreFailures limits the failed requests of all core cells together.
-const mostCoreFailures = 350
-
-// A figure is a number of a score that is compared with the releases. Lower is better.
-type figure struct {
-	name  string
-	of    func(score) float64
-	noise func(s setup, best float64) float64 // how much more than the best is not yet clearly worse
-
-	// Clients come first: a release that harmed more requests sets no bar for this figure.
-	secondary bool
+func TestVerdict(t *testing.T) {
+	by := func(who string, failed, slow, unweighted float64) entry {
+		return entry{who: who, score: score{failed, slow, unweighted}}
+	}
+	scored := func(failed, slow, unweighted float64) outcome { return outcome{score: score{failed, slow, unweighted}} }
+	releases := []entry{by("0.9", 10, 0, 8), by("0.10", 30, 0, 1)}
+	trade := append([]entry{by(accepted, 40, 0, 0)}, releases...)
+	for _, tt := range []struct {
+		name    string
+		mine    outcome
+		entries []entry
+		want    string // how the verdict begins
+	}{
+		{"as good as the best", scored(10, 0, 8), releases, ""},
+		{"within the noise", scored(18, 0, 8), releases, ""},
+		{"beyond the noise", scored(19, 0, 8), releases, "failed: 19.0, but 0.9 has 10.0"},
+		{"the newest release isn't the best", scored(30, 0, 1), releases, "failed: 30.0, but 0.9 has"},
+		{"slow instead of failed", scored(0, 10, 8), releases, ""},
+		{"many more are slow", scored(0, 30, 8), releases, "failed or slow: 30.0"},
+		{"failed instead of slow", scored(10, 0, 0), []entry{by("0.9", 0, 10, 0)}, "failed: 10.0"},
+		{"longer without weight", scored(10, 0, 20), releases, "without weight: 20.0, but 0.9 has 8.0"},
+		{"longer without weight, but far fewer failed", scored(2, 0, 20), releases, ""},
+		{"a rival is better", scored(10, 0, 8), append([]entry{by(keepalived, 0, 0, 0)}, releases...), ""},
+		{"an accepted trade", scored(45, 0, 1), trade, ""},
+		{"beyond an accepted trade", scored(70, 0, 1), trade, "failed: 70.0, but accepted has 40.0"},
+		{"a trade excuses no other figure", scored(40, 0, 9), trade, "without weight: 9.0, but 0.10 has 1.0"},
+		{"a trade sets no stricter bar", scored(10, 0, 8), trade, ""},
+		{"the director was rejected", outcome{Rejected: 1}, releases, "a firewall limit"},
+		{"a client was refused in spite of --retry", outcome{Unaccepted: 1}, releases, "1 requests failed"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := verdict(cell{setup: mustParseSetup("dr rr 50 10 quick")}, tt.mine, tt.entries)
+			if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
 }
 
-var figures = []figure{
-	{name: "failed", of: func(s score) float64 { return s.Failed }, noise: requestNoise},
-	{name: "failed or slow", of: score.harmed, noise: requestNoise},
-	{name: "without weight", of: func(s score) float64 { return s.Unweighted }, noise: weightNoise, secondary: true},
-}
-
-func requestNoise(s setup, best float64) float64 { return best/2 + 2 + 0.02*float64(s.rate) }
-
-func weightNoise(s setup, best float64) float64 { return best/2 + 1 + s.interval.Seconds()/10 }
-
-// best returns the release with the lowest figure, or the accepted trade if that allows more.
-func (f figure) best(mine score, entries []entry) (best entry, found bool) {
-	for _, e := range entries {
-		if !e.isRelease() || f.secondary && e.score.harmed() > mine.harmed()+1 {
-			continue
-		}
-		if !found || f.of(e.score) < f.of(best.score) {
-			best, found = e, true
+func TestSelectCells(t *testing.T) {
+	for _, pattern := range []string{"no such cell", "("} {
+		if cells, err := selectCells(pattern); err == nil {
+			t.Errorf("%q: got %d cells, want an error", pattern, len(cells))
 		}
 	}
-	for _, e := range entries {
-		if found && e.who == accepted && f.of(e.score) > f.of(best.score) {
-			best = e
-		}
-	}
-	return best, found
-}
-
-// worse says in which figure a score is clearly worse than the cell's entries allow; "" if in none.
-func worse(s setup, mine score, entries []entry) string {
-	for _, f := range figures {
-		best, found := f.best(mine, entries)
-		bar := f.of(best.score)
-		if found && f.of(mine) > bar+f.noise(s, bar) {
-			return fmt.Sprintf("%s: %.1f, but %s has %.1f", f.name, f.of(mine), best.who, bar)
-		}
-	}
-	return ""
-}
-
-// verdict says why a cell fails; "" if it passes.
-func verdict(s setup, o outcome, entries []entry) string {
-	switch {
-	case o.Rejected > 0:
-		return fmt.Sprintf("a firewall limit rejected the director %d times", o.Rejected)
-	case o.Unaccepted > 0:
-		return fmt.Sprintf("%d requests failed that no killed program had accepted", o.Unaccepted)
-	}
-	return worse(s, o.score, entries)
 }

@@ -1,0 +1,75 @@
+package scorecard
+
+import "fmt"
+
+// mostCoreFailures limits the failed requests of all core cells together.
+const mostCoreFailures = 350
+
+// A figure is a number of a score that is compared with the releases. Lower is better.
+type figure struct {
+	name  string
+	of    func(score) float64
+	noise func(c cell, best float64) float64 // how much more than the best is not yet clearly worse
+
+	// Clients come first: a release that harmed more requests sets no bar for this figure.
+	secondary bool
+}
+
+var figures = []figure{
+	{name: "failed", of: func(s score) float64 { return s.Failed }, noise: requestNoise},
+	{name: "failed or slow", of: score.harmed, noise: requestNoise},
+	{name: "without weight", of: func(s score) float64 { return s.Unweighted }, noise: weightNoise, secondary: true},
+}
+
+// requestNoise has 20 ms of traffic, because the moment of ipvsd's next look at the connections is chance.
+func requestNoise(c cell, best float64) float64 { return best/2 + 2 + 0.02*float64(c.setup.rate) }
+
+// weightNoise is larger if a story affects all servers: rounds of one release then differed by about an interval.
+func weightNoise(c cell, best float64) float64 {
+	interval := c.setup.interval.Seconds()
+	if c.story.rolls {
+		return best/2 + 1 + interval
+	}
+	return best/2 + 1 + interval/10
+}
+
+// best returns the release with the lowest figure, or the accepted trade if that allows more.
+func (f figure) best(mine score, entries []entry) (best entry, found bool) {
+	for _, e := range entries {
+		if !e.isRelease() || f.secondary && e.score.harmed() > mine.harmed()+1 {
+			continue
+		}
+		if !found || f.of(e.score) < f.of(best.score) {
+			best, found = e, true
+		}
+	}
+	for _, e := range entries {
+		if found && e.who == accepted && f.of(e.score) > f.of(best.score) {
+			best = e
+		}
+	}
+	return best, found
+}
+
+// worse says in which figure a score is clearly worse than the cell's entries allow; "" if in none.
+func worse(c cell, mine score, entries []entry) string {
+	for _, f := range figures {
+		best, found := f.best(mine, entries)
+		bar := f.of(best.score)
+		if found && f.of(mine) > bar+f.noise(c, bar) {
+			return fmt.Sprintf("%s: %.1f, but %s has %.1f", f.name, f.of(mine), best.who, bar)
+		}
+	}
+	return ""
+}
+
+// verdict says why a cell fails; "" if it passes.
+func verdict(c cell, o outcome, entries []entry) string {
+	switch {
+	case o.Rejected > 0:
+		return fmt.Sprintf("a firewall limit rejected the director %d times", o.Rejected)
+	case o.Unaccepted > 0:
+		return fmt.Sprintf("%d requests failed that no killed program had accepted", o.Unaccepted)
+	}
+	return worse(c, o.score, entries)
+}
