@@ -44,7 +44,7 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 	var output bytes.Buffer
 	status, err := lab.Exec(ctx, lab.Job{
 		Argv: []string{
-			exe, "-test.run=^TestScorecard$", fmt.Sprint("-test.v=", *trace),
+			exe, "-test.run=^TestScorecard$", fmt.Sprint("-test.v=", *logs),
 			"-cells=^(" + strings.Join(names, "|") + ")$", fmt.Sprint("-rounds=", rounds),
 		},
 		Env:      append(os.Environ(), runsVar+"="+file),
@@ -57,7 +57,7 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 	if err != nil || status != 0 {
 		return nil, fmt.Errorf("play %s: exit status %d, %v\n%s", cells[0].setup.name, status, err, &output)
 	}
-	if *trace {
+	if *logs {
 		fmt.Print(&output)
 	}
 	data, err := os.ReadFile(file)

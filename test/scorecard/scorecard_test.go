@@ -24,7 +24,7 @@ var (
 	pattern = flag.String("cells", "", `a regular expression for the cells' names, or "sample" for the cells of CI`)
 	record  = flag.String("record", "", "store the results under this name, and don't fail for them")
 	rounds  = flag.Int("rounds", 1, "how often each moment of a cell is played")
-	trace   = flag.Bool("trace", false, "print the changes of weights and the director's log for each run")
+	logs    = flag.Bool("logs", false, "print the changes of weights and the director's log for each run")
 )
 
 // replays is the number of further rounds for a cell that seems worse. The mean of all rounds then counts.
