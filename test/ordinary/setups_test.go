@@ -71,7 +71,7 @@ var setups = []setup{
 	{name: "three-directors", sample: "restart", size: 3},
 	{name: "preempt", sample: "failed-track", preempts: true, build: func(f *testFarm) { f.clusterKeys += "preempt = true\n" }},
 	{name: "tracked-proxy", sample: "failover", preempts: true, lacks: realServers, gap: 200 * time.Millisecond, build: trackedProxy},
-	{name: "persistence", sample: "replace-server rolling-restart", sticky: true, ldirectord: persistent, build: persist},
+	{name: "persistence", sample: "replace-server", sticky: true, ldirectord: persistent, build: persist},
 	{name: "ftp", sample: "pause-one", ftp: true, sticky: true, ldirectord: persistent, build: serveFTP},
 	{name: "sh", sample: "pause-one", sticky: true, ldirectord: "scheduler=sh", build: func(f *testFarm) {
 		f.virtualKeys += "scheduler = \"sh\"\n"

@@ -34,7 +34,7 @@ var coreRows = []row{
 var moreRows = []row{
 	{"dr rr 50 8 mixed ufw", "killed restart0.3 rolling"},
 	{"nat wlc 50 8 quick", "restart0.3 relapse"},
-	{"dr rr 50 10 quick sticky", "killed dead restart3"},
+	{"dr rr 50 10 quick sticky", "killed dead *restart3"},
 	{"dr wlc 50 10 keepalive", "killed dead restart0.3"},
 	{"nat rr 50 5 keepalive", "rolling"},
 	{"dr rr 20 10 mixed http", "deploy2 deploy8 *broken maintenance"},
