@@ -1,6 +1,9 @@
 package scorecard
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // mostCoreFailures limits the failed requests of all core cells together.
 const mostCoreFailures = 350
@@ -63,13 +66,18 @@ func worse(c cell, mine score, entries []entry) string {
 	return ""
 }
 
-// verdict says why a cell fails; "" if it passes.
-func verdict(c cell, o outcome, entries []entry) string {
+// brokenPromise says what has happened that no run may have; "" if nothing.
+func brokenPromise(o outcome) string {
 	switch {
 	case o.Rejected > 0:
 		return fmt.Sprintf("a firewall limit rejected the director %d times", o.Rejected)
 	case o.Unaccepted > 0:
 		return fmt.Sprintf("%d requests failed that no killed program had accepted", o.Unaccepted)
 	}
-	return worse(c, o.score, entries)
+	return ""
+}
+
+// verdict says why a cell fails; "" if it passes.
+func verdict(c cell, o outcome, entries []entry) string {
+	return cmp.Or(brokenPromise(o), worse(c, o.score, entries))
 }

@@ -75,7 +75,7 @@ func playInside(t *testing.T, cells []cell) {
 	for _, c := range cells {
 		for i := range c.moments() * *rounds {
 			t.Run(c.name, func(t *testing.T) {
-				o := playOnce(t, c, i%c.moments(), withRetry)
+				o := playOnce(t, c, i, withRetry)
 				t.Log("outcome:", o.score)
 				runs[c.name] = append(runs[c.name], o)
 			})

@@ -29,9 +29,9 @@ type run struct {
 	unweighted  time.Duration
 }
 
-// playOnce builds a farm, and plays the cell's story on it.
-func playOnce(t *testing.T, c cell, moment int, withRetry bool) outcome {
-	r := &run{t: t, setup: c.setup, random: rand.New(rand.NewPCG(uint64(moment), 0))}
+// playOnce builds a farm, and plays the cell's story on it. The run's number chooses the moment and the sequence of pages.
+func playOnce(t *testing.T, c cell, number int, withRetry bool) outcome {
+	r := &run{t: t, setup: c.setup, random: rand.New(rand.NewPCG(uint64(number), 0))}
 	net := lab.New(t)
 	t.Cleanup(r.sockets.close)
 	clientHost, sources := addClientHost(net, c.setup)
@@ -46,7 +46,7 @@ func playOnce(t *testing.T, c cell, moment int, withRetry bool) outcome {
 
 	must(t, clientHost.Do(func() error {
 		r.idleUntil(time.Now().Add(r.director.warmUp()))
-		r.leadIn(r.startTime(moment, c.moments()))
+		r.leadIn(r.startTime(number%c.moments(), c.moments()))
 		c.story.play(r)
 		r.settle()
 		return nil

@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime"
@@ -27,8 +28,8 @@ var (
 	logs    = flag.Bool("logs", false, "print the changes of weights and the director's log for each run")
 )
 
-// replays is the number of further rounds for a cell that seems worse. The mean of all rounds then counts.
-const replays = 3
+// A cell that seems worse is played again in so many rounds, and their mean counts.
+const replayRounds = 4
 
 func TestMain(m *testing.M) {
 	lab.MaybeInit()
@@ -117,19 +118,18 @@ func playFarm(ctx context.Context, kernels labs, cells []cell, before stored) (m
 	kernels.free <- struct{}{}
 	defer func() { <-kernels.free }()
 	runs, err := kernels.play(ctx, cells, *rounds)
-	if err != nil || *record != "" || isRival(programOf(farm.Binary())) {
+	if err != nil || *record != "" || *rounds >= replayRounds || isRival(programOf(farm.Binary())) {
 		return runs, err
 	}
 	doubtful := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool {
-		return worse(c, combine(runs[c.name]).score, before.of(c.name)) == ""
+		o := combine(runs[c.name])
+		return brokenPromise(o) != "" || worse(c, o.score, before.of(c.name)) == ""
 	})
 	if len(doubtful) == 0 {
 		return runs, nil
 	}
-	more, err := kernels.play(ctx, doubtful, replays)
-	for name, outcomes := range more {
-		runs[name] = append(runs[name], outcomes...)
-	}
+	again, err := kernels.play(ctx, doubtful, replayRounds)
+	maps.Copy(runs, again)
 	return runs, err
 }
 
