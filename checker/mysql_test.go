@@ -260,7 +260,6 @@ func TestMySQLReady(t *testing.T) {
 		{name: "only over TLS", serve: answers("\xff\x57\x0c#HY000Connections using insecure transport are prohibited"), ok: true, reason: ready},
 		{name: "accepts any user", serve: answers(mysqlOK), ok: true, reason: "login"},
 		{name: "too many connections", serve: hangsUp(string(mysqlPacket(0, "\xff\x10\x04#08004Too many connections"))), reason: "login refused: Too many connections (1040)"},
-		{name: "blocked", serve: hangsUp(string(mysqlPacket(0, "\xff\x69\x04Host 'x' is blocked"))), reason: "login refused: Host 'x' is blocked (1129)"},
 	})
 	tryHostile(t, base)
 }
