@@ -83,7 +83,7 @@ func (p *dialogueProbe) check(ctx context.Context, t *transcript) Result {
 		r = s.failure()
 	}
 	if s.plain != nil {
-		r.CertUntil = s.plain.certUntil
+		s.plain.addTLS(&r)
 	}
 	if r.Sample == "" {
 		r.Sample = sample(s.received)
