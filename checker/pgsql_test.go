@@ -22,6 +22,7 @@ type pgServer struct {
 	rows     []string
 	fails    *pgproto3.ErrorResponse // instead of anything after the startup
 	refuse   string                  // of the query
+	abort    string                  // the query after its rows
 	secure   *tls.Config             // nil: no TLS
 	endless  bool                    // rows without an end
 	stop     string                  // after "login" or "query" it says nothing more
@@ -125,6 +126,9 @@ func (d pgServer) answer(send func(...pgproto3.BackendMessage) error) error {
 	for _, row := range d.rows {
 		_ = send(&pgproto3.DataRow{Values: [][]byte{[]byte(row), nil}})
 	}
+	if d.abort != "" {
+		return send(&pgproto3.ErrorResponse{Severity: "ERROR", Code: "22012", Message: d.abort}, ready)
+	}
 	for d.endless {
 		if err := send(&pgproto3.DataRow{Values: [][]byte{[]byte("row"), nil}}); err != nil {
 			return err
@@ -159,6 +163,8 @@ func TestPgSQL(t *testing.T) {
 		{name: "query refused", serve: with(func(d *pgServer) { d.refuse = "no such table" }), with: query(""), reason: "query refused: no such table (42P01)"},
 		{name: "says the password", serve: with(func(d *pgServer) { d.refuse = "not with open sesame" }), with: query(""), reason: "query refused: not with **** (42P01)"},
 		{name: "rows without end", serve: with(func(d *pgServer) { d.endless = true }), with: query("^steady$"), reason: "the answer is longer than 256 KiB"},
+		{name: "rows without end after the match", serve: with(func(d *pgServer) { d.endless = true }), with: query(""), ok: true, reason: "the query found a row"},
+		{name: "fails after the match", serve: with(func(d *pgServer) { d.abort = "division by zero" }), with: query(""), reason: "query refused: division by zero (22012)"},
 		{name: "starting", serve: with(func(d *pgServer) {
 			d.fails = &pgproto3.ErrorResponse{Severity: "FATAL", Code: "57P03", Message: "the database system is starting up"}
 		}), reason: "login refused: the database system is starting up (57P03)"},

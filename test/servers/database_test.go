@@ -45,6 +45,9 @@ GRANT SELECT ON shop.* TO probe@'%', newer@'%', open@'%';
 		try{name: "another answer", port: "sql", spec: with(query, func(s *checker.Spec) { s.Receive = "steady" }), bad: "no row has"},
 		try{name: "no row", port: "sql", spec: with(query, func(s *checker.Spec) { s.Request, s.Receive = "SELECT id FROM health WHERE id > 5", "" }), bad: "the query found no row"},
 		try{name: "wrong query", port: "sql", spec: with(query, func(s *checker.Spec) { s.Request = "SELEKT" }), bad: "query refused"},
+		try{name: "late error", port: "sql", spec: with(query, func(s *checker.Spec) {
+			s.Request, s.Receive = "SELECT IF(id = 1, 1, (SELECT id FROM health AS b WHERE b.id <= health.id)) FROM health", ""
+		}), bad: "(1242)"},
 		try{name: "unknown authority", port: "sql", spec: with(login, func(s *checker.Spec) { s.StartTLS = true }), bad: "certificate signed by unknown authority"},
 		try{name: "not PostgreSQL", port: "sql", spec: checker.Spec{Type: checker.PgSQL}, bad: "not a PostgreSQL answer"},
 	)
@@ -100,6 +103,7 @@ CREATE TABLE health (id int, state text); INSERT INTO health VALUES (1, 'startin
 		try{name: "another answer", port: "sql", spec: with(query, func(s *checker.Spec) { s.Receive = "steady" }), bad: "no row has"},
 		try{name: "no row", port: "sql", spec: with(query, func(s *checker.Spec) { s.Request, s.Receive = "SELECT 1 WHERE false", "" }), bad: "the query found no row"},
 		try{name: "wrong query", port: "sql", spec: with(query, func(s *checker.Spec) { s.Request = "SELEKT" }), bad: "query refused"},
+		try{name: "late error", port: "sql", spec: with(query, func(s *checker.Spec) { s.Request, s.Receive = "SELECT 1 / (2 - id) FROM health", "" }), bad: "(22012)"},
 		try{name: "wrong name", port: "sql", spec: with(query, func(s *checker.Spec) { s.StartTLS, s.CAFile, s.ServerName = true, h.ca, "a.test" }), bad: "certificate is valid for servers.test"},
 		try{name: "not MySQL", port: "sql", spec: checker.Spec{Type: checker.MySQL, Timeout: stalled}, bad: "timeout after 500ms while waiting for the answer to the login"},
 	)
