@@ -25,6 +25,7 @@ require (
 	github.com/spf13/cobra v1.10.2 // commands and completions without templates in the binary
 	github.com/spf13/pflag v1.0.9 // flags as values, for the pages made from cobra's tree
 	github.com/vishvananda/netlink v1.3.1 // addresses, links, generic netlink
+	github.com/xdg-go/stringprep v1.0.5 // pgsql checks: SASLprep, which pgx only approximates
 	go.uber.org/goleak v1.3.0 // no goroutine outlives a test
 	go.yaml.in/yaml/v3 v3.0.5 // lists of real servers in YAML; client_golang asks for it already
 	golang.org/x/net v0.59.0 // ICMP messages and filters; miekg/dns links it already

@@ -226,7 +226,7 @@ func FuzzPgLoginReader(f *testing.F) {
 	f.Add([]byte("R\x00\x00\x00\x03"))
 	f.Add([]byte("R\xff\xff\xff\xff\x00"))
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		got, err := io.ReadAll(&pgLoginReader{r: bytes.NewReader(sent)})
+		got, err := io.ReadAll(&pgLoginReader{r: bytes.NewReader(sent), onSCRAM: func() {}})
 		if !bytes.HasPrefix(sent, got) || err == nil && len(got) != len(sent) {
 			t.Errorf("got %q of %q, error %v", got, sent, err)
 		}

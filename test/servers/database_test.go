@@ -61,8 +61,8 @@ func TestPostgreSQL(t *testing.T) {
 	h.folder("data", owner)
 	h.folder("run", owner)
 	h.runAs(owner, "initdb", "-D", "$dir/data", "-U", "admin", "--no-sync", "--no-locale", "-E", "UTF8")
-	h.give(h.file("data/pg_hba.conf", `host all modern,closed,ipvsd all scram-sha-256
-host all older all md5
+	h.give(h.file("data/pg_hba.conf", `host all modern,closed,ipvsd,squared,smiling all scram-sha-256
+host all older,oldsquared all md5
 host all plain all password
 host all open all trust
 `), owner)
@@ -75,7 +75,9 @@ CREATE ROLE closed NOLOGIN PASSWORD '$password';
 
 CREATE ROLE open LOGIN;
 
-SET password_encryption = 'md5'; CREATE ROLE older LOGIN PASSWORD '$password';
+CREATE ROLE squared LOGIN PASSWORD 'pä ß²'; CREATE ROLE smiling LOGIN PASSWORD '²🙂';
+
+SET password_encryption = 'md5'; CREATE ROLE older LOGIN PASSWORD '$password'; CREATE ROLE oldsquared LOGIN PASSWORD 'pä ß²';
 
 CREATE TABLE health (id int, state text); INSERT INTO health VALUES (1, 'starting'), (2, NULL), (3, 'ready'); GRANT SELECT ON health TO public;
 
@@ -87,10 +89,16 @@ CREATE TABLE health (id int, state text); INSERT INTO health VALUES (1, 'startin
 		"-c", "fsync=off", "-c", "ssl=on", "-c", "ssl_cert_file=$cert", "-c", "ssl_key_file=$key")
 	login := checker.Spec{Type: checker.PgSQL, Login: "modern", PasswordFile: h.secret(), Database: "postgres"}
 	query := with(login, func(s *checker.Spec) { s.Request, s.Receive = "SELECT id, state FROM health", "^3\tready$" })
+	as := func(user, password string) checker.Spec {
+		return with(login, func(s *checker.Spec) { s.Login, s.PasswordFile = user, h.file(user, password) })
+	}
 	h.trials(
 		try{name: "ready", port: "sql", spec: checker.Spec{Type: checker.PgSQL}},
 		try{name: "ready in TLS", port: "sql", spec: checker.Spec{Type: checker.PgSQL, StartTLS: true, CAFile: h.ca}},
 		try{name: "SCRAM", port: "sql", spec: login},
+		try{name: "SCRAM normalizes", port: "sql", spec: as("squared", "pä ß²")},
+		try{name: "but not with new characters", port: "sql", spec: as("smiling", "²🙂")},
+		try{name: "nor does MD5", port: "sql", spec: as("oldsquared", "pä ß²")},
 		try{name: "MD5", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login = "older" })},
 		try{name: "plain", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login = "plain" })},
 		try{name: "trusted", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login, s.PasswordFile = "open", "" })},
