@@ -167,7 +167,11 @@ func (in AddressResult) apply(c *Core) {
 }
 
 func (in Witnessed) apply(c *Core) {
+	returns := in.Answered > 0 && c.witnessReplies.known && c.witnessReplies.best() == 0
 	for _, g := range c.groups {
+		if returns && g.state.Holds() && c.witnessReplies.last < g.claimed {
+			g.overlapped = true // the router could not receive the announcements of the claim
+		}
 		if in.Answered > 0 && c.noWitness() {
 			g.probe.forget()
 		} else if in.Answered == 0 && c.needsWitness() && !g.silent {
