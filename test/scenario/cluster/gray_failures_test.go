@@ -46,3 +46,18 @@ func TestUplinkReturnsLast(t *testing.T) {
 	c.Client.LossIn(0)
 	lab.Within(t, 3*time.Second, "clients are served after the uplink", func() bool { return isServed(c) })
 }
+
+// TestDeafDirectorRepeatsAnnouncement: it still has the VIP, and announces it once a minute.
+func TestDeafDirectorRepeatsAnnouncement(t *testing.T) {
+	c := newGrayPair(t)
+	one, two := c.Directors[0], c.Directors[1]
+	one.Host.LossIn(100)
+	lab.Eventually(t, "the standby serves", func() bool { return two.HoldsVIP() && isServed(c) })
+	time.Sleep(35 * time.Second)
+	load := c.Client.Load("http://192.168.0.105/", lab.Every(500*time.Millisecond), lab.Deadline(3*time.Second))
+	time.Sleep(35 * time.Second)
+	scenario.NoneFailed(t, load.Stop())
+	if !one.HoldsVIP() {
+		t.Errorf("%s has dropped the VIP, so it announced nothing", one.Name)
+	}
+}
