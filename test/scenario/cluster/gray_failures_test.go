@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -60,4 +61,19 @@ func TestDeafDirectorRepeatsAnnouncement(t *testing.T) {
 	if !one.HoldsVIP() {
 		t.Errorf("%s has dropped the VIP, so it announced nothing", one.Name)
 	}
+}
+
+// TestStatusNamesPulledCable: the active director hands over through its other network.
+func TestStatusNamesPulledCable(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	for i, d := range c.Directors {
+		d.Host.Attach("inner", "eth1", fmt.Sprintf("10.0.0.%d/24", i+2))
+	}
+	c.StartServices("[[vip]]\naddress = \"10.0.0.1\"\ninterface = \"eth1\"\n" + scenario.OnBothNodes("web", `address = "192.168.0.105:80"`))
+	one, two := c.Directors[0], c.Directors[1]
+	one.Host.Cut("eth1")
+	c.AwaitHolder(two.Name)
+	time.Sleep(5 * time.Second)
+	out, _ := one.Try("status")
+	scenario.Shows(t, out, "can't take over.*eth1.*carrier")
 }
