@@ -25,6 +25,8 @@ func TestPortRulesOnNodeWithoutVIP(t *testing.T) {
 		{"no server", https, nil, true, true},
 		{"no sysctls", https, []uint16{80, 8443}, false, false},
 		{"each server has a rule", https + http, []uint16{22, 8080, 8443}, true, false},
+		{"an exporter", http, []uint16{8080, 9100}, true, false},
+		{"a port lacks a rule beside an exporter", https, []uint16{80, 8443, 9100}, true, true},
 		{"a list of ports", forVIP + "-m multiport --dports 80,443 -j REDIRECT", []uint16{80, 443}, true, false},
 		{"a rule for all ports", https + forVIP + "-j REDIRECT", []uint16{80, 8443}, true, false},
 		{"a range", forVIP + "-m tcp --dport 8080:8090 -j REDIRECT", []uint16{8080, 8081, 8090}, true, false},
