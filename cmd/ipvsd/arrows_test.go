@@ -27,6 +27,11 @@ var arrows = map[string][]string{
 		"director/event", "director/firewall", "director/ipvs", "director/member", "director/override", "director/reload",
 		"director/rollout", "director/snat", "director/status", "director/sysctl", "director/table", "realserver", "realserver/host",
 		"test/demo", "test/lab", "cmd/ipvsd/internal/pair", "cmd/ipvsd/internal/advice", "cmd/ipvsd/internal/adopt",
+		"cmd/ipvsd/internal/clean",
+	},
+	"cmd/ipvsd/internal/clean": {
+		"cluster/vip", "director", "director/api", "director/doctor", "director/firewall", "director/ipvs", "director/member",
+		"director/snat", "director/sysctl", "director/table", "realserver", "realserver/host",
 	},
 	"cmd/ipvsd/internal/adopt":   {"cluster/vip", "director/config", "director/doctor", "director/member", "realserver"},
 	"cmd/ipvsd/internal/control": {"director/api", "director/reload", "director/status"},

@@ -66,8 +66,12 @@ func TestCleanBesideOldProgram(t *testing.T) {
 	f.AwaitTable(cfWeb1)
 	f.Stop()
 	cleans := func() bool {
-		f.Must("clean", "--state-dir", f.StateDir())
-		return !farm.HasLines(f.Table(), cfWeb1)
+		out := f.Must("clean", "--state-dir", f.StateDir())
+		if farm.HasLines(f.Table(), cfWeb1) {
+			scenario.Says(t, out, "ipvsadm -D -t 192.168.0.105:80")
+			return false
+		}
+		return true
 	}
 	for _, argv := range [][]string{{"ldirectord"}, {"keepalived", "-f", f.Save("lvs.conf", "virtual_server 192.168.0.105 80 {\n}\n")}} {
 		p := scenario.StartNamed(t, f.Host, argv[0], argv[1:]...)
