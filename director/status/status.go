@@ -209,6 +209,8 @@ type Real struct {
 
 	NoAccount bool `json:"no_account,omitempty"` // whether it gets no traffic because it answers the mysql check with error 1130
 
+	RejectsDirector bool `json:"rejects_director,omitempty"` // whether its last good mysql check got error 1130
+
 	Returning bool `json:"returning,omitempty"` // whether it is back from a drain, disable, maintenance or removal, and has passed no check since
 
 	AgentDrains bool `json:"agent_drains,omitempty"` // whether its agent's last answer asks for weight 0; a failing check is then no problem

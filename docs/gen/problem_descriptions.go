@@ -183,6 +183,11 @@ var problemDescriptions = map[string]problemDescription{
 		args:   []any{"{db}", "{db2 (192.0.2.12:3306)}"},
 		reason: "it answers this director with MySQL error 1130, unlike another server",
 	},
+	"real_rejects_director": {
+		meaning: "A database serves although it [has no account for the director's address](databases.md#error-1130-host-is-not-allowed-to-connect), " +
+			"unlike another one of its tier.",
+		args: []any{"{db}", "{db2 (192.0.2.12:3306)}"},
+	},
 	"real_flaps": {
 		meaning: "A real server went down too often, so [`damping`](pool.md) keeps it out.",
 		args: []any{

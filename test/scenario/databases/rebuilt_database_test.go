@@ -78,9 +78,19 @@ real = ["192.168.0.101", "192.168.0.102"]
 	}
 	const keptOut = "real_no_account 192.168.0.102:3306"
 
+	expectNotice := func(want bool) {
+		t.Helper()
+		out := f.Must("status")
+		if got := strings.Contains(out, "192.168.0.102:3306 gets clients, but answers with MySQL error 1130"); got != want {
+			t.Errorf("the status has the notice: %t, want %t\n%s", got, want, out)
+		}
+	}
+
 	expect("both reject the director", 5, "")
+	expectNotice(false)
 	first.Store(accessDenied)
 	expect("the first, now empty, admits it", 5, "")
+	expectNotice(true)
 	f.StopWith(syscall.SIGUSR2, 10*time.Second)
 	f.LaunchReady()
 	expect("they still differ after a restart", 5, "")

@@ -163,6 +163,7 @@ func realStatus(r config.Real, held table.Real, c table.Counters, st checker.Sta
 		rs.State = status.StateUnchecked
 	}
 	rs.Verdict = rs.State
+	rs.RejectsDirector = st.RejectsDirector
 	rs.AgentDrains = asksForDrain(st) || slices.ContainsFunc(st.Checks, asksForDrain)
 	rs.Source, rs.Added, rs.Until = r.Origin.Source, r.Origin.Since, r.Origin.Until
 	setCounters(&rs, held, c)
