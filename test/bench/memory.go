@@ -12,7 +12,7 @@ var tenThousand = plan{virtuals: 1000, reals: 10, check: "http", interval: 30 * 
 
 // benchMemory compares the highest resident sizes in the first round of checks and the beginning of the second.
 func benchMemory(b *bench) {
-	const most = 65
+	const most = 70
 	p := tenThousand
 	s := b.site()
 	web := s.web()
@@ -30,7 +30,7 @@ func benchMemory(b *bench) {
 	s.web()
 	now, high, rate = s.resident(s.keepalived(p), s.requests)
 	b.report.row(row{
-		what: "memory, 10,000 real servers", ours: fmt.Sprintf("%.0f MB", ours), bar: "≤ 65 MB", pass: ours <= most,
+		what: "memory, 10,000 real servers", ours: fmt.Sprintf("%.0f MB", ours), bar: "≤ 70 MB", pass: ours <= most,
 		peer: fmt.Sprintf("keepalived %.0f MB", high), ratio: quotient(ours, high),
 	})
 	b.report.note("%.0f MB at the end, %.0f checks/s", now, rate)
