@@ -3,6 +3,7 @@ package director
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -45,11 +46,19 @@ func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
 	f := l.facts.Facts
 	f.Roles, f.Overrides = nil, map[table.Pair]decide.Override{} // as if this director held the addresses
 	f.Returning = nil                                            // their old verdicts count, unless a new check has failed
+	f.Verdicts = maps.Clone(f.Verdicts)
+	failed := map[table.Pair]bool{}
 	for _, p := range l.run.Neighbors(out) {
 		_, isOut := l.facts.Overrides[p]
 		u := holders.uses[p]
 		if isOut || slices.Contains(out, p) || u == useUnfit || u == useUnseen && holders.earlier == nil {
 			f.Overrides[p] = decide.Override{Effect: override.Remove}
+		}
+		switch r, returns := l.facts.Returning[p]; {
+		case returns && u == useServing: // the holders' checks are newer than those of this standby
+			f.Verdicts[l.run.Checks[p]] = checker.Up
+		case r.Failed:
+			failed[p] = true
 		}
 	}
 	decision := decide.Table(l.run.Config, &f, table.Have{}, time.Now(), facts.ServicesOf(out))
@@ -60,7 +69,7 @@ func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
 			pair, label := table.Pair{Service: p.Service, Real: r.Addr}, l.run.Config.RealNames.Label(r.Addr)
 			switch {
 			case s.Entry.Reals[r.Addr].Weight == 0 || s.Of(r.Addr).Rule == decide.Fallback:
-			case f.Verdict(pair) == checker.Down || l.facts.Returning[pair].Failed:
+			case f.Verdict(pair) == checker.Down || failed[pair]:
 			case known.clientsFail[pair.String()]: // it keeps its weight, so no backup replaces it
 				failing = append(failing, label)
 			default:

@@ -184,3 +184,15 @@ func TestKeepKnowsFailingClients(t *testing.T) {
 	scenario.Says(t, f.WantExit(1, "drain", scenario.Web1, "--keep", "1"), "the clients of "+scenario.Web2+":80 fail")
 	f.Must("drain", scenario.Web2, "--keep", "1")
 }
+
+// TestKeepOnStandbyAfterSlowStart: the active director has seen the server pass, and the standby only fail.
+func TestKeepOnStandbyAfterSlowStart(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	c.StartServices(scenario.PairFile("check = { type = \"http\", interval = \"2s\", timeout = \"1s\" }", false))
+	standby := c.Directors[1]
+	standby.Must("disable", scenario.Web1)
+	scenario.DropInput(c.Nodes[0], "-s", standby.Host.Addr("4").String(), "-p", "tcp")
+	standby.Must("enable", scenario.Web1, "--wait")
+	standby.AwaitState("web", scenario.Web1+":80", status.StateDown)
+	standby.Must("drain", scenario.Web2, "--keep", "1")
+}

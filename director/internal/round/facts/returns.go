@@ -25,13 +25,22 @@ func (f *Collector) UpdateReturns(back []table.Pair, now time.Time) (ended []tab
 		passed, r.Failed = f.resultsSince(pair, r.Since)
 		f.Returning[pair] = r
 		_, overridden := f.Overrides[pair]
-		followsRise := f.Verdict(pair) == checker.Down && r.Tries > 1 && now.Sub(r.Since) >= ReturnTime
-		if passed || overridden || followsRise || f.Checks[pair] == "" {
+		if passed || overridden || f.Checks[pair] == "" {
 			delete(f.Returning, pair)
 			ended = append(ended, pair)
 		}
 	}
 	return ended
+}
+
+// AwaitsReturns reports whether a returning real server needs rounds that no new verdict causes.
+func (f *Collector) AwaitsReturns() bool {
+	for pair, r := range f.Returning {
+		if r.Tries < 2 || f.Verdict(pair) != checker.Down {
+			return true
+		}
+	}
+	return false
 }
 
 // resultsSince reports whether each check of a real server has passed since a time or can't tell, and whether one has failed.
