@@ -18,21 +18,30 @@ import (
 
 // keepFacts are what --keep must know besides the facts of the loop.
 type keepFacts struct {
-	holders     holdersView
-	clientsFail map[string]bool // by table.Pair.String
+	holders holdersView
+	status  status.Status
 }
 
-// failingReals returns the real servers whose clients fail. If those of all fail, as after a port scan on a quiet farm,
-// that says nothing about a single one.
-func failingReals(s status.Status) map[string]bool {
+// failingReals returns the real servers whose clients fail, by table.Pair.String. If those of all fail, as after a port scan
+// on a quiet farm, that says nothing about a single one. Nor does a server that is just back, and has ended no connection.
+func failingReals(s status.Status, justBack []table.Pair) map[string]bool {
+	isBack := map[string]bool{}
+	for _, p := range justBack {
+		isBack[p.String()] = true
+	}
 	failing := map[string]bool{}
 	for _, v := range s.Virtuals {
-		if !slices.ContainsFunc(v.Reals, func(r status.Real) bool { return r.Weight > 0 && !r.ClientsFail }) {
+		name := func(r status.Real) string { return v.Service + " -> " + r.Address }
+		serves := func(r status.Real) bool {
+			tried := r.Inactive > 0 || !isBack[name(r)]
+			return r.Weight > 0 && !r.ClientsFail && tried
+		}
+		if !slices.ContainsFunc(v.Reals, serves) {
 			continue
 		}
 		for _, r := range v.Reals {
 			if r.ClientsFail {
-				failing[v.Service+" -> "+r.Address] = true
+				failing[name(r)] = true
 			}
 		}
 	}
@@ -42,7 +51,7 @@ func failingReals(s status.Status) map[string]bool {
 // checkKeep returns an error if a virtual service would have fewer than keep real servers that serve without those in out.
 // A real server counts only if both this director and the holders can use it.
 func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
-	holders := known.holders
+	holders, clientsFail := known.holders, failingReals(known.status, l.facts.JustBack())
 	f := l.facts.Facts
 	f.Roles, f.Overrides = nil, map[table.Pair]decide.Override{} // as if this director held the addresses
 	f.Returning = nil                                            // their old verdicts count, unless a new check has failed
@@ -70,7 +79,7 @@ func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
 			switch {
 			case s.Entry.Reals[r.Addr].Weight == 0 || s.Of(r.Addr).Rule == decide.Fallback:
 			case f.Verdict(pair) == checker.Down || failed[pair]:
-			case known.clientsFail[pair.String()]: // it keeps its weight, so no backup replaces it
+			case clientsFail[pair.String()]: // it keeps its weight, so no backup replaces it
 				failing = append(failing, label)
 			default:
 				left = append(left, label)

@@ -3,6 +3,8 @@
 package facts
 
 import (
+	"time"
+
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/internal/round/decide"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -20,13 +22,15 @@ type Checker interface {
 type Collector struct {
 	decide.Facts
 	Checker Checker // only read
+
+	returnedAt map[table.Pair]time.Time // within the last justReturned
 }
 
 func New(checks Checker) *Collector {
 	return &Collector{Checker: checks, Facts: decide.Facts{
 		Verdicts: map[checker.ID]checker.State{}, DownHere: map[table.Pair]decide.DownHere{},
 		ManualChanges: map[table.Pair]decide.ManualChange{}, Returning: map[table.Pair]decide.Return{},
-	}}
+	}, returnedAt: map[table.Pair]time.Time{}}
 }
 
 // UpdateVerdicts stores new verdicts, and drops the adopted weights of their real servers. It returns

@@ -1,6 +1,8 @@
 package facts
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -13,6 +15,8 @@ const (
 
 	// ReturnTime covers both additional checks of a returning real server, unless they are slow.
 	ReturnTime = 5 * time.Second
+
+	justReturned = time.Minute // until the status can tell whether its clients fail
 )
 
 // UpdateReturns adds the real servers that are back, and returns those that no longer wait for a check.
@@ -27,10 +31,17 @@ func (f *Collector) UpdateReturns(back []table.Pair, now time.Time) (ended []tab
 		_, overridden := f.Overrides[pair]
 		if passed || overridden || f.Checks[pair] == "" {
 			delete(f.Returning, pair)
+			f.returnedAt[pair] = now
 			ended = append(ended, pair)
 		}
 	}
+	maps.DeleteFunc(f.returnedAt, func(_ table.Pair, at time.Time) bool { return now.Sub(at) > justReturned })
 	return ended
+}
+
+// JustBack returns the real servers that are returning, or were until a short while ago.
+func (f *Collector) JustBack() []table.Pair {
+	return slices.AppendSeq(slices.Collect(maps.Keys(f.Returning)), maps.Keys(f.returnedAt))
 }
 
 // AwaitsReturns reports whether a returning real server needs rounds that no new verdict causes.
