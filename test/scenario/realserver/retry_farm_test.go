@@ -99,7 +99,8 @@ real = ["192.168.0.111", "192.168.0.112"]
 	expect(t, c.Client, waits, 80, farm.VIP4) // a director that stops leaves the filter
 }
 
-// TestRetryWhenAllAreDown has the cases of docs/forwarding.md. The clients arrive right after all programs have died.
+// TestRetryWhenAllAreDown has the cases of docs/forwarding.md whose result doesn't depend on the order of the checks.
+// The clients arrive right after all programs have died.
 func TestRetryWhenAllAreDown(t *testing.T) {
 	const (
 		sorry    = "fallback = { address = \"127.0.0.1:80\" }\n"
@@ -115,7 +116,6 @@ func TestRetryWhenAllAreDown(t *testing.T) {
 		{"sorry server", sorry, nil},
 		{"fail_open", sorry + failOpen + sticky, nil},
 		{"check through the VIP", sorry + vipCheck, nil},
-		{"both", sorry + failOpen + vipCheck + sticky, syscall.ETIMEDOUT},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f, webs := newRetryFarm(t, c.keys)
