@@ -37,7 +37,7 @@ func (n *Net) Streaks() map[netip.AddrPort]Streak {
 }
 
 // Undisturbed returns for how long no connection has failed, no cable had loss or delay, and the test has
-// run nothing on a host, sent no signal, and changed no cable, address or sysctl.
+// run nothing on a host, sent no signal, closed no web server, and changed no cable, address or sysctl.
 func (n *Net) Undisturbed() time.Duration {
 	n.activity.mu.Lock()
 	defer n.activity.mu.Unlock()

@@ -116,6 +116,7 @@ func (w *Web) Reopen() {
 
 // Close closes the listener and all connections: the next connection is refused.
 func (w *Web) Close() {
+	w.host.net.activity.touch()
 	w.mu.Lock()
 	srv, served := w.srv, w.served
 	if srv != nil {
