@@ -38,7 +38,8 @@ type lease struct {
 	repaired  int           // the sum of Status.Repaired of the VIPs
 	silent    bool          // not announced: the group is being handed over, and the successor is about to announce the VIPs
 
-	defended map[netip.Addr]bool // the VIPs that were announced since claimedAt; nil: the core wants no defense
+	defenses int                // how often the core wants each claimed VIP to be announced
+	defended map[netip.Addr]int // how often that was done since claimedAt
 }
 
 // addrs returns the VIPs of a group that is held.

@@ -119,24 +119,27 @@ func (w *prober) answered(group string, c vip.Announcement) {
 // claimed handles another machine that announces a VIP of a held group.
 func (h *heldGroups) claimed(group string, c vip.Announcement) {
 	if le := h.leases[group]; le.claimedAt == 0 || h.now() >= le.claimedAt+claimPause {
-		le.claimedAt, le.defended = h.now(), nil
+		le.claimedAt, le.defenses = h.now(), 0
 		h.push(core.Claimed{Group: group, MAC: c.MAC})
 	}
 }
 
 // announce announces the VIPs of a group again. For a defense, defend does so for those that are claimed.
 func (h *heldGroups) announce(a core.Announce) {
-	if le := h.leases[a.Group]; le != nil && a.Kind == core.Defend {
-		le.defended = make(map[netip.Addr]bool)
-		return
+	switch le := h.leases[a.Group]; {
+	case le != nil && a.Kind == core.Defend:
+		le.defenses, le.defended = 1, make(map[netip.Addr]int)
+	case le != nil && a.Kind == core.DefendTwice:
+		le.defenses, le.defended = 2, make(map[netip.Addr]int)
+	default:
+		h.host.AnnounceThese(h.addrs(a.Group), true)
 	}
-	h.host.AnnounceThese(h.addrs(a.Group), true)
 }
 
 // defend announces a VIP that another machine claims, if the core wants that.
 func (h *heldGroups) defend(group string, a netip.Addr) {
-	if le := h.leases[group]; le != nil && le.defended != nil && !le.defended[a] {
-		le.defended[a] = true
+	if le := h.leases[group]; le != nil && le.defended[a] < le.defenses {
+		le.defended[a]++
 		h.host.AnnounceThese([]netip.Addr{a}, false)
 	}
 }
