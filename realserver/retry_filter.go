@@ -65,10 +65,11 @@ func (Linux) egress(name string) (e egress) {
 	if err != nil {
 		return e
 	}
-	if e.qdisc = tc.Kind(link); e.qdisc != "clsact" {
+	index := link.Attrs().Index
+	kinds, _ := tc.Kinds()
+	if e.qdisc = kinds[index]; e.qdisc != "clsact" {
 		return e
 	}
-	index := link.Attrs().Index
 	outgoing, _ := tc.Filters(index, netlink.HANDLE_MIN_EGRESS)
 	incoming, _ := tc.Filters(index, netlink.HANDLE_MIN_INGRESS)
 	for _, f := range outgoing {

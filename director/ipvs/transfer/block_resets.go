@@ -34,16 +34,10 @@ func (*Linux) Addrs() (map[netip.Addr]bool, error) { return host.Addresses() }
 // because kernels differ in their firewall support.
 func (l *Linux) BlockResets(addrs []netip.Addr) error {
 	links, linksErr := host.ReadLinks()
-	qdiscs, qdiscsErr := host.Dump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(nil) })
+	kinds, qdiscsErr := tc.Kinds()
 	own, ownErr := host.ReadAddrs()
 	if err := errors.Join(linksErr, qdiscsErr, ownErr); err != nil {
 		return fmt.Errorf("suppress TCP resets: list interfaces: %v", err)
-	}
-	kinds := map[int]string{} // clsact and ingress have the same place
-	for _, q := range qdiscs {
-		if q.Attrs().Parent == netlink.HANDLE_CLSACT {
-			kinds[q.Attrs().LinkIndex] = q.Type()
-		}
 	}
 	addressed := map[int]bool{}
 	for _, a := range own {

@@ -15,15 +15,16 @@ func Clsact(link int) netlink.Qdisc {
 	}
 }
 
-// Kind returns the type of the qdisc that an interface is known to have in the place of clsact, or "".
-func Kind(link netlink.Link) string {
-	qdiscs, _ := host.Dump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(link) })
+// Kinds returns the type of the qdisc in the place of clsact, by interface index. The qdisc ingress takes the same place.
+func Kinds() (map[int]string, error) {
+	qdiscs, err := host.Dump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(nil) })
+	kinds := map[int]string{}
 	for _, q := range qdiscs {
 		if q.Attrs().Parent == netlink.HANDLE_CLSACT {
-			return q.Type()
+			kinds[q.Attrs().LinkIndex] = q.Type()
 		}
 	}
-	return ""
+	return kinds, err
 }
 
 func linkAt(index int) netlink.Link {
