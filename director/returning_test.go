@@ -195,7 +195,7 @@ func TestLastServerReturns(t *testing.T) {
 		}
 		time.Sleep(13 * time.Second)
 		if got := s.d.Serving(t.Context(), batch(0, "web1")); !got.Done {
-			t.Errorf("enable --wait goes on: %+v", got)
+			t.Errorf("enable --wait is still waiting: %+v", got)
 		}
 	})
 }

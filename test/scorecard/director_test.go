@@ -25,7 +25,7 @@ const (
 
 func isRival(name string) bool { return name == ldirectord || name == keepalived }
 
-// programOf tells the rivals by the names of their files.
+// programOf returns which program a binary is. It recognizes the rivals by their file names.
 func programOf(binary string) string {
 	if name := filepath.Base(binary); isRival(name) {
 		return name

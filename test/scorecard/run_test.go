@@ -106,7 +106,7 @@ func (r *run) waitFor(limit time.Duration, done func() bool) bool {
 	return done()
 }
 
-// settle goes on after the story until the weights are right and each request has ended.
+// settle continues the run after the story, until the weights are right and each request has ended.
 func (r *run) settle() {
 	const aftermath = 2500 * time.Millisecond
 	for time.Since(r.reached) < time.Minute {

@@ -138,7 +138,7 @@ func holdOnEchoFarm(t *testing.T, keys string) (_ *farm.Farm, _ *lab.Hold, serve
 	return f, hold, map[string]string{"web1": scenario.Web1, "web2": scenario.Web2}[hold.Report().Server]
 }
 
-// TestGracefulStopAfterRemoval closes the checked port of a removed server, whose connection goes on.
+// TestGracefulStopAfterRemoval closes the checked port of a removed server, whose connection stays open.
 func TestGracefulStopAfterRemoval(t *testing.T) {
 	for keys, keeps := range map[string]bool{`scheduler = "rr"`: true, `persistence = "5m"`: true, `scheduler = "mh"`: false} {
 		t.Run(keys, func(t *testing.T) {
