@@ -22,6 +22,7 @@ type walk struct {
 	env   []string
 
 	beside []context.CancelFunc // each ends a block that runs in the background
+	typed  []string             // the blocks that ran, with their output
 }
 
 // TestGuide does what the pages of the guide tell a person to do, in their order and as it
@@ -74,6 +75,8 @@ var furtherDirectors = []walkHost{{"lb3", "192.168.0.108"}, {"lb4", "192.168.0.1
 func newWalk(t *testing.T, more ...walkHost) *walk {
 	t.Helper()
 	w := &walk{t: t, hosts: map[string]*lab.Host{}, dir: t.TempDir()}
+	// The transcript is long, so it follows the message of a failure.
+	t.Cleanup(func() { t.Log(strings.Join(w.typed, "")) })
 	shims, err := filepath.Abs("testdata/tutorial")
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +171,7 @@ func (w *walk) once(b *block, h *lab.Host) string {
 	if warned := b.warns && code == 2; code != b.exit && !warned {
 		return fmt.Sprintf("exit status %d, want %d\n%s", code, b.exit, out)
 	}
-	w.t.Logf("%s# %s%s", h.Name, b.text, out)
+	w.typed = append(w.typed, fmt.Sprintf("%s# %s%s", h.Name, b.text, out))
 	if b.output == nil {
 		return ""
 	}
