@@ -44,6 +44,8 @@ type PeerStatus struct {
 	Groups []GroupState // must not be changed
 	Digest uint64       // of its Abilities; 0: it runs an earlier release
 	MACs   []MAC        // of its interfaces with VIPs; must not be changed
+
+	Hurried bool // it runs a release before 0.11, whose failover command times out if the holder waits for its hook
 }
 
 // Status returns a snapshot. It changes nothing but the deadline, which may
@@ -57,9 +59,11 @@ func (c *Core) Status() Status {
 			Term: g.highestTerm, Effective: prio, Confirmed: g.confirmedHolder(), Pinned: g.holderChosen(),
 		})
 	}
+	const patient = SignsAnswers | waitsLonger
 	for _, p := range c.peers {
 		s.Peers = append(s.Peers, PeerStatus{
 			Name: p.name, Alive: c.alive(p), Left: p.left, Skew: p.skew, Groups: p.adv.Groups, Digest: p.adv.Digest, MACs: p.adv.MACs,
+			Hurried: p.adv.Flags&patient != patient,
 		})
 	}
 	return s

@@ -61,6 +61,7 @@ const (
 	Leaving         Flags = 1  // the process is about to end
 	freesVotes      Flags = 2  // with SignsAnswers: see freeVote
 	WitnessesSilent Flags = 4  // no witness answers
+	waitsLonger     Flags = 8  // with SignsAnswers: see PeerStatus.Hurried
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
 	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder
 	SignsAnswers    Flags = 64 // it signs these answers with the cluster key

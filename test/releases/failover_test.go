@@ -51,3 +51,20 @@ func TestMaintenanceBesideRelease(t *testing.T) {
 		t.Errorf("%v", r)
 	}
 }
+
+// The failover command of 0.10 doesn't allow for the time that this tree waits for a hook.
+func TestFailoverOfReleaseWhileHookHangs(t *testing.T) {
+	builds.Need(t, "0.10")
+	c := newPair(t)
+	current, old := c.Directors[0], c.Directors[1]
+	const hooks = "[cluster.hooks]\nactive = [\"/bin/sh\", \"-c\", \"exec sleep 90\"]\ntimeout = \"2m\"\n"
+	start(current, thisTree, farm.ClusterTable(current.Name, c.Key, "192.0.2.1", "192.0.2.2")+hooks+vipTable)
+	lab.Eventually(t, "lb1 has the VIP", current.HoldsVIP)
+	start(old, builds.Commit("0.10"), farm.ClusterTable(old.Name, c.Key, "192.0.2.1", "192.0.2.2")+vipTable)
+	time.Sleep(10 * time.Second)
+
+	old.Must("failover")
+	if !old.HoldsVIP() {
+		t.Errorf("%s lacks the VIP after its command", old.Name)
+	}
+}
