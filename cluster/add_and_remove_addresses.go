@@ -211,10 +211,10 @@ func (h *heldGroups) muteAnnouncements(group string, silent bool) {
 // successful renewals.
 func (h *heldGroups) report(group string, statuses []vip.Status) {
 	le := h.leases[group]
-	le.renewedAt = time.Now()
+	byAddr := statusesByAddr(statuses)
+	h.reviewRenewal(group, byAddr)
 	var up, told time.Time
 	var err error
-	byAddr := statusesByAddr(statuses)
 	for _, w := range le.wants {
 		s := byAddr[w.Addr]
 		switch {
@@ -246,6 +246,21 @@ func (h *heldGroups) report(group string, statuses []vip.Status) {
 			in.Announced = h.at(told)
 		}
 		h.push(in)
+	}
+}
+
+// reviewRenewal reports a group whose renewals have failed for three quarters of the lifetime.
+func (h *heldGroups) reviewRenewal(group string, statuses map[netip.Prefix]vip.Status) {
+	le := h.leases[group]
+	i := slices.IndexFunc(le.wants, func(w vip.Want) bool { return statuses[w.Addr].Unrenewed })
+	if i < 0 {
+		le.renewedAt = time.Now()
+		return
+	}
+	quarter := le.lifetime / 4 // between renewals, which may end a little early or late
+	if time.Since(le.renewedAt).Round(quarter) >= 3*quarter {
+		text := "cannot renew the lifetime: " + statuses[le.wants[i].Addr].Err
+		h.push(core.AddressResult{Group: group, Result: core.Expiring, Text: text})
 	}
 }
 

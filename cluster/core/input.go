@@ -89,6 +89,7 @@ const (
 	Failed                     // the VIPs could not be added or renewed
 	Leftover                   // at the start: an earlier process left the VIPs in the kernel
 	Yielded                    // VIPs that were here without a Hold are removed, because another director holds the group
+	Expiring                   // renewals keep failing, and the kernel is about to remove the VIPs
 )
 
 // AddressResult reports what happened to the VIPs of a group, mostly because of Hold.
@@ -97,7 +98,7 @@ type AddressResult struct {
 	Result    Result
 	AddressUp time.Duration // Up: when the last VIP was in the kernel; 0: now
 	Announced time.Duration // Up: when the first announcement was sent; 0: now
-	Text      string        // Failed: the error
+	Text      string        // Failed, Expiring: the error
 
 	Lifetime time.Duration // with Leftover: until the first of the VIPs expires
 }

@@ -428,3 +428,27 @@ func TestRenewalsReadRarely(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedRenewalIsReported(t *testing.T) {
+	for name, set := range map[string]func(*fakeKernel, error){
+		"reading fails":  func(k *fakeKernel, err error) { k.readErr = err },
+		"changing fails": func(k *fakeKernel, err error) { k.fail = func(Step) error { return err } },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				k := newFake(eth(1, "eth0"))
+				r := newRig(t, k)
+				w := want("192.0.2.10/32", "eth0")
+				w.Lifetime = time.Minute
+				for _, err := range []error{nil, errBusy, errBusy, nil} {
+					k.change(func() { set(k, err) })
+					time.Sleep(2 * time.Second)
+					statuses, _ := r.Apply(t.Context(), Order{Wants: []Want{w}})
+					if got, want := statuses[0].Unrenewed, err != nil; got != want {
+						t.Fatalf("with the error %v, Unrenewed is %v, want %v", err, got, want)
+					}
+				}
+			})
+		})
+	}
+}

@@ -149,5 +149,6 @@ type Status struct {
 	AnnouncedAt time.Time // time of the first announcement since the address is held; zero: none yet
 	Announced   int       // number of announcements since the address is held
 	Repaired    int       // how often it was added again after another program had removed it
+	Unrenewed   bool      // the last attempt to renew its lifetime failed; Err has the reason
 	Err         string    // "" if there is no problem; may also be set for a held address
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -29,12 +30,7 @@ func denyNewFiles(d *farm.Director) (undo func()) {
 // A director that can open no socket can't read its addresses or renew the VIP. When that ends, no pause from the
 // failed attempts may keep the pair from serving.
 func TestPairServesSoonAfterFileShortage(t *testing.T) {
-	c := farm.NewCluster(t, 2)
-	c.StartServices(scenario.OnBothNodes("web", `address = "192.168.0.105:80"`))
-	served := func() bool {
-		_, err := c.Client.Get("http://192.168.0.105/", 250*time.Millisecond)
-		return err == nil
-	}
+	c, served := startWithVIP(t)
 	for i, tt := range []struct {
 		both  bool // otherwise only the active director
 		lasts time.Duration
@@ -59,6 +55,71 @@ func TestPairServesSoonAfterFileShortage(t *testing.T) {
 		for _, undo := range undos {
 			undo()
 		}
-		lab.Within(t, 3*time.Second, fmt.Sprintf("clients are served after %v lacked files for %v", names, tt.lasts), served)
+		limit := 3 * time.Second
+		if tt.both {
+			limit += 5 * time.Second // the wait after a fault
+		}
+		lab.Within(t, limit, fmt.Sprintf("clients are served after %v lacked files for %v", names, tt.lasts), served)
+	}
+}
+
+// startWithVIP starts a pair that serves 192.168.0.105, and returns whether a client gets an answer there.
+func startWithVIP(t *testing.T) (c *farm.Cluster, served func() bool) {
+	c = farm.NewCluster(t, 2)
+	c.StartServices(scenario.OnBothNodes("web", `address = "192.168.0.105:80"`))
+	return c, func() bool {
+		_, err := c.Client.Get("http://192.168.0.105/", 250*time.Millisecond)
+		return err == nil
+	}
+}
+
+// makeVIPUnrenewable lets the director open no socket, and makes it read its addresses again.
+func makeVIPUnrenewable(d *farm.Director) (undo func()) {
+	undo = denyNewFiles(d)
+	d.Host.AddAddr("eth0", "10.77.0.1/32")
+	return undo
+}
+
+func TestStandbyTakesOverWhenRenewalsFail(t *testing.T) {
+	c, served := startWithVIP(t)
+	active, standby := c.Directors[0], c.Directors[1]
+	time.Sleep(10 * time.Second)
+
+	undo := makeVIPUnrenewable(active)
+	lab.Within(t, 3*time.Second, "the standby has the VIP", standby.HoldsVIP)
+	time.Sleep(30 * time.Second)
+	if !served() {
+		t.Error("clients fail while the first director can open no files")
+	}
+	if active.HoldsVIP() {
+		t.Errorf("%s still has the VIP", active.Name)
+	}
+	undo()
+}
+
+// Without a standby, a fault would help nobody.
+func TestLastDirectorAddsExpiredVIPAgain(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		leave func(*farm.Director)
+		lasts time.Duration
+	}{
+		{"the standby has died", func(d *farm.Director) { d.Proc.Signal(os.Kill) }, 21 * time.Second},
+		{"the standby has left", func(d *farm.Director) { d.Proc.Signal(os.Interrupt) }, 80 * time.Second},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c, served := startWithVIP(t)
+			active := c.Directors[0]
+			tt.leave(c.Directors[1])
+			time.Sleep(10 * time.Second)
+
+			undo := makeVIPUnrenewable(active)
+			time.Sleep(tt.lasts)
+			if active.HoldsVIP() {
+				t.Fatal("the VIP has not expired")
+			}
+			undo()
+			lab.Within(t, 2*time.Second, "clients are served", served)
+		})
 	}
 }
