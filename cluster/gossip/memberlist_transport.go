@@ -24,6 +24,8 @@ const (
 	socketBuffer = 1 << 20
 	// classControl is DSCP CS6 (network control), as VRRP uses it.
 	classControl = 0xc0
+	// maxSegment fits the smallest MTU of IPv6. A switch silently drops frames that are larger than its own MTU.
+	maxSegment = 1200
 
 	// Anyone who can reach the port can open streams, and memberlist keeps the
 	// received data in memory until it can decrypt it. The state of 17
@@ -79,12 +81,14 @@ func listenNet(ctx context.Context, at netip.AddrPort, near []string, serve func
 	return n, nil
 }
 
-// control sets the VRF and the DSCP of a socket. If the second fails, the packets
-// are sent without it.
+// control sets the VRF, the segment size and the DSCP of a socket. Only the VRF is required.
 func (n *network) control(_, _ string, c syscall.RawConn) error {
 	if err := host.BindToDevice(c, n.vrf.Load().Name); err != nil {
 		return err
 	}
+	_ = c.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, maxSegment) // fails for UDP
+	})
 	return setClass(c, classControl)
 }
 
