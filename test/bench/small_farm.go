@@ -69,6 +69,8 @@ func (b *bench) smallPair(s *site) {
 	for _, r := range effortRows("a director of a pair with 20 real servers", ours, "keepalived", peer) {
 		b.report.row(r)
 	}
+	fast := measure(kind{name: "keepalived", advert: "0.1"})
+	b.report.row(effortRows("a director of a pair with 20 real servers", ours, "keepalived with `advert_int 0.1`:", fast)[0])
 	b.report.note("%.2f checks a second from each director, keepalived %.2f", ours.rate, peer.rate)
 }
 

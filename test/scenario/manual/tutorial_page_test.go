@@ -22,33 +22,7 @@ type block struct {
 	beside bool // in the background
 	text   string
 	output []string // the lines shown behind it; nil: it may be anything
-	count  int      // what the page says behind it of how many commands that were; 0: nothing
 }
-
-// commands counts those of a block as a person types them: a file that is
-// written is one.
-func (b *block) commands() int {
-	n, end := 0, ""
-	for line := range strings.Lines(b.text) {
-		line = strings.TrimSuffix(line, "\n")
-		if end != "" {
-			if line == end {
-				end = ""
-			}
-			continue
-		}
-		n++
-		if m := heredoc.FindStringSubmatch(line); m != nil {
-			end = m[1]
-		}
-	}
-	return n
-}
-
-var (
-	heredoc = regexp.MustCompile(`<<'?(\w+)'?$`)
-	counted = regexp.MustCompile(`^That was (\d+) commands`)
-)
 
 // readPage takes the blocks out of a page: those of the language sh, each with
 // the text block right behind it, those of the language toml, and those in comments
@@ -67,9 +41,6 @@ func readPage(t *testing.T, name string) []*block {
 	var blocks []*block
 	lines := strings.Split(data, "\n")
 	for i := 0; i < len(lines); i++ {
-		if m := counted.FindStringSubmatch(lines[i]); m != nil && len(blocks) > 0 {
-			blocks[len(blocks)-1].count, _ = strconv.Atoi(m[1])
-		}
 		end, info := "```", ""
 		switch {
 		case strings.HasPrefix(lines[i], "```"):

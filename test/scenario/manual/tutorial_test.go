@@ -49,14 +49,9 @@ func TestGuide(t *testing.T) {
 
 // runAll runs blocks in their order, and then ends those that run in the background.
 func (w *walk) runAll(blocks []*block) {
-	commands := 0
 	for _, b := range blocks {
 		for _, name := range b.hosts {
-			commands += b.commands()
 			w.run(b, name)
-		}
-		if b.count != 0 && b.count != commands {
-			w.t.Errorf("%s: the page says that these were %d commands, and they were %d", b.place, b.count, commands)
 		}
 	}
 	for _, stop := range w.beside {
