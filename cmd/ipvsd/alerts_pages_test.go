@@ -28,30 +28,61 @@ func testRules(t *testing.T, rules, cases string) {
 	promtool(t, "test", "rules", filepath.Join(dir, "test.yml"))
 }
 
+var (
+	instanceLabel = regexp.MustCompile(`instance="(\w+)"`)
+	targetLabels  = regexp.MustCompile(`job="([^"]+)",instance="(\w+)"`)
+	firingSample  = regexp.MustCompile(`\{labels: 'ALERTS\{(.*?)\}', value: 1\}`)
+)
+
+// hostsOf returns the directors that must have a copy of the alert with these labels: the one that it names, or else all of its job.
+func hostsOf(labels, testCase string) (hosts []string) {
+	if m := instanceLabel.FindStringSubmatch(labels); m != nil {
+		return m[1:]
+	}
+	for _, m := range targetLabels.FindAllStringSubmatch(testCase, -1) {
+		if strings.Contains(labels, `job="`+m[1]+`"`) && !slices.Contains(hosts, m[2]) {
+			hosts = append(hosts, m[2])
+		}
+	}
+	return hosts
+}
+
 // TestAlertsKeepLabels repeats the cases of each alert with targets that have one team, and each its own host name.
-// The same alerts must fire, each once, and with the team.
+// The same alerts must fire, with the team. One that names no instance must have a copy for each director,
+// or a silence for one host would mute it.
 func TestAlertsKeepLabels(t *testing.T) {
 	const nextCase = "  - interval: "
 	cases := strings.Split(mustRead(t, prometheusDir+"alerts_test.yml"), nextCase)[1:]
-	instance := regexp.MustCompile(`instance="(\w+)"`)
 	for _, a := range alerts(t) {
 		if a.name == "IpvsdNoDirectorScraped" {
 			continue // it has no target
 		}
 		firing := `ALERTS{alertname="` + a.name + `",alertstate="firing"}`
-		check := strings.NewReplacer("'"+firing+"'", "'sum without (host) ("+firing+")'", "labels: 'ALERTS{", `labels: '{team="web",`)
+		isProven := false
 		var labeled strings.Builder
 		for _, c := range cases {
 			if !strings.Contains(c, firing) {
 				continue
 			}
+			copies := func(sample string) string {
+				labels := firingSample.FindStringSubmatch(sample)[1]
+				var list []string
+				for _, host := range hostsOf(labels, c) {
+					list = append(list, fmt.Sprintf(`{labels: 'ALERTS{%s,team="web",host=%q}', value: 1}`, labels, host))
+				}
+				isProven = isProven || len(list) > 1 || instanceLabel.MatchString(labels)
+				return strings.Join(list, ", ")
+			}
 			for line := range strings.Lines(nextCase + c) {
 				if strings.Contains(line, firing) {
-					labeled.WriteString(check.Replace(line))
+					labeled.WriteString(firingSample.ReplaceAllStringFunc(line, copies))
 				} else if !strings.Contains(line, "{expr:") {
-					labeled.WriteString(instance.ReplaceAllString(line, `$0,team="web",host="$1"`))
+					labeled.WriteString(instanceLabel.ReplaceAllString(line, `$0,team="web",host="$1"`))
 				}
 			}
+		}
+		if !isProven {
+			t.Errorf("%s is about a whole cluster, so alerts_test.yml must fire it with two directors", a.name)
 		}
 		rule := fmt.Sprintf("groups: [{name: one, rules: [{alert: %s, expr: %q, for: %s, labels: {severity: %s}}]}]",
 			a.name, a.expr, cmp.Or(a.after, "0s"), a.severity)
@@ -66,14 +97,16 @@ type story struct {
 	pages  []string // without "Ipvsd"
 }
 
+const nobody = ""
+
 // testStories checks that the pages fire within 90 s, which leaves 30 s for a scrape and an evaluation, and that none follows in 8 minutes.
-func testStories(t *testing.T, stories []story) {
+// The copies of an alert count as one page. Those of the silenced host don't count.
+func testStories(t *testing.T, silenced string, stories []story) {
 	t.Helper()
-	const (
-		firing = `ALERTS{severity="critical",alertstate="firing"}`
-		early  = `count by (job, alertname) (count_over_time(` + firing + `[2m]))`
-		begins = `sum by (job, alertname) (count_over_time((` + firing + ` unless ` + firing + ` offset 15s)[9m:15s]))`
-	)
+	firing := fmt.Sprintf(`ALERTS{severity="critical",alertstate="firing",host!=%q}`, silenced)
+	early := `group by (job, alertname) (count_over_time(` + firing + `[2m]))`
+	begun := `group without (host) (` + firing + `) unless group without (host) (` + firing + ` offset 15s)`
+	begins := `sum by (job, alertname) (count_over_time((` + begun + `)[9m:15s]))`
 	text := "  - interval: 15s\n    input_series:\n"
 	var samples []string
 	for _, s := range stories {
@@ -132,14 +165,14 @@ func TestCriticalProblemsPageOnce(t *testing.T) {
 		}
 		stories = append(stories, scraped, unscraped)
 	}
-	testStories(t, stories)
+	testStories(t, nobody, stories)
 }
 
 func TestOverlappingFaults(t *testing.T) {
 	const failing = "lb1 ipvsd_virtual_clients_failing "
 	doctor := criticalProblem("lb1", "doctor", "1x40")
 	general := []string{"CriticalProblem"}
-	testStories(t, []story{
+	testStories(t, nobody, []story{
 		{"a firewall that clients run into", []string{doctor, failing + "0 1x40"}, []string{"ClientsFail"}},
 		{"the same with few clients", []string{doctor, failing + strings.Repeat("1 1 0 0 ", 10)}, general},
 		{"a repair, noticed late", []string{criticalProblem("lb1", "doctor", "1x12 stale"), failing + "1x10 0x30"}, []string{"ClientsFail"}},
@@ -161,7 +194,7 @@ func TestUnscrapedDirector(t *testing.T) {
 	}
 	down := "lb1 up 0x40"
 	noHolder := criticalProblem("lb2", "no_holder", "1x40")
-	testStories(t, []story{
+	testStories(t, nobody, []story{
 		{"the active director", standby(down, inactive), nil},
 		{"one that is no target", standby(inactive, `lb2 ipvsd_cluster_members{state="alive"} 2x40`), nil},
 		{"ECMP, and the other has withdrawn", standby(down, `lb2 ipvsd_cluster_group_active{group="a",holders="all"} 0x40`), nil},
@@ -180,4 +213,24 @@ func TestUnscrapedDirector(t *testing.T) {
 		{"a single director", []string{down}, []string{"AllDirectorsDown"}},
 		{"both directors", []string{down, "lb2 up 0x40"}, []string{"AllDirectorsDown"}},
 	})
+}
+
+// A silence for one director must not mute an outage, even if only that director reports it.
+func TestSilencedDirector(t *testing.T) {
+	const inactive = ` ipvsd_cluster_group_active{group="a"} 0x40`
+	for silenced, other := range map[string]string{"lb1": "lb2", "lb2": "lb1"} {
+		testStories(t, silenced, []story{
+			{"both are dead", []string{silenced + " up 0x40", other + " up 0x40"}, []string{"AllDirectorsDown"}},
+			{"both have withdrawn", []string{silenced + inactive, other + inactive}, []string{"NoActiveDirector"}},
+			{"the silenced one has withdrawn, and the other is dead", []string{
+				silenced + inactive, silenced + ` ipvsd_cluster_group_active{group="b"} 1x40`,
+				criticalProblem(silenced, "no_holder", "1x40"), silenced + " up 1x40", other + " up 0x40",
+			}, []string{"NoActiveDirector"}},
+			{
+				"the other is unscraped",
+				[]string{criticalProblem(silenced, "not_serving", "1x40"), silenced + " up 1x40", other + " up 0x40"},
+				[]string{"CriticalProblem"},
+			},
+		})
+	}
 }

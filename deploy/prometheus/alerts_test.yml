@@ -122,10 +122,15 @@ tests:
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="required_hook_failed",director="lb1",severity="critical"}', values: '1x70'}
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="required_hook_failed",director="lb1",severity="critical"}', values: '1x70'}
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="hook_failed",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="hook_failed",director="lb1",severity="info"}', values: '1x70'}
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="notification_failed",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="notification_failed",director="lb1",severity="info"}', values: '1x70'}
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="task_failed",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="task_failed",director="lb1",severity="info"}', values: '1x70'}
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="gateway_silent",director="lb1",severity="info"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="gateway_silent",director="lb1",severity="info"}', values: '1x70'}
       - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb1",code="witnesses_silent",director="lb1",severity="warning"}', values: '1x70'}
+      - {series: 'ipvsd_problems{job="ipvsd-web",instance="lb2",code="witnesses_silent",director="lb1",severity="warning"}', values: '1x70'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdRequiredHookFailed",alertstate="firing"}', eval_time: 15s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdRequiredHookFailed",alertstate="firing"}', eval_time: 16m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRequiredHookFailed",alertstate="firing",severity="critical",job="ipvsd-web",director="lb1"}', value: 1}]}
@@ -325,6 +330,7 @@ tests:
   - interval: 15s
     input_series:
       - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '173100x100'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb2",virtual="web",real="10.0.0.1:80"}', values: '173100x100'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing"}', eval_time: 14m45s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing"}', eval_time: 15m45s, exp_samples: [{labels: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing",severity="critical",job="ipvsd-web",virtual="web",real="10.0.0.1:80"}', value: 1}]}

@@ -17,12 +17,12 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// The grouping is that of Debian's file, with a shorter group_interval, which can only add notifications.
+// group_by is that of docs/alerts.md. The short group_interval can only add notifications.
 // The lab's clock is never synchronized, and the doctor says so.
 const alertmanagerFile = `
 route:
   receiver: others
-  group_by: [alertname, cluster, service]
+  group_by: [alertname, job]
   group_wait: 30s
   group_interval: 30s
   routes:
@@ -121,6 +121,7 @@ func awaitScrape(p *scenario.Prometheus, host string) {
 }
 
 // TestAlertmanager counts the notifications for everyday work and for faults.
+// The targets' labels differ, so a notification about the whole cluster lists a copy for each director.
 func TestAlertmanager(t *testing.T) {
 	// The longest "for" of these alerts, a scrape, two evaluations, group_wait, and time to notice the fault.
 	const patience = 150 * time.Second
@@ -153,12 +154,12 @@ func TestAlertmanager(t *testing.T) {
 	p.want("a deploy and a restart", patience)
 
 	c.Webs[0].Close()
-	p.want("a dead server", patience, "warning IpvsdRealServerDown 1")
+	p.want("a dead server", patience, "warning IpvsdRealServerDown 2")
 	one.Host.Run("iptables", "-I", "INPUT", "-p", "tcp", "--dport", "9117", "-j", "DROP")
 	p.want("the active director isn't scraped", patience, "warning IpvsdDirectorDown 1")
 	one.Host.Run("iptables", "-D", "INPUT", "1")
 	c.Webs[1].Close()
-	p.want("all servers are dead", patience, "critical IpvsdVirtualServiceDown 1", "warning IpvsdRealServerDown 2")
+	p.want("all servers are dead", patience, "critical IpvsdVirtualServiceDown 1", "warning IpvsdRealServerDown 4")
 	c.Webs[0].Reopen()
 	c.Webs[1].Reopen()
 	p.want("their repair", 30*time.Second)
