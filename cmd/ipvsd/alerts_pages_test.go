@@ -172,16 +172,55 @@ func TestOverlappingFaults(t *testing.T) {
 	const failing = "lb1 ipvsd_virtual_clients_failing "
 	doctor := criticalProblem("lb1", "doctor", "1x40")
 	general := []string{"CriticalProblem"}
+	both := []string{"ClientsFail", "CriticalProblem"}
 	testStories(t, nobody, []story{
-		{"a firewall that clients run into", []string{doctor, failing + "0 1x40"}, []string{"ClientsFail"}},
+		{"a firewall that clients run into", []string{doctor, failing + "0 1x40"}, both},
 		{"the same with few clients", []string{doctor, failing + strings.Repeat("1 1 0 0 ", 10)}, general},
-		{"a repair, noticed late", []string{criticalProblem("lb1", "doctor", "1x12 stale"), failing + "1x10 0x30"}, []string{"ClientsFail"}},
+		{"a repair, noticed late", []string{criticalProblem("lb2", "clients_fail", "1x12 stale"), failing + "1x10 0x30"}, []string{"ClientsFail"}},
 		{"a later fault that passes", []string{doctor, "lb1 ipvsd_address_present 1x10 0 0 1x30"}, general},
-		{"two writers, too", []string{criticalProblem("lb1", "not_cut", "1x40"), failing + "1x40"}, []string{"ClientsFail", general[0]}},
+		{"two writers, too", []string{criticalProblem("lb1", "not_cut", "1x40"), failing + "1x40"}, both},
 		{"the first reporter goes away", []string{criticalProblem("lb2", "doctor", "1x10 stale"), doctor}, general},
 		{"the second reporter goes away", []string{doctor, criticalProblem("lb2", "doctor", "1x10 stale")}, general},
 		{"a problem that passes", []string{criticalProblem("lb1", "doctor", "1 1 1 stale")}, nil},
 	})
+}
+
+// The alert of a retired service on lb2 must not hide another outage.
+func TestOldAlertHidesNothing(t *testing.T) {
+	const old = "VirtualServiceDown"
+	retired := func(more ...string) []string {
+		return slices.Concat(more, []string{
+			"lb2 up 1x40", "lb2 ipvsd_cluster_active 1x40", `lb2 ipvsd_virtual_serving{virtual="retired"} 0x40`,
+		})
+	}
+	const (
+		down  = "lb1 up 0x40"
+		alive = `lb2 ipvsd_cluster_members{state="alive"} `
+		own   = `lb2 ipvsd_problems{code="not_serving",director="lb2",severity="critical"} 1x40`
+	)
+	stories := []story{
+		{"nothing else", retired(own), []string{old}},
+		{"a dead standby", retired(own, down, alive+"1x40"), []string{old}},
+	}
+	for _, k := range status.ProblemKinds() {
+		if k.Severity != status.Critical {
+			continue
+		}
+		reported := criticalProblem("lb2", k.Code, "1x40")
+		pages := []string{old, "CriticalProblem"}
+		if k.Code == "required_hook_failed" {
+			pages = []string{old, "RequiredHookFailed", "CriticalProblem"}
+		}
+		testStories(t, nobody, []story{ // promtool can't load those of all codes at once
+			{k.Code + ", unscraped", retired(reported, alive+"2x40", down), pages},
+			{k.Code + ", no target", retired(reported, alive+"2x40"), pages},
+			{k.Code + ", old values", retired(reported, alive+"2x40", down, "lb1 ipvsd_cluster_active 1"), pages},
+		})
+	}
+	for _, code := range []string{"doctor", "not_cut", "of_a_later_release"} {
+		stories = append(stories, story{code, retired(own, criticalProblem("lb2", code, "1x40")), []string{old, "CriticalProblem"}})
+	}
+	testStories(t, nobody, stories)
 }
 
 func TestUnscrapedDirector(t *testing.T) {
@@ -208,7 +247,7 @@ func TestUnscrapedDirector(t *testing.T) {
 		{"the same, and all are scraped", standby("lb1 up 1x40", inactive), []string{"NoActiveDirector"}},
 		{
 			"one of two groups is lost", standby(down, inactive, `lb2 ipvsd_cluster_group_active{group="b"} 0x40`, missing, noHolder),
-			[]string{"AddressMissing"},
+			[]string{"AddressMissing", "CriticalProblem"},
 		},
 		{"a single director", []string{down}, []string{"AllDirectorsDown"}},
 		{"both directors", []string{down, "lb2 up 0x40"}, []string{"AllDirectorsDown"}},
