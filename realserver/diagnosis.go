@@ -39,6 +39,7 @@ type diagnosis struct {
 
 	hadVIP      bool // it is local before the fixes
 	isRecorded  bool // setup has added the VIP, so its method is known, and no rule is meant to replace it
+	isMisplaced bool // the node has the VIP on an interface or with a mask that does damage
 	seemsActive bool // this may be the active director, which must answer for the VIP
 	wasRevealed bool // neighbors may have learned this machine's MAC address for the VIP
 }
@@ -60,6 +61,7 @@ func newDiagnosis(have State, vip VIP, firewall func() ruleset) *diagnosis {
 func (d *diagnosis) run(goal Goal) {
 	wanted := desiredFor(goal, d.have).Addrs
 	deletions := d.removeMisplaced()
+	d.isMisplaced = len(deletions) > 0
 	if d.vip.Method == NAT {
 		d.checkARP()
 	} else {

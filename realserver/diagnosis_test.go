@@ -85,6 +85,31 @@ func TestActiveDirectorThatWasPreparedByHand(t *testing.T) {
 	}
 }
 
+func TestSingleDirectorThatServes(t *testing.T) {
+	goal := mustGoal(t, Options{VIPs: []string{"192.168.0.105"}})
+	for _, c := range []struct {
+		name     string
+		isSingle bool
+		recorded Goal
+		others   []Addr
+		wantOK   bool
+	}{
+		{name: "not prepared", isSingle: true, wantOK: true},
+		{name: "without the sysctls", isSingle: true, others: []Addr{vipOnLoopback}, wantOK: true},
+		{name: "not known to be single"},
+		{name: "the setup is lost", isSingle: true, recorded: goal},
+		{name: "the whole subnet is on lo", isSingle: true, others: []Addr{{Prefix: vipOnCard.Prefix, Link: "lo"}}},
+	} {
+		have := newFake().withEthernet().state
+		have.Held = []Addr{vipOnCard}
+		have.Addrs = append(have.Addrs, c.others...)
+		have.isSingle = func(netip.Addr) bool { return c.isSingle }
+		if r := check(have, goal, c.recorded, nil); r.OK() != c.wantOK {
+			t.Errorf("%s: faults: %+v, want none: %v", c.name, r.Missing, c.wantOK)
+		}
+	}
+}
+
 func setARPSysctls(s State) {
 	s.Sysctls[conf4("all", "arp_ignore")] = "1"
 	s.Sysctls[conf4("all", "arp_announce")] = "2"

@@ -51,12 +51,27 @@ func (d *diagnosis) keepsFaults(heldByIpvsd []Addr) bool {
 	return slices.ContainsFunc(heldByIpvsd, func(a Addr) bool { return d.isVIP(a) && (d.isRecorded || d.have.isCard(a.Link)) })
 }
 
-// afterFailover turns the faults of an active director into doubts: it serves, and it must answer ARP.
-func (d *diagnosis) afterFailover() {
+// needsNoFixes reports whether the faults of a director would matter only after a failover, and none can come.
+// What setup has made must still be complete.
+func (d *diagnosis) needsNoFixes() bool {
+	if len(d.faults) == 0 || d.isRecorded || d.isMisplaced {
+		return false
+	}
+	return d.have.isSingle != nil && d.have.isSingle(d.vip.Addr)
+}
+
+// The reasons why a fault does no harm on the active director.
+const (
+	afterFailover = "on the active director, that matters only after a failover; " +
+		"a cluster manager may then put the VIP on lo (lvs_support). To test it, run this command on a standby"
+	withSecondDirector = "this is a single director, so that matters only when you add a second one"
+)
+
+// asActiveDirector turns the faults of an active director into doubts: it serves, and it must answer ARP.
+func (d *diagnosis) asActiveDirector(why string) {
 	d.seemsActive = true
 	for _, f := range d.faults {
-		f.Why = "on the active director, that matters only after a failover; " +
-			"a cluster manager may then put the VIP on lo (lvs_support). To test it, run this command on a standby"
+		f.Why = why
 		f.Cure = fmt.Sprintf("ipvsd realserver setup --vip %s --method %s", d.vip.Addr, d.vip.Method)
 		d.doubt(f)
 	}

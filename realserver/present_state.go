@@ -28,6 +28,7 @@ type State struct {
 	balancesWithoutNAT bool // IPVS has a real server with dr or tun
 
 	managerRuns  func() bool                                               // see Node.AddressManagerRuns
+	isSingle     func(netip.Addr) bool                                     // see Node.IsSingleDirector
 	otherHolders func(string, []netip.Addr) (map[netip.Addr]string, error) // see Node.OtherHolders
 }
 

@@ -1,5 +1,5 @@
 // Package pair recognizes a director whose VIPs another program moves: heartbeat, Pacemaker or keepalived.
-// Its results choose only the wording of a command, never an action or an exit status.
+// [MayBeStandby] and [ActsAlone] guess, so they choose only the wording of a command, never an action or an exit status.
 package pair
 
 import (
@@ -32,7 +32,7 @@ func MayBeStandby(root string) bool {
 		}
 		return !exists(root, realserver.DefaultRecord(root)) && manager.ClusterManagerRuns()
 	}
-	if exists(root, "/etc/systemd/system/multi-user.target.wants/ipvsd.service") {
+	if isEnabled(root, "ipvsd") {
 		return false
 	}
 	cfg := parse(filepath.Join(root, config.DefaultFile))
@@ -76,6 +76,10 @@ func parse(path string) (cfg *config.Config) {
 		return nil
 	}
 	return cfg
+}
+
+func isEnabled(root, service string) bool {
+	return exists(root, "/etc/systemd/system/multi-user.target.wants/"+service+".service")
 }
 
 func exists(root, path string) bool {
