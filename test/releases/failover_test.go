@@ -60,7 +60,7 @@ func TestFailoverOfReleaseWhileHookHangs(t *testing.T) {
 	const hooks = "[cluster.hooks]\nactive = [\"/bin/sh\", \"-c\", \"exec sleep 90\"]\ntimeout = \"2m\"\n"
 	start(current, thisTree, farm.ClusterTable(current.Name, c.Key, "192.0.2.1", "192.0.2.2")+hooks+vipTable)
 	lab.Eventually(t, "lb1 has the VIP", current.HoldsVIP)
-	start(old, builds.Commit("0.10"), farm.ClusterTable(old.Name, c.Key, "192.0.2.1", "192.0.2.2")+vipTable)
+	start(old, builds.Commit("0.10"), farm.ClusterTable(old.Name, c.Key, "192.0.2.1", "192.0.2.2")+hooks+vipTable)
 	time.Sleep(10 * time.Second)
 
 	old.Must("failover")
