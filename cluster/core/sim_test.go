@@ -10,6 +10,13 @@ import (
 // world is a simulated LAN of directors: processes, kernels, links, a gateway.
 // It has its own event heap and its own seeded chance; the same seed gives the
 // same run.
+//
+// With two networks and the quorum None, only pairs are simulated: of three directors, two can then hold on different
+// networks, and neither makes room for the third.
+//
+// The client asks again by itself while links are cut or lose packets, so lost announcements are not judged. Neither is
+// a second holder whose process stops before the first can learn of it. Only the scenarios in the lab cover the watch on
+// clients after a move; the simulator takes moves back at random.
 type world struct {
 	backlog int // the most messages that have waited for a frozen process
 
