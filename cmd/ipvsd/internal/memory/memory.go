@@ -42,7 +42,6 @@ func TuneCollector(reals int) {
 		debug.SetGCPercent(25)
 	default:
 		debug.SetGCPercent(12)
-		debug.FreeOSMemory() // otherwise the parser's garbage is still there when the checks and the table are built
 	}
 }
 
