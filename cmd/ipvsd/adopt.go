@@ -11,7 +11,7 @@ func newAdoptCommand(e *env) *cobra.Command {
 	var file string
 	var o adopt.Options
 	c := &cobra.Command{
-		Use:   "adopt [-c FILE] [--dry-run]",
+		Use:   "adopt [-c FILE] [--dry-run | --check STEP]",
 		Short: "Take over the VIPs that another program left on this machine",
 		Long: `Marks the file's VIPs that this machine already has, so that the director keeps
 them and later moves them. It adds and removes no address, and skips lo. Run it as
@@ -19,12 +19,13 @@ root, after the old program has ended. docs/switch.md has the steps.
 
 Exit status: 0 the VIPs are marked, or the machine has none; 1 refused or failed.`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			return adopt.Run(e.stdout, func() (*config.Config, error) { return e.load(readConfig(file)) }, o)
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return adopt.Run(cmd.Context(), e.stdout, func() (*config.Config, error) { return e.load(readConfig(file)) }, o)
 		},
 	}
 	fileFlag(c, &file)
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only print what it would do")
+	c.Flags().StringVar(&o.Check, "check", "", "change nothing, and fail if this `step` of the switch is unsafe: kill, stop, start, or release, which also lists the VIPs")
 	c.Flags().StringSliceVar(&o.OnlyVIPs, "only-vips", nil, "this `interface` has no IPv4 address besides the VIPs; may be repeated")
 	return c
 }

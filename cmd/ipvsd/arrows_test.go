@@ -33,7 +33,7 @@ var arrows = map[string][]string{
 		"cluster/vip", "director", "director/api", "director/doctor", "director/firewall", "director/ipvs", "director/member",
 		"director/snat", "director/sysctl", "director/table", "realserver", "realserver/host",
 	},
-	"cmd/ipvsd/internal/adopt":   {"cluster/vip", "director/config", "director/doctor", "director/member", "realserver"},
+	"cmd/ipvsd/internal/adopt":   {"cluster", "cluster/vip", "director/api", "director/config", "director/doctor", "director/member", "realserver"},
 	"cmd/ipvsd/internal/control": {"director/api", "director/reload", "director/status"},
 	"cmd/ipvsd/internal/daemon": {
 		"checker", "cluster/vip", "cluster/worker", "cmd/ipvsd/internal/memory", "cmd/ipvsd/internal/probe",

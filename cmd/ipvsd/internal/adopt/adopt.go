@@ -3,14 +3,20 @@ package adopt
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/member"
@@ -20,13 +26,15 @@ import (
 // Options are the flags of the command.
 type Options struct {
 	DryRun   bool
+	Check    string   // a step of the switch, which Run then only checks
 	OnlyVIPs []string // the interfaces that have no IPv4 address of their own
 }
 
 // Run marks the VIPs of the configuration that load returns, or none if that is unsafe. load may give up root's rights.
-func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
+func Run(ctx context.Context, out io.Writer, load func() (*config.Config, error), o Options) error {
 	programs, _ := doctor.ThisMachine.OldPrograms()
 	atBoot := realserver.AddressesAtBoot()
+	daemons := daemonsOfKeepalived()
 	cfg, err := load()
 	if err != nil {
 		return err
@@ -35,17 +43,20 @@ func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
 	if err != nil {
 		return err
 	}
-	m := machine{cfg: cfg, held: kernel.Held, has: map[netip.Addr]bool{}}
-	for _, h := range member.PresentAddresses(cfg, kernel) {
+	m := machine{cfg: cfg, held: kernel.Held, vips: member.PresentAddresses(cfg, kernel), has: map[netip.Addr]bool{}}
+	for _, h := range m.vips {
 		m.has[h.Addr.Addr()] = true
 		if !h.Managed {
 			m.unmarked = append(m.unmarked, h)
 		}
 	}
+	if o.Check != "" {
+		return m.check(ctx, out, o, daemons)
+	}
 	if len(m.unmarked) == 0 {
 		fmt.Fprintf(out, "nothing changed: this machine has no unmarked VIP of the file (marked: %d)\n", len(m.has))
-	} else if reasons := m.refusals(programs, o.OnlyVIPs); len(reasons) > 0 {
-		return errors.New("nothing changed:\n  " + strings.Join(reasons, "\n  "))
+	} else if err := errors.Join(m.refusals(programs, o.OnlyVIPs)...); err != nil {
+		return errors.New("nothing changed:\n  " + strings.ReplaceAll(err.Error(), "\n", "\n  "))
 	}
 	for _, h := range m.unmarked {
 		verb := "marked"
@@ -68,15 +79,15 @@ func Run(out io.Writer, load func() (*config.Config, error), o Options) error {
 
 // machine is what this machine has of the VIPs of a configuration.
 type machine struct {
-	cfg      *config.Config
-	held     []vip.Held          // all its addresses
-	has      map[netip.Addr]bool // its VIPs
-	unmarked []vip.Held
+	cfg            *config.Config
+	held           []vip.Held          // all its addresses
+	has            map[netip.Addr]bool // its VIPs
+	vips, unmarked []vip.Held
 }
 
 // refusals returns each reason against the adoption, with its cure.
-func (m machine) refusals(programs, onlyVIPs []string) (out []string) {
-	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+func (m machine) refusals(programs, onlyVIPs []string) (out []error) {
+	add := func(format string, args ...any) { out = append(out, fmt.Errorf(format, args...)) }
 	if m.cfg.Director.LeaveAddresses {
 		add("this file leaves the VIPs to another program; use a TOML file without manage_addresses = false")
 	}
@@ -109,5 +120,93 @@ func (m machine) hasOwnIPv4(name string) bool {
 	return slices.ContainsFunc(m.held, func(h vip.Held) bool {
 		a := h.Addr.Addr()
 		return h.Interface == name && a.Is4() && !a.IsLinkLocalUnicast() && !h.Managed && !m.has[a]
+	})
+}
+
+// check returns each reason against a step of docs/switch.md, with its cure.
+func (m machine) check(ctx context.Context, out io.Writer, o Options, daemons error) error {
+	switch {
+	case o.Check == "kill":
+		return errors.Join(append(m.refusals(nil, o.OnlyVIPs), daemons)...)
+	case o.Check == "release" && len(m.vips) == 0:
+		return errors.New("this machine has no VIP; first stop ipvsd on the director that has the VIPs")
+	case o.Check == "release" && hasStandby(ctx):
+		return errors.New("ipvsd runs on another director, which would take the VIPs; first stop it there")
+	case o.Check == "release":
+		for _, h := range m.vips {
+			fmt.Fprintln(out, h.Addr, "dev", h.Interface)
+		}
+		return nil
+	case o.Check != "stop" && o.Check != "start":
+		return errors.New("--check must be kill, stop, start or release")
+	case m.cfg.Cluster == nil:
+		return errors.New("the file has no [cluster], so this machine can't be a standby; add that section")
+	case len(m.vips) > 0:
+		return fmt.Errorf("this machine has the VIP %s; first move all VIPs to the other machine", m.vips[0].Addr)
+	case o.Check == "stop":
+		return daemons
+	}
+	return m.standbyFaults(ctx)
+}
+
+func hasStandby(ctx context.Context) bool {
+	st, _ := api.NewClient(api.DefaultSocket).Status(ctx) // the way back must work without a running director
+	return st.Cluster != nil && slices.ContainsFunc(st.Cluster.Members, func(m cluster.Member) bool { return !m.Self && m.State == "alive" })
+}
+
+// faultCodes leaves out the problems that a standby has only because the old program serves.
+var faultCodes = []string{"kernel_differs", "cannot_take_over", "director_degraded", "not_serving", "real_down", "real_unknown", "hook_failed"}
+
+// standbyFaults waits for the running director's first results, and returns what fails.
+func (m machine) standbyFaults(ctx context.Context) (faults error) {
+	var slowest time.Duration // the status doesn't show whether a tracked condition has a result
+	for _, t := range m.cfg.Cluster.Tracks {
+		slowest = max(slowest, t.Timeout)
+	}
+	client := api.NewClient(api.DefaultSocket)
+	for due := time.Now().Add(slowest + 3*time.Second); ; time.Sleep(200 * time.Millisecond) {
+		st, err := client.Status(ctx)
+		switch {
+		case err != nil:
+			return err
+		case st.Active:
+			return errors.New("ipvsd took the VIPs, because no machine answered for them; repair the old program's active machine")
+		case time.Since(due) < 0, !st.Ready && time.Since(due) < time.Minute:
+			continue
+		}
+		for _, p := range append(st.Problems, st.Notices...) {
+			if slices.Contains(faultCodes, p.Code) {
+				faults = errors.Join(faults, fmt.Errorf(`%s; repair that, or see "Programs that need root" in docs/notices.md`, p.Text))
+			}
+		}
+		return faults
+	}
+}
+
+// daemonsOfKeepalived names the programs that scripts have left in keepalived's unit. Unlike a check, they keep a socket for long.
+func daemonsOfKeepalived() (found error) {
+	dirs, _ := filepath.Glob("/proc/[0-9]*")
+	if dirs = slices.DeleteFunc(dirs, isHarmless); len(dirs) > 0 {
+		time.Sleep(5 * time.Second)
+	}
+	for _, dir := range slices.DeleteFunc(dirs, isHarmless) {
+		name, _ := os.ReadFile(dir + "/comm")
+		found = errors.Join(found, fmt.Errorf("%s (pid %s) would end with keepalived.service; start it by a unit of its own, "+
+			"also in keepalived's scripts", strings.TrimSpace(string(name)), filepath.Base(dir)))
+	}
+	return found
+}
+
+func isHarmless(dir string) bool {
+	group, _ := os.ReadFile(dir + "/cgroup")
+	name, _ := os.ReadFile(dir + "/comm")
+	replaced := strings.HasPrefix(string(name), "keepalived") || strings.HasPrefix(string(name), "ldirectord")
+	if replaced || !strings.Contains(string(group), "/keepalived.service") {
+		return true
+	}
+	files, _ := filepath.Glob(dir + "/fd/*")
+	return !slices.ContainsFunc(files, func(file string) bool {
+		target, _ := os.Readlink(file)
+		return strings.HasPrefix(target, "socket:")
 	})
 }
