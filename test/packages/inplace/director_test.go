@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -21,6 +22,8 @@ type director struct {
 	number int    // the last part of its addresses
 	disk   string // a folder
 	boots  int
+
+	importNotes string // the messages of ipvsd config import
 }
 
 const hostsFile = "127.0.0.1 localhost\n192.0.2.3 lb1\n192.0.2.4 lb2\n"
@@ -107,7 +110,25 @@ func (d *director) write(files map[string]string) {
 	}
 }
 
-func (d *director) has(a address) bool { return labfarm.HasAddress(d.Host, a.device, a.ip) }
+const scriptFile = "/etc/keepalived/script"
+
+// writeScript replaces the file at once, because keepalived may be running it.
+func (d *director) writeScript(commands string) {
+	d.write(map[string]string{scriptFile + ".new": "#!/bin/sh\n" + commands + "\n"})
+	d.sh(fmt.Sprintf("chmod 755 %s.new; mv %[1]s.new %[1]s", scriptFile))
+}
+
+func (d *director) startProxy() {
+	d.write(map[string]string{"/etc/haproxy/haproxy.cfg": haproxyFile(d.farm.setup)})
+	d.sh("mkdir -p /run/haproxy; systemctl start systemd-journald-dev-log.socket haproxy")
+}
+
+func (d *director) has(a address) bool {
+	if d.farm.instance == useVMAC && strings.Contains(d.Run("ip", "-o", "address", "show", "to", a.ip), " vrrp.") {
+		return true
+	}
+	return labfarm.HasAddress(d.Host, a.device, a.ip)
+}
 
 // uses reports whether a real server gets new clients of a port of the IPv4 VIP.
 func (d *director) uses(ip string, port int) bool {

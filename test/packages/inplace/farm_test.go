@@ -14,6 +14,7 @@ import (
 
 const (
 	vip        = "192.0.2.10"
+	standbyVIP = "192.0.2.20"
 	vip6       = "2001:db8::10"
 	gatewayVIP = "10.0.0.1" // of the real servers, with NAT
 
@@ -35,6 +36,12 @@ type setup struct {
 	unit        bool // ldirectord.service checks the real servers, and keepalived only moves the VIPs
 	dropIn      bool // ldirectord is that of ipvsd-ldirectord
 	addressLast bool // the cluster manager starts ldirectord before the VIPs
+	proxy       bool // keepalived has no virtual servers, and HAProxy serves on the directors
+
+	script   string // the commands in scriptFile
+	global   string // more text for keepalived's file
+	instance string // more text for its IPv4 instance
+	ownVIP   bool   // lb2 is the master of standbyVIP
 
 	skip []int // the steps that the operator leaves out
 }
@@ -65,12 +72,13 @@ func (s setup) realServers() []string {
 // farm has a client that is also the gateway, two real servers, and the directors.
 type farm struct {
 	setup
-	t         *testing.T
-	net       *lab.Net
-	client    *lab.Host
-	webs      []*lab.Web
-	lb1, lb2  *director // lb2 is nil for a single director
-	directors []*director
+	t          *testing.T
+	net        *lab.Net
+	client     *lab.Host
+	webs       []*lab.Web
+	adoptFlags string    // the operator adds them to each "ipvsd adopt"
+	lb1, lb2   *director // lb2 is nil for a single director
+	directors  []*director
 }
 
 // newFarm returns when the old program serves on lb1, and lb2 is its standby.
@@ -88,6 +96,12 @@ func newFarm(t *testing.T, s setup) *farm {
 		d.sh(f.installation())
 		d.write(s.old.files(s, d))
 		d.sh(s.old.prepare)
+		if s.script != "" {
+			d.writeScript(s.script)
+		}
+		if s.proxy {
+			d.startProxy()
+		}
 	}
 	for _, d := range f.directors {
 		d.sh(f.units() + "; systemctl start $old")
@@ -165,7 +179,7 @@ func (f *farm) serves(d *director) bool {
 	}
 	for _, ip := range f.realServers() {
 		for _, port := range ports {
-			if !d.uses(ip, port) {
+			if !f.proxy && !d.uses(ip, port) {
 				return false
 			}
 		}

@@ -56,6 +56,11 @@ const keepalivedLog = `journalctl -q _SYSTEMD_INVOCATION_ID="$(systemctl show -P
 
 func keepalivedFiles(s setup, d *director) map[string]string {
 	var b strings.Builder
+	b.WriteString(s.global)
+	if s.ownVIP {
+		const instance = "vrrp_instance own {\n priority %d\n interface eth0\n virtual_router_id 60\n virtual_ipaddress {\n  %s\n }\n}\n"
+		fmt.Fprintf(&b, instance, 100+d.number, standbyVIP)
+	}
 	if s.syncDaemon {
 		b.WriteString("global_defs {\n lvs_sync_daemon eth0 VI_4 id 7\n}\n")
 	}
@@ -73,7 +78,13 @@ func keepalivedFiles(s setup, d *director) map[string]string {
 	}
 	for _, family := range []int{4, 6}[:len(addresses)] {
 		fmt.Fprintf(&b, "vrrp_instance VI_%d {\n state %s\n priority %d\n interface eth0\n virtual_router_id 5%[1]d\n", family, state, priority)
+		if family == 4 {
+			b.WriteString(s.instance)
+		}
 		fmt.Fprintf(&b, " virtual_ipaddress {\n%s }\n}\n", addresses[family])
+	}
+	if s.proxy {
+		return map[string]string{"/etc/keepalived/keepalived.conf": b.String()}
 	}
 	if s.unit {
 		return map[string]string{"/etc/keepalived/keepalived.conf": b.String(), "/etc/ha.d/ldirectord.cf": ldirectordFile(s)}
@@ -101,6 +112,20 @@ func keepalivedService(s setup, ip string, port int, realServers []string) strin
 		text += fmt.Sprintf(" real_server %s %d {\n  TCP_CHECK {\n   connect_timeout 3\n  }\n }\n", server, port)
 	}
 	return text + "}\n"
+}
+
+func haproxyFile(s setup) string {
+	text := "global\n maxconn 200\n nbthread 1\ndefaults\n mode tcp\n timeout connect 3s\n timeout client 1h\n timeout server 1h\n"
+	for _, port := range ports {
+		text += fmt.Sprintf("listen port%d\n bind :%[1]d\n balance roundrobin\n", port)
+		if port == stickyPort {
+			text += " stick-table type ip size 100\n stick on src\n"
+		}
+		for _, server := range s.realServers() {
+			text += fmt.Sprintf(" server %s %[1]s:%d\n", server, port)
+		}
+	}
+	return text
 }
 
 func ldirectordFile(s setup) string {

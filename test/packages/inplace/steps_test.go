@@ -44,8 +44,28 @@ func (f *farm) units() string {
 func (d *director) run(name string) {
 	f := d.farm
 	f.t.Helper()
-	out := d.sh(f.units() + "\n" + f.block(page, name))
+	f.t.Logf("%s: %s\n%s", d.name, name, d.sh(f.commands(name)))
+}
+
+// wantRefusal runs a block of the page, which must fail and print each of the phrases.
+func (d *director) wantRefusal(name string, phrases ...string) {
+	f := d.farm
+	f.t.Helper()
+	out, err := d.try("exec 2>&1\n" + f.commands(name))
 	f.t.Logf("%s: %s\n%s", d.name, name, out)
+	if err == nil {
+		f.t.Fatalf("%s: %s succeeded, want a refusal", d.name, name)
+	}
+	for _, phrase := range phrases {
+		if !strings.Contains(out, phrase) {
+			f.t.Fatalf("%s: the refusal of %s lacks %q", d.name, name, phrase)
+		}
+	}
+}
+
+func (f *farm) commands(block string) string {
+	f.t.Helper()
+	return f.units() + "\n" + strings.ReplaceAll(f.block(page, block), "ipvsd adopt", "ipvsd adopt"+f.adoptFlags)
 }
 
 // step is a numbered step of the page. It returns when the page lets the operator go on.
@@ -63,7 +83,7 @@ func (f *farm) steps() (list []step) {
 		{4, false, f.adopt},
 		{5, true, f.startStandby},
 		{6, true, f.stopStandby},
-		{7, false, func() { f.lb1.run("release") }},
+		{7, false, f.release},
 		{8, false, f.startOld},
 		{9, true, f.startOldStandby},
 	}
@@ -77,6 +97,13 @@ func (f *farm) steps() (list []step) {
 }
 
 func (f *farm) prepare() {
+	f.writeConfiguration()
+	for _, d := range f.directors {
+		d.run("check")
+	}
+}
+
+func (f *farm) writeConfiguration() {
 	for _, d := range f.directors {
 		f.importFiles(d)
 	}
@@ -84,9 +111,6 @@ func (f *farm) prepare() {
 		f.lb1.run("key")
 		f.lb2.write(map[string]string{keyFile: f.lb1.sh("cat " + keyFile)})
 		f.lb2.sh("chmod 600 " + keyFile) // as scp leaves it
-	}
-	for _, d := range f.directors {
-		d.run("check")
 	}
 }
 
@@ -99,7 +123,8 @@ func (f *farm) importFiles(d *director) {
 	if f.unit {
 		command = strings.Replace(command, " >", " /etc/ha.d/ldirectord.cf >", 1)
 	}
-	f.t.Logf("%s: import\n%s", d.name, d.sh("("+command+"\n) || test $? = 3"))
+	d.importNotes = d.sh("(" + command + "\n) 2>&1 || test $? = 3")
+	f.t.Logf("%s: import\n%s", d.name, d.importNotes)
 	text := d.sh("cat " + configFile)
 	if f.single {
 		text = regexp.MustCompile(`(?ms)^ *\[cluster.*?\n\n`).ReplaceAllString(text, "")
@@ -127,13 +152,18 @@ func (f *farm) adopt() {
 
 func (f *farm) startStandby() {
 	f.lb2.run("start-standby")
+	if f.proxy {
+		return
+	}
 	f.awaitStatus(f.lb1, "has all connections")
 	f.lb1.run("failover")
 	f.awaitOnlyHolder(f.lb2)
 }
 
 func (f *farm) stopStandby() {
-	f.awaitStatus(f.lb2, "has all connections")
+	if !f.proxy {
+		f.awaitStatus(f.lb2, "has all connections")
+	}
 	f.lb2.run("stop-standby")
 }
 
@@ -145,14 +175,24 @@ func (f *farm) awaitStatus(d *director, phrase string) {
 	})
 }
 
+func (f *farm) release() {
+	if f.old.name == keepalived.name {
+		f.lb1.run("start-keepalived")
+	} else {
+		f.lb1.run("release")
+	}
+}
+
 func (f *farm) startOld() {
-	f.lb1.run("start-" + strings.ToLower(f.old.name))
 	switch f.old.name {
 	case keepalived.name:
 		instances := strings.Count(f.lb1.sh("cat /etc/keepalived/keepalived.conf"), "vrrp_instance")
 		f.await("keepalived is master", func() bool { return strings.Count(f.lb1.sh(keepalivedLog), "Entering MASTER STATE") >= instances })
 		f.lb1.run("remove-copy")
+	case pacemaker.name:
+		f.lb1.run("start-pacemaker")
 	case heartbeat.name:
+		f.lb1.run("start-heartbeat")
 		f.await("heartbeat has all resources", func() bool { return f.lb1.succeeds(`sleep 1; [ "$(cl_status rscstatus)" = all ]`) })
 	}
 }

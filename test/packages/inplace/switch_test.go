@@ -27,6 +27,22 @@ func TestKeepalivedHalfWay(t *testing.T) {
 	switchAndGoBack(t, setup{old: keepalived, skip: []int{5, 6}})
 }
 
+func TestKeepalivedBackAfterTrial(t *testing.T) {
+	switchAndGoBack(t, setup{old: keepalived, skip: []int{3, 4, 5, 6, 7, 8}})
+}
+
+func TestKeepalivedBackAfterKill(t *testing.T) {
+	switchAndGoBack(t, setup{old: keepalived, ipv6: true, skip: []int{4, 5, 6}})
+}
+
+func TestHeartbeatBackAfterKill(t *testing.T) {
+	switchAndGoBack(t, setup{old: heartbeat, skip: []int{4, 5, 6}})
+}
+
+func TestPacemakerBackAfterKill(t *testing.T) {
+	switchAndGoBack(t, setup{old: pacemaker, skip: []int{4, 5, 6}})
+}
+
 func TestHeartbeat(t *testing.T) { switchAndGoBack(t, setup{old: heartbeat}) }
 
 func TestHeartbeatDropIn(t *testing.T) {
@@ -46,12 +62,24 @@ const pause = 5 * time.Second
 func switchAndGoBack(t *testing.T, s setup) {
 	f := newFarm(t, s)
 	c := f.startClients()
-	for _, step := range f.steps() {
+	c.watchSteps(1, 9)
+	f.wantOldProgramBack(c)
+}
+
+// watchSteps takes some steps of the page, and ends the test at the first loss.
+func (c *clients) watchSteps(first, last int) {
+	for _, step := range c.farm.steps() {
+		if step.number < first || step.number > last {
+			continue
+		}
 		step.do()
 		c.openIdle()
 		time.Sleep(pause)
 		c.wantUnharmed(fmt.Sprint("after step ", step.number))
 	}
+}
+
+func (f *farm) wantOldProgramBack(c *clients) {
 	for _, d := range f.directors {
 		d.sh("ipvsd clean") // as removing the package does
 	}
@@ -78,6 +106,9 @@ func (f *farm) wantOldProgramOnly() {
 }
 
 func (f *farm) wantOldChecks() {
+	if f.proxy {
+		return
+	}
 	f.webs[1].Close()
 	f.await(f.old.name+" takes the dead server out", func() bool { return !f.lb1.uses(f.realServers()[1], webPort) })
 	f.webs[1].Reopen()

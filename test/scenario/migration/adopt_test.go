@@ -239,6 +239,30 @@ func TestAdoptRefuses(t *testing.T) {
 	}
 }
 
+func TestAdoptChecks(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	d := c.Directors[0]
+	check := func(step string, want int, text string) {
+		t.Helper()
+		adoptVIPs(d, want, text, "--check", step)
+	}
+	d.Write(farm.WebFile("", farm.Real1))
+	check("stop", 1, "no [cluster]")
+	d.Write(c.File(0, ""))
+	scenario.StartNamed(t, d.Host, "keepalived")
+	check("other", 1, "must be kill, stop, start or release")
+	check("stop", 0, "")
+	check("release", 1, "has no VIP")
+
+	d.Host.AddAddr("eth0", farm.VIP4+"/32")
+	check("stop", 1, "has the VIP "+farm.VIP4)
+	check("kill", 0, "")
+	check("release", 0, farm.VIP4+"/32 dev eth0\n")
+	if got := markedVIPs(d.Host); got != 0 {
+		t.Errorf("%d VIPs are marked, want none", got)
+	}
+}
+
 func TestAdoptBesideDropIn(t *testing.T) {
 	f := newLdFarm(t)
 	f.put(defaultCF, cfHead+cfWeb)
