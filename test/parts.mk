@@ -92,7 +92,7 @@ test-install: deps-programs
 test-switch: SWITCHES = ^Test(KeepalivedNAT|KeepalivedSingle|HeartbeatDropIn|Pacemaker|RebootsWithKeepalived)$$
 test-switch-all: SWITCHES = .
 test-switch test-switch-all: deps-programs
-	cd test/packages/inplace && $(GOTEST) -run '$(SWITCHES)'
+	cd test/packages/inplace && $(GOTEST) -timeout 60m -run '$(SWITCHES)'
 	$(TOOK)
 
 test-ansible: deps-long

@@ -25,7 +25,7 @@ Exit status: 0 the VIPs are marked, or the machine has none; 1 refused or failed
 	}
 	fileFlag(c, &file)
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only print what it would do")
-	c.Flags().StringVar(&o.Check, "check", "", "change nothing, and fail if this `step` of the switch is unsafe: kill, stop, start, or release, which also lists the VIPs")
+	c.Flags().StringVar(&o.Check, "check", "", "only test a `step` of the switch: kill, stop, start, or release, which lists the VIPs")
 	c.Flags().StringSliceVar(&o.OnlyVIPs, "only-vips", nil, "this `interface` has no IPv4 address besides the VIPs; may be repeated")
 	return c
 }

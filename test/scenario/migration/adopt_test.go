@@ -256,7 +256,7 @@ func TestAdoptChecks(t *testing.T) {
 
 	d.Host.AddAddr("eth0", farm.VIP4+"/32")
 	check("stop", 1, "has the VIP "+farm.VIP4)
-	check("kill", 0, "")
+	check("kill", 0, "must end before the adoption: keepalived")
 	check("release", 0, farm.VIP4+"/32 dev eth0\n")
 	if got := markedVIPs(d.Host); got != 0 {
 		t.Errorf("%d VIPs are marked, want none", got)

@@ -51,7 +51,7 @@ func Run(ctx context.Context, out io.Writer, load func() (*config.Config, error)
 		}
 	}
 	if o.Check != "" {
-		return m.check(ctx, out, o, daemons)
+		return m.check(ctx, out, o, programs, daemons)
 	}
 	if len(m.unmarked) == 0 {
 		fmt.Fprintf(out, "nothing changed: this machine has no unmarked VIP of the file (marked: %d)\n", len(m.has))
@@ -124,9 +124,10 @@ func (m machine) hasOwnIPv4(name string) bool {
 }
 
 // check returns each reason against a step of docs/switch.md, with its cure.
-func (m machine) check(ctx context.Context, out io.Writer, o Options, daemons error) error {
+func (m machine) check(ctx context.Context, out io.Writer, o Options, programs []string, daemons error) error {
 	switch {
 	case o.Check == "kill":
+		fmt.Fprintln(out, "these old programs must end before the adoption:", cmp.Or(strings.Join(programs, ", "), "none"))
 		return errors.Join(append(m.refusals(nil, o.OnlyVIPs), daemons)...)
 	case o.Check == "release" && len(m.vips) == 0:
 		return errors.New("this machine has no VIP; first stop ipvsd on the director that has the VIPs")
@@ -154,11 +155,10 @@ func hasStandby(ctx context.Context) bool {
 	return st.Cluster != nil && slices.ContainsFunc(st.Cluster.Members, func(m cluster.Member) bool { return !m.Self && m.State == "alive" })
 }
 
-// faultCodes leaves out the problems that a standby has only because the old program serves.
-var faultCodes = []string{"kernel_differs", "cannot_take_over", "director_degraded", "not_serving", "real_down", "real_unknown", "hook_failed"}
-
 // standbyFaults waits for the running director's first results, and returns what fails.
 func (m machine) standbyFaults(ctx context.Context) (faults error) {
+	// Other problems are expected while the old program serves.
+	codes := []string{"kernel_differs", "cannot_take_over", "director_degraded", "not_serving", "real_down", "real_unknown", "hook_failed"}
 	var slowest time.Duration // the status doesn't show whether a tracked condition has a result
 	for _, t := range m.cfg.Cluster.Tracks {
 		slowest = max(slowest, t.Timeout)
@@ -175,7 +175,7 @@ func (m machine) standbyFaults(ctx context.Context) (faults error) {
 			continue
 		}
 		for _, p := range append(st.Problems, st.Notices...) {
-			if slices.Contains(faultCodes, p.Code) {
+			if slices.Contains(codes, p.Code) {
 				faults = errors.Join(faults, fmt.Errorf(`%s; repair that, or see "Programs that need root" in docs/notices.md`, p.Text))
 			}
 		}
@@ -197,14 +197,14 @@ func daemonsOfKeepalived() (found error) {
 	return found
 }
 
-func isHarmless(dir string) bool {
-	group, _ := os.ReadFile(dir + "/cgroup")
-	name, _ := os.ReadFile(dir + "/comm")
+func isHarmless(process string) bool {
+	group, _ := os.ReadFile(process + "/cgroup")
+	name, _ := os.ReadFile(process + "/comm")
 	replaced := strings.HasPrefix(string(name), "keepalived") || strings.HasPrefix(string(name), "ldirectord")
 	if replaced || !strings.Contains(string(group), "/keepalived.service") {
 		return true
 	}
-	files, _ := filepath.Glob(dir + "/fd/*")
+	files, _ := filepath.Glob(process + "/fd/*")
 	return !slices.ContainsFunc(files, func(file string) bool {
 		target, _ := os.Readlink(file)
 		return strings.HasPrefix(target, "socket:")
