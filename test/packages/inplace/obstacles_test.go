@@ -134,6 +134,24 @@ func TestStep7WithoutStep6(t *testing.T) {
 	f.wantOldProgramBack(c)
 }
 
+// The trial on lb2 can't show that a script needs root only on lb1.
+func TestBackWithoutHolder(t *testing.T) {
+	const script = `[ "$(hostname)" = lb2 ] || [ "$(id -u)" = 0 ]`
+	f := newFarm(t, setup{old: keepalived, script: script, global: defineScript, instance: trackScript})
+	f.prepare()
+	f.stopOldStandby()
+	f.lb1.run("kill-old")
+	f.lb1.run("adopt")
+	f.await("no machine has the VIP", func() bool { return len(f.holders()) == 0 })
+	f.lb1.wantRefusal("start-keepalived", "has no VIP", "Go back")
+	for _, block := range []string{"stop-standby", "start-old"} {
+		for _, d := range f.directors {
+			d.run(block)
+		}
+	}
+	f.wantOldProgramOnly()
+}
+
 // If lb1 reboots while ipvsd is on trial, its keepalived is the only holder afterward.
 func TestRebootDuringTrial(t *testing.T) {
 	const slow = "vrrp_script check {\n script " + scriptFile + "\n interval 1\n timeout 40\n}\n"

@@ -130,7 +130,7 @@ func (m machine) check(ctx context.Context, out io.Writer, o Options, programs [
 		fmt.Fprintln(out, "these old programs must end before the adoption:", cmp.Or(strings.Join(programs, ", "), "none"))
 		return errors.Join(append(m.refusals(nil, o.OnlyVIPs), daemons)...)
 	case o.Check == "release" && len(m.vips) == 0:
-		return errors.New("this machine has no VIP; first stop ipvsd on the director that has the VIPs")
+		return errors.New(`this machine has no VIP; stop ipvsd on the director that has the VIPs; if none has, see "Go back" in docs/switch.md`)
 	case o.Check == "release" && hasStandby(ctx):
 		return errors.New("ipvsd runs on another director, which would take the VIPs; first stop it there")
 	case o.Check == "release":
