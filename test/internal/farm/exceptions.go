@@ -25,13 +25,21 @@ const (
 	FaultBesideTraffic Exception = "the clients are served, but the farm isn't healthy"
 )
 
-// Except turns off one direction of the property for the director's whole network, until the test ends.
+// Except turns off one direction of the property for the director's whole network, until EndException or the test's end.
 // NeverArrives concerns outages, and FaultBesideTraffic concerns rests.
 func (d *Director) Except(e Exception) {
 	p := propertyOf(d)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.exceptions[e] = true
+}
+
+// EndException turns the direction on again that [Director.Except] has turned off.
+func (d *Director) EndException(e Exception) {
+	p := propertyOf(d)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.exceptions, e)
 }
 
 // sparesSomeClients reports whether a critical problem can be true although the test's clients are served.

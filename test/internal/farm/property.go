@@ -3,6 +3,7 @@ package farm
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -30,6 +31,7 @@ type property struct {
 	daemons    []daemon
 	exceptions map[Exception]bool
 	verdicts   Verdicts
+	violated   func(error) // nil: a violation fails the test
 }
 
 // Verdicts counts how often the directors of a network have reported an outage, and have been silent at rest.
@@ -70,6 +72,24 @@ func (d *Director) Verdicts() Verdicts {
 	return p.verdicts
 }
 
+// OnViolation passes a violation on the director's network to f, instead of failing the test. Another goroutine calls f.
+func (d *Director) OnViolation(f func(error)) {
+	p := propertyOf(d)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.violated = f
+}
+
+func (p *property) fail(violation error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.violated != nil {
+		p.violated(violation)
+		return
+	}
+	p.t.Errorf("%v\ntest/internal/farm/exceptions.go lists the exceptions", violation)
+}
+
 // add adds the daemon that a director has just started.
 func (p *property) add(d *Director) {
 	p.mu.Lock()
@@ -96,7 +116,7 @@ func (p *property) run(ctx context.Context) {
 				due[target] = time.Now().Add(span)
 				delete(suspect, target)
 			case suspect[target].Equal(streak.First):
-				p.t.Errorf("farm property violated at %v: %v\ntest/internal/farm/exceptions.go lists the exceptions", target, err)
+				p.fail(fmt.Errorf("farm property violated at %v: %w", target, err))
 				return
 			default: // the outage or the rest may just have ended, which the next connection shows
 				due[target] = time.Now()
