@@ -10,7 +10,7 @@ import (
 
 // A row of the table is a farm, with the stories that it plays. CI plays those that begin with a star.
 //
-// A farm is one director and three real servers. Its name has the forwarding method, the scheduler, the requests a second,
+// A farm is one director or a cluster, and three real servers. Its name has the forwarding method, the scheduler, the requests a second,
 // the check interval in seconds, the traffic, and then any options.
 type row struct{ farm, stories string }
 
@@ -46,6 +46,14 @@ var moreRows = []row{
 	{"dr wrr 50 10 quick cf sysctls retry", "killed relapse"},
 }
 
+// grayRows have a cluster in place of the one director. Their stories are in gray_stories_test.go.
+var grayRows = []row{
+	{"dr rr 4 2 quick pair", "unheard no-udp no-tcp never-udp never-tcp loss5 loss30 loss60 standby-loss60 standby-mute deaf75 " +
+		"freeze1 *freeze5 freeze60 stop5 switch *uplink clone full-disk readonly-disk firewall"},
+	{"nat rr 4 2 quick pair", "loss30 loss60 mute deaf flaps crashes"},
+	{"dr rr 4 2 quick three", "loss30 loss60 deaf crashes"},
+}
+
 // The options of a farm. Without any, checks only connect, with a timeout of 5 s, and one failure takes a server out.
 const (
 	httpChecks     = "http"    // checks request a page
@@ -55,9 +63,11 @@ const (
 	ufwLimit       = "ufw"     // the real servers have the rules of "ufw limit": 5 connections in 30 s
 	looseLimit     = "limit12" // the same with 12 connections
 	retry          = "retry"   // the real servers have "realserver setup --retry", and clients wait longer
+	pair           = "pair"    // two directors behind a router, which is their witness
+	three          = "three"   // three directors behind a router
 )
 
-var knownOptions = []string{httpChecks, sticky, ldirectordFile, twoSysctls, ufwLimit, looseLimit, retry}
+var knownOptions = []string{httpChecks, sticky, ldirectordFile, twoSysctls, ufwLimit, looseLimit, retry, pair, three}
 
 // setup is a farm's name, parsed.
 type setup struct {
@@ -71,6 +81,18 @@ type setup struct {
 }
 
 func (s setup) has(option string) bool { return slices.Contains(s.options, option) }
+
+func (s setup) directors() int {
+	switch {
+	case s.has(pair):
+		return 2
+	case s.has(three):
+		return 3
+	}
+	return 1
+}
+
+func (s setup) isCluster() bool { return s.directors() > 1 }
 
 func mustParseSetup(name string) setup {
 	s := setup{name: name}
@@ -102,30 +124,31 @@ func mustFind[V any](table map[string]V, name string) V {
 type cell struct {
 	name    string
 	setup   setup
-	story   story
+	story   story     // of one director
+	gray    grayStory // of a cluster
 	core    bool
 	sampled bool
 }
 
 // moments is the number of runs in a round. They begin at evenly spread times between two checks of the first server.
 func (c cell) moments() int {
-	if c.story.once {
+	if c.story.once || c.setup.isCluster() {
 		return 1
 	}
 	return 3
 }
 
 func allCells() (cells []cell) {
-	for i, r := range slices.Concat(coreRows, moreRows) {
+	for i, r := range slices.Concat(coreRows, moreRows, grayRows) {
 		for word := range strings.FieldsSeq(r.stories) {
 			name, sampled := strings.CutPrefix(word, "*")
-			cells = append(cells, cell{
-				name:    r.farm + " " + name,
-				setup:   mustParseSetup(r.farm),
-				story:   mustFind(stories, name),
-				core:    i < len(coreRows),
-				sampled: sampled,
-			})
+			c := cell{name: r.farm + " " + name, setup: mustParseSetup(r.farm), core: i < len(coreRows), sampled: sampled}
+			if c.setup.isCluster() {
+				c.gray = mustFind(grayStories, name)
+			} else {
+				c.story = mustFind(stories, name)
+			}
+			cells = append(cells, c)
 		}
 	}
 	return cells

@@ -3,12 +3,16 @@ package scorecard
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
 func (d *director) ipvsdTOML() string {
-	s := d.setup
+	return fmt.Sprintf("[director]\nmanage_addresses = false\nmaintenance_dir = %q\n", d.maintenanceDir) + d.setup.ipvsdService()
+}
+
+func (s setup) ipvsdService() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "[director]\nmanage_addresses = false\nmaintenance_dir = %q\n", d.maintenanceDir)
 	fmt.Fprintf(&b, "[[virtual]]\nname = \"web\"\naddress = \"%s:%d\"\n", s.vip(), port)
 	fmt.Fprintf(&b, "scheduler = %q\nforward = %q\n", s.scheduler, s.forward)
 	fmt.Fprintf(&b, "real = [%q, %q, %q]\n", serverAddrs[0], serverAddrs[1], serverAddrs[2])
@@ -44,8 +48,7 @@ func (d *director) ldirectordCF() string {
 	return b.String()
 }
 
-func (d *director) keepalivedConf() string {
-	s := d.setup
+func (s setup) keepalivedService() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "virtual_server %s %d {\nprotocol TCP\ndelay_loop %.0f\n", s.vip(), port, s.interval.Seconds())
 	fmt.Fprintf(&b, "lb_algo %s\nlb_kind %s\n", s.scheduler, strings.ToUpper(s.forward))
@@ -60,4 +63,30 @@ func (d *director) keepalivedConf() string {
 		fmt.Fprintf(&b, "real_server %s %d {\ninhibit_on_failure\n%s\nconnect_timeout 5\nretry 0\n}\n}\n", addr, port, check)
 	}
 	return b.String() + "}\n"
+}
+
+func (c *cluster) ipvsdTOML(m *member) string {
+	var join []string
+	for i := range c.setup.directors() {
+		join = append(join, c.setup.front(firstDirector+byte(i)).String())
+	}
+	text := farm.ClusterTable(m.name(), c.key, join...)
+	if c.setup.forward == "nat" {
+		text += fmt.Sprintf("[[vip]]\naddress = %q\n", serversGateway)
+	}
+	return text + c.setup.ipvsdService()
+}
+
+// keepalivedConf has nopreempt and the sync daemon, because ipvsd does the same by default.
+func (c *cluster) keepalivedConf(m *member) string {
+	instance := func(ifname string, vip fmt.Stringer) string {
+		const format = "vrrp_instance %s {\nstate BACKUP\nnopreempt\ninterface %[1]s\nvirtual_router_id 7\npriority %d\n" +
+			"virtual_ipaddress {\n%s\n}\n}\n"
+		return fmt.Sprintf(format, ifname, m.priority, vip)
+	}
+	text := "global_defs {\nlvs_sync_daemon eth0 eth0\n}\n" + instance("eth0", c.setup.vip())
+	if c.setup.forward == "nat" {
+		text += instance("eth1", serversGateway) + "vrrp_sync_group both {\ngroup {\neth0\neth1\n}\n}\n"
+	}
+	return text + c.setup.keepalivedService()
 }

@@ -33,7 +33,15 @@ func programOf(binary string) string {
 	return ipvsd
 }
 
-func canPlay(program string, c cell) bool { return program != keepalived || !c.story.takesOut }
+func canPlay(program string, c cell) bool {
+	switch program {
+	case keepalived:
+		return !c.story.takesOut
+	case ldirectord:
+		return !c.setup.isCluster()
+	}
+	return true
+}
 
 // hasRetry reports whether a binary has "realserver setup --retry".
 func hasRetry(binary string) bool {
@@ -76,7 +84,7 @@ func startDirector(t *testing.T, h *lab.Host, s setup) *director {
 	}
 	switch {
 	case d.program == keepalived:
-		d.proc = h.Start(farm.Binary(), "--dont-fork", "--log-console", "--check", "--use-file", save("web.conf", d.keepalivedConf()))
+		d.proc = h.Start(farm.Binary(), "--dont-fork", "--log-console", "--check", "--use-file", save("web.conf", s.keepalivedService()))
 	case d.program == ldirectord:
 		d.proc = h.Start(farm.Binary(), save("web.cf", d.ldirectordCF()), "start")
 	case s.has(ldirectordFile):

@@ -22,10 +22,15 @@ var figures = []figure{
 	{name: "failed", of: func(s score) float64 { return s.Failed }, noise: requestNoise},
 	{name: "failed or slow", of: score.harmed, noise: requestNoise},
 	{name: "without weight", of: func(s score) float64 { return s.Unweighted }, noise: weightNoise, secondary: true},
+	{name: "broken", of: func(s score) float64 { return s.Broken }, noise: countNoise},
+	{name: "moves", of: func(s score) float64 { return s.Moves }, noise: countNoise, secondary: true},
 }
 
 // requestNoise has 20 ms of traffic, because the moment of ipvsd's next look at the connections is chance.
 func requestNoise(c cell, best float64) float64 { return best/2 + 2 + 0.02*float64(c.setup.rate) }
+
+// countNoise is for broken connections and moves.
+func countNoise(c cell, best float64) float64 { return best/2 + 0.5 }
 
 // weightNoise is larger if a story affects all servers: rounds of one release then differed by about an interval.
 func weightNoise(c cell, best float64) float64 {
@@ -74,7 +79,7 @@ func brokenPromise(o outcome) string {
 	case o.Unaccepted > 0:
 		return fmt.Sprintf("%d requests failed that no killed program had accepted", o.Unaccepted)
 	}
-	return ""
+	return o.Violation
 }
 
 // verdict says why a cell fails; "" if it passes.

@@ -75,8 +75,13 @@ func playInside(t *testing.T, cells []cell) {
 	for _, c := range cells {
 		for i := range c.moments() * *rounds {
 			t.Run(c.name, func(t *testing.T) {
-				o := playOnce(t, c, i, withRetry)
-				t.Log("outcome:", o.score)
+				var o outcome
+				if c.setup.isCluster() {
+					o = playGray(t, c)
+				} else {
+					o = playOnce(t, c, i, withRetry)
+				}
+				t.Logf("outcome: %+v", o)
 				runs[c.name] = append(runs[c.name], o)
 			})
 		}

@@ -6,8 +6,31 @@ import (
 	"strings"
 )
 
-// report prints a line for each cell, and the sums. It has a column for this run, and one for each name in the stored file.
+// A table is the part of the scorecard with one kind of farm.
+type table struct {
+	cluster bool
+	legend  string
+	format  func(score) string
+	rivals  []string
+}
+
+var tables = []table{
+	{
+		legend: "failed requests / requests slower than a second / seconds that a healthy server had no weight",
+		format: func(s score) string { return fmt.Sprintf("%.0f/%.0f/%.1f", s.Failed, s.Slow, s.Unweighted) },
+		rivals: []string{ldirectord, keepalived},
+	},
+	{
+		cluster: true,
+		legend:  fmt.Sprintf("failed requests / broken connections, of %d / moves of the VIP", longConnections),
+		format:  func(s score) string { return fmt.Sprintf("%.0f/%.1f/%.1f", s.Failed, s.Broken, s.Moves) },
+		rivals:  []string{keepalived},
+	},
+}
+
+// report prints a line for each cell of a table, and the sums. It has a column for this run, and one for each name in the stored file.
 type report struct {
+	table
 	stored stored
 	names  []string
 	core   sums
@@ -29,8 +52,8 @@ func (s *sums) add(mine score, entries []entry) {
 	}
 }
 
-func newReport(s stored) *report {
-	r := &report{stored: s}
+func newReport(t table, s stored) *report {
+	r := &report{table: t, stored: s}
 	r.core.stored = map[string]score{}
 	r.all.stored = map[string]score{}
 	for _, e := range s.entries {
@@ -40,8 +63,8 @@ func newReport(s stored) *report {
 	}
 	// 0.9 comes before 0.10.
 	slices.SortStableFunc(r.names, func(a, b string) int { return len(a) - len(b) })
-	r.names = append(r.names, ldirectord, keepalived)
-	fmt.Println("Each figure is: failed requests / requests slower than a second / seconds that a healthy server had no weight.")
+	r.names = append(r.names, t.rivals...)
+	fmt.Printf("Each figure is: %s.\n", t.legend)
 	r.print("", "cell", "this run", func(who string) string { return who })
 	return r
 }
@@ -60,7 +83,7 @@ func (r *report) printCell(mark string, c cell, mine string) {
 	entries := r.stored.of(c.name)
 	r.print(mark, c.name, mine, func(who string) string {
 		if i := slices.IndexFunc(entries, func(e entry) bool { return e.who == who }); i >= 0 {
-			return entries[i].score.String()
+			return r.format(entries[i].score)
 		}
 		if !canPlay(who, c) {
 			return "can't play"
@@ -73,14 +96,14 @@ func (r *report) printCell(mark string, c cell, mine string) {
 func (r *report) add(c cell, mine score, problem string) {
 	entries := r.stored.of(c.name)
 	if problem == "" {
-		r.printCell("ok", c, mine.String())
+		r.printCell("ok", c, r.format(mine))
 	} else {
-		r.printCell("WORSE", c, mine.String())
+		r.printCell("WORSE", c, r.format(mine))
 		r.note(problem)
 	}
 	for _, e := range entries {
 		if e.who == accepted {
-			r.note(fmt.Sprintf("accepted, %s: %s", e.score, e.reason))
+			r.note(fmt.Sprintf("accepted, %s: %s", r.format(e.score), e.reason))
 		}
 	}
 	r.all.add(mine, entries)
@@ -93,7 +116,7 @@ func (r *report) add(c cell, mine score, problem string) {
 func (r *report) printRounds(c cell, runs []outcome) {
 	var scores []string
 	for round := range slices.Chunk(runs, c.moments()) {
-		scores = append(scores, combine(round).String())
+		scores = append(scores, r.format(combine(round).score))
 	}
 	if len(scores) > 1 {
 		r.note("rounds: " + strings.Join(scores, " "))
@@ -108,5 +131,5 @@ func (r *report) printSums() {
 }
 
 func (r *report) printSum(name string, s sums) {
-	r.print("", name, s.mine.String(), func(who string) string { return s.stored[who].String() })
+	r.print("", name, r.format(s.mine), func(who string) string { return r.format(s.stored[who]) })
 }

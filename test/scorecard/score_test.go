@@ -1,28 +1,38 @@
 package scorecard
 
-import "fmt"
+import "cmp"
 
 // score has the figures of a cell, as the mean of its runs.
 type score struct {
 	Failed     float64 // requests without a good answer
 	Slow       float64 // requests whose good answer took more than a second
 	Unweighted float64 // seconds that a healthy server had no weight, added up for all servers
+	Broken     float64 // in a cluster: long connections that ended
+	Moves      float64 // in a cluster: how often a director added the VIP
+}
+
+// numbers returns the figures in the order of the stored file.
+func (s *score) numbers() []*float64 {
+	return []*float64{&s.Failed, &s.Slow, &s.Unweighted, &s.Broken, &s.Moves}
 }
 
 // harmed is the number of requests whose clients noticed something.
 func (s score) harmed() float64 { return s.Failed + s.Slow }
 
 func (s score) plus(other score) score {
-	return score{s.Failed + other.Failed, s.Slow + other.Slow, s.Unweighted + other.Unweighted}
+	for i, n := range s.numbers() {
+		*n += *other.numbers()[i]
+	}
+	return s
 }
 
-func (s score) String() string { return fmt.Sprintf("%.0f/%.0f/%.1f", s.Failed, s.Slow, s.Unweighted) }
-
-// outcome is a score, with the counts that must be 0 in each run.
+// outcome is a score, with what no run may have.
 type outcome struct {
 	score
 	Rejected   int // packets of the director that a server's firewall limit rejected
 	Unaccepted int // with --retry: failed requests that no killed program had accepted
+
+	Violation string // in a cluster: how the directors violated the farm's property
 }
 
 // combine returns the mean of the scores, and the sums of the counts.
@@ -31,8 +41,10 @@ func combine(runs []outcome) (all outcome) {
 		all.score = all.plus(o.score)
 		all.Rejected += o.Rejected
 		all.Unaccepted += o.Unaccepted
+		all.Violation = cmp.Or(all.Violation, o.Violation)
 	}
-	n := float64(len(runs))
-	all.score = score{all.Failed / n, all.Slow / n, all.Unweighted / n}
+	for _, n := range all.numbers() {
+		*n /= float64(len(runs))
+	}
 	return all
 }

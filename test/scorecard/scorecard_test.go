@@ -1,7 +1,8 @@
-// Package scorecard measures what clients get when real servers die, restart or are deployed, and compares it with earlier
-// releases, ldirectord and keepalived. It uses only files and commands, so it can play any of them.
+// Package scorecard measures what clients get when real servers die, restart or are deployed, and when the directors of a cluster
+// have gray failures. It compares that with earlier releases, ldirectord and keepalived, and can play any of them.
 //
-// A new farm is one row in cells_test.go, and a new story one entry in stories_test.go. docs/inside/testing.md has the commands.
+// A new farm is one row in cells_test.go, and a new story one entry in stories_test.go or gray_stories_test.go.
+// docs/inside/testing.md has the commands.
 package scorecard
 
 import (
@@ -69,7 +70,7 @@ func playAndJudge(t *testing.T, cells []cell, before stored) map[string]score {
 
 	// Each farm has a lab of its own.
 	program := programOf(farm.Binary())
-	farms := map[string]func() (map[string][]outcome, error){}
+	farms := map[string]farmRuns{}
 	for _, first := range cells {
 		name := first.setup.name
 		if farms[name] != nil || !canPlay(program, first) {
@@ -81,11 +82,25 @@ func playAndJudge(t *testing.T, cells []cell, before stored) map[string]score {
 		running.Go(func() { _, _ = play() })
 	}
 
-	r := newReport(before)
+	scores := map[string]score{}
+	for _, table := range tables {
+		own := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool { return c.setup.isCluster() != table.cluster })
+		if len(own) > 0 {
+			maps.Copy(scores, judgeTable(t, newReport(table, before), own, farms))
+		}
+	}
+	return scores
+}
+
+// farmRuns waits until a farm's lab has ended, and returns the outcomes of each cell's runs.
+type farmRuns func() (map[string][]outcome, error)
+
+// judgeTable prints the cells of one table, and returns their scores.
+func judgeTable(t *testing.T, r *report, cells []cell, farms map[string]farmRuns) map[string]score {
 	scores := map[string]score{}
 	var failed int
 	for _, c := range cells {
-		if !canPlay(program, c) {
+		if !canPlay(programOf(farm.Binary()), c) {
 			r.printCell("", c, "can't play")
 			continue
 		}
@@ -93,11 +108,14 @@ func playAndJudge(t *testing.T, cells []cell, before stored) map[string]score {
 		must(t, err)
 		o := combine(runs[c.name])
 		scores[c.name] = o.score
-		problem := verdict(c, o, before.of(c.name))
+		problem := verdict(c, o, r.stored.of(c.name))
 		r.add(c, o.score, problem)
 		r.printRounds(c, runs[c.name])
 		if c.setup.has(retry) && !hasRetry(farm.Binary()) {
 			r.note("played without --retry, which this program lacks")
+		}
+		if c.gray.unknowable != "" {
+			r.note("the status may stay OK during the fault: " + c.gray.unknowable)
 		}
 		if problem != "" {
 			failed++

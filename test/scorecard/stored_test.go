@@ -53,22 +53,29 @@ func loadStored() (s stored, _ error) {
 
 func parseEntry(line string) (entry, error) {
 	fields := strings.Split(line, "\t")
-	if len(fields) < 5 {
-		return entry{}, fmt.Errorf("%d fields, want at least 5", len(fields))
+	if len(fields) < 7 {
+		return entry{}, fmt.Errorf("%d fields, want at least 7", len(fields))
 	}
-	e := entry{cell: fields[0], who: fields[1], reason: strings.Join(fields[5:], " ")}
+	e := entry{cell: fields[0], who: fields[1], reason: strings.Join(fields[7:], " ")}
 	if e.who == accepted && e.reason == "" {
 		return e, fmt.Errorf("a trade needs a reason")
 	}
-	_, err := fmt.Sscan(strings.Join(fields[2:5], " "), &e.score.Failed, &e.score.Slow, &e.score.Unweighted)
-	return e, err
+	for i, n := range e.score.numbers() {
+		if _, err := fmt.Sscan(fields[2+i], n); err != nil {
+			return e, err
+		}
+	}
+	return e, nil
 }
 
 func (s stored) save() error {
 	text := s.comments
 	for _, e := range s.entries {
-		line := fmt.Sprintf("%s\t%s\t%.1f\t%.1f\t%.1f\t%s", e.cell, e.who, e.score.Failed, e.score.Slow, e.score.Unweighted, e.reason)
-		text += strings.TrimSpace(line) + "\n"
+		line := e.cell + "\t" + e.who
+		for _, n := range e.score.numbers() {
+			line += fmt.Sprintf("\t%.1f", *n)
+		}
+		text += strings.TrimSpace(line+"\t"+e.reason) + "\n"
 	}
 	return os.WriteFile(storedFile, []byte(text), 0o644)
 }

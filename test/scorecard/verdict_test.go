@@ -7,9 +7,9 @@ import (
 
 func TestVerdict(t *testing.T) {
 	by := func(who string, failed, slow, unweighted float64) entry {
-		return entry{who: who, score: score{failed, slow, unweighted}}
+		return entry{who: who, score: score{Failed: failed, Slow: slow, Unweighted: unweighted}}
 	}
-	scored := func(failed, slow, unweighted float64) outcome { return outcome{score: score{failed, slow, unweighted}} }
+	scored := func(failed, slow, unweighted float64) outcome { return outcome{score: by("", failed, slow, unweighted).score} }
 	releases := []entry{by("0.9", 10, 0, 8), by("0.10", 30, 0, 1)}
 	trade := append([]entry{by(accepted, 40, 0, 0)}, releases...)
 	for _, tt := range []struct {

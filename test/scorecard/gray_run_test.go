@@ -1,0 +1,92 @@
+package scorecard
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// longConnections are open during a gray story, and send a line a second. After 30 s without an answer, one is broken.
+const longConnections = 4
+
+// playGray builds a cluster, and plays the cell's story on it.
+func playGray(t *testing.T, c cell) (o outcome) {
+	cl := newCluster(t, c.setup)
+	violations := make(chan error, 1) // the property ends at its first violation
+	cl.active().OnViolation(func(err error) { violations <- err })
+	if c.gray.prepare != nil {
+		c.gray.prepare(cl)
+	}
+	cl.start()
+	defer cl.printLogs()
+
+	service := fmt.Sprint(c.setup.vip(), ":", port)
+	var long []*lab.Hold
+	for range longConnections {
+		long = append(long, cl.client.Hold("tcp", service, time.Second))
+	}
+	time.Sleep(4 * time.Second) // the kernel syncs a connection after its first packets
+	before := cl.takeovers()
+	load := cl.client.Load("tcp://"+service, lab.Every(time.Second/time.Duration(c.setup.rate)))
+	time.Sleep(1100 * time.Millisecond) // the story begins between two requests
+
+	t.Log("the story begins at", time.Now().Format(time.StampMilli))
+	if c.gray.unknowable != "" {
+		cl.active().Except(farm.NeverArrives)
+	}
+	c.gray.play(cl)
+	cl.active().EndException(farm.NeverArrives)
+	awaitRecovery(load)
+
+	requests := load.Stop()
+	t.Log("requests:", requests)
+	o.Failed = float64(len(requests.Failed))
+	o.Moves = float64(cl.takeovers() - before)
+	o.Broken = float64(countBroken(long))
+	if len(violations) > 0 {
+		o.Violation = (<-violations).Error()
+	}
+	return o
+}
+
+// start starts the directors one after the other, and waits until the first one serves.
+func (c *cluster) start() {
+	for i, m := range c.members {
+		m.priority = 150 - i
+		m.start()
+		time.Sleep(5 * time.Second)
+	}
+	lab.Eventually(c.t, "the first director is active", c.active().HoldsVIP)
+}
+
+func (c *cluster) printLogs() {
+	for _, m := range c.members {
+		c.t.Logf("the log of %s:\n%s", m.Name, m.Proc.Output())
+	}
+}
+
+// awaitRecovery waits until no request has failed for some seconds, or for longer than ipvsd needs to announce the VIP again.
+func awaitRecovery(load *lab.Load) {
+	const quiet, limit = 8 * time.Second, 70 * time.Second
+	end := time.Now().Add(limit)
+	time.Sleep(quiet)
+	for time.Now().Before(end) && len(load.Between(time.Now().Add(-quiet), time.Now()).Failed) > 0 {
+		time.Sleep(time.Second)
+	}
+}
+
+// countBroken waits until each connection has its answers, or is broken.
+func countBroken(long []*lab.Hold) (broken int) {
+	for _, h := range long {
+		for r := h.Report(); r.Broken == nil && r.Answered < r.Sent-1; r = h.Report() {
+			time.Sleep(time.Second)
+		}
+		if h.Stop().Broken != nil {
+			broken++
+		}
+	}
+	return broken
+}
