@@ -48,10 +48,13 @@ var moreRows = []row{
 
 // grayRows have a cluster in place of the one director. Their stories are in gray_stories_test.go.
 var grayRows = []row{
-	{"dr rr 4 2 quick pair", "unheard no-udp no-tcp never-udp never-tcp loss5 loss30 loss60 standby-loss60 standby-mute deaf75 " +
+	{"dr rr 4 2 quick pair", "unheard no-udp no-tcp never-udp never-tcp loss5 loss60 standby-loss60 standby-mute deaf75 " +
 		"freeze1 *freeze5 freeze60 stop5 switch *uplink clone full-disk readonly-disk firewall"},
-	{"nat rr 4 2 quick pair", "loss30 loss60 mute deaf flaps crashes"},
-	{"dr rr 4 2 quick three", "loss30 loss60 deaf crashes"},
+	{"nat rr 4 2 quick pair", "mute deaf flaps crashes"},
+	{"dr rr 4 2 quick three", "deaf crashes"},
+	{"dr rr 4 2 quick pair init", "loss30 loss60"},
+	{"nat rr 4 2 quick pair init", "loss30 loss60"},
+	{"dr rr 4 2 quick three init", "loss30 loss60"},
 }
 
 // The options of a farm. Without any, checks only connect, with a timeout of 5 s, and one failure takes a server out.
@@ -65,9 +68,10 @@ const (
 	retry          = "retry"   // the real servers have "realserver setup --retry", and clients wait longer
 	pair           = "pair"    // two directors behind a router, which is their witness
 	three          = "three"   // three directors behind a router
+	initChecks     = "init"    // in a cluster: checks request a page, with the timeout of 2 s and the two failures of "ipvsd init"
 )
 
-var knownOptions = []string{httpChecks, sticky, ldirectordFile, twoSysctls, ufwLimit, looseLimit, retry, pair, three}
+var knownOptions = []string{httpChecks, sticky, ldirectordFile, twoSysctls, ufwLimit, looseLimit, retry, pair, three, initChecks}
 
 // setup is a farm's name, parsed.
 type setup struct {

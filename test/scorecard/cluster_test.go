@@ -11,6 +11,9 @@ import (
 // firstDirector is the last byte of the first director's addresses. The others follow it.
 const firstDirector = 2
 
+// checkPort has the page of each real server. The virtual service's port has an echo server.
+const checkPort = 8080
+
 // serversGateway is the router, or with nat a second VIP.
 var serversGateway = inside(1)
 
@@ -44,6 +47,7 @@ func newCluster(t *testing.T, s setup) *cluster {
 		}
 		h.Route("default", serversGateway.String())
 		h.Echo("tcp", fmt.Sprint(":", port), h.Name)
+		h.Web(fmt.Sprint(":", checkPort), h.Name)
 		c.servers = append(c.servers, h)
 	}
 	if programOf(farm.Binary()) == ipvsd {

@@ -23,6 +23,9 @@ func (s setup) ipvsdService() string {
 	if s.has(httpChecks) {
 		check = `type = "http", request = "/"`
 	}
+	if s.has(initChecks) {
+		check = fmt.Sprintf(`type = "http", request = "/", port = %d, timeout = "2s", fall = 2`, checkPort)
+	}
 	fmt.Fprintf(&b, "check = { %s, interval = %q }\n", check, s.interval)
 	return b.String()
 }
@@ -56,11 +59,15 @@ func (s setup) keepalivedService() string {
 		b.WriteString("persistence_timeout 300\n")
 	}
 	check := "TCP_CHECK {"
-	if s.has(httpChecks) {
+	if s.has(httpChecks) || s.has(initChecks) {
 		check = "HTTP_GET {\nurl {\npath /\n}"
 	}
+	limits := "connect_timeout 5\nretry 0"
+	if s.has(initChecks) {
+		limits = fmt.Sprintf("connect_port %d\nconnect_timeout 2\nretry 1\ndelay_before_retry 2", checkPort)
+	}
 	for _, addr := range serverAddrs {
-		fmt.Fprintf(&b, "real_server %s %d {\ninhibit_on_failure\n%s\nconnect_timeout 5\nretry 0\n}\n}\n", addr, port, check)
+		fmt.Fprintf(&b, "real_server %s %d {\ninhibit_on_failure\n%s\n%s\n}\n}\n", addr, port, check, limits)
 	}
 	return b.String() + "}\n"
 }

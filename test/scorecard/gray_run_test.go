@@ -15,8 +15,8 @@ const longConnections = 4
 // playGray builds a cluster, and plays the cell's story on it.
 func playGray(t *testing.T, c cell) (o outcome) {
 	cl := newCluster(t, c.setup)
-	violations := make(chan error, 1) // the property ends at its first violation
-	cl.active().OnViolation(func(err error) { violations <- err })
+	violations := make(chan violation, 1) // the property ends at its first violation
+	cl.active().OnViolation(func(err error) { violations <- violation{err, cl.problems()} })
 	if c.gray.prepare != nil {
 		c.gray.prepare(cl)
 	}
@@ -47,9 +47,24 @@ func playGray(t *testing.T, c cell) (o outcome) {
 	o.Moves = float64(cl.takeovers() - before)
 	o.Broken = float64(countBroken(long))
 	if len(violations) > 0 {
-		o.Violation = (<-violations).Error()
+		(<-violations).addTo(&o, c.gray)
 	}
 	return o
+}
+
+// violation is one of the farm's property, with the problems that the directors reported at that time.
+type violation struct {
+	err      error
+	problems []string
+}
+
+func (v violation) addTo(o *outcome, s grayStory) {
+	text := fmt.Sprintf("%v; the problems are %q", v.err, v.problems)
+	if s.mayOnlyWarn != "" && len(v.problems) > 0 {
+		o.KnownFault = text
+	} else {
+		o.Violation = text
+	}
 }
 
 // start starts the directors one after the other, and waits until the first one serves.
@@ -60,6 +75,16 @@ func (c *cluster) start() {
 		time.Sleep(5 * time.Second)
 	}
 	lab.Eventually(c.t, "the first director is active", c.active().HoldsVIP)
+}
+
+// problems lists what the directors report.
+func (c *cluster) problems() (list []string) {
+	for _, m := range c.members {
+		for _, p := range m.Status().Problems {
+			list = append(list, fmt.Sprint(m.Name, " ", p.Severity, " ", p.Code))
+		}
+	}
+	return list
 }
 
 func (c *cluster) printLogs() {

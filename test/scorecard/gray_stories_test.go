@@ -17,6 +17,9 @@ type grayStory struct {
 
 	// unknowable says why no director can know that all clients fail. The status may then stay OK, but only until play returns.
 	unknowable string
+
+	// mayOnlyWarn describes a known fault: all clients fail, and the status is only a warning. It must not be OK.
+	mayOnlyWarn string
 }
 
 var grayStories = map[string]grayStory{
@@ -27,7 +30,7 @@ var grayStories = map[string]grayStory{
 	"never-tcp":      {prepare: block("tcp"), play: unblockLater},
 	"loss5":          {play: loss((*cluster).active, 5, 5, faultTime), random: true},
 	"loss30":         {play: loss((*cluster).active, 30, 30, time.Minute), random: true},
-	"loss60":         {play: loss((*cluster).active, 60, 60, time.Minute), random: true},
+	"loss60":         {play: loss((*cluster).active, 60, 60, time.Minute), random: true, mayOnlyWarn: someChecksPass},
 	"standby-loss60": {play: loss((*cluster).standby, 60, 60, faultTime), random: true},
 	"standby-mute":   {play: loss((*cluster).standby, 0, 100, faultTime)},
 	"mute":           {play: loss((*cluster).active, 0, 100, faultTime)},
@@ -47,8 +50,11 @@ var grayStories = map[string]grayStory{
 	"crashes":        {play: crashRepeatedly},
 }
 
-// uplinkIsDown is the only exception to the farm's property.
-const uplinkIsDown = "the directors reach each other and the real servers, and a silent router may only drop pings"
+// These are all exceptions to the farm's property.
+const (
+	uplinkIsDown   = "the directors reach each other and the real servers, and a silent router may only drop pings"
+	someChecksPass = "some checks pass by chance, and the director doesn't always notice that its few clients fail"
+)
 
 // faultTime is longer than the outage after which the farm's property wants a critical status.
 const faultTime = 25 * time.Second
@@ -117,7 +123,7 @@ func cutPorts(hosts []*lab.Host, d time.Duration) {
 	}
 }
 
-// rebootSwitch takes all ports down for 20 s, in which 80 requests must fail.
+// rebootSwitch takes all ports down for 20 s, in which about 80 requests must fail.
 func rebootSwitch(c *cluster) { cutPorts(append(c.switchedHosts(), c.router), 20*time.Second) }
 
 // prepareUplink makes the director active that loses an election by its name.

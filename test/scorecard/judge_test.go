@@ -27,10 +27,21 @@ var figures = []figure{
 }
 
 // requestNoise has 20 ms of traffic, because the moment of ipvsd's next look at the connections is chance.
-func requestNoise(c cell, best float64) float64 { return best/2 + 2 + 0.02*float64(c.setup.rate) }
+// Under random loss, it is also chance whether the VIP moves, and when.
+func requestNoise(c cell, best float64) float64 {
+	if c.gray.random {
+		return best + 10
+	}
+	return best/2 + 2 + 0.02*float64(c.setup.rate)
+}
 
 // countNoise is for broken connections and moves.
-func countNoise(c cell, best float64) float64 { return best/2 + 0.5 }
+func countNoise(c cell, best float64) float64 {
+	if c.gray.random {
+		return best + 2
+	}
+	return best/2 + 0.5
+}
 
 // weightNoise is larger if a story affects all servers: rounds of one release then differed by about an interval.
 func weightNoise(c cell, best float64) float64 {

@@ -123,6 +123,17 @@ func (r *report) printRounds(c cell, runs []outcome) {
 	}
 }
 
+// printExceptions shows where a cell need not have the farm's property.
+func (r *report) printExceptions(c cell, o outcome) {
+	if c.gray.unknowable != "" {
+		r.note("the status may stay OK during the fault: " + c.gray.unknowable)
+	}
+	if o.KnownFault != "" {
+		r.note("known fault: " + c.gray.mayOnlyWarn)
+		r.note(o.KnownFault)
+	}
+}
+
 func (r *report) printSums() {
 	if r.core.cells > 0 {
 		r.printSum(fmt.Sprintf("sum of %d core cells", r.core.cells), r.core)

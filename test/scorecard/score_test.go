@@ -32,7 +32,8 @@ type outcome struct {
 	Rejected   int // packets of the director that a server's firewall limit rejected
 	Unaccepted int // with --retry: failed requests that no killed program had accepted
 
-	Violation string // in a cluster: how the directors violated the farm's property
+	Violation  string // in a cluster: how the directors violated the farm's property
+	KnownFault string // a violation that the story tolerates; the report prints it
 }
 
 // combine returns the mean of the scores, and the sums of the counts.
@@ -42,6 +43,7 @@ func combine(runs []outcome) (all outcome) {
 		all.Rejected += o.Rejected
 		all.Unaccepted += o.Unaccepted
 		all.Violation = cmp.Or(all.Violation, o.Violation)
+		all.KnownFault = cmp.Or(all.KnownFault, o.KnownFault)
 	}
 	for _, n := range all.numbers() {
 		*n /= float64(len(runs))

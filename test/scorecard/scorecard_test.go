@@ -114,9 +114,7 @@ func judgeTable(t *testing.T, r *report, cells []cell, farms map[string]farmRuns
 		if c.setup.has(retry) && !hasRetry(farm.Binary()) {
 			r.note("played without --retry, which this program lacks")
 		}
-		if c.gray.unknowable != "" {
-			r.note("the status may stay OK during the fault: " + c.gray.unknowable)
-		}
+		r.printExceptions(c, o)
 		if problem != "" {
 			failed++
 		}

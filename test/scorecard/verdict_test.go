@@ -1,6 +1,7 @@
 package scorecard
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -9,7 +10,9 @@ func TestVerdict(t *testing.T) {
 	by := func(who string, failed, slow, unweighted float64) entry {
 		return entry{who: who, score: score{Failed: failed, Slow: slow, Unweighted: unweighted}}
 	}
-	scored := func(failed, slow, unweighted float64) outcome { return outcome{score: by("", failed, slow, unweighted).score} }
+	scored := func(failed, slow, unweighted float64) outcome {
+		return outcome{score: by("", failed, slow, unweighted).score}
+	}
 	releases := []entry{by("0.9", 10, 0, 8), by("0.10", 30, 0, 1)}
 	trade := append([]entry{by(accepted, 40, 0, 0)}, releases...)
 	for _, tt := range []struct {
@@ -37,6 +40,41 @@ func TestVerdict(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := verdict(cell{setup: mustParseSetup("dr rr 50 10 quick")}, tt.mine, tt.entries)
+			if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestGrayVerdict(t *testing.T) {
+	release := []entry{{who: "0.10", score: score{Failed: 10, Moves: 1}}}
+	scored := func(failed, broken, moves float64) outcome {
+		return outcome{score: score{Failed: failed, Broken: broken, Moves: moves}}
+	}
+	violated := func(story string, problems ...string) (o outcome) {
+		violation{errors.New("violated"), problems}.addTo(&o, grayStories[story])
+		return combine([]outcome{o, {}})
+	}
+	for _, tt := range []struct {
+		name  string
+		story string
+		mine  outcome
+		want  string // how the verdict begins
+	}{
+		{"as good as the release", "deaf", scored(10, 0, 1), ""},
+		{"more failed", "deaf", scored(25, 0, 1), "failed: 25.0"},
+		{"a broken connection", "deaf", scored(10, 1, 1), "broken: 1.0"},
+		{"more moves", "deaf", scored(10, 0, 3), "moves: 3.0"},
+		{"more moves, but far fewer failed", "deaf", scored(2, 0, 3), ""},
+		{"within the noise of random loss", "loss30", scored(25, 1, 3), ""},
+		{"beyond the noise of random loss", "loss30", scored(31, 0, 1), "failed: 31.0"},
+		{"only a warning", "deaf", violated("deaf", "warning"), "violated"},
+		{"only a warning, as is known", "loss60", violated("loss60", "warning"), ""},
+		{"not even a warning", "loss60", violated("loss60"), "violated"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := verdict(cell{setup: mustParseSetup("dr rr 4 2 quick pair"), gray: grayStories[tt.story]}, tt.mine, release)
 			if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
