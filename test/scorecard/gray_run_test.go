@@ -45,7 +45,7 @@ func playGray(t *testing.T, c cell) (o outcome) {
 	t.Log("requests:", requests)
 	o.Failed = float64(len(requests.Failed))
 	o.Moves = float64(cl.takeovers() - before)
-	o.Broken = float64(countBroken(long))
+	o.Broken = float64(countBroken(t, long))
 	if len(violations) > 0 {
 		(<-violations).addTo(&o, c.gray)
 	}
@@ -104,12 +104,14 @@ func awaitRecovery(load *lab.Load) {
 }
 
 // countBroken waits until each connection has its answers, or is broken.
-func countBroken(long []*lab.Hold) (broken int) {
+func countBroken(t *testing.T, long []*lab.Hold) (broken int) {
 	for _, h := range long {
 		for r := h.Report(); r.Broken == nil && r.Answered < r.Sent-1; r = h.Report() {
 			time.Sleep(time.Second)
 		}
-		if h.Stop().Broken != nil {
+		r := h.Stop()
+		t.Log("long connection:", r)
+		if r.Broken != nil {
 			broken++
 		}
 	}
