@@ -124,7 +124,11 @@ func cutPorts(hosts []*lab.Host, d time.Duration) {
 }
 
 // rebootSwitch takes all ports down for 20 s, in which about 80 requests must fail.
-func rebootSwitch(c *cluster) { cutPorts(append(c.switchedHosts(), c.router), 20*time.Second) }
+// The router sends no ICMP errors. They shift TCP's retransmissions, so chance would decide whether a long connection breaks.
+func rebootSwitch(c *cluster) {
+	c.router.Run("iptables", "-A", "OUTPUT", "-p", "icmp", "--icmp-type", "destination-unreachable", "-j", "DROP")
+	cutPorts(append(c.switchedHosts(), c.router), 20*time.Second)
+}
 
 // prepareUplink makes the director active that loses an election by its name.
 // The router keeps its ARP entries for hours, as hardware routers do.
@@ -151,13 +155,12 @@ func flapLink(c *cluster) {
 	}
 }
 
-// runClone runs a copy of the active director, with the same name and address, but another MAC address.
+// runClone starts a copy of the active director, with the same name and address, but another MAC address and no connections.
 func runClone(c *cluster) {
 	clone := c.addMember(c.active().number)
 	clone.priority = c.active().priority
 	clone.start()
 	time.Sleep(faultTime)
-	clone.powerOff()
 }
 
 // deathAfter does something to all directors. Later, the active one loses its power.
