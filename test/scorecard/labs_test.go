@@ -41,7 +41,7 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 		names = append(names, regexp.QuoteMeta(c.name))
 	}
 	file := filepath.Join(dir, "runs.json")
-	var output bytes.Buffer
+	var stdout, stderr bytes.Buffer // two goroutines write them
 	status, err := lab.Exec(ctx, lab.Job{
 		Argv: []string{
 			exe, "-test.run=^TestScorecard$", fmt.Sprint("-test.v=", *logs),
@@ -51,14 +51,14 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 		Writable: []string{dir},
 		Clock:    l.clock,
 		Limit:    time.Duration(rounds) * 20 * time.Minute,
-		Stdout:   &output,
-		Stderr:   &output,
+		Stdout:   &stdout,
+		Stderr:   &stderr,
 	})
 	if err != nil || status != 0 {
-		return nil, fmt.Errorf("play %s: exit status %d, %v\n%s", cells[0].setup.name, status, err, &output)
+		return nil, fmt.Errorf("play %s: exit status %d, %v\n%s%s", cells[0].setup.name, status, err, &stdout, &stderr)
 	}
 	if *logs {
-		fmt.Print(&output)
+		fmt.Print(&stdout, &stderr)
 	}
 	data, err := os.ReadFile(file)
 	if err != nil {
