@@ -26,6 +26,11 @@ var (
 )
 
 // TestNodeProperty compares `ipvsd realserver status` with what the kernel does on random real servers.
+// A server works if a client is served through IPVS, no ARP packet reveals the VIP, and it reaches its neighbors.
+//
+// A working server must get no fault, and must still work after `ipvsd realserver setup`. A broken one must get a fault,
+// or a note that names the cause, and must work after the printed fixes have run once and in order.
+// An ARP rule that an earlier rule overrides gets a note, but no fix.
 func TestNodeProperty(t *testing.T) {
 	lab.New(t).Bare("loader").Run("modprobe", "-a", "ipip", "ip6_tunnel", "ip_gre", "ip6_gre")
 	counts := make(map[string]int)
