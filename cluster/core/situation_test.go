@@ -185,6 +185,7 @@ var ownPhrases = map[string]func(*situation){
 	"failover to lb1": func(s *situation) { s.c.failover(Failover{To: "lb1"}) },
 	"VIPs up":         func(s *situation) { s.addressesChanged(AddressResult{Result: Up}) },
 	"VIPs lost":       func(s *situation) { s.addressesChanged(AddressResult{Result: Lost}) },
+	"VIPs expiring":   func(s *situation) { s.addressesChanged(AddressResult{Result: Expiring}) },
 	"VIPs failed":     func(s *situation) { s.addressesChanged(AddressResult{Result: Failed}) },
 	"VIPs left":       func(s *situation) { s.addressesChanged(AddressResult{Result: Leftover}) },
 
