@@ -92,7 +92,7 @@ var arrows = map[string][]string{
 	},
 	"director/api": {
 		"cluster", "cluster/gossip", "cluster/worker", "director/event", "director/override", "director/reload", "director/rollout",
-		"director/status", "realserver/host",
+		"director/internal/caller", "director/status", "realserver/host",
 	},
 	"director/config": {
 		"checker", "cluster/gossip", "cluster/vip", "director/pool", "director/table", "realserver/host",
@@ -129,6 +129,7 @@ var arrows = map[string][]string{
 		"director/internal/peers", "director/internal/round/decide", "director/internal/state", "director/table", "realserver/host",
 	},
 	"director/internal/authorities": {"checker"},
+	"director/internal/caller":      {},
 	"director/internal/clients/deadconns": {
 		"checker", "cluster/vip", "cluster/worker", "director/internal/connsync/records", "director/internal/kernel/conns",
 		"director/internal/kernel/packet", "director/table", "realserver/host",
@@ -217,7 +218,7 @@ var arrows = map[string][]string{
 	},
 	"director/member": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
-		"director/internal/ability", "director/internal/clients/movecheck", "director/internal/connsync/mirror",
+		"director/internal/ability", "director/internal/caller", "director/internal/clients/movecheck", "director/internal/connsync/mirror",
 		"director/internal/connsync/relay", "director/internal/connsync/stream", "director/internal/kernel/conns",
 		"director/internal/kernel/owntable", "realserver/host/tc", "director/internal/peers", "director/internal/state",
 		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",

@@ -26,8 +26,8 @@ type RetryPolicy struct {
 var defaultRetryPolicy = RetryPolicy{Timeout: 10 * time.Second, Retries: 10, RetryInterval: 3 * time.Second}
 
 // RoleHooks is the section [cluster.hooks]: programs that run after this
-// director's role changed. They run after the addresses moved and never delay a
-// failover. A program and its arguments are separated by NUL; "" means no
+// director's role changed. They run after the addresses moved, and delay only a
+// planned move. A program and its arguments are separated by NUL; "" means no
 // program.
 type RoleHooks struct {
 	Active  string `toml:"active" type:"program"`
