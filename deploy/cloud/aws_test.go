@@ -33,10 +33,11 @@ func TestFailBack(t *testing.T) {
 		c := cloudtest.New(aws.kind, aws.address, "203.0.113.5", aws.machines, nil)
 		for i, say := range want {
 			machine := aws.machines[i%2]
-			api := httptest.NewServer(c.API())
-			if c.PublicAddress(machine) == "" {
-				api.Close()
+			handler := c.API()
+			if c.PublicAddress(machine) == "" { // a closed port could go to another server
+				handler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 			}
+			api := httptest.NewServer(handler)
 			metadata := httptest.NewServer(c.Metadata(func(*http.Request) string { return machine }))
 			out, code := aws.run(t, writeFile(t, "settings", aws.settings+setting), "EC2_ENDPOINT="+api.URL, "METADATA_ENDPOINT="+metadata.URL)
 			if !strings.Contains(out, say) || (code == 0) != (c.Holder() == machine) {
