@@ -183,7 +183,10 @@ func (w *witnesses) ask(now time.Duration) {
 		w.begun, w.answered = now, make(map[witness]bool)
 	}
 	w.wait.asked(now)
-	w.at = min(now+witnessRetry, w.begun+w.every)
+	w.at = now + witnessRetry
+	if end := w.begun + w.every; w.at >= end {
+		w.at = end + w.pingLag()
+	}
 	for _, o := range w.toAsk(now) {
 		if !o.link.Ethernet {
 			w.echoes.ask(o)
