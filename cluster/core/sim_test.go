@@ -15,8 +15,8 @@ import (
 // networks, and neither makes room for the third.
 //
 // The client asks again by itself while links are cut or lose packets, so lost announcements are not judged. Neither is
-// a second holder whose process stops before the first can learn of it. Only the scenarios in the lab cover the watch on
-// clients after a move; the simulator takes moves back at random.
+// a second holder whose process stops before the first one has received its advert. The simulator rolls moves back at
+// random; only the scenarios in the lab test how ipvsd checks the clients after a move.
 type world struct {
 	backlog int // the most messages that have waited for a frozen process
 
