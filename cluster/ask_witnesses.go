@@ -183,10 +183,7 @@ func (w *witnesses) ask(now time.Duration) {
 		w.begun, w.answered = now, make(map[witness]bool)
 	}
 	w.wait.asked(now)
-	w.at = now + witnessRetry
-	if end := w.begun + w.every; w.at >= end {
-		w.at = end + w.pingLag()
-	}
+	w.at = min(now+witnessRetry, w.begun+w.every)
 	for _, o := range w.toAsk(now) {
 		if !o.link.Ethernet {
 			w.echoes.ask(o)

@@ -46,15 +46,6 @@ func (h pingHistory) limited(now time.Duration) bool {
 	return false
 }
 
-// pingLag returns how much longer a round lasts while a witness is silent. With rounds of exactly a second,
-// this director would get each answer of a limited witness just before a holder that repeats its pings.
-func (w *witnesses) pingLag() time.Duration {
-	if len(w.pings) == 0 || w.every != witnessEvery {
-		return 0
-	}
-	return 2 * pingRepeat
-}
-
 // repeatPings pings the witnesses whose answer is overdue, if that is urgent. It returns when the next ping is due.
 func (w *witnesses) repeatPings(urgent bool, now time.Duration) time.Duration {
 	if !urgent || len(w.pings) == 0 {

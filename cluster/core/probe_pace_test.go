@@ -55,6 +55,9 @@ func TestPaceOfWitnessRequests(t *testing.T) {
 		{"suspect, no quorum", "0s"},
 		{"reaches 1, after 1, active, turn, after 100", "5ms"},
 		{"reaches 0, active, turn, after 100", "250ms"},
+		{"witnesses 2, reaches 2, lb2 silent 0, lb2 holds 5, lb2 reaches 1", "954ms"},
+		{"witnesses 2, reaches 2, lb2 silent 0, lb2 holds 5, lb2 reaches 2", "0s"},
+		{"witnesses 2, reaches 2, lb2 silent 0, lb2 reaches 1", "0s"}, // a standby repeats no pings
 	})
 }
 

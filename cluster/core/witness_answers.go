@@ -1,6 +1,9 @@
 package core
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // witnessHistory records how many witnesses answer. An additional answer counts
 // at once, a missing one only after reachMemory.
@@ -113,11 +116,30 @@ func (c *Core) witnessBackoff(from time.Duration) time.Duration {
 	return min(d, witnessPause)
 }
 
-// askWitnesses requests frequent rounds while a claim or the isolation check
-// depends on the witnesses.
+// driftingRound is the time between the rounds of a standby that reaches more witnesses than a holder. With a whole second,
+// its pings can meet a rate limit at the same moment each time, and get every answer just before the holder's repeated pings.
+const driftingRound = 954 * time.Millisecond
+
+// askWitnesses sets the time between two rounds.
 func (c *Core) askWitnesses() {
+	every := c.urgentWitnessInterval()
+	if every == 0 && slices.ContainsFunc(c.groups, (*group).holderReachesFewer) {
+		every = driftingRound
+	}
+	if every != c.witnessInterval {
+		c.witnessInterval = every
+		c.do(AskWitnesses{Every: every})
+	}
+}
+
+func (g *group) holderReachesFewer() bool {
+	return g.otherHolder != nil && g.c.witnessLead(g.otherHolder) > 0
+}
+
+// urgentWitnessInterval returns a short time while a claim or the isolation check depends on the witnesses, and otherwise 0.
+func (c *Core) urgentWitnessInterval() time.Duration {
 	if !c.needsWitness() {
-		return
+		return 0
 	}
 	every := time.Duration(0)
 	for _, g := range c.groups {
@@ -135,8 +157,5 @@ func (c *Core) askWitnesses() {
 			}
 		}
 	}
-	if every != c.witnessInterval {
-		c.witnessInterval = every
-		c.do(AskWitnesses{Every: every})
-	}
+	return every
 }
