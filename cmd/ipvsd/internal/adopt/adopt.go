@@ -34,7 +34,10 @@ type Options struct {
 func Run(ctx context.Context, out io.Writer, load func() (*config.Config, error), o Options) error {
 	programs, _ := doctor.ThisMachine.OldPrograms()
 	atBoot := realserver.AddressesAtBoot()
-	daemons := daemonsOfKeepalived()
+	var daemons error
+	if o.Check == "kill" || o.Check == "stop" {
+		daemons = daemonsOfKeepalived()
+	}
 	cfg, err := load()
 	if err != nil {
 		return err
@@ -46,10 +49,8 @@ func Run(ctx context.Context, out io.Writer, load func() (*config.Config, error)
 	m := machine{cfg: cfg, held: kernel.Held, vips: member.PresentAddresses(cfg, kernel), has: map[netip.Addr]bool{}}
 	for _, h := range m.vips {
 		m.has[h.Addr.Addr()] = true
-		if !h.Managed {
-			m.unmarked = append(m.unmarked, h)
-		}
 	}
+	m.unmarked = slices.DeleteFunc(slices.Clone(m.vips), func(h vip.Held) bool { return h.Managed })
 	if o.Check != "" {
 		return m.check(ctx, out, o, programs, daemons)
 	}
@@ -155,9 +156,8 @@ func hasStandby(ctx context.Context) bool {
 	return st.Cluster != nil && slices.ContainsFunc(st.Cluster.Members, func(m cluster.Member) bool { return !m.Self && m.State == "alive" })
 }
 
-// standbyFaults waits for the running director's first results, and returns what fails.
+// standbyFaults waits for the director's first results, and returns the problems that are not expected while the old program serves.
 func (m machine) standbyFaults(ctx context.Context) (faults error) {
-	// Other problems are expected while the old program serves.
 	codes := []string{"kernel_differs", "cannot_take_over", "director_degraded", "not_serving", "real_down", "real_unknown", "hook_failed"}
 	var slowest time.Duration // the status doesn't show whether a tracked condition has a result
 	for _, t := range m.cfg.Cluster.Tracks {
