@@ -166,15 +166,14 @@ func TestWebhookErrorsHideTheURL(t *testing.T) {
 	defer server.Close()
 	untrusted := httptest.NewTLSServer(nil)
 	defer untrusted.Close()
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	const closed = "http://127.0.0.1:0" // no server can get this port
 	for url, want := range map[string]string{
 		server.URL + "/SECRET?hang":  "no answer within 50ms",
 		server.URL + "/SECRET?echo":  "no valid answer",
 		server.URL + "/SECRET?close": "closed the connection",
 		server.URL + "/SECRET":       "302 Found",
 		untrusted.URL + "/SECRET":    "certificate",
-		closed.URL + "/SECRET":       "connection refused",
+		closed + "/SECRET":           "connection refused",
 		"SECRET":                     "not one URL",
 	} {
 		timeout := time.Minute
