@@ -3,8 +3,9 @@ package caller
 
 import (
 	"context"
-
-	"golang.org/x/sys/unix"
+	"fmt"
+	"os"
+	"strings"
 )
 
 type pidKey struct{}
@@ -13,16 +14,20 @@ type pidKey struct{}
 func With(ctx context.Context, pid int) context.Context { return context.WithValue(ctx, pidKey{}, pid) }
 
 // IsOwn reports whether the request comes from a hook, or from a program that a hook has started.
-// Each hook leads a session, so the leader of the caller's session is then a child of this process.
 func IsOwn(ctx context.Context) bool {
-	pid, known := ctx.Value(pidKey{}).(int)
-	if !known {
-		return false
+	pid, _ := ctx.Value(pidKey{}).(int)
+	for pid > 0 {
+		if pid = parentOf(pid); pid == os.Getpid() {
+			return true
+		}
 	}
-	leader, err := unix.Getsid(pid)
-	if err != nil {
-		return false
-	}
-	const onlyAsk = unix.WEXITED | unix.WNOHANG | unix.WNOWAIT
-	return unix.Waitid(unix.P_PID, leader, new(unix.Siginfo), onlyAsk, nil) == nil // it fails for others than children
+	return false
+}
+
+// parentOf returns 0 for a process without a parent, and for one that is gone or hidden.
+func parentOf(pid int) (parent int) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, value, _ := strings.Cut(string(status), "\nPPid:")
+	_, _ = fmt.Sscan(value, &parent)
+	return parent
 }
