@@ -164,7 +164,8 @@ func (c Commands) Register(mux *http.ServeMux) {
 	for _, action := range []override.Action{override.Withdraw, override.Announce} {
 		do := func(ctx context.Context, q override.DirectorRequest) (override.DirectorResponse, error) {
 			q.Wish = action
-			ctx, cancel := context.WithTimeout(ctx, moveTimeout-time.Second)
+			// A move goes on if the operator's command is interrupted, so the rest must follow.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout-time.Second)
 			defer cancel()
 			return c.Withdraw(ctx, q), nil
 		}
