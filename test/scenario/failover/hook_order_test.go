@@ -3,10 +3,12 @@ package failover
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -46,10 +48,14 @@ func TestPreemptionWaitsForHook(t *testing.T) {
 
 // A hook that can't move the route gives the VIPs back. Its command must not wait for the hook itself.
 func TestHookGivesVIPsBack(t *testing.T) {
-	for _, command := range []string{"failover", "withdraw"} {
-		t.Run(command, func(t *testing.T) {
+	for _, call := range []struct{ name, prefix, command string }{
+		{"failover", "", "failover"},
+		{"withdraw", "", "withdraw"},
+		{"new session", "setsid -fw ", "failover"},
+	} {
+		t.Run(call.name, func(t *testing.T) {
 			c, one, two := startWithHooks(t)
-			two.Save("hook", "sleep 2\n"+strings.Join(two.Argv(command), " ")+"\nexit 0\n")
+			two.Save("hook", "sleep 2\n"+call.prefix+strings.Join(two.Argv(call.command), " ")+"\nexit 0\n")
 			time.Sleep(10 * time.Second)
 
 			scenario.ForceFailover(c, two.Name)
@@ -67,11 +73,46 @@ func TestFailoverWaitsForHook(t *testing.T) {
 	two.Save("hook", fmt.Sprintf("sleep 8\necho %s >>%q\n", two.Name, calls))
 
 	scenario.ForceFailover(c, two.Name)
-	two.WantExit(0, "failover")
+	if out, want := two.WantExit(0, "failover"), "s for the active hook of "+two.Name; !strings.Contains(out, want) {
+		t.Errorf("the command printed %q, want %q in it", out, want)
+	}
 	time.Sleep(10 * time.Second)
 	if got, want := farm.ReadFile(t, calls), two.Name+"\n"+one.Name+"\n"; got != want {
 		t.Errorf("the hooks ended in the order %q, want %q", got, want)
 	}
+}
+
+// The VIPs move after the command has ended, so the director must be withdrawn, too.
+func TestInterruptedWithdraw(t *testing.T) {
+	one, two := startWithHangingHook(t)
+	if out, err := two.Host.Try(append([]string{"timeout", "4"}, two.Argv("withdraw")...)...); err == nil {
+		t.Fatalf("the command didn't wait for the hook: %s", out)
+	}
+	lab.Within(t, 15*time.Second, "the director has handed over and is withdrawn", func() bool {
+		withdrawn := func(m cluster.Member) bool { return m.Self && m.Withdrawn != "" }
+		return one.HoldsVIP() && slices.ContainsFunc(two.Status().Cluster.Members, withdrawn)
+	})
+}
+
+// A forced move overtakes a command that waits for the hook. That command has nothing left to wait for.
+func TestWaitForHookEndsWithMove(t *testing.T) {
+	one, two := startWithHangingHook(t)
+	stop := time.AfterFunc(3*time.Second, func() { _, _ = two.Host.Try(two.Argv("failover", "--force")...) })
+	defer stop.Stop()
+	began := time.Now()
+	out := one.WantExit(0, "failover")
+	if took := time.Since(began); took > 6*time.Second || !one.HoldsVIP() {
+		t.Errorf("the command took %v, want the VIP and its end within 6 s: %s", took, out)
+	}
+}
+
+// startWithHangingHook returns a pair in which the second director has just got the VIP, and its hook doesn't end.
+func startWithHangingHook(t *testing.T) (one, two *farm.Director) {
+	c, one, two := startWithHooks(t)
+	time.Sleep(10 * time.Second)
+	two.Save("hook", "exec sleep 50\n")
+	scenario.ForceFailover(c, two.Name)
+	return one, two
 }
 
 // startWithHooks starts a pair whose active hooks run the file "hook" of each director.
