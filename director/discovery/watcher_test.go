@@ -139,6 +139,9 @@ func TestMergeReports(t *testing.T) {
 		{nil, true, "", "", 1, false},
 	} {
 		w.apply(t.Context(), sourceOf(*cfg.Virtuals[0].Discover), tt.servers, details{complete: tt.complete}, nil)
+		if err := w.disk.Wait(time.Minute); err != nil { // apply doesn't wait for a slow disk
+			t.Fatal(err)
+		}
 		stored, err := Stored(w.dir)
 		merged, refused := stored.Merge(cfg)
 		v, reasons := merged.Virtuals[0], ""
