@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -14,12 +13,7 @@ import (
 // The hook of the new active director hangs, so the operator moves the VIP back. If that move waited for the end of
 // the hook, the command would time out, and the VIP would move later, when nobody expects it.
 func TestFailoverWhileHookHangs(t *testing.T) {
-	c := farm.NewCluster(t, 2)
-	one, two := c.Directors[0], c.Directors[1]
-	c.StartWith(func(i int) string {
-		hooks := fmt.Sprintf("\n[cluster.hooks]\nactive = [\"/bin/sh\", %q]\ntimeout = \"2m\"", c.Directors[i].Save("hook", "exit 0\n"))
-		return c.Head(i, scenario.Relaxed+hooks) + scenario.OnBothNodes("web", `address = "192.168.0.105:80"`)
-	})
+	c, one, two := startWithHooks(t, scenario.Relaxed, `timeout = "2m"`)
 	began := two.Path("began")
 	two.Save("hook", fmt.Sprintf(": >%q\nexec sleep 90\n", began))
 	c.Client.Load("http://192.168.0.105/", lab.Every(200*time.Millisecond))

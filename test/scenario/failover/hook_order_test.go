@@ -16,17 +16,12 @@ import (
 
 // The hooks route the VIP, and the standby's is slower. A short silence moves the VIP there, and preemption moves it back.
 func TestPreemptionWaitsForHook(t *testing.T) {
-	c := farm.NewCluster(t, 2)
-	one, two := c.Directors[0], c.Directors[1]
-	calls := one.Save("calls", "")
-	c.StartWith(func(i int) string {
-		d := c.Directors[i]
-		hook := d.Save("hook", fmt.Sprintf("sleep %d\necho %s >>%q\n", 1+7*i, d.Name, calls))
-		keys := fmt.Sprintf("\npreempt = true\npreempt_delay = \"1s\"\n[cluster.hooks]\nactive = [\"/bin/sh\", %q]\ntimeout = \"1m\"", hook)
-		return c.Head(i, farm.Witnessed+keys) + scenario.OnBothNodes("web", `address = "192.168.0.105:80"`)
-	})
+	c, one, two := startWithHooks(t, farm.Witnessed+"\npreempt = true\npreempt_delay = \"1s\"", `timeout = "1m"`)
 	time.Sleep(10 * time.Second)
-	farm.WriteFile(t, calls, "", 0o644)
+	calls := one.Save("calls", "")
+	for i, d := range c.Directors {
+		d.Save("hook", fmt.Sprintf("sleep %d\necho %s >>%q\n", 1+7*i, d.Name, calls))
+	}
 
 	one.Host.LossOut(100)
 	lab.Eventually(t, "the standby has the VIP", two.HoldsVIP)
@@ -54,7 +49,7 @@ func TestHookGivesVIPsBack(t *testing.T) {
 		{"new session", "setsid -fw ", "failover"},
 	} {
 		t.Run(call.name, func(t *testing.T) {
-			c, one, two := startWithHooks(t)
+			c, one, two := startWithHooks(t, farm.Witnessed, "")
 			two.Save("hook", "sleep 2\n"+call.prefix+strings.Join(two.Argv(call.command), " ")+"\nexit 0\n")
 			time.Sleep(10 * time.Second)
 
@@ -66,7 +61,7 @@ func TestHookGivesVIPsBack(t *testing.T) {
 
 // An operator's command waits for the hook, like preemption.
 func TestFailoverWaitsForHook(t *testing.T) {
-	c, one, two := startWithHooks(t)
+	c, one, two := startWithHooks(t, farm.Witnessed, "")
 	time.Sleep(10 * time.Second)
 	calls := one.Save("calls", "")
 	one.Save("hook", fmt.Sprintf("echo %s >>%q\n", one.Name, calls))
@@ -97,8 +92,8 @@ func TestInterruptedWithdraw(t *testing.T) {
 // A forced move overtakes a command that waits for the hook. That command has nothing left to wait for.
 func TestWaitForHookEndsWithMove(t *testing.T) {
 	one, two := startWithHangingHook(t)
-	stop := time.AfterFunc(3*time.Second, func() { _, _ = two.Host.Try(two.Argv("failover", "--force")...) })
-	defer stop.Stop()
+	force := time.AfterFunc(3*time.Second, func() { _, _ = two.Host.Try(two.Argv("failover", "--force")...) })
+	defer force.Stop()
 	began := time.Now()
 	out := one.WantExit(0, "failover")
 	if took := time.Since(began); took > 6*time.Second || !one.HoldsVIP() {
@@ -108,7 +103,7 @@ func TestWaitForHookEndsWithMove(t *testing.T) {
 
 // startWithHangingHook returns a pair in which the second director has just got the VIP, and its hook doesn't end.
 func startWithHangingHook(t *testing.T) (one, two *farm.Director) {
-	c, one, two := startWithHooks(t)
+	c, one, two := startWithHooks(t, farm.Witnessed, "")
 	time.Sleep(10 * time.Second)
 	two.Save("hook", "exec sleep 50\n")
 	scenario.ForceFailover(c, two.Name)
@@ -116,11 +111,11 @@ func startWithHangingHook(t *testing.T) (one, two *farm.Director) {
 }
 
 // startWithHooks starts a pair whose active hooks run the file "hook" of each director.
-func startWithHooks(t *testing.T) (c *farm.Cluster, one, two *farm.Director) {
+func startWithHooks(t *testing.T, clusterKeys, hookKeys string) (c *farm.Cluster, one, two *farm.Director) {
 	c = farm.NewCluster(t, 2)
 	c.StartWith(func(i int) string {
-		hooks := fmt.Sprintf("\n[cluster.hooks]\nactive = [\"/bin/sh\", %q]", c.Directors[i].Save("hook", "exit 0\n"))
-		return c.Head(i, farm.Witnessed+hooks) + scenario.OnBothNodes("web", `address = "192.168.0.105:80"`)
+		hooks := fmt.Sprintf("\n[cluster.hooks]\nactive = [\"/bin/sh\", %q]\n%s", c.Directors[i].Save("hook", "exit 0\n"), hookKeys)
+		return c.Head(i, clusterKeys+hooks) + scenario.OnBothNodes("web", `address = "192.168.0.105:80"`)
 	})
 	return c, c.Directors[0], c.Directors[1]
 }
