@@ -16,7 +16,7 @@ func (c *Checker) checkAfterHook(ctx context.Context, k *check) Result {
 	for c.waitsForHook(k.group) && time.Since(began) < longestHook {
 		if !worker.Sleep(ctx, 50*time.Millisecond) || activeDirector(c.Cluster.Election(), k.group) != c.Name {
 			k.ready()
-			return Result{} // a stop or a fault has moved the group
+			return Result{} // a stop, a fault or a forced failover has moved the group
 		}
 	}
 	waited := time.Since(began)
