@@ -1,10 +1,8 @@
 package checker
 
 import (
-	"errors"
 	"net"
 	"net/netip"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -26,29 +24,6 @@ func listenTCP(t *testing.T) (*net.TCPListener, netip.AddrPort) {
 	}
 	t.Cleanup(func() { l.Close() })
 	return l, netip.MustParseAddrPort(l.Addr().String())
-}
-
-func TestHandshake(t *testing.T) {
-	c := startChecker(t, Options{})
-	l, addr := listenTCP(t)
-	seen := 0
-	const tries = 10 // after a pause of 200 ms, the kernel completes a handshake
-	for range tries {
-		if r := c.Handshake(t.Context(), netip.Addr{}, addr, time.Minute); !r.OK {
-			t.Fatalf("open port: %+v", r)
-		}
-		_ = l.SetDeadline(time.Now().Add(10 * time.Millisecond))
-		if _, err := l.Accept(); !errors.Is(err, os.ErrDeadlineExceeded) {
-			seen++
-		}
-	}
-	if seen > tries/2 {
-		t.Errorf("the server saw %d of %d handshakes", seen, tries)
-	}
-	l.Close()
-	if r := c.Handshake(t.Context(), addr.Addr(), addr, time.Minute); !r.Refused || r.Reason != "connection refused" {
-		t.Errorf("closed port: %+v", r)
-	}
 }
 
 // TestRecheck has an additional run overtake a scheduled one, whose result then doesn't count.

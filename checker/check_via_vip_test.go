@@ -122,7 +122,7 @@ func TestMarkedDial(t *testing.T) {
 		Mark: 0x49512345, Via: netip.MustParseAddrPort("127.0.0.1:0"),
 	}
 	var b strings.Builder
-	r := Once(t.Context(), spec, &b)
+	r := Once(t.Context(), spec, nil, &b)
 	if os.Geteuid() != 0 {
 		if !r.Void || !strings.Contains(r.Reason, "CAP_NET_ADMIN") {
 			t.Errorf("got %+v", r)
@@ -146,7 +146,7 @@ func TestMarkedSource(t *testing.T) {
 	} {
 		spec.Target, spec.Via = netip.MustParseAddrPort("127.0.0.1:9"), netip.MustParseAddrPort("127.0.0.2:0")
 		spec.Mark, spec.Timeout = 1, time.Second
-		r := Once(t.Context(), spec, new(strings.Builder))
+		r := Once(t.Context(), spec, nil, new(strings.Builder))
 		if !r.Void || !strings.Contains(r.Reason, "only source address toward 127.0.0.2 is the VIP 127.0.0.1") {
 			t.Errorf("%s: got %+v", spec.Type, r)
 		}

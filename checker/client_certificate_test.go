@@ -49,7 +49,7 @@ func TestWithheldClientCertificate(t *testing.T) {
 			defer srv.Close()
 			target := netip.MustParseAddrPort(srv.Listener.Addr().String())
 			spec := Spec{Type: HTTPS, Target: target, Insecure: true, ClientCert: certFile, ClientKey: keyFile, Timeout: time.Minute}
-			r := Once(t.Context(), spec, io.Discard)
+			r := Once(t.Context(), spec, nil, io.Discard)
 			if r.OK != tt.ok {
 				t.Errorf("got %+v, want OK = %t", r, tt.ok)
 			}

@@ -60,7 +60,7 @@ func FuzzDialogue(f *testing.F) {
 		spec := d.spec
 		spec.Target, spec.Timeout = netip.MustParseAddrPort(l.Addr().String()), 2*time.Second
 		start := time.Now()
-		r := Once(context.Background(), spec, io.Discard)
+		r := Once(context.Background(), spec, nil, io.Discard)
 		if d := time.Since(start); d > 3*time.Second {
 			t.Errorf("took %s", d)
 		}

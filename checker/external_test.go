@@ -51,7 +51,7 @@ func TestExternal(t *testing.T) {
 		{"environment", external(helper(t, "env")), true, "exit status 0: socket"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := Once(context.Background(), tt.spec, io.Discard)
+			r := Once(context.Background(), tt.spec, nil, io.Discard)
 			if r.OK != tt.ok || r.Void || r.Reason != tt.reason {
 				t.Errorf("got %+v, want %t %q", r, tt.ok, tt.reason)
 			}
@@ -65,7 +65,7 @@ func TestExternal(t *testing.T) {
 // A program that can't run says nothing about the real server.
 func TestExternalMissing(t *testing.T) {
 	for file, reason := range map[string]string{"/nonexistent/check": "no such file or directory", "/etc/passwd": "permission denied"} {
-		if r := Once(context.Background(), external(file), io.Discard); !r.Void || r.Reason != "run "+file+": "+reason {
+		if r := Once(context.Background(), external(file), nil, io.Discard); !r.Void || r.Reason != "run "+file+": "+reason {
 			t.Errorf("%s: %+v", file, r)
 		}
 	}
@@ -88,7 +88,7 @@ func TestExternalTimeout(t *testing.T) {
 				spec.Timeout = 10 * time.Second
 			}
 			start := time.Now()
-			r := Once(context.Background(), spec, io.Discard)
+			r := Once(context.Background(), spec, nil, io.Discard)
 			if r.OK != tt.ok || !strings.HasPrefix(r.Reason, tt.reason) {
 				t.Fatalf("got %+v, want %q", r, tt.reason)
 			}
@@ -170,7 +170,7 @@ IPVSD_VIRTUAL_PORT=0`},
 			spec := external(helper(t, "own", file))
 			tt.with(&spec)
 			spec.Timeout = 2500 * time.Millisecond
-			if r := Once(context.Background(), spec, io.Discard); !r.OK {
+			if r := Once(context.Background(), spec, nil, io.Discard); !r.OK {
 				t.Fatalf("got %+v", r)
 			}
 			got, err := os.ReadFile(file)
@@ -201,7 +201,10 @@ func TestDynamicWeight(t *testing.T) {
 		r := Once(t.Context(), Spec{
 			Type: External, Command: "/bin/sh\x00-c\x00exit " + tt.status, DynamicWeight: tt.dynamic,
 			Target: netip.MustParseAddrPort("192.0.2.1:80"), Timeout: time.Minute,
-		}, io.Discard)
+		}, nil,
+
+			io.Discard)
+
 		r.Start, r.Duration = time.Time{}, 0
 		if r != tt.want {
 			t.Errorf("exit status %s, dynamic_weight %t: %+v, want %+v", tt.status, tt.dynamic, r, tt.want)

@@ -34,7 +34,7 @@ func TestFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := Once(t.Context(), Spec{Type: File, File: file, Target: netip.MustParseAddrPort("192.0.2.1:80")}, io.Discard)
+		r := Once(t.Context(), Spec{Type: File, File: file, Target: netip.MustParseAddrPort("192.0.2.1:80")}, nil, io.Discard)
 		got := Result{OK: r.OK, Void: r.Void, HasWeight: r.HasWeight, Percent: r.Percent, Reason: strings.ReplaceAll(r.Reason, file, "FILE")}
 		if got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)

@@ -81,7 +81,10 @@ func FuzzServer(f *testing.F) {
 		start := time.Now()
 		Once(context.Background(), Spec{
 			Type: HTTP, Target: netip.MustParseAddrPort(l.Addr().String()), Receive: "Test", Timeout: 2 * time.Second,
-		}, io.Discard)
+		}, nil,
+
+			io.Discard)
+
 		if d := time.Since(start); d > 3*time.Second {
 			t.Errorf("took %s", d)
 		}

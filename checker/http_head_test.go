@@ -101,7 +101,10 @@ func TestHTTP2(t *testing.T) {
 		r := Once(t.Context(), Spec{
 			Type: typ, HTTP2: true, Insecure: true, Follow: true, Request: "/old", VirtualHost: "a.example", Headers: "X-Check: lb",
 			Target: netip.MustParseAddrPort(srv.Listener.Addr().String()), Timeout: 1e3 * quickTimeout,
-		}, io.Discard)
+		}, nil,
+
+			io.Discard)
+
 		if !r.OK || r.Sample != "HTTP/2.0 a.example /new?a=1 lb" {
 			t.Errorf("%s: got %+v", typ, r)
 		}

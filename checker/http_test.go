@@ -47,7 +47,7 @@ func inBothWays(t *testing.T, spec Spec, check func(t *testing.T, r Result)) {
 	t.Run("once", func(t *testing.T) {
 		t.Parallel()
 		var b bytes.Buffer
-		r := withoutStall(t, spec.Timeout, func() Result { return Once(context.Background(), spec, &b) })
+		r := withoutStall(t, spec.Timeout, func() Result { return Once(context.Background(), spec, nil, &b) })
 		check(t, r)
 		if t.Failed() {
 			t.Logf("transcript:\n%s", b.String())
@@ -303,7 +303,7 @@ func TestPanicInParser(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec := Spec{Type: HTTP, Target: rawServer(t, says(page(tt.body))), Ratio: tt.ratio, Interval: time.Hour, Timeout: 10 * time.Second}
-			for _, r := range []Result{watchOnce(t, spec), Once(t.Context(), spec, io.Discard)} {
+			for _, r := range []Result{watchOnce(t, spec), Once(t.Context(), spec, nil, io.Discard)} {
 				if r.OK || r.Void || !strings.HasPrefix(r.Reason, "bug in ipvsd") || r.Start.IsZero() {
 					t.Errorf("got %+v", r)
 				}

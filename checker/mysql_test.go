@@ -226,7 +226,7 @@ func TestMySQLAgain(t *testing.T) {
 			_, _ = conn.Write(odd)
 			mute(conn)
 		})
-		if r := Once(context.Background(), spec, io.Discard); r.OK != tt.ok || r.Reason != tt.reason || n.Load() != 2 {
+		if r := Once(context.Background(), spec, nil, io.Discard); r.OK != tt.ok || r.Reason != tt.reason || n.Load() != 2 {
 			t.Errorf("%s: got %+v after %d connections", tt.name, r, n.Load())
 		}
 	}

@@ -213,7 +213,7 @@ func TestPgSQLEnvironment(t *testing.T) {
 	t.Setenv("PGAPPNAME", "other")
 	at := standIn(t, "127.0.0.1:0", pgServer{asks: "plain", password: "open sesame"}.serve)
 	var b bytes.Buffer
-	r := Once(context.Background(), Spec{Type: PgSQL, Target: at, Login: "probe", PasswordFile: secretFile(t, "open sesame")}, &b)
+	r := Once(context.Background(), Spec{Type: PgSQL, Target: at, Login: "probe", PasswordFile: secretFile(t, "open sesame")}, nil, &b)
 	if !r.OK || strings.Contains(b.String(), "sesame") {
 		t.Errorf("got %+v\n%s", r, b.String())
 	}

@@ -136,7 +136,7 @@ func TestRADIUSTells(t *testing.T) {
 		Target: datagramStandIn(t, "127.0.0.1:0", reply(sound.answer)), Timeout: 5 * time.Second,
 	}
 	var b bytes.Buffer
-	if r := Once(context.Background(), spec, &b); !r.OK || strings.Contains(b.String(), "bytes:") || strings.Contains(b.String(), "sesame") {
+	if r := Once(context.Background(), spec, nil, &b); !r.OK || strings.Contains(b.String(), "bytes:") || strings.Contains(b.String(), "sesame") {
 		t.Errorf("%+v\n%s", r, b.String())
 	}
 }
@@ -145,7 +145,7 @@ func TestRADIUSTells(t *testing.T) {
 func TestRADIUSKeys(t *testing.T) {
 	spec := Spec{Type: Radius, Login: "probe", PasswordFile: "/nonexistent", SecretFile: secretFile(t, "x"), Timeout: time.Second}
 	spec.Target = datagramStandIn(t, "127.0.0.1:0", noReply)
-	if r := Once(context.Background(), spec, &bytes.Buffer{}); !r.Void {
+	if r := Once(context.Background(), spec, nil, &bytes.Buffer{}); !r.Void {
 		t.Errorf("got %+v", r)
 	}
 }

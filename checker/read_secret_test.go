@@ -37,14 +37,14 @@ func TestFilesAsSaved(t *testing.T) {
 	}
 	for _, line := range []string{"50%\n", "# set by Ansible\n\n50%\n", "up\u00a050 %\n", "“50%”\n"} {
 		for _, file := range saved(t, line) {
-			if r := Once(t.Context(), Spec{Type: File, File: file}, io.Discard); !r.OK || r.Percent != 50 {
+			if r := Once(t.Context(), Spec{Type: File, File: file}, nil, io.Discard); !r.OK || r.Percent != 50 {
 				t.Errorf("%q in %s: %+v", line, file, r)
 			}
 		}
 	}
 	for _, line := range []string{"down\n", "drian 50%\n"} {
 		for _, file := range saved(t, line) {
-			if r := Once(t.Context(), Spec{Type: File, File: file}, io.Discard); r.OK || r.Void {
+			if r := Once(t.Context(), Spec{Type: File, File: file}, nil, io.Discard); r.OK || r.Void {
 				t.Errorf("%q in %s: %+v", line, file, r)
 			}
 		}
@@ -72,7 +72,7 @@ func TestFilesWithoutEnd(t *testing.T) {
 		if got := (Spec{CAFile: file, ClientCert: file, ClientKey: file, PasswordFile: file, SecretFile: file}).ValidateFiles(); len(got) != 4 {
 			t.Errorf("%s: %v", file, got)
 		}
-		if r := Once(t.Context(), Spec{Type: File, File: file}, io.Discard); !r.Void {
+		if r := Once(t.Context(), Spec{Type: File, File: file}, nil, io.Discard); !r.Void {
 			t.Errorf("%s: %+v", file, r)
 		}
 	}

@@ -42,7 +42,7 @@ func fullListener(t *testing.T) netip.AddrPort {
 
 func TestSCTPUnavailableIsVoid(t *testing.T) {
 	spec := Spec{Type: Connect, Protocol: "sctp", Target: rawServer(t, mute)} // only TCP listens
-	if r := Once(t.Context(), spec, io.Discard); !r.Refused && !r.Void {
+	if r := Once(t.Context(), spec, nil, io.Discard); !r.Refused && !r.Void {
 		t.Errorf("got %+v", r)
 	}
 }

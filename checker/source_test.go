@@ -64,7 +64,7 @@ func TestSource(t *testing.T) {
 		"connect": {Type: Connect}, "http": {Type: HTTP}, "http with redirects": {Type: HTTP, Follow: true},
 		"a dialogue": {Type: SimpleTCP, Expect: "HTTP"}, "udp": {Type: UDP, Send: "hello"},
 	} {
-		Once(t.Context(), spec(s), io.Discard)
+		Once(t.Context(), spec(s), nil, io.Discard)
 		want(name)
 	}
 

@@ -144,7 +144,7 @@ func tryHostileDatagrams(t *testing.T, base Spec) {
 			var start time.Time
 			r := withoutStall(t, spec.Timeout, func() Result {
 				start = time.Now()
-				return Once(context.Background(), spec, &b)
+				return Once(context.Background(), spec, nil, &b)
 			})
 			if r.OK || r.Void || r.Reason == "" {
 				t.Errorf("got %+v; transcript:\n%.2000s", r, b.String())
@@ -170,7 +170,7 @@ func TestDatagramAgain(t *testing.T) {
 			}
 			return [][]byte{q}
 		})
-		return Once(context.Background(), spec, io.Discard)
+		return Once(context.Background(), spec, nil, io.Discard)
 	})
 	if !r.OK || r.Duration < 300*time.Millisecond {
 		t.Errorf("got %+v after %s", r, r.Duration)
@@ -182,7 +182,7 @@ func TestDatagramStops(t *testing.T) {
 	at := datagramStandIn(t, "127.0.0.1:0", noReply)
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
-	r := Once(ctx, Spec{Type: UDP, Target: at, Send: "hello", Expect: ".", Timeout: time.Minute}, io.Discard)
+	r := Once(ctx, Spec{Type: UDP, Target: at, Send: "hello", Expect: ".", Timeout: time.Minute}, nil, io.Discard)
 	if !r.Void || r.Duration > 10*time.Second {
 		t.Errorf("got %+v after %s", r, r.Duration)
 	}

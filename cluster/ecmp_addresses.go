@@ -25,14 +25,13 @@ type SharedGroup struct {
 
 // Serving is the state of this director that decides whether it holds the shared groups.
 type Serving struct {
-	Withdrawn string            // an operator's request that this director holds none of them; "": there is none
-	Problems  map[string]string // by group: why this director can't serve it, "" if it can; missing: not every real server was checked yet
-	Isolated  bool              // no real server answers at all, so the network between is probably at fault
+	Problems map[string]string // by group: why this director can't serve it, "" if it can; missing: not every real server was checked yet
+	Isolated bool              // no real server answers at all, so the network between is probably at fault
 	// Drained has the IDs of the real servers that an operator drains and that
 	// have no connections on this director any more.
 	Drained []uint64
 
-	WithdrawnFrom map[string]string // like Withdrawn, by group; also for groups with one holder
+	WithdrawnFrom map[string]string // by group: an operator's request that this director doesn't hold it
 }
 
 // The lifetime of shared addresses in the kernel, and how often it is renewed. A
@@ -217,7 +216,7 @@ func (s *sharing) share(directors int, programmed bool, faults []core.Fault) {
 func (s *sharedAddresses) view(g *sharedGroup, now time.Duration, directors int) sharedView {
 	v := sharedView{
 		Holds: g.Hold, Known: g.known, Stopping: s.stopping, Problem: g.problem, For: now - g.changedAt,
-		Withdrawn: cmp.Or(s.serving.WithdrawnFrom[g.Name], s.serving.Withdrawn),
+		Withdrawn: s.serving.WithdrawnFrom[g.Name],
 		Isolated:  s.serving.Isolated, Others: s.others(g, now), Silent: directors - 1,
 	}
 	for _, r := range s.reports {

@@ -112,7 +112,7 @@ func TestSharedAddresses(t *testing.T) {
 func TestSharedOperator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := sharedRig(t)
-		withdrawn := Serving{Withdrawn: "withdrawn by root", Problems: map[string]string{"edge": ""}}
+		withdrawn := Serving{WithdrawnFrom: map[string]string{"edge": "withdrawn by root"}, Problems: map[string]string{"edge": ""}}
 		r.nodes[0].SetServing(withdrawn)
 		r.until(edgeVIP, "lb2 lb3", 10*time.Millisecond)
 		time.Sleep(100 * time.Millisecond)

@@ -193,18 +193,12 @@ func FuzzReport(f *testing.F) {
 	})
 }
 
-// TestReportVersions: a later version may add flags and fields, and an earlier one had
-// no question.
+// TestReportVersions: a later version may add flags and fields.
 func TestReportVersions(t *testing.T) {
 	want := &report{Seq: 7, Groups: []groupReport{{1, true, false}}, Drained: []uint64{5}, Question: 8, Answers: []uint64{9}}
 	b := append(want.encode(), "more"...)
 	b[0], b[1] = reportVersion+1, 0xfe
 	if got, err := decodeReport(b); err != nil || cmp.Diff(want, got) != "" {
-		t.Errorf("%+v, %v", got, err)
-	}
-	want.Question, want.Answers = 0, nil
-	b = want.encode()
-	if got, err := decodeReport(b[:len(b)-9]); err != nil || cmp.Diff(want, got) != "" {
 		t.Errorf("%+v, %v", got, err)
 	}
 	full := report{Groups: make([]groupReport, 64), Drained: make([]uint64, 1000), Answers: make([]uint64, 15)}

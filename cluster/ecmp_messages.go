@@ -97,9 +97,6 @@ func decodeReport(b []byte) (*report, error) {
 	if r.Drained, b, ok = readNumbers(b); !ok {
 		return nil, errReport
 	}
-	if len(b) == 0 { // before 0.2, reports ended here
-		return r, nil
-	}
 	if len(b) < 8 {
 		return nil, errReport
 	}

@@ -78,7 +78,7 @@ func checkUnpinned(s core.Status) error {
 		pinned := func(o core.GroupState) bool { return o.ID == core.ID(g.Name) && o.Flags&core.Pinned != 0 }
 		for _, p := range s.Peers {
 			if p.Name == g.Holder && slices.ContainsFunc(p.Groups, pinned) {
-				return fmt.Errorf("group %s stays pinned to %s; a release before 0.7 keeps the pin until it restarts", g.Name, p.Name)
+				return fmt.Errorf("group %s stays pinned to %s", g.Name, p.Name)
 			}
 		}
 	}

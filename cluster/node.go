@@ -237,25 +237,6 @@ func (n *Node) Rotate(ctx context.Context, anew bool) (gossip.Rotation, error) {
 	return n.gossip.Rotate(ctx, anew)
 }
 
-// Failover moves a group, or all groups if group is "", to a director, or to
-// the best one if to is "". It returns when that is done or has failed; see
-// Answer.OK. The result has the first failure and the longest time without a holder.
-func (n *Node) Failover(ctx context.Context, group, to string) (core.Answer, error) {
-	answers, err := n.Move(ctx, core.Failover{Group: group, To: to})
-	if err != nil {
-		return core.Answer{}, err
-	}
-	result := core.Answer{OK: true}
-	for _, a := range answers {
-		downtime := max(a.Downtime, result.Downtime)
-		if result.OK {
-			result = a
-		}
-		result.Downtime = downtime
-	}
-	return result, nil
-}
-
 // Stop removes the VIPs of the shared groups, hands over all other groups, leaves
 // the cluster and removes the remaining VIPs. If ctx ends first, it removes the VIPs
 // at once. If there were shared ones, it returns RoutersFollow after their removal,

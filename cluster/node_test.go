@@ -163,19 +163,19 @@ func TestFailoverByTheOperator(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		a, err := r.nodes[0].Failover(ctx, "web", "lb2")
-		if err != nil || !a.OK || a.Downtime != 0 {
+		a, err := r.nodes[0].Move(ctx, core.Failover{Group: "web", To: "lb2"})
+		if err != nil || !a[0].OK || a[0].Downtime != 0 {
 			t.Fatalf("%+v %v", a, err)
 		}
 		r.until(webVIP, "lb2", 100*time.Millisecond)
 		r.stays(webVIP, "lb2", 20*time.Second)
 		ctx, cancel = context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		if a, err = r.nodes[0].Failover(ctx, "", "lb1"); err != nil || !a.OK {
+		if a, err = r.nodes[0].Move(ctx, core.Failover{Group: "", To: "lb1"}); err != nil || !a[0].OK {
 			t.Fatalf("back, asked for by the one that wants it: %+v %v", a, err)
 		}
 		r.until(webVIP, "lb1", 100*time.Millisecond)
-		if a, err = r.nodes[0].Failover(ctx, "none", ""); err != nil || a.OK {
+		if a, err = r.nodes[0].Move(ctx, core.Failover{Group: "none", To: ""}); err != nil || a[0].OK {
 			t.Fatalf("%+v %v", a, err)
 		}
 	})

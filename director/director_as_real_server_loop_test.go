@@ -13,6 +13,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/internal/round/decide"
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 )
 
@@ -49,7 +50,7 @@ func TestWeightsFollowTheRole(t *testing.T) {
 		checks.say(pair(web2), checker.Up, "status 200")
 		alone, both := map[string]uint32{web1.String(): 3, web2.String(): 0}, map[string]uint32{web1.String(): 3, web2.String(): 5}
 		want("standby", alone)
-		if r := d.Status(ctx).Virtuals[0].Reals[1]; r.WeightReason != director.ReasonStandby {
+		if r := d.Status(ctx).Virtuals[0].Reals[1]; r.WeightReason != decide.StandbyReason {
 			t.Errorf("status on the standby: %+v", r)
 		}
 		checks.say(pair(web1), checker.Down, "connection refused")

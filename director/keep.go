@@ -60,7 +60,7 @@ func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
 	for _, p := range l.run.Neighbors(out) {
 		_, isOut := l.facts.Overrides[p]
 		u := holders.uses[p]
-		if isOut || slices.Contains(out, p) || u == useUnfit || u == useUnseen && holders.earlier == nil {
+		if isOut || slices.Contains(out, p) || u == useUnfit || u == useUnseen {
 			f.Overrides[p] = decide.Override{Effect: override.Remove}
 		}
 		switch r, returns := l.facts.Returning[p]; {
@@ -91,7 +91,7 @@ func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
 		text := fmt.Sprintf("%s would have %s that can serve, fewer than %d", v.Name, table.Count(len(left), "real server"), keep)
 		if left != nil {
 			text += ": " + config.JoinNames(left)
-		} else if holders.by[p] == nil && holders.earlier == nil {
+		} else if holders.by[p] == nil {
 			text += ": no director is known to have its VIP"
 		}
 		if failing != nil {

@@ -18,7 +18,18 @@ import (
 )
 
 // Planned is one step that the director would carry out now.
-type Planned gate.Planned
+type Planned = gate.Planned
+
+// Verdicts are the checker's verdicts by real server. A real server without an entry has no verdict yet.
+type Verdicts map[table.Pair]checker.State
+
+func (v Verdicts) byID() map[checker.ID]checker.State {
+	states := make(map[checker.ID]checker.State, len(v))
+	for pair, state := range v {
+		states[config.CheckID(pair)] = state
+	}
+	return states
+}
 
 // Preview returns the steps that a director would carry out first if it started
 // or reloaded with cfg while the kernel has the table have. verdicts are those
@@ -31,14 +42,7 @@ func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides o
 		now.GuessHashed(cfg, have)
 	}
 	steps, _ := now.Steps(cfg, have)
-	return planned(steps)
-}
-
-func planned(steps []gate.Planned) (out []Planned) {
-	for _, s := range steps {
-		out = append(out, Planned(s))
-	}
-	return out
+	return steps
 }
 
 // Facts returns what the director knows now, for PreviewReload and NewRehearsal.
@@ -74,11 +78,11 @@ func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides 
 	}
 	now.Override(overrides)
 	steps, d := now.Steps(cfg, have)
-	return planned(steps), len(d.With(decide.Standby)) > 0, nil
+	return steps, len(d.With(decide.Standby)) > 0, nil
 }
 
 // FromStatus returns the verdicts on cfg's real servers and the effects of overrides,
-// from the status of a running director. It is for directors that are too old to send their Facts.
+// from the status of a running director. It is for a director whose loop is stuck, and sends no Facts.
 func FromStatus(s status.Status, cfg *config.Config) (Verdicts, override.Effects) {
 	reals := map[string]status.Real{}
 	for _, v := range s.Virtuals {

@@ -1,6 +1,7 @@
 package director_test
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -59,10 +60,10 @@ real = [{ name = "a", address = "192.0.2.1", check = { type = "file", file = %q 
 				b.ask(override.Drain, c.drained, 0)
 			}
 			time.Sleep(time.Second)
-			if tried, err := b.d.Rehearse(t.Context(), answering("down")); tried != c.tried || (err != nil) != c.refused {
+			if tried, err := b.judge(answering("down")); tried != c.tried || (err != nil) != c.refused {
 				t.Errorf("got %v, %v; want %+v", tried, err, c)
 			}
-			if _, err := b.d.Rehearse(t.Context(), answering("100%")); err != nil {
+			if _, err := b.judge(answering("100%")); err != nil {
 				t.Errorf("%s, with a check that passes: %v", c.name, err)
 			}
 		})
@@ -98,7 +99,7 @@ func TestRehearseOpensCheckPaths(t *testing.T) {
 		for _, r := range next.Virtuals[0].Reals { // so that no packet is sent
 			r.Check.Type, r.Check.File = checker.File, answerFile(t, dir, "down")
 		}
-		if _, err := b.d.Rehearse(t.Context(), next); err == nil {
+		if _, err := b.judge(next); err == nil {
 			t.Error("the file is accepted")
 		}
 		time.Sleep(3 * time.Second)
@@ -106,4 +107,9 @@ func TestRehearseOpensCheckPaths(t *testing.T) {
 			t.Errorf("afterwards, the kernel has %v", state)
 		}
 	})
+}
+
+func (b *bench) judge(file *config.Config) (tried bool, _ error) {
+	v, err := b.d.Judge(b.t.Context(), file, gate.Question{})
+	return v.Tried, errors.Join(err, v.Err())
 }

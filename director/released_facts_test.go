@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestReleasedFacts decodes the facts of each release, as `ipvsd plan` does while that release still runs.
+// TestReleasedFacts decodes the facts of the last release, as `ipvsd plan` does while that release still runs.
 // gob silently drops a field that has been renamed or removed.
 //
 // In testdata/facts, VERSION.gob has the bytes, and VERSION.txt the fields that the release put into them.
@@ -20,14 +20,9 @@ func TestReleasedFacts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := strings.Index(string(list), "\n0.5 ")
-	if first < 0 {
-		t.Fatal("releases.txt has no release 0.5")
-	}
-	for line := range strings.Lines(strings.TrimSpace(string(list[first:]))) {
-		version, _, _ := strings.Cut(line, " ")
-		t.Run(version, func(t *testing.T) { expectFactsArrive(t, version) })
-	}
+	lines := strings.Split(strings.TrimSpace(string(list)), "\n")
+	version, _, _ := strings.Cut(lines[len(lines)-1], " ")
+	expectFactsArrive(t, version)
 }
 
 func expectFactsArrive(t *testing.T, version string) {

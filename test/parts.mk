@@ -25,9 +25,7 @@ test: deps-test
 	$(GOTEST) -p 1 $(IN_THE_LAB)
 	$(TOOK)
 
-# lint, and the exported Go names beside those of the releases.
 check: lint
-	test/releases/exported-names
 	$(TOOK)
 
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.

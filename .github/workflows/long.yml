@@ -19,7 +19,6 @@ jobs:
           - command: make test-arm64
           - command: make test-without-uml
           - command: make test-planted-faults
-          - command: make test-all-releases
           - command: make test-nodes
           - command: make test-switch-all
           - command: make test-recipes

@@ -298,7 +298,6 @@ func TestWithdrawnDirector(t *testing.T) {
 		{"lb2 forces 6", "active, hold"},
 	})
 	expect(t, pair+"active, withdrawn, turn", afterTwoTurns, []rule{
-		{"after 5000", toLb2}, // an earlier release doesn't ask
 		{"lb2 serves:AA, after 5000", "active"},
 		{"lb2 serves:AA, lb2 preempts 5", toLb2},
 		{"serves:AA, lb2 serves:A0, lb2 preempts 5", "active"},
@@ -320,7 +319,6 @@ func TestRankByAbility(t *testing.T) {
 		{"serves:A0, lb2 lacking", 1},
 		{"serves:A0, lb2 serves:A0, lb3 withdrawn", 0},
 		{"serves:A0, lb3 serves:A0, lb2 holds 5", 0},
-		{"serves:A0, lb4 priority 50", 0}, // an earlier release
 		{"serves:AA, withdrawn, lb2 lacking, lb3 damped", 2},
 	})
 }

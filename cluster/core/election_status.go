@@ -1,7 +1,6 @@
 package core
 
 import (
-	"slices"
 	"time"
 )
 
@@ -11,11 +10,6 @@ type Status struct {
 	Groups []GroupStatus
 	Peers  []PeerStatus
 	Memory Memory
-}
-
-// RunsEarlierRelease reports whether another director is known to run a release before 0.5, which sends no digest.
-func (s Status) RunsEarlierRelease(director string) bool {
-	return slices.ContainsFunc(s.Peers, func(p PeerStatus) bool { return p.Name == director && p.Digest == 0 })
 }
 
 // GroupStatus is the status of one group on this director.
@@ -42,10 +36,8 @@ type PeerStatus struct {
 	Left   bool
 	Skew   bool         // its configuration differs: it has another fingerprint
 	Groups []GroupState // must not be changed
-	Digest uint64       // of its Abilities; 0: it runs an earlier release
+	Digest uint64       // of its Abilities
 	MACs   []MAC        // of its interfaces with VIPs; must not be changed
-
-	Hurried bool // it runs a release before 0.11, whose failover command times out if the holder waits for its hook
 }
 
 // Status returns a snapshot. It changes nothing but the deadline, which may
@@ -59,11 +51,9 @@ func (c *Core) Status() Status {
 			Term: g.highestTerm, Effective: prio, Confirmed: g.confirmedHolder(), Pinned: g.holderChosen(),
 		})
 	}
-	const patient = SignsAnswers | waitsLonger
 	for _, p := range c.peers {
 		s.Peers = append(s.Peers, PeerStatus{
 			Name: p.name, Alive: c.alive(p), Left: p.left, Skew: p.skew, Groups: p.adv.Groups, Digest: p.adv.Digest, MACs: p.adv.MACs,
-			Hurried: p.adv.Flags&patient != patient,
 		})
 	}
 	return s

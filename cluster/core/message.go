@@ -56,12 +56,12 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. The first versions also sent 2 and 8 with other meanings, but never SignsAnswers.
+// The flags of an advert. No rule reads 2, 8, 32 and 64, but 0.11 does, so they are still sent.
 const (
 	Leaving         Flags = 1  // the process is about to end
-	freesVotes      Flags = 2  // with SignsAnswers: see freeVote
+	freesVotes      Flags = 2  // see freeVote
 	WitnessesSilent Flags = 4  // no witness answers
-	waitsLonger     Flags = 8  // with SignsAnswers: see PeerStatus.Hurried
+	waitsLonger     Flags = 8  // a failover command allows for the wait for a hook
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
 	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder
 	SignsAnswers    Flags = 64 // it signs these answers with the cluster key
@@ -95,7 +95,7 @@ const (
 	Pinned                           // an operator moved the group to this director, which has no new fault
 	Adopting                         // an earlier process left the VIPs in the kernel
 	Lacking                          // the director would serve less than another standby
-	Withdrawn                        // see Withdrawal; for earlier releases, the director is also Damped and has priority 0
+	Withdrawn                        // see Withdrawal
 )
 
 // GroupState is the state of one group in an advert.

@@ -126,7 +126,7 @@ func (g *group) holderAbsent() bool {
 	if !c.dueOrWake(max(at+absentAfter, g.probe.suspendedAt+c.cfg.Timers.Suspect)) {
 		return false
 	}
-	verified, _ := g.possibleHolders()
+	verified := g.holdersVerified()
 	return verified || !c.dueOrWake(at+fence)
 }
 

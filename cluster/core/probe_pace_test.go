@@ -32,7 +32,6 @@ func TestPaceOfHolderQueries(t *testing.T) {
 		{"lb2 pings, after 49, lb2 pings", 1},
 		{"lb2 pings, after 50, lb2 pings", 2},
 		{"lb2 verified, after 9999, lb2 pings", 0},
-		{"lb2 old release, lb2 pings", 0},
 	})
 	expect(t, "lb2 holds 5, lb2 silent 180, suspect", number[AskHolder], []rule{
 		{"pace", 2}, // to the holder and to all

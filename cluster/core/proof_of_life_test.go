@@ -13,10 +13,8 @@ func TestUnsignedAnswers(t *testing.T) {
 		from  MAC
 		want  State
 	}{
-		"from a holder that can't sign":      {AnswersQueries, holderMAC, Suspect},
 		"from a stranger beside that holder": {AnswersQueries, stranger, Active},
 		"for a holder that signs":            {AnswersQueries | SignsAnswers, holderMAC, Active},
-		"for a holder that never answers":    {0, holderMAC, Active},
 	} {
 		r := newRig(t, Config{Directors: 2})
 		holder := r.peer("lb2").holds(1)

@@ -100,7 +100,5 @@ func TestFailoverThatWaits(t *testing.T) {
 func TestMoveRightAfterVote(t *testing.T) {
 	expect(t, "voting, lb2 grants 6, turn, VIPs up, failover", stateAfterTurn, []rule{
 		{"", "releasing"},
-		{"lb3 old release", "active"},
-		{"lb3 old release, after 360", "releasing"},
 	})
 }

@@ -60,7 +60,6 @@ type plan struct {
 	prio      [][]int       // by group and node
 	tickFirst bool          // after a freeze the timer comes before the messages
 	isolated  bool          // DropIsolated
-	old       []bool        // by node: it runs a release without holder queries
 	prepares  uint64        // a bit for each node: it observes and prepares a planned handover, which older releases don't
 	slow      time.Duration // a step may wait that long for a CPU
 

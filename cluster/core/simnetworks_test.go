@@ -51,7 +51,7 @@ func (n *node) askReadiness(a AskReadiness) {
 	}
 	for _, to := range w.nodes {
 		addressed := a.MAC == everyone || a.MAC == to.mac
-		if addressed && to != n && !to.old() && !n.old() {
+		if addressed && to != n {
 			frame(n, to, ReadinessAsked{Group: a.Group, ID: func(r Readiness) { frame(to, n, r) }})
 		}
 	}

@@ -37,8 +37,6 @@ func (p *proxy) answer(asker *node, g int) (MAC, bool) {
 	return n.mac, true
 }
 
-func (n *node) old() bool { return n.i < len(n.w.plan.old) && n.w.plan.old[n.i] }
-
 // reachesKernel is whether n's frames reach another machine that has the addresses.
 func (n *node) reachesKernel(to *node, g int) bool {
 	if to == n || !to.powered || to.vm || n.w.cutARP[n.i][to.i] {
@@ -57,7 +55,7 @@ func (n *node) pings(to *node, g int) bool {
 func (n *node) askHolder(a AskHolder) {
 	w, g := n.w, n.group(a.Group)
 	for _, to := range w.nodes {
-		if to == n || a.MAC != everyone && a.MAC != to.mac || !to.runs() || to.old() || w.cutARP[n.i][to.i] || !n.shares(a.Interface, to) {
+		if to == n || a.MAC != everyone && a.MAC != to.mac || !to.runs() || w.cutARP[n.i][to.i] || !n.shares(a.Interface, to) {
 			continue
 		}
 		if min(w.frames.Float64(), w.frames.Float64()) < w.plan.loss { // the query or its answer
@@ -207,22 +205,6 @@ func TestSwitchAnswersAndMessagesAreLost(t *testing.T) {
 			})
 		}
 	}
-}
-
-// An earlier release answers no holder queries, so the answers for its address count without a limit.
-func TestSwitchAnswersForEarlierRelease(t *testing.T) {
-	eachSwitch(t, plan{n: 2, quorum: Witness, witnesses: 1, old: []bool{true}}, func(t *testing.T, w *world) {
-		if w.proxy.traps && w.proxy.ownMAC {
-			w.proxy.traps = false // otherwise nothing of the holder would be seen
-		}
-		w.cut[0][1], w.cut[1][0] = true, true
-		if got := w.holdersFor(time.Minute); got != "lb1" {
-			t.Error(got)
-		}
-		if why := w.nodes[1].core.groups[0].waitReason.String(); !strings.Contains(why, "or a switch answers") {
-			t.Errorf("lb2 waits because: %s", why)
-		}
-	})
 }
 
 // While a standby is cut off or stands still, it can't get a confirmation. The first ARP answer afterwards proves nothing.

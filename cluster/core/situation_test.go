@@ -239,7 +239,6 @@ var peerPhrases = map[string]func(*situation){
 	"stopping":    func(s *situation) { s.p.adv.Flags |= Leaving },
 	"no witness":  func(s *situation) { s.p.adv.Flags |= WitnessesSilent },
 	"deaf":        func(s *situation) { s.p.adv.Flags |= ReceivesNothing },
-	"old release": func(s *situation) { s.p.adv.Flags = 0 },
 	"reaches":     func(s *situation) { s.p.adv.Reach, s.p.adv.Witnesses = uint8(s.n), 2 },
 	"dead after":  func(s *situation) { s.p.adv.Dead = uint16(s.n) },
 	"no advert":   func(s *situation) { s.p.advSeq = 0 },

@@ -132,7 +132,6 @@ func TestOnlyASwitchAnswers(t *testing.T) {
 		{"no machine found 3", true},
 		{"no machine found 3, machine found", false},
 		{"no machine found 3, VIP pings", false},
-		{"no machine found 3, lb2 old release", false},
 	})
 	expect(t, "lb2 verified, lb2 silent 400, suspect, lb2 answers", func(s *situation) any { return s.disproved() }, []rule{
 		{"after 1999", false},
@@ -152,7 +151,6 @@ func TestWhenToExamine(t *testing.T) {
 		{"after 819, lb2 answers", 0},
 		{"after 820, lb2 answers", 1},
 		{"after 820, lb2 answers, after 1", 0},
-		{"after 820, lb2 answers, lb2 old release", 0},
 		{"after 820, lb2 answers, turn, after 499, lb2 answers", 1},
 		{"machine found, after 4999, lb2 answers", 0},
 		{"lb2 verified, machine found, after 820, lb2 answers", 1},

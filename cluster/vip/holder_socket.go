@@ -29,7 +29,6 @@ type HolderFrame struct {
 	Lifetime time.Duration // in an answer: of the address; 0: the director doesn't hold it
 
 	// Readiness marks the question whether the director would take the address over, and its answer: see Sealed.
-	// Release 0.7 and earlier ones ignore these frames.
 	Readiness bool
 
 	proof  holderProof // zero if the other director is of a release that doesn't sign

@@ -32,7 +32,7 @@ lb3: warning: clients
 lb3: shop removed
 lb3: the replaced file is kept as f.replaced.7
 lb4: no setting has changed
-lb5: it didn't report its changes; releases before 0.7 don't report them, and keep no copy of the replaced file
+lb5: it didn't report its changes
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

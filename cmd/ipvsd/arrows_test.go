@@ -219,7 +219,7 @@ var arrows = map[string][]string{
 	"director/member": {
 		"checker", "cluster", "cluster/core", "cluster/gossip", "cluster/vip", "cluster/worker", "director/config", "director/event",
 		"director/internal/ability", "director/internal/caller", "director/internal/clients/movecheck", "director/internal/connsync/mirror",
-		"director/internal/connsync/relay", "director/internal/connsync/stream", "director/internal/kernel/conns",
+		"director/internal/connsync/records", "director/internal/connsync/relay", "director/internal/connsync/stream", "director/internal/kernel/conns",
 		"director/internal/kernel/owntable", "realserver/host/tc", "director/internal/peers", "director/internal/state",
 		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
 		"director/table", "realserver/host",
@@ -252,7 +252,7 @@ var arrows = map[string][]string{
 	"test/bench": {
 		"checker", "director/api", "director/ipvs", "director/status", "director/table", "test/lab",
 	},
-	"test/browser/director": {"cluster", "director/api", "director/event", "director/override", "director/status"},
+	"test/browser/director": {"cluster", "director/api", "director/event", "director/override", "director/status", "test/statustest"},
 	"test/demo": {
 		"cluster", "cmd/ipvsd/terminal", "deploy/routing", "director/api", "director/status", "director/table", "test/lab",
 	},

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
-	"github.com/ipvsd/ipvsd/director/config"
 )
 
 // TestRunAs: root's own files are closed for another user, only within f.
@@ -48,7 +47,7 @@ func TestDirectorRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	_, err := (&env{stderr: &out}).report(config.LoadFor(file, rightsOf("User=\nProtectHome=yes\nPrivateTmp=yes\n")))
+	_, err := (&env{stderr: &out}).report(rightsOf("User=\nProtectHome=yes\nPrivateTmp=yes\n").LoadText(file, []byte(text)))
 	if err == nil || !strings.Contains(out.String(), "ipvsd.service hides /root from the director") || strings.Contains(out.String(), "standby: ipvsd.service") {
 		t.Errorf("%v\n%s", err, &out)
 	}

@@ -256,12 +256,8 @@ func TestRequestedReals(t *testing.T) {
 	}
 }
 
-// TestBatchCommands: an earlier release, which would ignore --keep, gets no request.
 func TestBatchCommands(t *testing.T) {
-	earlier := api.Commands{Override: func(context.Context, override.Request) override.Response {
-		return override.Response{Error: "asked"}
-	}}
-	today := earlier
+	var today api.Commands
 	today.OverrideAll = func(_ context.Context, wish override.Action, b override.Batch) override.Response {
 		return override.Response{Notes: []string{fmt.Sprintln(wish, len(b.Requests), b.Keep)}}
 	}
@@ -274,9 +270,6 @@ func TestBatchCommands(t *testing.T) {
 		code     int
 		want     string
 	}{
-		{earlier, "drain a --keep 1", 1, "earlier release"},
-		{earlier, "disable a b", 1, "earlier release"},
-		{earlier, "enable a --wait", 1, "earlier release"},
 		{today, "disable a b --keep 2", 0, "disable 2 2"},
 		{today, "drain a --keep -1", 1, "--keep"},
 		{today, "enable a --timeout 1s", 1, "needs --wait"},

@@ -36,10 +36,6 @@ func newDaemonsCommand(e *env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return e.rehearseTakeOver(cmd.Context(), readConfig(args[1]), args[0] == "running")
 		},
-	}, &cobra.Command{
-		Use:  "mark-stale",
-		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return instance.MarkStalePIDFiles() },
 	})
 	return c
 }

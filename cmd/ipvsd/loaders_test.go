@@ -11,7 +11,7 @@ import (
 )
 
 // loaders matches all that reads a file that a user may name, or opens the files that a configuration names.
-var loaders = regexp.MustCompile(`^(config\.(Load|LoadFor|Reload|ParseFile|ParseText)|.*\.LoadText|ldirectord\.Loader|shadow\.LoadLdirectord|host\.ReadFile)$`)
+var loaders = regexp.MustCompile(`^(config\.(Load|Reload|ParseFile|ParseText)|.*\.LoadText|ldirectord\.Loader|shadow\.LoadLdirectord|host\.ReadFile)$`)
 
 // mayLoad are the functions that may use one of loaders, each with the reason. A command uses readConfig and configFile.load.
 var mayLoad = map[string]string{

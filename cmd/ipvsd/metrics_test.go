@@ -70,7 +70,7 @@ func fullStatus() status.Status {
 		Groups:  []cluster.GroupStatus{{Name: "web", State: "active"}},
 		Sync:    cluster.Sync{Enabled: true, Running: true, Known: &cluster.SyncShare{Share: 0.5}},
 	}
-	st.Complete(statustest.Now)
+	statustest.Complete(&st, statustest.Now)
 	return st
 }
 

@@ -139,7 +139,7 @@ func (now *machineNow) askDirector(ctx context.Context, socket string) error {
 		return err
 	}
 	now.status = &st
-	if err := client.Post(ctx, "/v1/facts", struct{}{}, &now.facts); err != nil { // releases before 0.4 have only the status
+	if err := client.Post(ctx, "/v1/facts", struct{}{}, &now.facts); err != nil { // its loop may be stuck
 		now.warning = fmt.Sprintf("the running director didn't send its internal state, so the weights are estimated from its status, "+
 			"no changed check was tried, and \"ipvsd apply\" may refuse the configuration: %v", err)
 	}

@@ -27,7 +27,7 @@ type planCheck struct {
 
 // rehearse adds the changed checks to a plan, and what the director would say about the file.
 func (e *env) rehearse(ctx context.Context, runner *rights.Runner, p *plan, facts []byte, kernel table.Kernel) error {
-	r, err := director.NewRehearsalWith(p.cfg, facts, p.holds)
+	r, err := director.NewRehearsal(p.cfg, facts, p.holds)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 func TestWithdrawExitStatus(t *testing.T) {
 	socket := controlSocket(t, api.Commands{
 		// Without Failover, there is no cluster and so no withdraw.
-		Failover: func(context.Context, string, string) (status.FailoverResult, error) {
+		Move: func(context.Context, api.FailoverRequest) (status.FailoverResult, error) {
 			return status.FailoverResult{}, nil
 		},
 		Withdraw: func(_ context.Context, q override.DirectorRequest) override.DirectorResponse {

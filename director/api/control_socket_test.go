@@ -57,8 +57,8 @@ func TestControlVerb(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Handle(Commands{Failover: func(_ context.Context, group, to string) (status.FailoverResult, error) {
-		return status.FailoverResult{OK: true, Reason: group + " moved to " + to}, nil
+	s.Handle(Commands{Move: func(_ context.Context, q FailoverRequest) (status.FailoverResult, error) {
+		return status.FailoverResult{OK: true, Reason: q.Group + " moved to " + q.To}, nil
 	}})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)

@@ -13,17 +13,12 @@ import (
 
 // A lossless failover must never reach a handler that ignores the field.
 func TestLosslessFailover(t *testing.T) {
-	failover := func(context.Context, string, string) (status.FailoverResult, error) {
-		return status.FailoverResult{Reason: "moved"}, nil
-	}
 	move := func(_ context.Context, q FailoverRequest) (status.FailoverResult, error) {
 		return status.FailoverResult{Reason: fmt.Sprint("lossless is ", q.Lossless)}, nil
 	}
 	for want, register := range map[string]func(*http.ServeMux){
-		"lossless is true": Commands{Failover: failover, Move: move}.Register,
-		"can't check":      Commands{Failover: failover}.Register,
+		"lossless is true": Commands{Move: move}.Register,
 		"not in a cluster": Commands{}.Register,
-		"earlier release":  func(mux *http.ServeMux) { mux.Handle("POST /v1/failover", handleJSON(move)) },
 	} {
 		socket := t.TempDir() + "/ipvsd.sock"
 		listener, err := net.Listen("unix", socket)

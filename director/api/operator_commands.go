@@ -47,8 +47,7 @@ type Commands struct {
 
 	// Without a cluster, these are nil.
 	ApplyAll func(context.Context, rollout.Request) (reload.Result, error)
-	Failover func(ctx context.Context, group, to string) (status.FailoverResult, error)
-	Move     func(context.Context, FailoverRequest) (status.FailoverResult, error) // if it is set, it replaces Failover
+	Move     func(context.Context, FailoverRequest) (status.FailoverResult, error)
 	Unpin    func(context.Context) error
 	Rotate   func(ctx context.Context, anew bool) (gossip.Rotation, error)
 	Withdraw func(context.Context, override.DirectorRequest) override.DirectorResponse
@@ -69,7 +68,7 @@ type FailoverRequest struct {
 	Lossless bool `json:"lossless,omitempty"` // move only if no connection breaks; send it with Client.Failover
 }
 
-// losslessPath is a path of its own, because earlier releases ignore unknown fields and would move.
+// losslessPath is /v1/failover with Lossless.
 const losslessPath = "/v1/failover/lossless"
 
 // RotateRequest is the request of `ipvsd cluster rotate`.
@@ -83,23 +82,17 @@ func (c Commands) Register(mux *http.ServeMux) {
 	mux.Handle("POST /v1/confirm", handleReload(c.Confirm))
 	mux.Handle("POST /v1/rollback", handleReload(c.Rollback))
 	mux.HandleFunc("POST /v1/probe", c.serveProbe)
-	if c.Facts != nil {
-		mux.Handle("POST /v1/facts", handleJSON(func(ctx context.Context, _ struct{}) ([]byte, error) {
-			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
-			defer cancel()
-			return c.Facts(ctx)
-		}))
-	}
-	if c.Doctor != nil {
-		mux.Handle("POST /v1/doctor", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
-			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
-			defer cancel()
-			return struct{}{}, c.Doctor(ctx)
-		}))
-	}
-	if c.FindClient != nil {
-		mux.HandleFunc("POST /v1/client", c.serveFindClient)
-	}
+	mux.Handle("POST /v1/facts", handleJSON(func(ctx context.Context, _ struct{}) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+		defer cancel()
+		return c.Facts(ctx)
+	}))
+	mux.Handle("POST /v1/doctor", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
+		ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+		defer cancel()
+		return struct{}{}, c.Doctor(ctx)
+	}))
+	mux.HandleFunc("POST /v1/client", c.serveFindClient)
 	for _, action := range []override.Action{override.Drain, override.Disable, override.Enable} {
 		mux.Handle("POST /v1/"+string(action), handleJSON(func(ctx context.Context, q override.Request) (override.Response, error) {
 			if err := checkBatch(action, override.Batch{Requests: []override.Request{q}}); err != nil {
@@ -118,17 +111,13 @@ func (c Commands) Register(mux *http.ServeMux) {
 			defer cancel()
 			return c.OverrideAll(ctx, action, b), nil
 		}
-		if c.OverrideAll != nil { // a path of its own, because earlier releases ignore unknown fields
-			mux.Handle("POST /v1/"+string(action)+"/batch", handleLarge(maxBatch, batch))
-		}
+		mux.Handle("POST /v1/"+string(action)+"/batch", handleLarge(maxBatch, batch))
 	}
-	if c.Serving != nil {
-		mux.Handle("POST /v1/serving", handleLarge(maxBatch, func(ctx context.Context, b override.Batch) (override.Serving, error) {
-			ctx, cancel := context.WithTimeout(ctx, overrideTimeout)
-			defer cancel()
-			return c.Serving(ctx, b), checkBatch(override.Enable, b)
-		}))
-	}
+	mux.Handle("POST /v1/serving", handleLarge(maxBatch, func(ctx context.Context, b override.Batch) (override.Serving, error) {
+		ctx, cancel := context.WithTimeout(ctx, overrideTimeout)
+		defer cancel()
+		return c.Serving(ctx, b), checkBatch(override.Enable, b)
+	}))
 	for _, action := range []override.Action{override.AddReal, override.SetReal, override.RemoveReal} {
 		mux.Handle("POST /v1/real/"+string(action), handleJSON(func(ctx context.Context, q override.RealRequest) (override.Response, error) {
 			q.Action = action
@@ -137,7 +126,7 @@ func (c Commands) Register(mux *http.ServeMux) {
 			return c.ChangeReal(ctx, q, uidOf(ctx)), nil
 		}))
 	}
-	if c.Failover == nil {
+	if c.Move == nil {
 		alone := handleLarge(maxFile, func(context.Context, json.RawMessage) (any, error) {
 			return nil, errors.New("this director is not in a cluster: its configuration has no [cluster]")
 		})
@@ -148,16 +137,14 @@ func (c Commands) Register(mux *http.ServeMux) {
 		return
 	}
 	mux.HandleFunc("POST /v1/apply/all", c.serveApplyAll)
-	mux.Handle("POST /v1/failover", handleSlow(moveTimeout, c.failover))
+	mux.Handle("POST /v1/failover", handleSlow(moveTimeout, c.Move))
 	mux.Handle("POST "+losslessPath, handleSlow(moveTimeout, func(ctx context.Context, q FailoverRequest) (status.FailoverResult, error) {
 		q.Lossless = true
-		return c.failover(ctx, q)
+		return c.Move(ctx, q)
 	}))
-	if c.Unpin != nil {
-		mux.Handle("POST /v1/failover/unpin", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
-			return struct{}{}, c.Unpin(ctx)
-		}))
-	}
+	mux.Handle("POST /v1/failover/unpin", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
+		return struct{}{}, c.Unpin(ctx)
+	}))
 	mux.Handle("POST /v1/cluster/rotate", handleJSON(func(ctx context.Context, q RotateRequest) (gossip.Rotation, error) {
 		return c.Rotate(ctx, q.Anew)
 	}))
@@ -171,16 +158,6 @@ func (c Commands) Register(mux *http.ServeMux) {
 		}
 		mux.Handle("POST /v1/"+string(action), handleSlow(moveTimeout, do))
 	}
-}
-
-func (c Commands) failover(ctx context.Context, q FailoverRequest) (status.FailoverResult, error) {
-	switch {
-	case c.Move != nil:
-		return c.Move(ctx, q)
-	case q.Lossless:
-		return status.FailoverResult{}, errors.New("this director can't check whether connections would break")
-	}
-	return c.Failover(ctx, q.Group, q.To)
 }
 
 func checkBatch(action override.Action, b override.Batch) error {

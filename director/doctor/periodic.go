@@ -165,7 +165,7 @@ func (r *PeriodicCheck) round(ctx context.Context, wire bool) {
 	}
 	result := &status.Doctor{Findings: Count(findings), Checked: time.Now()}
 	if list := outages(findings, r.tracking.Lately()); len(list) > 0 {
-		result.Error, result.Cure, result.Outages = list[0].Reason, list[0].Cure, &list
+		result.Error, result.Cure, result.Outages = list[0].Reason, list[0].Cure, list
 	}
 	r.status.Store(result)
 }

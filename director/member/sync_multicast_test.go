@@ -15,7 +15,6 @@ func TestWhenMulticastIsNeeded(t *testing.T) {
 	const address = "192.0.2.2:7946"
 	absent := cluster.Member{Address: address, State: "absent"}
 	current := cluster.Member{Name: "b", Address: address, State: "alive", Streams: true}
-	earlier := cluster.Member{Name: "b", Address: address, State: "alive", Published: []byte{1}}
 	var u multicast
 	u.init(cfg)
 	for _, tt := range []struct {
@@ -29,11 +28,9 @@ func TestWhenMulticastIsNeeded(t *testing.T) {
 		{"the file asks for it", []cluster.Member{current}, true, true},
 		{"it had the stream", []cluster.Member{absent}, false, false},
 		{"a third one is new", []cluster.Member{current, {Address: "192.0.2.3:7946", State: "absent"}}, false, true},
-		{"it was downgraded", []cluster.Member{earlier}, false, true},
-		{"and is away", []cluster.Member{absent}, false, true},
 	} {
 		cfg.Cluster.Sync.Multicast = tt.asked
-		u.follow(cfg, append(tt.others, cluster.Member{Self: true}), false)
+		u.follow(cfg, append(tt.others, cluster.Member{Self: true}))
 		if got := len(u.wanted()) > 0; got != tt.want {
 			t.Errorf("%s: multicast %t", tt.name, got)
 		}

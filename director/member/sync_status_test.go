@@ -44,7 +44,6 @@ func TestSyncStatus(t *testing.T) {
 			"failing with an error", func() { view.Problem = "no lo"; m.sync.multicast.setProblem("no eth0") },
 			"lb1 failing, share 0, error of multicast",
 		},
-		{"an earlier release", func() { view.Peers[0].Streams = false }, "lb1 unknown"},
 		{"this one is active", func() { s.Members[0].Active, s.Members[1].Active = []string{"web"}, nil }, "lb2 receiving"},
 		{"none is active", func() { s.Members[1].Active = nil }, ""},
 		{"the active one is dead", func() { s.Members[1].State = "dead" }, ""},
@@ -58,7 +57,7 @@ func TestSyncStatus(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, cfg = syncingMember()
-			view = stream.View{Peers: []stream.Peer{{Name: "lb2", Streams: true, Active: true}}}
+			view = stream.View{Peers: []stream.Peer{{Name: "lb2", Active: true}}}
 			s = cluster.Status{Members: []cluster.Member{
 				{Name: "lb1", State: "alive", Self: true},
 				{Name: "lb2", State: "alive", Active: []string{"web"}},
@@ -108,7 +107,6 @@ func TestPreemptFollowsVerdict(t *testing.T) {
 		{stream.Complete, stream.Failing, false, true},
 		{stream.Unneeded, stream.Receiving, false, true},
 		{stream.Failing, stream.Receiving, false, false},
-		{stream.Receiving, stream.Unknown, false, false},
 	} {
 		m, _ := syncingMember()
 		var log strings.Builder

@@ -76,7 +76,7 @@ func TestChangeReal(t *testing.T) {
 			if step.weight != none {
 				q.Weight = &step.weight
 			}
-			if _, err := one.ChangeReal(q, "lb1"); err != nil {
+			if _, err := one.ChangeReals(q, "lb1"); err != nil {
 				if !strings.Contains(err.Error(), step.want) {
 					t.Errorf("%s: %v, want %s", what, err, step.want)
 				}
@@ -97,10 +97,10 @@ func TestChangeReal(t *testing.T) {
 			}
 		}
 	}
-	if _, err := one.ChangeReal(RealRequest{Action: AddReal, Virtual: "web", Real: "10.0.0.9"}, "lb1"); err != ErrMayNotAdd {
+	if _, err := one.ChangeReals(RealRequest{Action: AddReal, Virtual: "web", Real: "10.0.0.9"}, "lb1"); err != ErrMayNotAdd {
 		t.Errorf("a member of the group: %v", err)
 	}
-	if _, err := one.ChangeReal(RealRequest{Action: AddReal, Virtual: "web", Real: "10.0.0.2", MayAdd: true}, "lb1"); err != nil {
+	if _, err := one.ChangeReals(RealRequest{Action: AddReal, Virtual: "web", Real: "10.0.0.2", MayAdd: true}, "lb1"); err != nil {
 		t.Fatal(err)
 	}
 	one.Trial.Store(&status.Trial{})

@@ -139,15 +139,6 @@ func FindKeys(cfg *config.Config, real, virtual string) (keys []Key, pairs []tab
 	return keys, pairs, nil
 }
 
-// FindReals is like FindKeys, for a request that needs a single override.
-func FindReals(cfg *config.Config, real, virtual string) (Key, []table.Pair, error) {
-	keys, pairs, err := FindKeys(cfg, real, virtual)
-	if len(keys) != 1 {
-		return Key{}, nil, cmp.Or(err, fmt.Errorf("%s needs several overrides; use FindKeys", real))
-	}
-	return keys[0], pairs, nil
-}
-
 // keysFor returns the keys, for all virtual services, that an address or a name in the file stands for.
 func keysFor(names config.RealNames, text string) []Key {
 	if addr, allPorts, ok := config.ParseReal(text); ok {

@@ -24,22 +24,21 @@ func (r *Replicator) snapshot() *snapshot {
 		set:        set,
 		digest:     sync.OnceValue(set.Digest),
 		endsDigest: sync.OnceValue(set.endsDigest),
-		ordered:    sync.OnceValue(func() []Override { return set.newsFor(Set{}, true) }),
+		ordered:    sync.OnceValue(func() []Override { return set.newsFor(Set{}) }),
 	}
 	r.cached.Store(s)
 	return s
 }
 
 // newsFor returns the records that known lacks, in the order for sending: the newest first, each drain before its results,
-// and what has ended last. withEnds says whether Ended alone makes a record new.
-func (b Set) newsFor(known Set, withEnds bool) []Override {
+// and what has ended last.
+func (b Set) newsFor(known Set) []Override {
 	var news []Override
 	rank := map[Version]int{} // one for all overrides of a version, so that no result comes before its drain
 	for _, m := range b.records {
 		if m.Wish != "" && !m.Ended {
 			rank[m.Version] = -1
 		}
-		m.Ended = m.Ended && withEnds
 		if known.lacks(m) {
 			news = append(news, m)
 		}

@@ -133,9 +133,6 @@ func TestDecide(t *testing.T) {
 			if !strings.Contains(why, tt.why) || tt.why == "" && why != "" {
 				t.Errorf("why %q, want %q", why, tt.why)
 			}
-			if d.Notable() != (why != "") {
-				t.Errorf("notable: %v", d.Notable())
-			}
 		})
 	}
 }

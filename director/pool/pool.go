@@ -21,7 +21,6 @@ package pool
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -119,10 +118,4 @@ type Assignment struct {
 	Serving uint32 // with the scheduler mh: the weight while it serves, also if it doesn't now
 
 	Until time.Time // latest end of slow start, damping or fail-open, if nothing changes; zero: none
-}
-
-// Notable reports whether the decision has more information than the verdicts
-// and the configuration.
-func (d Decision) Notable() bool {
-	return d.FailOpen != "" || slices.ContainsFunc(d.Assignments, func(s Assignment) bool { return s.Why != "" })
 }

@@ -12,16 +12,11 @@ import (
 
 // Farm says what a file does to clients.
 type Farm interface {
-	// Rehearse runs the checks that cfg changes, and returns why it would take a virtual service down.
-	Rehearse(ctx context.Context, cfg *config.Config) (tried bool, _ error)
-	// Troubles has each virtual service and address whose state is known, with why its clients aren't served, or "".
-	Troubles() map[string]string
-}
-
-// judge is a Farm that can say more than Rehearse, like director.Director.
-type judge interface {
+	// Judge runs the checks that a file changes, and says what it would stop.
 	Judge(context.Context, *config.Config, gate.Question) (gate.Verdict, error)
 	NotifyRollback(reason string)
+	// Troubles has each virtual service and address whose state is known, with why its clients aren't served, or "".
+	Troubles() map[string]string
 }
 
 // Timeout is how long a reload may take, such as one that waits for DNS or checks. It is less than TimeoutStartSec of the unit.
@@ -34,12 +29,11 @@ func (r *Reloader) judge(ctx context.Context, cfg *config.Config, q gate.Questio
 	defer cancel()
 	defer context.AfterFunc(r.stop, cancel)()
 	onDisk := r.watch.content()
-	if farm, ok := r.o.Farm.(judge); ok {
-		q.Running = r.running
-		v, err = farm.Judge(ctx, cfg, q)
-	} else if v.Changes = config.Diff(r.running, cfg); r.o.Farm != nil && !q.Force {
-		v.Tried, err = r.o.Farm.Rehearse(ctx, cfg)
+	if r.o.Farm == nil {
+		return gate.Verdict{Changes: config.Diff(r.running, cfg)}, nil
 	}
+	q.Running = r.running
+	v, err = r.o.Farm.Judge(ctx, cfg, q)
 	if err = cmp.Or(err, v.Err()); err != nil {
 		return v, err
 	}

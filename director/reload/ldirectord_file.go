@@ -39,7 +39,7 @@ func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
 	if r.running.Director.AutoReload {
 		r.reload(ctx, "the file changed")
 	}
-	if program := r.running.Ldirectord.Callback; program != "" && !r.o.NoCallback {
+	if program := r.running.Ldirectord.Callback; program != "" {
 		select {
 		case c.next <- program:
 		default: // the one that waits will see the new file

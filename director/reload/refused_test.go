@@ -50,9 +50,8 @@ func (s *site) Reload(_ context.Context, cfg *config.Config, _ string) {
 func (s *site) RejectReload(_ context.Context, err error, _ string) {
 	s.with(func() { s.problem = err.Error() })
 }
-func (s *site) SetTrial(*status.Trial)                                 {}
-func (s *site) NotifyRollback(string)                                  { s.with(func() { s.notices++ }) }
-func (s *site) Rehearse(context.Context, *config.Config) (bool, error) { panic("it has Judge") }
+func (s *site) SetTrial(*status.Trial) {}
+func (s *site) NotifyRollback(string)  { s.with(func() { s.notices++ }) }
 
 func (s *site) Troubles() map[string]string {
 	s.mu.Lock()

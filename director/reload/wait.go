@@ -32,9 +32,9 @@ type wait struct {
 
 // await has the goroutine of Run load the file when it would serve, unless a file was changed or read meanwhile.
 func (r *Reloader) await(ctx context.Context, w wait) {
-	farm, ok := r.o.Farm.(judge)
+	farm := r.o.Farm
 	cfg, _, err := config.LoadText(r.o.File, w.text, r.running)
-	if !ok || err != nil {
+	if farm == nil || err != nil {
 		return
 	}
 	onDisk, running := r.watch.content(), r.running
@@ -59,7 +59,7 @@ func (r *Reloader) await(ctx context.Context, w wait) {
 }
 
 // untilGood reports whether cfg has become good in time.
-func (w wait) untilGood(ctx context.Context, farm judge, cfg, running *config.Config, troubles func() map[string]string) bool {
+func (w wait) untilGood(ctx context.Context, farm Farm, cfg, running *config.Config, troubles func() map[string]string) bool {
 	if w.ends != nil {
 		ctx, cancel := context.WithDeadline(ctx, w.until)
 		defer cancel()

@@ -54,8 +54,8 @@ type stepReply struct {
 	Done  bool   `json:"done,omitempty"`
 	Error string `json:"error,omitempty"`
 
-	Unfit  []core.GroupID `json:"unfit,omitempty"`  // see reload.Result; 0.4 sends none
-	Report int            `json:"report,omitempty"` // size of the compressed report; releases before 0.7 have none
+	Unfit  []core.GroupID `json:"unfit,omitempty"`  // see reload.Result
+	Report int            `json:"report,omitempty"` // size of the compressed report
 
 	sum []byte // the step's checksum, which the sender adds
 }

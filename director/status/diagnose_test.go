@@ -47,9 +47,6 @@ func TestDiagnose(t *testing.T) {
 			"director_lost|dead|lb3|director lb3 is dead|" + kindOf("director_lost").Cure,
 			"cluster|key|a:1|cluster: another key|",
 		}},
-		{"cluster of an earlier release", func(s *Status) {
-			s.Cluster.Problems = []string{"another key"}
-		}, []string{"cluster|||cluster: another key|"}},
 		{"sync", func(s *Status) {
 			s.Cluster.Sync = cluster.Sync{Error: "no eth0", ErrorKind: "multicast"}
 		}, []string{"sync_fails|multicast||connection sync: no eth0|" + kindOf("sync_fails").Cure}},
@@ -58,11 +55,8 @@ func TestDiagnose(t *testing.T) {
 		}, []string{"director_degraded|file,ping|lb1|director lb1: both fail|" + kindOf("director_degraded").Cure}},
 		{"doctor", func(s *Status) {
 			outages := []Outage{{"firewall", "web", "web: closed", "open\nit"}, {"ftp", "files", "files: no helper", "load it"}}
-			s.Doctor = &Doctor{Findings: 3, Error: "web: closed", Outages: &outages}
+			s.Doctor = &Doctor{Findings: 3, Error: "web: closed", Outages: outages}
 		}, []string{"doctor|firewall|web|doctor: web: closed|open; it", "doctor|ftp|files|doctor: files: no helper|load it"}},
-		{"doctor of an earlier release", func(s *Status) {
-			s.Doctor = &Doctor{Findings: 1, Error: "web: closed", Cure: "open it"}
-		}, []string{"doctor|||doctor: web: closed|open it"}},
 		{"the fallback serves although real servers are up", func(s *Status) {
 			s.Virtuals = []Virtual{{Name: "web", Up: true, Fallback: true, Reason: "all have weight 0"}}
 		}, []string{"on_fallback|||web: the fallback has the traffic: all have weight 0|"}},
@@ -71,6 +65,7 @@ func TestDiagnose(t *testing.T) {
 			s.Virtuals = []Virtual{{Name: "web", Up: true, Serving: true, Reals: reals}}
 		}, []string{`real_down|||web: b is down|"ipvsd probe web" shows details of the check`}},
 		{"a standby refuses no clients", func(s *Status) {
+			s.Kernel.ErrorKind = "snat"
 			s.Active, s.Kernel.Error, s.Virtuals = false, "snat: no module", []Virtual{{Name: "web"}}
 		}, []string{
 			`kernel_differs|snat||kernel: snat: no module|run "ipvsd doctor"`,
@@ -79,7 +74,7 @@ func TestDiagnose(t *testing.T) {
 	} {
 		s := Status{Active: true, Cluster: &cluster.Status{Name: "lb1"}}
 		c.change(&s)
-		s.Complete(time.Now())
+		s.Diagnose(time.Now())
 		var got []string
 		for _, p := range slices.Concat(s.Problems, s.Notices) {
 			got = append(got, fmt.Sprintf("%s|%s|%s|%s|%s", p.Code, p.Kind, p.About, p.Text, p.Cure))
@@ -99,10 +94,8 @@ func TestAddProblems(t *testing.T) {
 	}{
 		{"clients fail", Problem{Code: "clients_fail", Virtual: "web", Reals: &[]string{real}}, true, true},
 		{"clients fail before IPVS", Problem{Code: "clients_fail", Virtual: "web", Reason: real, Reals: &[]string{}}, true, false},
-		{"clients fail on 0.4", Problem{Code: "clients_fail", Virtual: "web", Reason: "refused by web1 (" + real + ")"}, true, true},
 		{"no holder", Problem{Code: "address_missing", About: "192.0.2.1/32", Kind: unheld}, false, false},
 		{"no interface", Problem{Code: "address_missing", About: "192.0.2.1/32"}, true, false},
-		{"no holder on 0.4", Problem{Code: "address_missing", Reason: "no director holds it: started"}, false, false},
 	} {
 		s := Status{Virtuals: []Virtual{{Name: "web", Reals: []Real{{Address: real}}}}}
 		s.AddProblems("lb2", []Problem{c.problem}, 0)

@@ -9,7 +9,7 @@ import (
 
 func TestFullTrackingComesFirst(t *testing.T) {
 	closedPort := &cluster.Status{Details: []cluster.Problem{{Kind: "tcp", Text: "open port 7946"}}}
-	full := Status{Cluster: closedPort, Doctor: &Doctor{Error: "full", Outages: &[]Outage{{Check: "conntrack-full"}}}}
+	full := Status{Cluster: closedPort, Doctor: &Doctor{Error: "full", Outages: []Outage{{Check: "conntrack-full"}}}}
 	full.Diagnose(time.Now())
 	other := Status{Cluster: closedPort}
 	other.Diagnose(time.Now())

@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -23,16 +22,12 @@ const (
 )
 
 // buildScript builds the image twice, and lets skopeo choose each architecture from the archive.
-// It also builds the image of release 0.5, whose commit is $2, in a copy of that source tree.
 const buildScript = `
 make image IMAGE_FILE="$1/first.tar"
 (umask 077; TZ=Asia/Tokyo make image IMAGE_FILE="$1/second.tar")
 for arch in amd64 arm64; do
 	skopeo --insecure-policy --override-arch $arch copy "oci-archive:$1/first.tar" "oci:$1/layout:$arch"
 done
-mkdir "$1/0.5"
-git archive "$2" | tar -xC "$1/0.5"
-make -C "$1/0.5" image VERSION=0.5.0 PACKAGE_ARCHS=amd64 IMAGE_FILE="$1/0.5.tar"
 `
 
 func TestMain(m *testing.M) {
@@ -40,7 +35,7 @@ func TestMain(m *testing.M) {
 		Prepare:  buildImages,
 		Separate: true,
 		Mem:      map[string]string{"TestFlood": "256M"},
-		Long:     []string{"TestDockerUpgrade", "TestDockerSingleDirector"},
+		Long:     []string{"TestDockerSingleDirector"},
 	}.Main(m)
 }
 
@@ -49,7 +44,7 @@ func buildImages(dir string) error {
 	if os.Getenv(folderVar) != "" {
 		return nil
 	}
-	cmd := exec.Command("bash", "-euc", buildScript, "bash", dir, builds.Commit("0.5"))
+	cmd := exec.Command("bash", "-euc", buildScript, "bash", dir)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the image: %v\n%s", err, out)

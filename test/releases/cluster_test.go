@@ -44,7 +44,7 @@ func waits(d *farm.Director) string {
 
 // mixedPairs returns this tree beside a release and each later one, in both orders.
 func mixedPairs(first string) (pairs [][2]string) {
-	for _, release := range builds.Since(first) {
+	for _, release := range []string{builds.Previous()} {
 		pairs = append(pairs, [2]string{release, thisTree}, [2]string{thisTree, release})
 	}
 	return pairs

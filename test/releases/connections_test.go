@@ -14,7 +14,7 @@ import (
 
 // TestRollingUpgradeKeepsConnections starts from the last release that has only multicast, and from those with the stream.
 func TestRollingUpgradeKeepsConnections(t *testing.T) {
-	for _, release := range builds.Since("0.3") {
+	for _, release := range []string{builds.Previous()} {
 		t.Run(release, func(t *testing.T) { rollingUpgrade(t, release) })
 	}
 }

@@ -35,10 +35,9 @@ func TestMain(m *testing.M) {
 // build takes the binaries out of their packages.
 func build(dir string) error {
 	versions := map[string]string{thisTree: builds.Newer}
-	for _, commit := range builds.Since("0.1") {
+	for _, commit := range []string{builds.Previous()} {
 		versions[commit] = builds.Released + commit
 	}
-	fmt.Printf("%d of %d releases run here; make test-all-releases runs all\n", len(versions)-1, len(builds.Versions("0.1")))
 	for name, version := range versions {
 		if err := builds.Packages(dir, version); err != nil {
 			return err

@@ -81,7 +81,7 @@ func (h *host) once(tt try, at netip.Addr, timeout time.Duration) (checker.Resul
 		panic(fmt.Sprintf("%s: %v", tt.name, problems)) // a mistake of the test
 	}
 	var b bytes.Buffer
-	r := checker.Once(context.Background(), spec, &b)
+	r := checker.Once(context.Background(), spec, nil, &b)
 	if strings.Contains(b.String()+r.Reason+r.Sample, password) {
 		h.t.Errorf("%s: the password is in the transcript:\n%s", tt.name, b.String())
 	}

@@ -3,6 +3,7 @@ package statustest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -201,7 +202,7 @@ func States() map[string]struct {
 		out[name] = c
 	}
 	for name, s := range out {
-		s.Status.Complete(Now)
+		Complete(&s.Status, Now)
 		out[name] = s
 	}
 	return out
@@ -217,7 +218,7 @@ func ClientsFail() *status.Status {
 		Reason: "their connections to 192.168.0.105:80 go to 192.168.0.102:80 by dr, but the handshake doesn't complete",
 		Cure:   `most likely the real server lacks the VIP 192.168.0.105, or doesn't listen on it: run "ipvsd realserver status" there`,
 	}
-	st.Complete(Now)
+	Complete(&st, Now)
 	return &st
 }
 
@@ -313,4 +314,27 @@ func clusterStates() map[string]clusterState {
 		"cluster-groups":    {groups, 2},
 		"cluster-long":      {long, 0},
 	}
+}
+
+// Complete sets the fields of a hand-written status that a director derives from the others.
+func Complete(s *status.Status, now time.Time) {
+	if s.Problems != nil {
+		return
+	}
+	for i := range s.Virtuals {
+		v := &s.Virtuals[i]
+		v.Serving = slices.ContainsFunc(v.Reals, func(r status.Real) bool { return r.Weight > 0 && (r.State != status.StateDown || r.Passing) })
+		if s.Kernel.ReadError != "" {
+			v.Serving = v.Up
+		}
+	}
+	if c := s.Cluster; c != nil && c.Details == nil {
+		for _, text := range c.Problems {
+			c.Details = append(c.Details, cluster.Problem{Text: text})
+		}
+	}
+	if d := s.Doctor; d != nil && d.Error != "" && d.Outages == nil {
+		d.Outages = []status.Outage{{Reason: d.Error, Cure: d.Cure}}
+	}
+	s.Diagnose(now)
 }

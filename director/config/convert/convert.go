@@ -116,10 +116,6 @@ const (
 	NeedsRoot = "ipvsd runs this program as the user ipvsd, not as root; if it needs root, see \"Programs that need root\" in docs/notices.md"
 	// TooManyGroups is about addresses that have another priority than the others.
 	TooManyGroups = "there are too many priorities; these addresses have the one of [cluster]"
-	// NoRoleMail was about mail after a change of role.
-	//
-	// Deprecated: [email] has role_changes.
-	NoRoleMail = "ipvsd sends mail about virtual services and real servers only; for a change of role use the Prometheus alert IpvsdFailover"
 )
 
 // maxLines is how many lines, or ranges of lines, a note lists.

@@ -182,7 +182,7 @@ func runCheck(ctx, wanted context.Context, spec checker.Spec, path checker.PathC
 		ctx = wanted
 	}
 	began := time.Now()
-	r := checker.OnceVia(ctx, spec, path, io.Discard)
+	r := checker.Once(ctx, spec, path, io.Discard)
 	switch took := time.Since(began); {
 	case r.OK || ctx.Err() == nil:
 		return r

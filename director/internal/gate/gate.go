@@ -28,7 +28,6 @@ type Now struct {
 	Hashed       table.State  // see table.RecordWeights
 	Fingerprints Fingerprints // of the running checks
 
-	// Release 0.4 sends none of these.
 	Busy      map[table.ServiceKey]string // the virtual services that had clients lately, with their names
 	Addresses Addresses
 }

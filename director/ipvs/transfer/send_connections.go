@@ -3,32 +3,14 @@ package transfer
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
-	"net/netip"
 	"os"
 
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/internal/connsync/relay"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Filter selects connections and finds their services.
-type Filter struct{ selection records.Filter }
-
-// NewFilter returns a filter for the connections to vips. It also selects all
-// connections of services with a firewall mark, because these have no address.
-func NewFilter(services []Service, vips []netip.Addr) *Filter {
-	var list []records.Service
-	for _, s := range services {
-		list = append(list, records.Service(s))
-	}
-	return &Filter{*records.NewFilter(list, vips)}
-}
-
-// Linux implements System. Send and SendTable may run beside the other methods, which only the goroutine of Run may use.
+// Linux implements System. Send may run beside the other methods, which only the goroutine of Run may use.
 type Linux struct {
 	Kernel table.Kernel // has the timeout of TCP connections
 
@@ -36,7 +18,7 @@ type Linux struct {
 	// if they have no address now. It may be nil.
 	Interfaces func() []string
 
-	// Publish carries records in the kernel's format to the other directors. nil: multicast does.
+	// Publish carries records in the kernel's format to the other directors.
 	Publish func(records []byte)
 
 	// blocking is whether the last call of BlockResets had addresses. Only then may the next one delete a qdisc, because
@@ -48,14 +30,9 @@ type Linux struct {
 }
 
 // Send sends the selected connections to the other directors.
-func (l *Linux) Send(ctx context.Context, d syncd.Daemon, pick *Filter) (n int, err error) {
-	publish, done, err := l.open(d)
-	if err != nil {
-		return 0, err
-	}
-	defer done()
+func (l *Linux) Send(ctx context.Context, pick *records.Filter) (n int, err error) {
 	list := conns.List
-	if pick.selection.HalfOpen {
+	if pick.HalfOpen {
 		list = conns.ListOrigins
 	}
 	for e, err := range list(ctx) {
@@ -64,32 +41,10 @@ func (l *Linux) Send(ctx context.Context, d syncd.Daemon, pick *Filter) (n int, 
 		} else if err != nil {
 			return n, err
 		}
-		if record := pick.selection.Append(nil, e); record != nil {
-			publish(record) // at once, or it might overtake the kernel's report of the next state
+		if record := pick.Append(nil, e); record != nil {
+			l.Publish(record) // at once, or it might overtake the kernel's report of the next state
 			n++
 		}
 	}
 	return n, nil
-}
-
-// open returns the way to the other directors.
-func (l *Linux) open(d syncd.Daemon) (publish func(records []byte), done func(), err error) {
-	if l.Publish != nil {
-		return l.Publish, func() {}, nil
-	}
-	link, err := net.InterfaceByName(d.Interface)
-	if err != nil {
-		return nil, nil, fmt.Errorf("send connections on %s: %v", d.Interface, err)
-	}
-	if link.Flags&net.FlagRunning == 0 { // the kernel would accept the packets and drop them
-		return nil, nil, fmt.Errorf("send connections on %s: it has no carrier", d.Interface)
-	}
-	m, err := relay.OpenMulticast(link.Index, d.SyncID)
-	return m.Send, m.Close, err
-}
-
-// SendTable passes all connections and templates for the addresses vips to send. others are the remaining virtual
-// addresses. The caller must also pass on what the kernel reports meanwhile.
-func (l *Linux) SendTable(ctx context.Context, vips, others []netip.Addr, send func(records []byte) error) error {
-	return records.ReadTable(ctx, l.Kernel, vips, others, send)
 }

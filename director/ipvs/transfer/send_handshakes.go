@@ -11,7 +11,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/clients/served"
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -24,25 +23,19 @@ const (
 // watchHandshakes sends each TCP connection that begins from now on, until stop is called. The kernel never sends one in
 // the middle of its handshake, and a large table can't be searched for them in time. stop returns their number.
 func (l *Linux) watchHandshakes(s Settings) (stop func() int, err error) {
-	tunnels := slices.ContainsFunc(s.Services, func(s Service) bool {
+	tunnels := slices.ContainsFunc(s.Services, func(s records.Service) bool {
 		return slices.ContainsFunc(s.Reals, func(r table.Real) bool { return r.Forward == table.Tun })
 	})
-	publish, closeWay, err := l.open(s.Sync.Daemon(syncd.Master))
-	if err != nil {
-		return nil, err
-	}
 	watch, err := served.WatchHandshakes(tunnels)
 	if err != nil {
-		closeWay()
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	h := handshakeSender{publish: publish}
+	h := handshakeSender{publish: l.Publish}
 	done := make(chan struct{})
 	go func() {
-		defer closeWay()
 		defer watch.Close()
-		h.pick = &NewFilter(s.Services, s.addresses()).selection
+		h.pick = records.NewFilter(s.Services, s.addresses())
 		soon, forget := context.WithTimeout(context.Background(), PrepareTime)
 		defer forget()
 		h.timeouts, _ = l.Kernel.Timeouts(soon) // on an error they are 0, and the receiver uses its own

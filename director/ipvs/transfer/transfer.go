@@ -1,5 +1,5 @@
 // Package transfer sends the connections that the kernel's sync daemon doesn't: those in their handshake when an address
-// moves as planned, and the whole table for a director that lacks it.
+// moves as planned.
 //
 // Before a move, the old director reads the half-open connections from the kernel's list. From then on it watches the
 // SYNs that it forwards. Packets may arrive at the new director before the connections do, and the kernel would answer
@@ -27,9 +27,9 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
-	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
@@ -57,9 +57,9 @@ const PrepareTime = 500 * time.Millisecond
 // Settings are the values from the configuration. The zero value disables the
 // package.
 type Settings struct {
-	Sync     syncd.Want              // the sync daemons whose message format and group are used; zero: send nothing
+	Sync     bool                    // connections are synchronized
 	Groups   map[string][]netip.Addr // the addresses of each group, by its name
-	Services []Service               // used to find the service of a connection
+	Services []records.Service       // used to find the service of a connection
 
 	SloppyTCP bool // set net.ipv4.vs.sloppy_tcp, except while a planned takeover needs it off
 }
@@ -71,14 +71,6 @@ func (s Settings) addresses() (vips []netip.Addr) {
 	return vips
 }
 
-// Service is a virtual service with its real servers, including the fallback.
-type Service struct {
-	Key   table.ServiceKey
-	Reals []table.Real
-
-	Persistence uint32 // in seconds; 0: none
-}
-
 // System is the interface to the machine.
 type System interface {
 	// BlockResets drops TCP resets that this machine sends from the addresses, and
@@ -88,7 +80,7 @@ type System interface {
 	// Addrs returns the addresses of this machine.
 	Addrs() (map[netip.Addr]bool, error)
 	// Send sends the connections that match pick and returns their number.
-	Send(ctx context.Context, d syncd.Daemon, pick *Filter) (int, error)
+	Send(ctx context.Context, pick *records.Filter) (int, error)
 }
 
 // Keeper sends connections and blocks resets during planned moves. Create it
@@ -234,7 +226,7 @@ func (k *Keeper) turn() time.Duration {
 		serves = serves || g.phase != Standby && len(s.Groups[name]) > 0
 		awaitsConnections = awaitsConnections || g.phase == TakenOver && len(g.silent) > 0
 	}
-	if s.Sync == (syncd.Want{}) {
+	if !s.Sync {
 		silent = nil
 	}
 	k.keepQdiscs(serves)
@@ -304,9 +296,9 @@ func (k *Keeper) watchNew(s Settings) (stop func()) {
 func (k *Keeper) sendHalfOpen(s Settings) {
 	ctx, cancel := context.WithTimeout(context.Background(), PrepareTime)
 	defer cancel()
-	pick := NewFilter(s.Services, s.addresses())
-	pick.selection.HalfOpen = true
-	if _, err := k.sys.Send(ctx, s.Sync.Daemon(syncd.Master), pick); err != nil && ctx.Err() == nil {
+	pick := records.NewFilter(s.Services, s.addresses())
+	pick.HalfOpen = true
+	if _, err := k.sys.Send(ctx, pick); err != nil && ctx.Err() == nil {
 		k.log.Warn(handshakesFailed, "err", err)
 	}
 }
@@ -325,7 +317,7 @@ func (k *Keeper) updateStandbys(s Settings) {
 	before := k.own
 	k.own = nil
 	for name, g := range k.groups {
-		if g.phase != Standby || s.Sync == (syncd.Want{}) {
+		if g.phase != Standby || !s.Sync {
 			continue
 		}
 		if k.own == nil {
@@ -377,9 +369,8 @@ func (k *Keeper) applyPhase(s Settings, w phaseChange) {
 		k.groups[w.group] = g
 	}
 	now := time.Now()
-	syncs := s.Sync != syncd.Want{}
 	switch {
-	case w.ready != nil && !syncs:
+	case w.ready != nil && !s.Sync:
 		w.ready()
 	case w.ready != nil:
 		g.prepared = now.Add(syncd.Delay + PrepareTime) // the offer may wait for acknowledgments, too
@@ -395,7 +386,7 @@ func (k *Keeper) applyPhase(s Settings, w phaseChange) {
 	default:
 		*g = group{phase: w.phase}
 	}
-	if w.phase == Releasing && syncs {
+	if w.phase == Releasing && s.Sync {
 		k.beginWatch(s)
 	}
 }

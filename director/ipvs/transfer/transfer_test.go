@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 )
 
@@ -61,13 +62,13 @@ func (f *fake) setSloppy(on bool) (bool, error) {
 	return true, nil
 }
 
-func (f *fake) Send(ctx context.Context, d syncd.Daemon, p *Filter) (int, error) {
+func (f *fake) Send(ctx context.Context, p *records.Filter) (int, error) {
 	if f.slow {
 		<-ctx.Done()
-		_ = f.note("carry %d by %s", len(p.selection.VIPs), d.Interface)
+		_ = f.note("carry %d", len(p.VIPs))
 		return 0, ctx.Err()
 	}
-	return len(p.selection.VIPs), f.note("carry %d by %s", len(p.selection.VIPs), d.Interface)
+	return len(p.VIPs), f.note("carry %d", len(p.VIPs))
 }
 
 func (f *fake) Addrs() (map[netip.Addr]bool, error) {
@@ -95,7 +96,7 @@ func run(t *testing.T, f func(t *testing.T, k *Keeper, sys *fake, did func(...st
 		k := New(slog.New(slog.NewTextHandler(&log, nil)), sys)
 		k.sloppyTCP = sys.setSloppy
 		k.Set(Settings{
-			Sync:   syncd.Want{Interface: "eth0", SyncID: 1},
+			Sync:   true,
 			Groups: map[string][]netip.Addr{"a": {vip1}, "b": {vip2}},
 		})
 		ctx, cancel := context.WithCancel(context.Background())
@@ -151,7 +152,7 @@ func TestPredecessor(t *testing.T) {
 		k.SetPhase("b", Standby)
 		did("silence [192.0.2.100 2001:db8::100]")
 		time.Sleep(PrepareTime)
-		did("carry 2 by eth0")
+		did("carry 2")
 		time.Sleep(time.Minute)
 		did()
 	})
@@ -214,7 +215,7 @@ func TestRepair(t *testing.T) {
 		change(func() { sys.blocked = nil })
 		did("silence [192.0.2.100]")
 		change(func() {
-			k.Set(Settings{Sync: syncd.Want{SyncID: 1}, Groups: map[string][]netip.Addr{"a": {vip1, vip2}}})
+			k.Set(Settings{Sync: true, Groups: map[string][]netip.Addr{"a": {vip1, vip2}}})
 		})
 		did("silence [192.0.2.100 2001:db8::100]")
 		change(func() { sys.own = map[netip.Addr]bool{vip1: true} })
@@ -226,7 +227,7 @@ func TestRepair(t *testing.T) {
 
 func TestSloppyByRole(t *testing.T) {
 	run(t, func(t *testing.T, k *Keeper, sys *fake, did func(...string)) {
-		k.Set(Settings{Sync: syncd.Want{SyncID: 1}, Groups: map[string][]netip.Addr{"a": {vip1}, "b": {vip2}}, SloppyTCP: true})
+		k.Set(Settings{Sync: true, Groups: map[string][]netip.Addr{"a": {vip1}, "b": {vip2}}, SloppyTCP: true})
 		did("sloppy true")
 		k.SetPhase("a", Standby)
 		did("silence [192.0.2.100]", "sloppy false")
@@ -260,7 +261,7 @@ func TestPrepare(t *testing.T) {
 		ready := func() { _ = sys.note("carry is done") }
 		k.SetPhase("a", Active)
 		k.Prepare("a", ready)
-		did("watch", "carry 2 by eth0", "carry is done")
+		did("watch", "carry 2", "carry is done")
 		time.Sleep(syncd.Delay)
 		did()
 		time.Sleep(PrepareTime)
@@ -270,7 +271,7 @@ func TestPrepare(t *testing.T) {
 		k.Prepare("a", ready)
 		did("watch")
 		time.Sleep(PrepareTime)
-		did("carry 2 by eth0", "carry is done")
+		did("carry 2", "carry is done")
 		k.SetPhase("a", Releasing)
 		time.Sleep(time.Minute)
 		did()

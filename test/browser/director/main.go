@@ -21,6 +21,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/statustest"
 )
 
 func main() {
@@ -81,7 +82,7 @@ func addProblems(at string) error {
 	if err := json.NewDecoder(os.Stdin).Decode(&st); err != nil {
 		return err
 	}
-	st.Complete(now)
+	statustest.Complete(&st, now)
 	return json.NewEncoder(os.Stdout).Encode(st)
 }
 

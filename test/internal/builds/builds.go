@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -41,8 +40,8 @@ func Packages(dir string, versions ...string) error {
 	for _, version := range versions {
 		script := treePackages
 		if commit, ok := strings.CutPrefix(version, Released); ok {
-			if !slices.Contains(Since("0.1"), commit) {
-				return fmt.Errorf("build %s: only make test-all-releases builds so old a release", version)
+			if commit != Previous() {
+				return fmt.Errorf("build %s: tests build only the previous release", version)
 			}
 			script = releasePackages
 		}

@@ -2,11 +2,7 @@ package builds
 
 import (
 	_ "embed"
-	"fmt"
-	"os"
-	"slices"
 	"strings"
-	"testing"
 )
 
 // releases has the version and the commit of each release on a line, the oldest first.
@@ -14,12 +10,6 @@ import (
 //
 //go:embed releases.txt
 var releases string
-
-// Tests build only this many of the last releases, unless the environment has allVar=1.
-const (
-	recent = 2
-	allVar = "IPVSD_ALL_RELEASES"
-)
 
 // list returns the versions and the commits of a release, such as "0.3", and of all later ones.
 // It panics if releases.txt lacks the release or has a malformed line.
@@ -52,21 +42,8 @@ func Commit(version string) string {
 	return commits[0]
 }
 
-// Since returns the commits of the releases that tests may build, from the release first on.
-func Since(first string) []string {
-	_, commits := list(first)
-	if os.Getenv(allVar) == "1" {
-		return commits
-	}
-	return commits[max(0, len(commits)-recent):]
-}
-
-// Need skips a test if tests may not build the release. It says so even without -v.
-func Need(t *testing.T, version string) {
-	t.Helper()
-	if !slices.Contains(Since(version), Commit(version)) {
-		why := "it needs release " + version + "; make test-all-releases runs it"
-		fmt.Printf("%s is left out: %s\n", t.Name(), why)
-		t.Skip(why)
-	}
+// Previous returns the commit of the last release, the only one that tests build.
+func Previous() string {
+	_, commits := list("0.1")
+	return commits[len(commits)-1]
 }

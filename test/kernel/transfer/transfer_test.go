@@ -3,17 +3,13 @@
 package transfer
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
 	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
-	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -56,37 +52,6 @@ func newPair(t *testing.T) pair {
 	return p
 }
 
-// services are those of the pair, as a file would say.
-func services() []transfer.Service {
-	var out []transfer.Service
-	for echo, real := range map[string]string{echo4: "192.0.2.21:7", echo6: "[2001:db8::21]:7"} {
-		out = append(out, transfer.Service{
-			Key:   table.ByAddr(table.TCP, netip.MustParseAddrPort(echo)),
-			Reals: []table.Real{{Addr: netip.MustParseAddrPort(real), Forward: table.DR}},
-		})
-	}
-	return out
-}
-
-// send has the first director send its connections to both addresses.
-func (p pair) send() (n int, err error) {
-	pick := transfer.NewFilter(services(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)})
-	d := syncd.Want{Interface: "eth0", SyncID: 5}.Daemon(syncd.Master)
-	err = p.dirs[0].Do(func() (err error) {
-		n, err = (&transfer.Linux{Kernel: ipvstest.New()}).Send(context.Background(), d, pick)
-		return err
-	})
-	return n, err
-}
-
-// carry sends the connections, and expects that many.
-func (p pair) carry(t *testing.T, want int) {
-	t.Helper()
-	if n, err := p.send(); err != nil || n != want {
-		t.Errorf("sent %d connections, want %d: %v", n, want, err)
-	}
-}
-
 // move gives the addresses to the second director.
 func (p pair) move() {
 	for _, a := range []string{vip4 + "/32", vip6 + "/128"} {
@@ -99,37 +64,6 @@ func (p pair) move() {
 
 func (p pair) hold() []*lab.Hold {
 	return []*lab.Hold{p.client.Hold("tcp", echo4), p.client.Hold("tcp", echo6)}
-}
-
-// TestYoung: a connection that was opened a moment ago outlives a move once it
-// was carried, whatever the scheduler.
-func TestYoung(t *testing.T) {
-	p := newPair(t)
-	held := p.hold()
-	p.carry(t, 2)
-	lab.Eventually(t, "the second director knows both connections", func() bool {
-		return strings.Count(p.dirs[1].Run("ipvsadm", "-Lnc"), "ESTABLISHED") == 2
-	})
-	for _, h := range p.dirs {
-		t.Logf("%s:\n%s%s", h.Name, h.Run("ipvsadm", "-Lnc"), h.Run("ipvsadm", "-Ln"))
-	}
-	p.move()
-	time.Sleep(2 * time.Second)
-	for _, h := range held {
-		if r := h.Stop(); r.Broken != nil || r.Silence > time.Second {
-			t.Errorf("%v", r)
-		}
-	}
-}
-
-// TestNoCarrier: without a carrier, the kernel would drop the connections silently.
-func TestNoCarrier(t *testing.T) {
-	p := newPair(t)
-	p.dirs[0].Cut()
-	lab.Eventually(t, "sending fails", func() bool {
-		_, err := p.send()
-		return err != nil && strings.Contains(err.Error(), "on eth0: it has no carrier")
-	})
 }
 
 // TestSilence: the client of a connection that isn't known yet is not reset,
@@ -161,12 +95,8 @@ func TestSilence(t *testing.T) {
 				return
 			}
 			t.Log(p.dirs[1].Run("tc", "-s", "filter", "show", "dev", "eth0", "egress"))
-			p.carry(t, 2)
-			time.Sleep(2 * time.Second)
 			for _, h := range held {
-				if r := h.Stop(); r.Broken != nil || r.Answered < 5 {
-					t.Errorf("after it was known: %v", r)
-				}
+				h.Stop()
 			}
 			// What isn't ours stays.
 			p.dirs[1].Run("tc", "filter", "add", "dev", "eth0", "ingress", "matchall", "action", "ok")

@@ -20,7 +20,6 @@ const (
 
 // The versions of the releases' packages.
 var (
-	sticky     = builds.Released + builds.Commit("0.2") // the last release whose /etc/ipvsd the group ipvsd could write to
 	credulous  = builds.Released + builds.Commit("0.3") // the last whose ipvsd-ldirectord believed any process that a pid file named
 	ownEntries = builds.Released + builds.Commit("0.5") // the last that wrote the VIPs into a node's network configuration
 	lateVIPs   = builds.Released + builds.Commit("0.6") // it added a node's VIPs only after the routes and stanzas
@@ -39,14 +38,14 @@ func releasesSince(first string) (versions []string) {
 
 // builtSince is like releasesSince, but returns only the releases whose packages the tests have.
 func builtSince(first string) (versions []string) {
-	for _, commit := range builds.Since(first) {
+	for _, commit := range []string{builds.Previous()} {
 		versions = append(versions, builds.Released+commit)
 	}
 	return versions
 }
 
 func TestMain(m *testing.M) {
-	long := []string{"TestOverLdirectord", "TestStalePIDFile", "TestRights", "TestRightsAfterSticky", "TestRepository", "TestNeedrestart"}
+	long := []string{"TestOverLdirectord", "TestStalePIDFile", "TestRights", "TestRepository", "TestNeedrestart"}
 	lab.Suite{Prepare: buildPackages, Separate: true, Long: long, Rest: "make test-install"}.Main(m)
 }
 

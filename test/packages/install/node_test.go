@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -56,24 +55,4 @@ func TestRealServer(t *testing.T) {
 		t.Errorf("arp_ignore is %s after the removal", got)
 	}
 	m.clean()
-}
-
-// TestUpgradeOwnUnit: the boot unit that `setup --persist` wrote without a package finds the record after an upgrade.
-// The machine also has a key behind a link, which the earlier unit gave to the director, and a directory that root gave away.
-func TestUpgradeOwnUnit(t *testing.T) {
-	builds.Need(t, "0.2")
-	m := boot(t, lab.New(t).Host("own", "192.168.0.101/24"))
-	m.dpkg("-i", deb(sticky))
-	m.sh("root", `rm /lib/systemd/system/ipvsd-realserver.service; ipvsd realserver setup --vip `+vip+` --persist
-		test -f /etc/systemd/system/ipvsd-realserver.service
-		ipvsd cluster keygen -o /var/lib/ipvsd/key; ln -s /var/lib/ipvsd/key `+keyFile+`; chown -h ipvsd `+keyFile+`
-		install -d -o nobody /etc/ipvsd/weight`)
-	out := m.dpkg("-i", deb(newer))
-	if !strings.Contains(out, "cluster.key is now a copy") || !strings.Contains(out, "weight' is still owned by user nobody") {
-		t.Errorf("dpkg says:\n%s", out)
-	}
-	m.sh("root", `test ! -L `+keyFile+`; cmp /var/lib/ipvsd/key `+keyFile+`; test -d /etc/ipvsd/weight; ipvsd realserver status
-		rm /var/lib/ipvsd/realserver.json; ip address del `+vip+`/32 dev lo
-		systemctl restart ipvsd-realserver; ipvsd realserver status
-		ipvsd realserver teardown; test ! -e /etc/systemd/system/ipvsd-realserver.service`)
 }

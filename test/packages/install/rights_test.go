@@ -3,9 +3,6 @@ package install
 import (
 	"strings"
 	"testing"
-
-	"github.com/ipvsd/ipvsd/test/internal/builds"
-	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 const (
@@ -59,20 +56,6 @@ func TestRights(t *testing.T) {
 	purgeShared(m)
 }
 
-// TestRightsAfterSticky upgrades a machine that used all of the sticky /etc/ipvsd, for good and for ill. Then it tries what
-// docs/security.md denies to local users, and goes back.
-func TestRightsAfterSticky(t *testing.T) {
-	builds.Need(t, "0.2")
-	n, client := farm(t)
-	m := boot(t, n.Host("shared", "192.168.0.103/24"))
-	upgradeFromSticky(t, m, client)
-	ownFiles(t, m)
-	denied(t, m)
-	rootsCommands(t, m)
-	backToSticky(t, m)
-	purgeShared(m)
-}
-
 func purgeShared(m *machine) {
 	m.sh("root", "userdel member; userdel other; rm /etc/root.secret")
 	m.dpkg("-P", "ipvsd")
@@ -88,59 +71,6 @@ func installShared(m *machine, release string) {
 		ipvsd realserver setup --vip 192.168.0.77 --persist
 		systemctl enable --now ipvsd`)
 	m.runs(release)
-}
-
-func upgradeFromSticky(t *testing.T, m *machine, client *lab.Host) {
-	installShared(m, sticky)
-	m.sh("member", `cd /etc/ipvsd; mkdir conf.d discover; echo secret >planted.password; ln -s /etc/shadow link; mkfifo pipe
-		echo source=nomad >discover/planted.conf`)
-	m.sh("root", `cd /etc/ipvsd; ipvsd cluster rotate
-		printf 'source=nomad\napi=http://127.0.0.1:1\nservice=web\n' >discover/web.conf; echo '# of root' >conf.d/root.toml
-		ipvsd apply; sed -i s/rr/wrr/ ipvsd.toml; ipvsd apply --confirm 1h`)
-	m.sh("member", `printf '[hooks]\nreload = ["/bin/touch", "/var/lib/ipvsd/marker"]\n' >/etc/ipvsd/conf.d/planted.toml`)
-	m.sh("ipvsd", "ln -s /etc/passwd /etc/ipvsd/next.key; ln -s /etc/passwd /var/lib/ipvsd/link")
-	const lasting = "cat " + keyFile + " " + file + "; stat -c '%U %a' /etc/passwd /etc/shadow " + keyFile + " " + file
-	before, deadline := m.sh("root", lasting), m.status().Config.Trial.Deadline
-
-	var out string
-	unharmed(t, client, "upgrade", func() {
-		out = m.dpkg("-i", deb(newer))
-		m.runs(newer)
-	})
-	for _, name := range []string{"conf.d", "discover", "planted.password", "link", "pipe", "next.key"} {
-		if !strings.Contains(out, "not trusted: '/etc/ipvsd/"+name+"'") {
-			t.Errorf("dpkg says nothing of %s:\n%s", name, out)
-		}
-	}
-	const want = `. root 755
-./cluster.key ipvsd 600
-./conf.d root 755
-./conf.d/root.toml root 644
-./discover root 755
-./discover/web.conf root 644
-./ipvsd.toml ipvsd 644
-./ipvsd.toml.rejected ipvsd 644`
-	if got := m.sh("root", `cd /etc/ipvsd; find . -printf '%p %u %m\n' | LC_ALL=C sort`); got != want {
-		t.Errorf("/etc/ipvsd has\n%s\nwant\n%s", got, want)
-	}
-	if now := m.sh("root", lasting); now != before {
-		t.Errorf("the upgrade changed\n%s\nto\n%s", before, now)
-	}
-	if trial := m.status().Config.Trial; trial == nil || !trial.Deadline.Equal(deadline) {
-		t.Fatalf("the trial until %v is now %+v", deadline, trial)
-	}
-	m.sh("root", "ipvsd rollback; grep -q wrr "+file+".rejected; test ! -e /var/lib/ipvsd/marker")
-	if got := m.run("cat", file); got != alone {
-		t.Errorf("the rollback left\n%s", got)
-	}
-	if out, _ := m.as("root", "/usr/lib/ipvsd/discover /etc/ipvsd/discover/web.conf"); !strings.Contains(out, "127.0.0.1 port 1") {
-		t.Errorf("root's discovery settings are not used: %s", out)
-	}
-	m.sh("root", `ip address del 192.168.0.77/32 dev lo; systemctl restart ipvsd-realserver
-		ip address show dev lo | grep -q 192.168.0.77; grep -q 192.168.0.77 /var/lib/ipvsd/realserver.json`)
-	if out, _ := m.as("root", "ipvsd realserver status --record /var/lib/ipvsd/realserver.json"); !strings.Contains(out, "192.168.0.77") {
-		t.Errorf("the record is lost: %s", out)
-	}
 }
 
 // ownFiles: root and the director both write the key and the configuration.
@@ -242,29 +172,4 @@ func rootsCommands(t *testing.T, m *machine) {
 		}
 	}
 	m.write(file, alone)
-}
-
-// backToSticky follows docs/upgrade-from-earlier.md.
-func backToSticky(t *testing.T, m *machine) {
-	m.sh("root", "mv -T "+record+" /var/lib/ipvsd/realserver.json")
-	m.dpkg("-i", deb(sticky))
-	m.runs(sticky)
-	m.sh("root", "ipvsd cluster rotate; ipvsd realserver teardown")
-	if out := m.run("ip", "address", "show", "dev", "lo"); strings.Contains(out, "192.168.0.77") {
-		t.Errorf("the earlier release did not find the record:\n%s", out)
-	}
-
-	// That release gives any record to root when it is installed.
-	m.sh("ipvsd", "cd /var/lib/ipvsd; echo {} >realserver.json; chmod 666 realserver.json")
-	m.run("chown", "root:root", "/var/lib/ipvsd/realserver.json")
-	// It runs with a configuration of a member, which must not stop the director.
-	m.run("chown", "member", file)
-	pid := m.pid()
-	out := m.dpkg("-i", deb(newer))
-	if !strings.Contains(out, "not trusted: /var/lib/ipvsd/realserver.json") || m.is("test", "-e", record) {
-		t.Errorf("a record that everybody can write was accepted:\n%s", out)
-	}
-	if !strings.Contains(out, "not trusted: '"+file) || m.is("test", "-e", file) || m.pid() != pid {
-		t.Errorf("the member's file must go, and the director must go on:\n%s", out)
-	}
 }

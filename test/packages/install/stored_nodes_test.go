@@ -35,7 +35,6 @@ func TestStoredNodes(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			for _, e := range routeEntries {
 				if *stored.Writing {
-					builds.Need(t, version)
 					storeNode(bootNode(t, e.software, nil), version, e.name)
 					continue
 				}

@@ -173,8 +173,7 @@ func (p *Process) listen() (err error) {
 		},
 	}
 	if m != nil {
-		commands.Failover, commands.Rotate, commands.Withdraw = m.Failover, m.Rotate, d.Withdraw
-		commands.Unpin = m.Unpin
+		commands.Rotate, commands.Withdraw, commands.Unpin = m.Rotate, d.Withdraw, m.Unpin
 		commands.Move = func(ctx context.Context, q api.FailoverRequest) (status.FailoverResult, error) {
 			return m.Move(ctx, member.Move{Group: q.Group, To: q.To, Force: q.Force, Lossless: q.Lossless})
 		}

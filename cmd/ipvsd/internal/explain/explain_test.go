@@ -196,7 +196,7 @@ func TestExplain(t *testing.T) {
 				tt.change(s)
 			}
 			if s.status != nil {
-				s.status.Complete(statustest.Now)
+				statustest.Complete(s.status, statustest.Now)
 			}
 			if err := s.explain(); err != nil {
 				t.Fatal(err)
@@ -321,7 +321,7 @@ func TestPlainQuestion(t *testing.T) {
 
 func TestExplainFits(t *testing.T) {
 	for _, st := range []*status.Status{present(), statustest.ClientsFail()} {
-		st.Complete(statustest.Now)
+		statustest.Complete(st, statustest.Now)
 		for _, about := range []string{"", "web", "192.168.0.102", "failover", "reload"} {
 			var out bytes.Buffer
 			answer, err := Journal{Now: statustest.Now, Entries: past(), Status: st}.Explain(t.Context(), Question{About: about})

@@ -56,17 +56,6 @@ func (i Instance) RemoveStalePIDFiles() {
 	}
 }
 
-// MarkStalePIDFiles replaces the number in all pid files that name no daemon. They stay stale, and can't mislead a
-// program that believes any process with that number.
-func MarkStalePIDFiles() (err error) {
-	for _, path := range pidFiles() {
-		if isStale(path) {
-			err = errors.Join(err, host.WriteFile(path, []byte("stale\n"), 0o644))
-		}
-	}
-	return err
-}
-
 // WritePIDFiles writes the pid file under each name of the instance, except where it names another running daemon.
 func (i Instance) WritePIDFiles(pid int) error {
 	for _, name := range i.names() {

@@ -71,7 +71,7 @@ func probeReal(ctx context.Context, r config.Real, path checker.PathCheck, w io.
 		if len(r.Further) > 0 {
 			fmt.Fprintln(w, c.Spec.Name(i))
 		}
-		healthy = checker.OnceVia(ctx, c.Spec, path, w).OK && healthy
+		healthy = checker.Once(ctx, c.Spec, path, w).OK && healthy
 	}
 	return healthy
 }

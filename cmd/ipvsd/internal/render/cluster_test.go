@@ -33,7 +33,7 @@ func TestClusterProblems(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			st := statustest.ClusterOf("loadb2")
 			tc.do(st.Cluster)
-			st.Complete(statustest.Now)
+			statustest.Complete(&st, statustest.Now)
 			got := ""
 			if st.Failed() {
 				got = st.Problems[0].Text

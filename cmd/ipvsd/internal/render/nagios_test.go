@@ -81,7 +81,7 @@ func TestNagios(t *testing.T) {
 		}
 		var r pluginReport
 		var out bytes.Buffer
-		st.Complete(statustest.Now)
+		statustest.Complete(&st, statustest.Now)
 		r.add(st, nil)
 		state, line := r.write(&out), out.String()
 		if !strings.HasPrefix(line, "IPVSD "+want) || strings.Count(line, "\n") != 1 || strings.Count(line, "|") != 1 || len(line) > 1024 {
@@ -109,7 +109,7 @@ func TestNagiosPerformanceData(t *testing.T) {
 	const script = `printf "%s %s%s %s, ", $_->label, $_->value, $_->uom, $_->max
 		for Monitoring::Plugin::Performance->parse_perfstring(shift)`
 	st := pairStatus()
-	st.Complete(statustest.Now)
+	statustest.Complete(&st, statustest.Now)
 	data := performanceData([]status.Status{st})
 	out, err := exec.Command("perl", "-MMonitoring::Plugin::Performance", "-e", script, data).CombinedOutput()
 	want := "virtuals_up 1 1, reals_up 2 2, reals_down 0 2, directors_alive 2 2, active 1 1, " +

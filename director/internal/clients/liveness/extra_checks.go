@@ -14,7 +14,7 @@ import (
 // Spend takes an additional run of their health checks from the budgets of real servers. It returns those that had enough
 // left, or none if ctx ends first.
 func (w *Watcher) Spend(ctx context.Context, reals map[table.Pair]config.Real) []table.Pair {
-	if w.sender == nil {
+	if w.prober == nil {
 		return slices.Collect(maps.Keys(reals))
 	}
 	granted := make(chan []table.Pair, 1)

@@ -3,17 +3,15 @@ package movecheck
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
 // checkAfterHook lets the holder's hook end before the successor's begins. Otherwise a route could end up on the standby.
 func (c *Checker) checkAfterHook(ctx context.Context, k *check) Result {
 	began := time.Now()
-	for c.waitsForHook(k.group) && time.Since(began) < longestHook {
+	for c.HookRuns != nil && c.HookRuns(k.group) && time.Since(began) < longestHook {
 		if !worker.Sleep(ctx, 50*time.Millisecond) || activeDirector(c.Cluster.Election(), k.group) != c.Name {
 			k.ready()
 			return Result{} // a stop, a fault or a forced failover has moved the group
@@ -25,9 +23,4 @@ func (c *Checker) checkAfterHook(ctx context.Context, k *check) Result {
 		r.Text += fmt.Sprintf("; the move waited %.0f s for the active hook of %s", waited.Seconds(), c.Name)
 	}
 	return r
-}
-
-func (c *Checker) waitsForHook(group string) bool {
-	hurried := func(p core.PeerStatus) bool { return p.Alive && p.Hurried }
-	return c.HookRuns != nil && c.HookRuns(group) && !slices.ContainsFunc(c.Cluster.Election().Peers, hurried)
 }

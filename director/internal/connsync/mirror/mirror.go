@@ -172,7 +172,7 @@ func (t *Table) appendRecord(b []byte, hash uint64, e entry) []byte {
 
 // Write passes the records of another director to the kernel. It may change list.
 func (t *Table) Write(list []byte) error {
-	records.Normalize(list) // earlier releases send them as their kernel does
+	records.Normalize(list) // keepalived sends them as its kernel does
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	t.Add(list)

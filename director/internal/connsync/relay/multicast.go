@@ -13,7 +13,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
-// The kernel's default, which earlier releases and keepalived use.
+// The kernel's default, which keepalived uses.
 var networkGroup = netip.MustParseAddrPort("224.0.0.81:8848")
 
 // Multicast exchanges records with sync daemons that other machines run on the network.

@@ -16,7 +16,7 @@ const (
 	kindRecords = 'r' // the kernel's records
 	kindReport  = 's' // a report, as JSON
 	kindAck     = 'a' // an ack, as JSON
-	kindCounts  = 'c' // counts, as JSON; release 0.4 has none
+	kindCounts  = 'c' // counts, as JSON
 
 	frameHead = 5
 	maxFrame  = 1 << 20
@@ -27,7 +27,7 @@ type report struct {
 	Number  uint64   `json:"number"`
 	Holds   []string `json:"holds,omitempty"`   // the groups whose connections it sends
 	Verdict Verdict  `json:"verdict"`           // whether it has the connections of the others
-	Counts  bool     `json:"counts,omitempty"`  // it sends counts, and knows Fetch and List
+	Counts  bool     `json:"counts,omitempty"`  // always true; 0.11 reads it
 	Partial bool     `json:"partial,omitempty"` // it has taken over without a table, so the others may have the only copies
 	sentTable
 	Condition

@@ -100,9 +100,8 @@ func (v View) peer(name string) (Peer, bool) {
 
 // Peer is another director.
 type Peer struct {
-	Name    string
-	Streams bool // otherwise it is an earlier release
-	Active  bool // it holds a group
+	Name   string
+	Active bool // it holds a group
 }
 
 // Init prepares s for use.
@@ -136,9 +135,7 @@ func (s *Stream) streamingPeers() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.view.Peers {
-		if p.Streams {
-			names = append(names, p.Name)
-		}
+		names = append(names, p.Name)
 	}
 	return names
 }
@@ -165,7 +162,7 @@ func (s *Stream) SetView(v View) {
 		s.view = v
 		for _, p := range v.Peers {
 			s.sawActive = s.sawActive || p.Active
-			if before, _ := old.peer(p.Name); !before.Streams {
+			if _, known := old.peer(p.Name); !known {
 				s.heard[p.Name] = time.Now()
 			}
 		}
@@ -261,7 +258,7 @@ func (s *Stream) Await(ctx context.Context) {
 		s.mu.Lock()
 		news, done := s.news, true
 		for _, p := range s.view.Peers {
-			done = (!p.Streams || s.acknowledged(s.senders[p.Name], reports)) && done
+			done = s.acknowledged(s.senders[p.Name], reports) && done
 		}
 		s.mu.Unlock()
 		if done {

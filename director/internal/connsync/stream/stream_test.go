@@ -207,7 +207,7 @@ func (c cluster) tell(active *director) {
 		var v View
 		for _, p := range c {
 			if p != d {
-				v.Peers = append(v.Peers, Peer{Name: p.name, Streams: true, Active: p == active})
+				v.Peers = append(v.Peers, Peer{Name: p.name, Active: p == active})
 			}
 		}
 		d.SetView(v)

@@ -16,7 +16,7 @@ import (
 func completeStandby() (*Stream, *receiver) {
 	s := &Stream{Kernel: &director{}, Tables: &director{}, Changed: func() {}}
 	s.Init()
-	s.SetView(View{Peers: []Peer{{Name: "lb2", Streams: true, Active: true}}})
+	s.SetView(View{Peers: []Peer{{Name: "lb2", Active: true}}})
 	in := &receiver{director: "lb2", end: func() {}, last: report{Number: 1, Holds: []string{"web"}}}
 	s.receivers["lb2"], s.whole["web"] = in, true
 	return s, in
@@ -27,7 +27,7 @@ func TestVerdict(t *testing.T) {
 	var in *receiver
 	condition := func(c Condition) { s.SetView(View{s.view.Peers, c}) }
 	join := func(p Peer) { s.SetView(View{Peers: append(slices.Clone(s.view.Peers), p)}) }
-	earlier, refused := Peer{Name: "lb3", Active: true}, errors.New("refused")
+	refused := errors.New("refused")
 	for _, c := range []struct {
 		name, about string
 		change      func()
@@ -60,14 +60,11 @@ func TestVerdict(t *testing.T) {
 		{"the report is too old", "", func() { s.failures["lb2"] = refused; time.Sleep(3 * time.Second) }, Failing, "nothing arrives"},
 		{"dialing hangs", "", func() { clear(s.receivers); time.Sleep(staleAfter) }, Failing, "nothing arrives"},
 		{"dialing fails", "", func() { clear(s.receivers); s.failures["lb2"] = refused; time.Sleep(staleAfter) }, Failing, "refused"},
-		{"complete and unknown", "", func() { join(earlier) }, Unknown, "lb3 runs an earlier release"},
-		{"receiving and unknown", "", func() { clear(s.whole); join(earlier) }, Receiving, "lb2"},
-		{"failing and receiving", "", func() { time.Sleep(staleAfter); join(Peer{"lb3", true, true}) }, Failing, "lb2"},
+		{"failing and receiving", "", func() { time.Sleep(staleAfter); join(Peer{"lb3", true}) }, Failing, "lb2"},
 
 		{"as it reports", "lb2", func() { in.last.Verdict = Verdict{Failing, "no lo"} }, Failing, "no lo"},
 		{"it is silent", "lb2", func() { in.last.Verdict.State = Complete; time.Sleep(staleAfter) }, Failing, "broken"},
 		{"it is absent", "lb3", func() {}, Unneeded, ""},
-		{"it runs an earlier release", "lb3", func() { join(earlier) }, Unknown, "earlier release"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, in = completeStandby()
@@ -95,7 +92,7 @@ type unsettledKernel struct{ Kernel }
 func (unsettledKernel) Settle() error { return errors.New("records were dropped") }
 
 func TestAnswerToReport(t *testing.T) {
-	const content, wants = `{"number":2}`, `{"number":2,"wants":["web"]}`
+	const content, wants = `{"number":2}`, `{"number":2,"wants":["web"],"fetch":1}`
 	var s *Stream
 	var in *receiver
 	var r report
@@ -108,8 +105,7 @@ func TestAnswerToReport(t *testing.T) {
 		{"it lacks the table", func() {}, wants, false},
 		{"it has the table", func() { s.whole["web"] = true }, content, true},
 		{"it has that of an earlier session", func() { s.whole["web"], in.last = true, report{} }, wants, false},
-		{"the table was sent", func() { r.Sent = r.Holds }, content, true},
-		{"the counts must confirm it", func() { r.Sent, r.Counts = r.Holds, true }, `{"number":2,"wants":["web"],"fetch":1}`, false},
+		{"the counts must confirm it", func() { r.Sent = r.Holds }, wants, false},
 		{"the kernel didn't take it", func() { r.Sent, s.Kernel = r.Holds, unsettledKernel{} }, "", false},
 		{"a restart was first", func() { r.Sent = r.Holds; s.Restart() }, "", false},
 		{"it holds the group, too", func() { s.Hold("web") }, content, false},
@@ -133,22 +129,20 @@ func TestAnswerToReport(t *testing.T) {
 func TestAwait(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		streams bool
 		session *sender
 		done    bool
 	}{
-		{"acknowledged", true, &sender{ack: ack{Number: 1}}, true},
-		{"only an earlier report is acknowledged", true, &sender{last: report{Number: 1}, ack: ack{Number: 1}}, false},
-		{"a table is missing", true, &sender{ack: ack{Number: 1, Wants: []string{"web"}}}, false},
-		{"the kernel's list is on its way", true, &sender{ack: ack{Number: 1, Wants: []string{"web"}, List: true}}, true},
-		{"no session", true, nil, false},
-		{"an earlier release", false, nil, true},
+		{"acknowledged", &sender{ack: ack{Number: 1}}, true},
+		{"only an earlier report is acknowledged", &sender{last: report{Number: 1}, ack: ack{Number: 1}}, false},
+		{"a table is missing", &sender{ack: ack{Number: 1, Wants: []string{"web"}}}, false},
+		{"the kernel's list is on its way", &sender{ack: ack{Number: 1, Wants: []string{"web"}, List: true}}, true},
+		{"no session", nil, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			d := &director{}
 			d.Kernel, d.Tables, d.Changed = d, d, func() {}
 			d.Init()
-			d.SetView(View{Peers: []Peer{{Name: "lb2", Streams: c.streams}, {Name: "lb3"}}})
+			d.SetView(View{Peers: []Peer{{Name: "lb2"}}})
 			d.senders["lb2"] = c.session
 			if err := await(d); (err == nil) != c.done {
 				t.Errorf("%s: got %v", c.name, err)

@@ -82,7 +82,7 @@ func TestOtherDirectorKnowsNoHolder(t *testing.T) {
 	other := &Exchange{Own: func() []status.Problem {
 		return []status.Problem{
 			{Code: "no_holder"},
-			{Code: "address_missing", Reason: "no director holds it: just started"},
+			{Code: "address_missing", Kind: "no_holder", Reason: "no director holds it: just started"},
 			{Code: "address_missing", Reason: "there is no interface eth1"},
 		}
 	}}
