@@ -15,6 +15,7 @@ import (
 //
 // In testdata/facts, VERSION.gob has the bytes, and VERSION.txt the fields that the release put into them.
 // Names in lower case are private and are not sent. If you rename such a field, rename it in VERSION.txt, too.
+// If nothing reads a field any longer, delete its line there.
 func TestReleasedFacts(t *testing.T) {
 	list, err := os.ReadFile("../test/internal/builds/releases.txt")
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
@@ -42,17 +41,12 @@ func waits(d *farm.Director) string {
 	return st.Cluster.Groups[0].Waits
 }
 
-// mixedPairs returns this tree beside a release and each later one, in both orders.
-func mixedPairs(first string) (pairs [][2]string) {
-	for _, release := range []string{builds.Previous()} {
-		pairs = append(pairs, [2]string{release, thisTree}, [2]string{thisTree, release})
-	}
-	return pairs
-}
+// mixedPairs has this tree beside the previous release, in both orders.
+var mixedPairs = [][2]string{{previous, thisTree}, {thisTree, previous}}
 
 // TestReadinessWithRelease: the active director loses the cluster's messages and its witness, and yields to the standby.
 func TestReadinessWithRelease(t *testing.T) {
-	for _, pair := range mixedPairs("0.8") {
+	for _, pair := range mixedPairs {
 		t.Run(pair[0]+" is active beside "+pair[1], func(t *testing.T) {
 			c := newPair(t)
 			c.Client.AddAddr("eth0", "198.51.100.1/32")
@@ -69,10 +63,10 @@ func TestReadinessWithRelease(t *testing.T) {
 	}
 }
 
-// TestHolderFramesWithRelease has a cluster of this tree and a release, whose holder frames are signed or not. The standby
+// TestHolderFramesWithRelease has a cluster of this tree and the previous release. The standby
 // accepts the confirmations of the active director while its messages are lost, and takes over when it dies.
 func TestHolderFramesWithRelease(t *testing.T) {
-	for _, pair := range mixedPairs("0.3") {
+	for _, pair := range mixedPairs {
 		t.Run(pair[0]+" is active beside "+pair[1], func(t *testing.T) {
 			c := newPair(t)
 			active, standby := c.Directors[0], c.Directors[1]

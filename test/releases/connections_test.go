@@ -7,21 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestRollingUpgradeKeepsConnections starts from the last release that has only multicast, and from those with the stream.
+// TestRollingUpgradeKeepsConnections goes from the previous release to this tree, with a planned failover in each direction
+// between them. New connections begin all the time, and rest from then on.
 func TestRollingUpgradeKeepsConnections(t *testing.T) {
-	for _, release := range []string{builds.Previous()} {
-		t.Run(release, func(t *testing.T) { rollingUpgrade(t, release) })
-	}
-}
-
-// rollingUpgrade goes from a release to this tree, with a planned failover in each direction between them. New
-// connections begin all the time, and rest from then on.
-func rollingUpgrade(t *testing.T, from string) {
 	c := newPair(t)
 	lbs := c.Directors
 	for i := range 2 {
@@ -31,7 +23,7 @@ func rollingUpgrade(t *testing.T, from string) {
 	}
 	quiet := service("quiet", 9, `real = [{ address = "192.0.2.20" }, { address = "192.0.2.21" }]`)
 	for i, d := range lbs {
-		start(d, from, witnessedTable(c, i)+quiet)
+		start(d, previous, witnessedTable(c, i)+quiet)
 		lab.Eventually(t, "lb1 has the VIP", lbs[0].HoldsVIP)
 	}
 	upgrade := func(i int) {

@@ -27,7 +27,7 @@ func storedElection(d *farm.Director) core.Memory {
 // TestVotesAndChoiceOfRelease: an operator has moved the VIP to a director with a lower priority and a failing track.
 // It stays there over the upgrade of both directors, and this tree reads how long the release's votes last.
 func TestVotesAndChoiceOfRelease(t *testing.T) {
-	withBuilt(t, "0.7", chooseSecond, func(c *farm.Cluster, _ string) {
+	withPrevious(t, chooseSecond, func(c *farm.Cluster, _ string) {
 		for _, i := range []int{1, 0} {
 			c.Directors[i].StopWith(syscall.SIGUSR2, stopLimit)
 			upgradeVoter(c, i)

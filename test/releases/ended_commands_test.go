@@ -26,7 +26,7 @@ var (
 
 // TestEndedCommandsWithRelease reinstalls the standby after commands have ended. One director runs a release.
 func TestEndedCommandsWithRelease(t *testing.T) {
-	for _, pair := range mixedPairs("0.7") {
+	for _, pair := range mixedPairs {
 		t.Run(pair[0]+" is active beside "+pair[1], func(t *testing.T) {
 			c := newPair(t)
 			giveCommands(c, pair)

@@ -14,7 +14,7 @@ import (
 
 // TestWriterAndAcceptedFileOfRelease: a release has chosen the second server as the writer, and has refused a file.
 func TestWriterAndAcceptedFileOfRelease(t *testing.T) {
-	withBuilt(t, "0.5", chooseWriterAndRefuseFile, expectWriterAndAcceptedFile)
+	withPrevious(t, chooseWriterAndRefuseFile, expectWriterAndAcceptedFile)
 }
 
 func TestStoredWriterAndAcceptedFile(t *testing.T) {
@@ -45,7 +45,7 @@ func expectWriterAndAcceptedFile(c *farm.Cluster, _ string) {
 }
 
 // TestFailedMoveOfRelease: clients fail on a director of a release. Both directors know that, before and after its upgrade.
-func TestFailedMoveOfRelease(t *testing.T) { withBuilt(t, "0.5", failMove, expectFailedMove) }
+func TestFailedMoveOfRelease(t *testing.T) { withPrevious(t, failMove, expectFailedMove) }
 
 // TestStoredFailedMove: lb1 is new, so it can know of the failed move only from the files of lb2.
 func TestStoredFailedMove(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // TestReplacedFileOfRelease: a release has kept the file that apply --all replaced. After the upgrade, that copy
 // undoes the change, and the next copy doesn't overwrite it.
 func TestReplacedFileOfRelease(t *testing.T) {
-	withBuilt(t, "0.7", replaceFile, func(c *farm.Cluster, _ string) {
+	withPrevious(t, replaceFile, func(c *farm.Cluster, _ string) {
 		c.Directors[1].StopWith(syscall.SIGUSR2, stopLimit)
 		expectUndo(c)
 	})

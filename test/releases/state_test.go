@@ -20,11 +20,14 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// folderVar names the folder with a binary for each release, and with that of this tree.
+// folderVar names the folder with the binaries of the previous release and of this tree.
 const (
 	folderVar = "IPVSD_RELEASES"
 	thisTree  = "ipvsd"
 )
+
+// previous names the binary of the previous release.
+var previous = builds.Previous()
 
 const stopLimit = 10 * time.Second
 
@@ -34,10 +37,7 @@ func TestMain(m *testing.M) {
 
 // build takes the binaries out of their packages.
 func build(dir string) error {
-	versions := map[string]string{thisTree: builds.Newer}
-	for _, commit := range []string{builds.Previous()} {
-		versions[commit] = builds.Released + commit
-	}
+	versions := map[string]string{thisTree: builds.Newer, previous: builds.Released + previous}
 	for name, version := range versions {
 		if err := builds.Packages(dir, version); err != nil {
 			return err
@@ -85,8 +85,8 @@ func service(name string, port int, more string) string {
 	return fmt.Sprintf("[[virtual]]\nname = %q\naddress = \"192.0.2.10:%d\"\ncheck = { type = \"on\" }\n%s\n", name, port, more)
 }
 
-// TestStateOfEachRelease lets a release fill its state directory, and starts this tree's director with it.
-func TestStateOfEachRelease(t *testing.T) { withBuilt(t, "0.1", fillState, expectState) }
+// TestStateOfRelease lets the previous release fill its state directory, and starts this tree's director with it.
+func TestStateOfRelease(t *testing.T) { withPrevious(t, fillState, expectState) }
 
 func TestStoredState(t *testing.T) { withStored(t, "0.1", fillState, expectState) }
 

@@ -19,15 +19,11 @@ const storedRoot = "/run/stored"
 // pairStep is a part of a test. release is a commit.
 type pairStep func(c *farm.Cluster, release string)
 
-// withBuilt runs write and then open, for the releases that tests may build from the release first on.
-func withBuilt(t *testing.T, first string, write, open pairStep) {
-	for _, release := range []string{builds.Previous()} {
-		t.Run(release, func(t *testing.T) {
-			c := newPair(t)
-			write(c, release)
-			open(c, release)
-		})
-	}
+// withPrevious runs write and then open, for the previous release.
+func withPrevious(t *testing.T, write, open pairStep) {
+	c := newPair(t)
+	write(c, previous)
+	open(c, previous)
 }
 
 // withStored runs open for the release first and each later one. The directors of its pair don't run yet. They have the

@@ -30,7 +30,7 @@ func list(first string) (versions, commits []string) {
 	return versions, commits
 }
 
-// Versions returns the version of a release and those of all later ones, whether tests may build them or not.
+// Versions returns the version of a release and those of all later ones.
 func Versions(first string) []string {
 	versions, _ := list(first)
 	return versions

@@ -19,12 +19,11 @@ func (m *machine) startBothDaemons() {
 	})
 }
 
-// TestStalePIDFile: the packages replace the daemons of an earlier release, and start nothing for a process that only has
+// TestStalePIDFile: the packages replace the daemons of the previous release, and start nothing for a process that only has
 // the number of a killed daemon.
 func TestStalePIDFile(t *testing.T) {
-	earlier := builtSince("0.3")[0] // with all releases, it is credulous
 	m, client := bootWithoutLdirectord(t, "stale")
-	m.dpkg("-i", deb(earlier), dropIn(earlier))
+	m.dpkg("-i", deb(latest), dropIn(latest))
 	m.startBothDaemons()
 	m.write("/run/guest.cf", "virtual=192.168.0.99:80\n\treal=192.168.0.101:80 gate\n\tchecktype=on\n")
 	// The process of root stands for a set-user-ID program, to which a user can give a name and a command line.
@@ -45,7 +44,7 @@ func TestStalePIDFile(t *testing.T) {
 		m.sh("root", "kill -0 $(cat /run/lock/guest); kill -0 $(cat /run/lock/setuid)")
 	}
 	step("an upgrade with the earlier script", "/usr/bin/ipvsd", "-i", deb(older))
-	m.dpkg("-i", deb(earlier))
+	m.dpkg("-i", deb(latest))
 	step("an upgrade of both", "/usr/bin/ipvsd", "-i", deb(older), dropIn(older))
 	step("an upgrade of ipvsd-ldirectord", "/usr/bin/ipvsd", "-i", dropIn(newer), deb(newer))
 	step("the installation of ldirectord", "/usr/bin/ipvsd", "-i", debians("ldirectord"))

@@ -20,11 +20,10 @@ const (
 
 // The versions of the releases' packages.
 var (
-	credulous  = builds.Released + builds.Commit("0.3") // the last whose ipvsd-ldirectord believed any process that a pid file named
 	ownEntries = builds.Released + builds.Commit("0.5") // the last that wrote the VIPs into a node's network configuration
 	lateVIPs   = builds.Released + builds.Commit("0.6") // it added a node's VIPs only after the routes and stanzas
 	ipv6Clash  = builds.Released + builds.Commit("0.7") // its hooks let a stanza fail whose script added an IPv6 VIP
-	latest     = releases[len(releases)-1]
+	latest     = builds.Released + builds.Previous()    // the only one that the tests build
 	releases   = releasesSince("0.1")
 )
 
@@ -32,14 +31,6 @@ var (
 func releasesSince(first string) (versions []string) {
 	for _, version := range builds.Versions(first) {
 		versions = append(versions, builds.Released+builds.Commit(version))
-	}
-	return versions
-}
-
-// builtSince is like releasesSince, but returns only the releases whose packages the tests have.
-func builtSince(first string) (versions []string) {
-	for _, commit := range []string{builds.Previous()} {
-		versions = append(versions, builds.Released+commit)
 	}
 	return versions
 }
@@ -54,10 +45,10 @@ func buildPackages(dir string) error {
 	if os.Getenv(folderVar) != "" {
 		return nil
 	}
-	if err := builds.Packages(dir, append(builtSince("0.1"), older, newer)...); err != nil {
+	if err := builds.Packages(dir, latest, older, newer); err != nil {
 		return err
 	}
-	for _, version := range append(builtSince("0.1"), newer) {
+	for _, version := range []string{latest, newer} {
 		if out, err := exec.Command("dpkg-deb", "-x", builds.Deb(dir, version), filepath.Join(dir, version)).CombinedOutput(); err != nil {
 			return fmt.Errorf("unpack %s: %v\n%s", version, err, out)
 		}

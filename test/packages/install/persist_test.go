@@ -144,7 +144,7 @@ func TestPersistIfup(t *testing.T) {
 func TestPersistUpgrade(t *testing.T) {
 	for _, release := range releases {
 		for name, software := range map[string]networkSoftware{"ifupdown": ifupdown, "networkd": networkd} {
-			runRow(t, name+","+release, []string{"networkd," + credulous}, func(t *testing.T) {
+			runRow(t, name+","+release, []string{"networkd," + ownEntries}, func(t *testing.T) {
 				n := bootNode(t, software, nil)
 				n.setUpRelease(release, name)
 				n.change(software.apply)

@@ -18,12 +18,18 @@ func nodeArchive(version, software string) string {
 // setUpRelease is like setUp with direct routing. If the release isn't built, the node boots with its stored files.
 func (n *rebootingNode) setUpRelease(release, software string) {
 	n.t.Helper()
-	if slices.Contains(builtSince("0.1"), release) {
+	if release == latest {
 		n.setUp(release, "dr")
 		return
 	}
 	version := builds.Versions("0.1")[slices.Index(releases, release)]
-	stored.Restore(n.t, nodeArchive(version, software), n.Path(""))
+	n.restore(nodeArchive(version, software))
+}
+
+// restore boots the node with this tree's binary and the files of an archive.
+func (n *rebootingNode) restore(archive string) {
+	n.t.Helper()
+	stored.Restore(n.t, archive, n.Path(""))
 	n.install(newer)
 	n.run("systemctl", "enable", "--no-reload", "web")
 	n.reboot()
@@ -35,7 +41,7 @@ func TestStoredNodes(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			for _, e := range routeEntries {
 				if *stored.Writing {
-					storeNode(bootNode(t, e.software, nil), version, e.name)
+					bootNode(t, e.software, nil).store(nodeArchive(version, e.name))
 					continue
 				}
 				root := t.TempDir()
@@ -48,13 +54,37 @@ func TestStoredNodes(t *testing.T) {
 	}
 }
 
-func storeNode(n *rebootingNode, version, software string) {
+// TestStoredRetry: a release's setup --retry lasts over an upgrade, a reboot and the next setup.
+func TestStoredRetry(t *testing.T) {
+	for _, version := range builds.Versions("0.11") {
+		t.Run(version, func(t *testing.T) {
+			for name, software := range map[string]networkSoftware{"ifupdown": ifupdown, "networkd": networkd} {
+				archive := nodeArchive(version, name+"-retry")
+				if *stored.Writing {
+					bootNode(t, software, nil).store(archive, "--retry", "81")
+					continue
+				}
+				runRow(t, name, []string{"networkd"}, func(t *testing.T) {
+					n := bootNode(t, software, nil)
+					n.restore(archive)
+					n.expectRetry("with the old files", true)
+					n.run("ipvsd", "realserver", "setup")
+					n.expectRetry("after the next setup", true)
+					n.tearDown()
+				})
+			}
+		})
+	}
+}
+
+// store saves the files that setup --persist of the latest release writes with these further flags.
+func (n *rebootingNode) store(archive string, flags ...string) {
 	// A copy, because a unit would name the target of a link.
-	n.run("cp", "--remove-destination", unpacked(builds.Released+builds.Commit(version)), "/usr/bin/ipvsd")
+	n.run("cp", "--remove-destination", unpacked(latest), "/usr/bin/ipvsd")
 	n.change("touch /run/before")
-	n.run("ipvsd", "realserver", "setup", "--persist", "--vip", nodeVIPs[0], "--vip", nodeVIPs[1])
+	n.run(append([]string{"ipvsd", "realserver", "setup", "--persist", "--vip", nodeVIPs[0], "--vip", nodeVIPs[1]}, flags...)...)
 	written := n.sh("root", `find /mnt /etc/systemd/system -path /mnt/var/log -prune -o \
 		-newer /run/before \( -name '*ipvsd*' -prune -o ! -type d \) -print | sed s,^/mnt,, | sort`)
-	stored.Save(n.t, nodeArchive(version, software), n.Path(""), strings.Fields(written)...)
+	stored.Save(n.t, archive, n.Path(""), strings.Fields(written)...)
 	n.powerOff()
 }
