@@ -4,7 +4,5 @@ import "net/netip"
 
 // Claim is vip.Keeper.Claim for the VIPs of this director. Call it before Run, and before each Reload.
 func (n *Node) Claim(configured, earlier []netip.Addr) {
-	if m, ok := n.host.(machine); ok {
-		m.Claim(configured, earlier)
-	}
+	n.host.Claim(configured, earlier)
 }

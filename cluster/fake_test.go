@@ -237,6 +237,8 @@ func (h *fakeHost) Snapshot() []vip.Status {
 
 func (h *fakeHost) Changed() <-chan struct{}               { return h.changed }
 func (h *fakeHost) Ping(context.Context) error             { return nil }
+func (h *fakeHost) Claim(_, _ []netip.Addr)                {}
+func (h *fakeHost) Excuse(time.Time) string                { return "" }
 func (h *fakeHost) Announcements() <-chan vip.Announcement { return h.heard }
 func (h *fakeHost) Pending() []vip.Announcement            { return nil }
 

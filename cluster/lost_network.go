@@ -59,10 +59,7 @@ func (s *surveyor) survey(o Options, peers map[string]netip.AddrPort) (p localNe
 
 // Excuse is vip.Keeper.Excuse for the VIPs that this director holds.
 func (n *Node) Excuse(began time.Time) string {
-	if m, ok := n.host.(machine); ok {
-		return m.Excuse(began)
-	}
-	return ""
+	return n.host.Excuse(began)
 }
 
 // keepInterfaces returns the options, with the last interface for each VIP that names none and can't find it now.

@@ -24,6 +24,8 @@ type host interface {
 	Changed() <-chan struct{}
 	Ping(ctx context.Context) error
 	AcceptPackets(addrs []netip.Addr) error
+	Claim(configured, earlier []netip.Addr)
+	Excuse(began time.Time) string
 
 	// ARP and neighbor discovery, see vip.NeighborWatcher.
 	Watch(interfaces []vip.WatchedInterface)

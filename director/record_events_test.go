@@ -132,7 +132,8 @@ func TestStoryOfPersons(t *testing.T) {
 			"operator: 192.168.0.101:80 of web is drained: drain by alice on "+host+": new kernel; its connections have ended; removed from the IPVS table, where it had weight 0.",
 			"  -d -t 192.168.0.105:80 -r 192.168.0.101:80")
 		b.happens("enable", wish(override.Enable),
-			"operator: the drain, disable or maintenance of 192.168.0.101:80 of web ended: enable by alice on "+host+": new kernel; added to the IPVS table with weight 3.",
+			"operator: the drain, disable or maintenance of 192.168.0.101:80 of web ended: enable by alice on "+host+": new kernel.",
+			"weight: 192.168.0.101:80 of web: up: status 200; added to the IPVS table with weight 3.",
 			"  -a -t 192.168.0.105:80 -r 192.168.0.101:80 -g -w 3")
 		b.happens("disable", wish(override.Disable),
 			"operator: 192.168.0.101:80 of web is disabled: disable by alice on "+host+": new kernel; removed from the IPVS table, where it had weight 3.",

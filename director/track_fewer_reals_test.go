@@ -17,9 +17,11 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -62,6 +64,15 @@ func (f *fakeCluster) IsResponsible(table.ServiceKey) bool { return true }
 func (f *fakeCluster) HoldsAddress(table.ServiceKey) bool  { return true }
 func (f *fakeCluster) DrainedElsewhere(table.Pair) bool    { return true }
 func (f *fakeCluster) SetServing(cluster.Serving)          {}
+
+func (f *fakeCluster) Unchecked([]string)                         {}
+func (f *fakeCluster) Election() core.Status                      { return core.Status{} }
+func (f *fakeCluster) SetDecision(ability.Input)                  {}
+func (f *fakeCluster) FollowsWithdrawal(_, _ string, _ bool) bool { return true }
+
+func (f *fakeCluster) Move(context.Context, member.Move) (status.FailoverResult, error) {
+	return status.FailoverResult{}, errors.New("nobody is there")
+}
 
 func (f *fakeCluster) Roles() []cluster.GroupRole {
 	f.mu.Lock()

@@ -9,11 +9,11 @@ import (
 
 // reportAbility passes the result of the last round on to the cluster, which finds out what this director would serve.
 func (d *Director) reportAbility() {
-	if d.election == nil {
+	if d.opts.Cluster == nil {
 		return
 	}
 	v, states, failures := d.snapshot.Load(), d.opts.Checks.States(), d.watch.Failures()
-	d.election.SetDecision(ability.Input{
+	d.opts.Cluster.SetDecision(ability.Input{
 		Config:      v.Config,
 		Decision:    v.Decision,
 		Verdict:     func(p table.Pair) checker.State { return states[v.Checks[p]] },

@@ -7,9 +7,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 )
 
-// uncheckedTracks is apart from summaries, because director.Cluster is released and can get no new method.
-type uncheckedTracks interface{ Unchecked(names []string) }
-
 // Unchecked passes the kinds of the tracks that have no verdict yet to the election. The other directors get them together
 // with the faults of the last call of Health, so that they never take a missing verdict for a repair.
 func (m *Member) Unchecked(names []string) {
@@ -26,10 +23,9 @@ func (p *Health) publishUnchecked(cfg *config.Config, states map[checker.ID]chec
 			names = append(names, string(t.Kind))
 		}
 	}
-	due := p.unchecked == nil || !slices.Equal(names, p.unchecked)
-	if c, ok := p.cluster.(uncheckedTracks); ok && due {
+	if p.unchecked == nil || !slices.Equal(names, p.unchecked) {
 		p.unchecked = names
-		c.Unchecked(names)
+		p.cluster.Unchecked(names)
 	}
 }
 

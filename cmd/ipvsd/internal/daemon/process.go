@@ -118,7 +118,6 @@ func (p *Process) createDirector() (err error) {
 		Excuse: excuse, ExcuseMarked: p.guard.Excuse, ExcuseSilence: p.excuseSilence,
 	})
 	parts.Checks, parts.Prober = p.checks, p.checks
-	parts.CheckNow = p.checks.CheckNow
 	p.director = director.New(cfg, parts)
 	if p.member != nil {
 		p.member.OnRoleChange = p.director.NotifyRole
