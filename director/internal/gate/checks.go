@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -105,10 +104,15 @@ func (g *Gate) tryChecks(ctx context.Context) {
 	}
 	byService := map[table.ServiceKey][]*Check{} // the tracks have the zero key
 	todo := slices.Clone(g.Checks)
+	turn := map[*Check]int{}
 	for _, c := range todo {
+		turn[c] = len(byService[c.Pair.Service])
 		byService[c.Pair.Service] = append(byService[c.Pair.Service], c)
 	}
+	// The virtual services take turns, so that the checks of one don't use up the time of the others.
+	slices.SortStableFunc(todo, func(a, b *Check) int { return cmp.Compare(turn[a], turn[b]) })
 	decides := func(c *Check) bool { return c.Verdict() != checker.Up && (c.isTrack() || open[c.Pair.Service] != nil) }
+	needed := func(c *Check) bool { return g.question.Show || decides(c) }
 	passed := func(c *Check) (enough bool) {
 		key := c.Pair.Service
 		if r := open[key]; r != nil && g.proven(r, decisive(byService[key])) {
@@ -117,7 +121,7 @@ func (g *Gate) tryChecks(ctx context.Context) {
 		return !g.question.Show && len(open) == 0 && !slices.ContainsFunc(byService[table.ServiceKey{}], decides)
 	}
 	for try := 1; ; try++ {
-		runChecks(ctx, todo, g.Path, passed)
+		runChecks(ctx, todo, g.Path, needed, passed)
 		todo = slices.DeleteFunc(todo, func(c *Check) bool { return c.Verdict() != checker.Down || !decides(c) })
 		if len(todo) == 0 || try == tries || time.Since(began) > timeLimit/2 || !worker.Sleep(ctx, tryPause) {
 			return
@@ -125,9 +129,9 @@ func (g *Gate) tryChecks(ctx context.Context) {
 	}
 }
 
-// runChecks sets the results of the checks that it gets to, until passed returns true for one that has passed. Equal checks
-// share one run, because a real server may limit the director's connections.
-func runChecks(ctx context.Context, checks []*Check, path checker.PathCheck, passed func(*Check) (enough bool)) {
+// runChecks sets the results of the checks that are still needed at their turn, until passed returns true for one that has
+// passed. Equal checks share one run, because a real server may limit the director's connections.
+func runChecks(ctx context.Context, checks []*Check, path checker.PathCheck, needed func(*Check) bool, passed func(*Check) (enough bool)) {
 	users := map[checker.Spec][]*Check{}
 	var rows [][]checker.Spec // the checks of a row run one after the other
 	rowOf := map[string]int{}
@@ -144,33 +148,36 @@ func runChecks(ctx context.Context, checks []*Check, path checker.PathCheck, pas
 	}
 	wanted, enough := context.WithCancel(ctx)
 	defer enough()
-	results := make(chan Check)
-	go func() {
-		defer close(results)
-		var runs sync.WaitGroup
-		defer runs.Wait()
-		slots := make(chan struct{}, triedAtOnce)
-		for _, row := range rows {
-			slots <- struct{}{}
-			runs.Go(func() {
-				defer func() { <-slots }()
-				for _, spec := range row {
-					results <- Check{Spec: spec, Result: runCheck(ctx, wanted, spec, path)}
-				}
-			})
-		}
-	}()
-	for ran := range results {
-		for _, c := range users[ran.Spec] {
-			if ran.Result == notTried {
-				continue // an earlier result stays
+	type run struct {
+		row    []checker.Spec
+		result checker.Result // of the first in the row
+	}
+	ended := make(chan run)
+	for running := 0; running > 0 || len(rows) > 0; {
+		if len(rows) > 0 && running < triedAtOnce {
+			row := rows[0]
+			rows = rows[1:]
+			if i := slices.IndexFunc(row, func(s checker.Spec) bool { return slices.ContainsFunc(users[s], needed) }); i >= 0 {
+				running++
+				go func() { ended <- run{row[i:], runCheck(ctx, wanted, row[i], path)} }()
 			}
-			if c.Result = ran.Result; c.Verdict() == checker.Up && passed(c) {
+			continue
+		}
+		ran := <-ended
+		running--
+		rows = append(rows, ran.row[1:])
+		if ran.result == notTried {
+			continue // an earlier result stays
+		}
+		for _, c := range users[ran.row[0]] {
+			if c.Result = ran.result; c.Verdict() == checker.Up && passed(c) {
 				enough()
 			}
 		}
 	}
 }
+
+func always(*Check) bool { return true }
 
 // runCheck counts a check as failed that ctx ends after it has had most of the time. The end of wanted stops no program,
 // which could leave a lock behind.

@@ -301,7 +301,7 @@ func TestChecksAfterTheLimitAreNotTried(t *testing.T) {
 	for i := range checks {
 		checks[i] = &Check{Spec: checker.Spec{Type: checker.On, Timeout: time.Duration(i)}}
 	}
-	runChecks(ctx, checks, nil, never)
+	runChecks(ctx, checks, nil, always, never)
 	for _, c := range checks {
 		if c.Result != notTried {
 			t.Fatalf("got %+v", c.Result)
@@ -333,7 +333,7 @@ func TestChecksThatTakeLong(t *testing.T) {
 			runChecks(ctx, checks, func(ctx context.Context, s checker.Spec) error {
 				worker.Sleep(ctx, time.Duration(s.Mark)*time.Second/2) // before and after the check
 				return ctx.Err()
-			}, never)
+			}, always, never)
 			var verdicts []checker.State
 			for _, check := range checks {
 				verdicts = append(verdicts, check.Verdict())

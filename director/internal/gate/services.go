@@ -202,6 +202,14 @@ func (r *risk) measured(results map[table.Pair]*Check) (fresh verdicts, failed [
 	return fresh, failed
 }
 
+// ranOutOfTime reports whether a check of the virtual service was not tried.
+func (r *risk) ranOutOfTime(results map[table.Pair]*Check) bool {
+	return slices.ContainsFunc(r.Reals, func(real config.Real) bool {
+		c, ok := results[pairOf(r.Virtual, real.Addr)]
+		return ok && c.Result == notTried
+	})
+}
+
 // proven reports whether the checks that have passed are enough.
 func (g *Gate) proven(r *risk, results map[table.Pair]*Check) bool {
 	fresh := maps.Clone(r.worst)
@@ -248,6 +256,9 @@ func (g *Gate) judgeServices(ctx context.Context, v *Verdict) {
 		key := r.Service.ServiceKey
 		switch {
 		case r.serves(s), s.Waiting && !r.needed:
+			if r.ranOutOfTime(results) && !g.proven(r, results) {
+				v.Warnings = append(v.Warnings, r.Name+" was not tested, because the other checks took too long")
+			}
 		case g.question.Force, g.onPurpose(r), g.cfg.Ldirectord != nil && (!mistaken || !r.intended.Up()):
 			if g.now.Busy[key] != "" {
 				v.Warnings = append(v.Warnings, fmt.Sprintf("%s had clients just now; with this configuration, %s", label(r.Name, key), s.Why))
