@@ -40,6 +40,9 @@ func severityText(k status.ProblemKind) string {
 	if k.Standby != "" {
 		text += "; on a standby " + k.Standby
 	}
+	if k.WarnsFor != "" {
+		text += "; for `" + k.WarnsFor + "` warning"
+	}
 	if k.Planned {
 		text += ", but exit status 0"
 	}

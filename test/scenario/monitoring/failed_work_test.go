@@ -39,7 +39,7 @@ func awaitNoProblems(directors ...*farm.Director) {
 	}
 }
 
-// TestFailedWork lets hooks, notifications and a task fail. Only a required hook changes the exit status.
+// TestFailedWork lets hooks, notifications and a task fail. Only the hook active changes the exit status.
 func TestFailedWork(t *testing.T) {
 	c := farm.NewCluster(t, 2)
 	active, standby := c.Directors[0], c.Directors[1]
@@ -68,10 +68,14 @@ url = "http://127.0.0.1:1/"
 		t.Fatal(err)
 	}
 	farm.WriteFile(t, dir, "not a directory", 0o644)
-	awaitReported(active, "hook_failed", "loadb1 info active", "loadb1 info reload")
+	awaitReported(active, "hook_failed", "loadb1 info reload", "loadb1 warning active")
 	awaitReported(active, "notification_failed", "loadb1 info mail", "loadb1 info webhook")
 	awaitReported(active, "task_failed", "loadb1 info maintenance_dir")
-	awaitNoProblems(active, standby)
+	time.Sleep(2 * time.Minute)
+	awaitReported(standby, "hook_failed", "loadb1 warning active")
+	if got := active.Status().Problems; len(got) != 1 {
+		t.Errorf("got the problems %+v, want only that of the hook active", got)
+	}
 	const want = "the hook active has failed"
 	if got, _ := active.Try("status"); !strings.Contains(got, want) {
 		t.Errorf("the status lacks %q:\n%s", want, got)
