@@ -80,7 +80,7 @@ var arrows = map[string][]string{
 	},
 	"cmd/ipvsd/terminal": {"realserver/host"},
 	"director": {
-		"checker", "cluster", "cluster/core", "cluster/worker", "director/config", "director/discovery", "director/event",
+		"checker", "cluster", "cluster/core", "cluster/vip", "cluster/worker", "director/config", "director/discovery", "director/event",
 		"director/firewall", "director/internal/ability", "director/internal/clients/deadconns", "director/internal/clients/liveness",
 		"director/internal/clients/locate", "director/internal/clients/served", "director/internal/clients/watch",
 		"director/internal/gate", "director/internal/kernel/conns", "director/internal/kernel/owntable", "director/internal/peers",

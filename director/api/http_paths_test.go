@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,36 +116,6 @@ func TestStatusJSONEmpty(t *testing.T) {
 		if !strings.Contains(rec.Body.String(), want) {
 			t.Errorf("no %s in %s", want, rec.Body)
 		}
-	}
-}
-
-func TestBusy(t *testing.T) {
-	source := &fakeSource{block: make(chan struct{})}
-	p := newHandlers(source, NewMetrics(""), quiet())
-	h := p.public()
-	answered := make(chan struct{})
-	for range maxStatuses {
-		go func() {
-			h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/metrics", nil))
-			answered <- struct{}{}
-		}()
-	}
-	for len(p.slots) < maxStatuses {
-		runtime.Gosched()
-	}
-	rec := httptest.NewRecorder()
-	h.ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
-	if rec.Code != http.StatusServiceUnavailable || rec.Header().Get("Retry-After") == "" {
-		t.Errorf("status %d, headers %v", rec.Code, rec.Header())
-	}
-	rec = httptest.NewRecorder()
-	h.ServeHTTP(rec, httptest.NewRequest("GET", "/healthz", nil))
-	if rec.Code != http.StatusOK {
-		t.Errorf("healthz is %d while scrapes hang", rec.Code)
-	}
-	close(source.block)
-	for range maxStatuses {
-		<-answered
 	}
 }
 

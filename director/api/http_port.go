@@ -25,6 +25,7 @@ const httpDuty worker.Duty = "http"
 // serves it.
 type httpServer struct {
 	handler http.Handler
+	isVIP   func(netip.Addr) bool // only for a TCP port
 	log     *slog.Logger
 	wake    worker.Signal // now has changed
 	tasks   sync.WaitGroup
@@ -89,7 +90,11 @@ func (w *httpServer) open(addr string) (endpoint, error) {
 	}
 	ln, err := net.Listen("tcp", addr)
 	if err == nil {
-		return endpoint{addr, ln, newHTTP(w.handler, w.log)}, nil
+		handler := w.handler
+		if ln.Addr().(*net.TCPAddr).IP.IsUnspecified() {
+			handler = hideAtVIPs(w.isVIP, handler)
+		}
+		return endpoint{addr, ln, newHTTP(handler, w.log)}, nil
 	}
 	hint := ""
 	switch {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/netip"
 	"strconv"
 	"sync"
 	"time"
@@ -106,6 +107,8 @@ func (s *stage) Active() bool { return true }
 
 // Hung implements api.Source.
 func (s *stage) Hung(context.Context) []string { return nil }
+
+func (s *stage) IsVIP(netip.Addr) bool { return false }
 
 // change lets f change a real server and its virtual service.
 func (s *stage) change(virtual, address string, f func(*status.Virtual, *status.Real)) error {
