@@ -82,17 +82,23 @@ func (c Commands) Register(mux *http.ServeMux) {
 	mux.Handle("POST /v1/confirm", handleReload(c.Confirm))
 	mux.Handle("POST /v1/rollback", handleReload(c.Rollback))
 	mux.HandleFunc("POST /v1/probe", c.serveProbe)
-	mux.Handle("POST /v1/facts", handleJSON(func(ctx context.Context, _ struct{}) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
-		defer cancel()
-		return c.Facts(ctx)
-	}))
-	mux.Handle("POST /v1/doctor", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
-		ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
-		defer cancel()
-		return struct{}{}, c.Doctor(ctx)
-	}))
-	mux.HandleFunc("POST /v1/client", c.serveFindClient)
+	if c.Facts != nil {
+		mux.Handle("POST /v1/facts", handleJSON(func(ctx context.Context, _ struct{}) ([]byte, error) {
+			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+			defer cancel()
+			return c.Facts(ctx)
+		}))
+	}
+	if c.Doctor != nil {
+		mux.Handle("POST /v1/doctor", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
+			ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+			defer cancel()
+			return struct{}{}, c.Doctor(ctx)
+		}))
+	}
+	if c.FindClient != nil {
+		mux.HandleFunc("POST /v1/client", c.serveFindClient)
+	}
 	for _, action := range []override.Action{override.Drain, override.Disable, override.Enable} {
 		mux.Handle("POST /v1/"+string(action), handleJSON(func(ctx context.Context, q override.Request) (override.Response, error) {
 			if err := checkBatch(action, override.Batch{Requests: []override.Request{q}}); err != nil {
@@ -113,11 +119,13 @@ func (c Commands) Register(mux *http.ServeMux) {
 		}
 		mux.Handle("POST /v1/"+string(action)+"/batch", handleLarge(maxBatch, batch))
 	}
-	mux.Handle("POST /v1/serving", handleLarge(maxBatch, func(ctx context.Context, b override.Batch) (override.Serving, error) {
-		ctx, cancel := context.WithTimeout(ctx, overrideTimeout)
-		defer cancel()
-		return c.Serving(ctx, b), checkBatch(override.Enable, b)
-	}))
+	if c.Serving != nil {
+		mux.Handle("POST /v1/serving", handleLarge(maxBatch, func(ctx context.Context, b override.Batch) (override.Serving, error) {
+			ctx, cancel := context.WithTimeout(ctx, overrideTimeout)
+			defer cancel()
+			return c.Serving(ctx, b), checkBatch(override.Enable, b)
+		}))
+	}
 	for _, action := range []override.Action{override.AddReal, override.SetReal, override.RemoveReal} {
 		mux.Handle("POST /v1/real/"+string(action), handleJSON(func(ctx context.Context, q override.RealRequest) (override.Response, error) {
 			q.Action = action
