@@ -60,7 +60,7 @@ type plan struct {
 	prio      [][]int       // by group and node
 	tickFirst bool          // after a freeze the timer comes before the messages
 	isolated  bool          // DropIsolated
-	prepares  uint64        // a bit for each node: it observes and prepares a planned handover, which older releases don't
+	prepares  bool          // a planned handover is observed and prepared; stories that time the election leave that out
 	slow      time.Duration // a step may wait that long for a CPU
 
 	serverPort, clusterPort int // the networks of the real servers and of the messages

@@ -32,7 +32,7 @@ func fullSize() bool { return *simFull || *simRuns > 0 || *simRates > 0 }
 func planOf(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 1))
 	pick := func(of ...float64) float64 { return of[r.IntN(len(of))] }
-	p := plan{n: int(pick(2, 2, 2, 3, 3, 4, 5)), timers: Standard, delay: ms(2)}
+	p := plan{n: int(pick(2, 2, 2, 3, 3, 4, 5)), timers: Standard, delay: ms(2), prepares: true}
 	switch {
 	case p.n == 2:
 		p.quorum = []Policy{Witness, Witness, None}[r.IntN(3)]
@@ -69,7 +69,6 @@ func planOf(seed uint64) plan {
 		}
 		p.prio = append(p.prio, prio)
 	}
-	p.prepares = r.Uint64()
 	return p
 }
 
