@@ -24,6 +24,11 @@ func TestWeights(t *testing.T) {
 		{"", "up agent=40, up backup, fallback", "2 pooled, 0 pooled, -"},
 		{"", "up drained, up backup", "0 overridden, 5"},
 		{"", "down, fallback", "0 down, 5 fallback"},
+		{"", "new, new, fallback", "0 no-verdict, 0 no-verdict, 5 fallback"},
+		{"not-quiescent", "new, new, fallback", "- no-verdict, - no-verdict, 5 fallback"},
+		{"", "adopted=7, new, fallback", "7 no-verdict, 0 no-verdict, -"},
+		{"not-quiescent", "adopted=0, up", "0 no-verdict, 5"},
+		{"", "up adopted=0", "5"},
 		{"min-up-2", "up, down, fallback", "0 pooled, 0 down, 5 fallback"},
 		{"", "up, down also-fallback", "5, 0 down"},
 		{"", "down, up also-fallback", "0 down, 5"},
@@ -38,8 +43,12 @@ func TestWeights(t *testing.T) {
 		{"", "up drained, down drained, up disabled kernel=5 busy", "0 overridden, 0 overridden, - overridden"},
 		{"not-quiescent", "up drained, down drained, new drained", "0 overridden, - overridden, 0 overridden"},
 		{"not-quiescent", "up, down kernel=5 busy, new kernel=5 busy, up backup", "5, - down, - no-verdict, 0 pooled"},
+		{"", "up drained, new drained, fallback", "0 overridden, 0 overridden, 5 fallback"},
+		{"", "up disabled, up disabled, fallback", "- overridden, - overridden, 5 fallback"},
 
 		// Leaving.
+		{"", "down, new, unconfigured kernel=3, fallback", "0 down, 0 no-verdict, 3 stand-in, - gone"},
+		{"", "down, down, unconfigured kernel=3, fallback", "0 down, 0 down, - gone, 5 fallback"},
 		{"", "up, unconfigured kernel=3 busy, unconfigured kernel=3", "5, 0 leaving, - gone"},
 		{"", "up, unconfigured kernel=3 busy down", "5, - gone"},
 		{"", "new, unconfigured kernel=3, unconfigured kernel=0", "0 no-verdict, 3 stand-in, - gone"},
@@ -167,16 +176,6 @@ func TestOutdatedFailureEndsNoSuspension(t *testing.T) {
 	f.expect(t, "0 suspended, 5")
 	f.Unresponsive = newFarm(t, "", "up outdated, up").Unresponsive
 	f.expect(t, "0 suspended, 5")
-}
-
-func TestRetain(t *testing.T) {
-	want := newFarm(t, "", "kernel=5").have.State[web]
-	held := newFarm(t, "", "kernel=1, kernel=2").have.State[web]
-	never, always := func(netip.AddrPort) bool { return false }, func(netip.AddrPort) bool { return true }
-	got, retained := Retain(want, held, false, never, always)
-	if len(got.Reals) != 2 || len(want.Reals) != 1 || !slices.Equal(retained, []netip.AddrPort{server(2).Real}) {
-		t.Errorf("got %v, retained %v", got, retained)
-	}
 }
 
 func TestRemovalGraceEnds(t *testing.T) {

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -11,10 +10,10 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Retain returns want with those real servers of held that it lacks but that clients still need. If the virtual
+// retain returns want with those real servers of held that it lacks but that clients still need. If the virtual
 // service waits for a first verdict, those with weight stay and replace the fallback. Of the others, those that
-// finish their connections stay at weight 0. Retain modifies neither entry.
-func Retain(want, held table.Entry, waiting bool, goes, finishes func(netip.AddrPort) bool) (_ table.Entry, retained []netip.AddrPort) {
+// finish their connections stay at weight 0. It modifies neither entry.
+func retain(want, held table.Entry, waiting bool, goes, finishes func(netip.AddrPort) bool) table.Entry {
 	reals := map[netip.AddrPort]table.Real{}
 	serving := false
 	for addr, real := range held.Reals {
@@ -29,9 +28,8 @@ func Retain(want, held table.Entry, waiting bool, goes, finishes func(netip.Addr
 		}
 	}
 	if len(reals) == 0 {
-		return want, nil
+		return want
 	}
-	retained = slices.Collect(maps.Keys(reals))
 	for addr, real := range want.Reals {
 		if serving && real.Weight > 0 { // in a service that waits, only the fallback has weight
 			if _, inKernel := held.Reals[addr]; !inKernel {
@@ -48,7 +46,7 @@ func Retain(want, held table.Entry, waiting bool, goes, finishes func(netip.Addr
 			want.Hashed = append(want.Hashed, table.Hashed{Addr: addr, Weight: reals[addr].Weight})
 		}
 	}
-	return want, retained
+	return want
 }
 
 // keepLeaving decides about the real servers that the kernel has, and the entry lacks.
@@ -74,7 +72,7 @@ func (in input) keepLeaving(s *Service, v *config.Virtual) {
 		_, configured := s.Reasons[addr] // its health check has removed it
 		return !configured && in.have.Open(pair(addr)) > 0 && in.now.Before(in.deadline(pair(addr)))
 	}
-	s.Entry, _ = Retain(s.Entry, held, s.Waiting, goes, finishes)
+	s.Entry = retain(s.Entry, held, s.Waiting, goes, finishes)
 	for _, addr := range unconfigured {
 		s.set(addr, in.whyUnconfigured(s, v, pair(addr)))
 	}
