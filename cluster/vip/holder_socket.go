@@ -31,8 +31,8 @@ type HolderFrame struct {
 	// Readiness marks the question whether the director would take the address over, and its answer: see Sealed.
 	Readiness bool
 
-	proof  holderProof // zero if the other director is of a release that doesn't sign
-	sealed string      // the encrypted report in an answer with Readiness
+	proof  holderProof
+	sealed string // the encrypted report in an answer with Readiness
 }
 
 // holderType is the EtherType "Local Experimental 1" of IEEE 802. Other programs may use it,

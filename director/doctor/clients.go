@@ -1,7 +1,5 @@
 package doctor
 
-import "cmp"
-
 const clientsCheck, changesCheck = "clients", "changes"
 
 const handshakeCheck = "handshake"
@@ -23,8 +21,7 @@ func failingChanges(f *Facts) []Finding {
 func failingClients(f *Facts) (out []Finding) {
 	for _, v := range f.running {
 		if c := v.ClientsFail; c != nil {
-			fix := cmp.Or(c.Repair, c.Cure) // earlier releases send only the cure
-			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: fix})
+			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: c.Repair})
 		}
 	}
 	return out

@@ -38,7 +38,7 @@ func (r *Rollout) compare(ctx context.Context) {
 			}
 			theirs, err := r.stateOf(ctx, p.Name)
 			if err != nil {
-				continue // possibly an older version
+				continue
 			}
 			mine := r.o.Reloader.State()
 			if s, ok := follow(mine, theirs); ok {

@@ -110,9 +110,7 @@ func (r *Rollout) ask(ctx context.Context, name string, question []byte) ([]byte
 		switch b, err := peers.Rollout.Ask(ctx, r.o.Peers, name, question); {
 		case err == nil || errors.Is(err, gossip.ErrUnreadable):
 			return b, err
-		case ctx.Err() != nil:
-			return nil, errors.New("doesn't answer; does it run an older version of ipvsd?")
-		case !slices.Contains(r.o.Peers.Peers(), override.Peer{Name: name, Alive: true}):
+		case ctx.Err() != nil, !slices.Contains(r.o.Peers.Peers(), override.Peer{Name: name, Alive: true}):
 			return nil, errors.New("doesn't answer")
 		}
 		time.Sleep(repeatAfter)

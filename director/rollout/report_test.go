@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -57,23 +56,18 @@ func TestOwnReplacedFileIsKept(t *testing.T) {
 }
 
 func TestMissingReportRefusesNothing(t *testing.T) {
-	for name, alter := range map[string]func(question, reply []byte) []byte{
-		"earlier release": func(_, reply []byte) []byte { return bytes.ReplaceAll(reply, []byte(`"report"`), []byte(`"x"`)) },
-		"lost": func(question, reply []byte) []byte {
+	withDirectors(t, func(net *network) {
+		two := net.nodes["lb2"]
+		answer := two.answer
+		two.answer = func(ctx context.Context, question []byte) []byte {
 			if question[1] == msgReport {
 				return nil
 			}
-			return reply
-		},
-	} {
-		withDirectors(t, func(net *network) {
-			two := net.nodes["lb2"]
-			answer := two.answer
-			two.answer = func(ctx context.Context, question []byte) []byte { return alter(question, answer(ctx, question)) }
-			if diff := cmp.Diff(reload.Report{Name: "lb2", Unknown: true}, net.apply(0).Others[0]); diff != "" {
-				net.t.Errorf("%s: the report (-want +got):\n%s", name, diff)
-			}
-			net.have(name, newFile)
-		})
-	}
+			return answer(ctx, question)
+		}
+		if diff := cmp.Diff(reload.Report{Name: "lb2", Unknown: true}, net.apply(0).Others[0]); diff != "" {
+			net.t.Errorf("the report (-want +got):\n%s", diff)
+		}
+		net.have("without the report", newFile)
+	})
 }

@@ -17,7 +17,6 @@ func TestConnectionWait(t *testing.T) {
 		warning string
 	}{
 		{"", []string{"complete"}, 0, ""},
-		{"", []string{"unknown"}, 0, ""},
 		{"", []string{"failing"}, 0, warning},
 		{"", []string{"receiving", "receiving", "complete"}, 2 * time.Second, ""},
 		{"", []string{"receiving", "failing"}, time.Second, warning},

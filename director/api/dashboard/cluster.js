@@ -62,7 +62,7 @@ function holder(a, self) {
 function syncText(c) {
   if (!c.sync.enabled) return "Connection sync is off.";
   if (!c.sync.running) return "Connection sync isn't running.";
-  const words = { complete: "has all connections", unknown: "may lack connections" };
+  const words = { complete: "has all connections" };
   const about = (m) => `${m.name} ${words[m.sync.state] ?? "lacks connections"}${m.sync.reason ? ": " + m.sync.reason : ""}.`;
   return c.members.filter((m) => m.sync).map(about).join(" ") || "Connections are synchronized.";
 }

@@ -1,5 +1,4 @@
-// Package transfer tests package transfer in the lab kernel: the kernel's own
-// synchronization daemon accepts what it sends, and TCP resets are suppressed.
+// Package transfer tests in the lab kernel that package transfer suppresses TCP resets.
 package transfer
 
 import (
@@ -21,7 +20,7 @@ const (
 	echo6      = "[" + vip6 + "]:7"
 )
 
-// pair is two directors of which the second has nothing but a backup daemon,
+// pair is two directors of which the second gets no connections,
 // a real server behind them by dr, and a client. The first has the addresses.
 type pair struct {
 	client *lab.Host
@@ -46,7 +45,6 @@ func newPair(t *testing.T) pair {
 		d.Run("ipvsadm", "-a", "-t", echo6, "-r", "[2001:db8::21]:7", "-g")
 		p.dirs[i] = d
 	}
-	p.dirs[1].Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "5")
 	p.dirs[0].AddAddr("eth0", vip4+"/32")
 	p.dirs[0].AddAddr("eth0", vip6+"/128")
 	return p
@@ -66,8 +64,8 @@ func (p pair) hold() []*lab.Hold {
 	return []*lab.Hold{p.client.Hold("tcp", echo4), p.client.Hold("tcp", echo6)}
 }
 
-// TestSilence: the client of a connection that isn't known yet is not reset,
-// and goes on as soon as it is known. Without silence it is reset at once.
+// TestSilence: the client of a connection that isn't known yet is not reset.
+// Without silence it is reset at once.
 func TestSilence(t *testing.T) {
 	for _, silent := range []bool{true, false} {
 		t.Run(fmt.Sprintf("silent=%v", silent), func(t *testing.T) {

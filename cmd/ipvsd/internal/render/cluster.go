@@ -209,11 +209,8 @@ func (r *renderer) sync(c *cluster.Status) {
 
 // connectionsOf says whether a director has the connections of the active ones.
 func connectionsOf(m cluster.Member) string {
-	switch {
-	case m.Sync.Lacks():
+	if m.Sync.Lacks() {
 		return m.Name + " lacks connections: " + m.Sync.Reason
-	case m.Sync.Reason != "":
-		return m.Name + " may lack connections: " + m.Sync.Reason
 	}
 	return m.Name + " has all connections"
 }

@@ -37,7 +37,7 @@ const job worker.SideJob = "api"
 type problemPage struct {
 	Problems []status.Problem `json:"problems"`
 	More     int              `json:"more"`            // number of problems after this page
-	Names    uint64           `json:"names,omitempty"` // on the first page; see HashOfNames. Earlier releases lack it
+	Names    uint64           `json:"names,omitempty"` // on the first page; see HashOfNames
 
 	otherNames bool // Names differed from ours when the answer came
 }

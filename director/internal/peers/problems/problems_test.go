@@ -17,7 +17,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// onePeer passes each request to answer, or to nobody, like an earlier release.
+// onePeer passes each request to answer, or to nobody.
 type onePeer struct {
 	answer func(context.Context, []byte) []byte
 }
@@ -59,7 +59,7 @@ func TestProblemsOfOtherDirector(t *testing.T) {
 	}
 }
 
-// An earlier release delays a status only a little, and seldom.
+// A silent director delays a status only a little, and seldom.
 func TestOtherDirectorIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, waited := &Exchange{Peers: onePeer{}}, time.Duration(0)
@@ -126,7 +126,7 @@ func TestFailingRealsOfOtherDirector(t *testing.T) {
 }
 
 func TestNamesDiffer(t *testing.T) {
-	for theirs, want := range map[uint64]int{0: 0, 1: 0, 2: 1} { // 0: an earlier release
+	for theirs, want := range map[uint64]int{1: 0, 2: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			other := &Exchange{Own: func() []status.Problem { return nil }, Names: func() uint64 { return theirs }}
 			got := problemsVia(&Exchange{Peers: onePeer{other.Answer}, Names: func() uint64 { return 1 }}).Problems
