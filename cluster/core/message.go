@@ -56,7 +56,7 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. No rule reads 2, 8, 32 and 64, but 0.11 does, so they are still sent.
+// The flags of an advert. 2, 8, 32 and 64 are always set, because 0.11 reads them; see also peer.tooOld.
 const (
 	Leaving         Flags = 1  // the process is about to end
 	freesVotes      Flags = 2  // see freeVote

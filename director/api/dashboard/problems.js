@@ -7,7 +7,7 @@ import { standing, tally } from "./model.js";
 const orphaned = "no_holder";
 const aboutDirector = new Set([
   "director_lost", "director_stopped", "director_degraded", "would_not_serve", "problems_unknown",
-  "files_differ", "names_differ", "hash_tables_differ", "lists_differ",
+  "director_too_old", "files_differ", "names_differ", "hash_tables_differ", "lists_differ",
 ]); // their text names the director
 const rank = { critical: 0, warning: 1, info: 2 };
 
