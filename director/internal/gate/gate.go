@@ -29,6 +29,7 @@ type Now struct {
 	Fingerprints Fingerprints // of the running checks
 
 	Busy      map[table.ServiceKey]string // the virtual services that had clients lately, with their names
+	Active    map[table.Pair]uint32       // the established connections of the real servers that have some
 	Addresses Addresses
 }
 
@@ -160,7 +161,7 @@ func (g *Gate) removals() (warnings []string) {
 	for _, key := range slices.SortedFunc(maps.Keys(busy), table.ServiceKey.Compare) {
 		warnings = append(warnings, "the new configuration removes "+label(busy[key], key)+", which had clients just now")
 	}
-	return append(warnings, g.removedAddresses()...)
+	return slices.Concat(warnings, g.cuts(), g.removedAddresses())
 }
 
 func label(name string, key table.ServiceKey) string {
