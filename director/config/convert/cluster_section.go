@@ -13,9 +13,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 )
 
-// WithoutSync is the note of an importer that turns connection sync off.
-const WithoutSync = "connection sync is off, so each failover breaks the open connections, also a planned one and a preemption"
-
 // Endpoints formats the addresses of directors for join.
 func Endpoints(list []netip.Addr) []string {
 	var out []string

@@ -12,6 +12,7 @@
 //   - recognize_process_checks.go: scripts that only look for a running program, such as killall -0
 //   - text.go: encodings, no-break spaces, control characters; lookups.go: names on this machine
 //   - vip_keys.go: label, routes and rules of an address
+//   - quiescent.go: which services remove a real server that is down; connection_sync.go: when sync is off
 //   - disable_invalid.go: what is still invalid becomes a comment
 package convert
 

@@ -113,7 +113,8 @@ func (b *beside) files() []cf {
 	var out []cf
 	add := func(name, text string) {
 		// In the foreground, where its output can be read.
-		text = "supervised=yes\n" + strings.ReplaceAll(text, "@DIR@", b.dir)
+		// quiescent=no is ldirectord's default, which an import keeps only if it is written.
+		text = "supervised=yes\nquiescent=no\n" + strings.ReplaceAll(text, "@DIR@", b.dir)
 		out = append(out, cf{name, b.write(name+".cf", text, 0o644)})
 	}
 	for _, name := range []string{"samples", "odd"} {

@@ -189,7 +189,7 @@ func (k *checked) up(h *lab.Host) []string {
 		}
 		_, port, _ := strings.Cut(words[2], ":")
 		for _, n := range k.nodes {
-			if strings.HasPrefix(words[4], n.addr+":") && !strings.Contains(line+" ", " -w 0 ") {
+			if strings.HasPrefix(words[4], n.addr+":") && words[slices.Index(words, "-w")+1] != "0" {
 				out = append(out, port+" "+n.host.Name)
 			}
 		}

@@ -69,6 +69,37 @@ func TestFromKeepalived(t *testing.T) {
 	c.AwaitHolder(one.Name) // by preemption
 }
 
+// TestImportKeepsConnections imports a keepalived.conf that has neither inhibit_on_failure nor lvs_sync_daemon.
+// A connection survives a failed check of its real server, and a planned failover.
+func TestImportKeepsConnections(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	active, standby := c.Directors[0], c.Directors[1]
+	c.StartWith(func(i int) string {
+		text := strings.Replace(keepalivedFile(i), " lvs_sync_daemon eth0 VI_1 id 7\n", "", 1)
+		text = strings.Replace(text, "state BACKUP", "state BACKUP\nnopreempt", 1)
+		c.Directors[i].Save("keepalived.conf", strings.ReplaceAll(text, "TCP_CHECK {", "TCP_CHECK {\nconnect_port 80"))
+		return importedFile(c, i)
+	})
+	const echoServer = "-a -t 192.168.0.105:7 -r 192.168.0.101:7 -g -w "
+	active.AwaitTable(echoServer + "1")
+	hold := c.Client.Hold("tcp", "192.168.0.105:7")
+	time.Sleep(time.Second)
+
+	c.Webs[0].Close()
+	active.AwaitTable(echoServer + "0")
+	time.Sleep(time.Second)
+	c.Webs[0].Reopen()
+	standby.AwaitTable(echoServer + "1")
+	active.AwaitTable(echoServer + "1")
+
+	active.Must("failover", "--lossless")
+	c.AwaitHolder(standby.Name)
+	time.Sleep(time.Second)
+	if held := hold.Stop(); held.Broken != nil {
+		t.Errorf("the connection broke: %v", held)
+	}
+}
+
 // wantShortOutage stops the load a second after the VIP has moved, and allows an outage of 5 s.
 func wantShortOutage(t *testing.T, step string, load *lab.Load) {
 	t.Helper()

@@ -254,13 +254,11 @@ func (im *importer) witnesses(t *emit.Table, taken []netip.Addr) {
 }
 
 func (im *importer) sync(t *emit.Table) {
-	on := slices.ContainsFunc(im.moves, func(m resourceGroup) bool { return m.sync })
-	k := t.Table("sync").Set("enabled", on)
-	if !on {
-		k.Note("off, as there was no LVSSyncDaemonSwap; true keeps connections in a failover")
-		im.Info(im.first, convert.WithoutSync+"; to keep them, write enabled = true in [cluster.sync]")
+	if !slices.ContainsFunc(im.moves, func(m resourceGroup) bool { return m.sync }) {
+		im.opts.DefaultSync(t, "LVSSyncDaemonSwap", &im.Notes, im.first)
 		return
 	}
+	t.Table("sync").Set("enabled", true)
 	im.Info(im.first, "LVSSyncDaemonSwap uses sync id 0, and ipvsd uses 1: a standby with ipvsd gets no connections from heartbeat's "+
 		"director, so that failover breaks them; switch in place (docs/switch.md), or restart the old master daemon with --syncid 1")
 }

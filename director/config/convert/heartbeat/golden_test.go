@@ -135,7 +135,7 @@ func TestConvert(t *testing.T) {
 		{name: "two nodes", resources: "lb1 192.0.2.10/24/eth0\nlb2 192.0.2.11/24/eth0\nlb2 192.0.2.12/24/eth0", want: "name = \"lb2\"\nvips = [\"192.0.2.11\", \"192.0.2.12\"]\npriority = 100", note: "!on lb2 write priority = 150"},
 		{name: "ldirectord", resources: "lb1 ldirectord::/etc/ha.d/shop.cf", note: "!in /etc/ha.d/shop.cf; import that file"},
 		{name: "sync", resources: "lb1 LVSSyncDaemonSwap::master", want: "enabled = true", note: "sync id 0"},
-		{name: "no sync", resources: "lb1 192.0.2.10/24/eth0", want: "enabled = false", note: "each failover breaks"},
+		{name: "no sync", resources: "lb1 192.0.2.10/24/eth0", not: "[cluster.sync]"},
 		{name: "no backslash", resources: "lb1 192.0.2.10/24/eth0\nIPaddr2::192.0.2.20/24/eth0", note: "!end the line before it with \\"},
 		{name: "no node", resources: "192.0.2.10 LVSSyncDaemonSwap", note: "!needs the name of a node"},
 		{name: "a script alone", resources: "lb1 192.0.2.10/24/eth0\napache2", note: "!apache2: a line needs"},

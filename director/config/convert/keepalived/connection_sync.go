@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 )
 
@@ -37,8 +36,7 @@ func (im *importer) timeouts(n *node) {
 	}
 }
 
-// sync writes [cluster.sync]. keepalived synchronizes connections only if
-// lvs_sync_daemon is set, or the older lvs_sync_daemon_interface.
+// sync writes [cluster.sync] from lvs_sync_daemon, or the older lvs_sync_daemon_interface.
 func (c *cluster) sync() {
 	t := c.t.Table("sync")
 	n, instance := c.syncDaemon()
@@ -46,14 +44,13 @@ func (c *cluster) sync() {
 	switch {
 	case c.mixed:
 		t.Set("enabled", false).Note(mixed)
-		c.Info(c.instances[0].Position, convert.WithoutSync+": "+mixed)
+		c.Info(c.instances[0].Position, "connection sync is off, so each failover breaks the open connections: "+mixed)
 		if n != nil {
 			c.noteDropped(n, mixed)
 		}
 		return
 	case n == nil:
-		t.Set("enabled", false).Note("off, as there was no lvs_sync_daemon; true keeps connections in a failover")
-		c.Info(c.instances[0].Position, convert.WithoutSync+"; to keep them, write enabled = true in [cluster.sync]")
+		c.opts.DefaultSync(c.t, "lvs_sync_daemon", &c.Notes, c.instances[0].Position)
 		return
 	}
 	set(t, n, "enabled", true)

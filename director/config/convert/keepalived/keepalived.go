@@ -67,6 +67,7 @@ func Convert(files []convert.File, opts convert.Options) convert.Result {
 	root := im.tree(src.out)
 	users := checkUsers(root)
 	im.root(root)
+	convert.RemoveWhereNeeded(&im.doc)
 	return convert.Result{Doc: &im.doc, Notes: convert.Sort(im.Notes, im.files), CheckUsers: users}
 }
 

@@ -266,9 +266,12 @@ func (v *virtual) persistence() {
 
 // quiescent writes whether a real server that is down stays in the kernel with
 // weight 0. In ipvsd this applies to all real servers of a virtual service or
-// to none.
+// to none. If the file doesn't say, convert.RemoveWhereNeeded decides.
 func (v *virtual) quiescent(reals []*real) {
 	own := v.n.last("inhibit_on_failure")
+	if own == nil && !slices.ContainsFunc(reals, func(r *real) bool { return r.n.last("inhibit_on_failure") != nil }) {
+		return
+	}
 	quiescent := func(r *real) bool { return enabled(inner([]*node{r.n, v.n}, "inhibit_on_failure")) }
 	with := 0
 	for _, r := range reals {

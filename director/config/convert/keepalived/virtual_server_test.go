@@ -57,7 +57,7 @@ func (c keyword) run(t *testing.T, conf string) {
 // TestVirtual has a virtual_server with the keywords of each case.
 func TestVirtual(t *testing.T) {
 	for _, c := range []keyword{
-		{name: "defaults", want: "address = \"192.0.2.10:80\"\nprotocol = \"tcp\"\nforward = \"nat\"\nquiescent = false", not: "scheduler"},
+		{name: "defaults", want: "address = \"192.0.2.10:80\"\nprotocol = \"tcp\"\nforward = \"nat\"", not: "scheduler"},
 		{name: "lvs_sched", conf: "lvs_sched sed", want: `scheduler = "sed"`},
 		{name: "lb_algo", conf: "lb_algo nq # few", want: `scheduler = "nq"                 # few`},
 		{name: "unknown scheduler", conf: "lb_algo xyz", want: `scheduler = "wlc"`, lost: []string{"not one of the kernel's"}},

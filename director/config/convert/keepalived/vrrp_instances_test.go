@@ -7,7 +7,7 @@ func TestInstance(t *testing.T) {
 	const address = "virtual_ipaddress {\n192.0.2.10/24\n}"
 	const peers = "unicast_src_ip 192.0.2.3\nunicast_peer {\n192.0.2.4\n}\n"
 	for _, c := range []keyword{
-		{name: "defaults", conf: peers + address, want: "join = [\"192.0.2.3:7946\", \"192.0.2.4:7946\"]\nkey_file = \"/etc/ipvsd/cluster.key\"\npriority = 100\npreempt = true\ninterface = \"eth0\"\nenabled = false\naddress = \"192.0.2.10/24\""},
+		{name: "defaults", conf: peers + address, want: "join = [\"192.0.2.3:7946\", \"192.0.2.4:7946\"]\nkey_file = \"/etc/ipvsd/cluster.key\"\npriority = 100\npreempt = true\ninterface = \"eth0\"\naddress = \"192.0.2.10/24\"", not: "[cluster.sync]"},
 		{name: "multicast", conf: address, want: `join = ["192.0.2.1:7946", "192.0.2.2:7946"]`, not: "listen", lost: []string{"import with --join ADDRESS,ADDRESS"}},
 		{name: "examples are free", conf: "virtual_ipaddress {\n192.0.2.1\n192.0.2.3\n}", want: `join = ["192.0.2.2:7946", "192.0.2.4:7946"]`, lost: []string{"--join"}},
 		{

@@ -47,6 +47,7 @@ func Convert(files []convert.File, opts convert.Options) convert.Result {
 	convert.DisableInvalid(b.doc, func(t *emit.Table, what string) {
 		notes.Dropped(cmp.Or(b.places[t], convert.Position{File: files[0].Name}), "%s", what)
 	})
+	convert.RemoveWhereNeeded(b.doc)
 	return convert.Result{Doc: b.doc, Notes: convert.Sort(notes, files), Secrets: b.secrets}
 }
 

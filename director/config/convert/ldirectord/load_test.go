@@ -42,6 +42,13 @@ func TestLoadLeavesTheMachineAlone(t *testing.T) {
 	}
 }
 
+// TestLoadKeepsDefaults: unlike an import, a director with the old file removes a server that is down, as ldirectord does.
+func TestLoadKeepsDefaults(t *testing.T) {
+	if v := loaded(t, web).Virtuals[0]; v.Quiescent || v.QuiescentDefault {
+		t.Errorf("quiescent is %t, by default: %t; want it written as false", v.Quiescent, v.QuiescentDefault)
+	}
+}
+
 func TestLoadRefuses(t *testing.T) {
 	for more, want := range map[string]string{
 		"\tweight=3\n":                                       "x.cf:4: this is not a directive",

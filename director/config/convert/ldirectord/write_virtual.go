@@ -53,8 +53,9 @@ func (w *virtualWriter) write() {
 			w.remark(i.line, "ops: ldirectord uses it with protocol=udp only and ignores it here|; it was left out")
 		}
 	}
-	quiescent := w.either(v, "quiescent")
-	put(t, "quiescent", quiescent != nil && quiescent.text == "yes", quiescent)
+	if i := w.either(v, "quiescent"); i != nil || w.loading { // otherwise convert.RemoveWhereNeeded decides
+		put(t, "quiescent", i != nil && i.text == "yes", i)
+	}
 	w.fallback(reals)
 	w.check(reals)
 	w.hooks()
