@@ -182,6 +182,7 @@ var fields = [...]Field{
 	{"http2", func(s *Spec) any { return &s.HTTP2 }},
 	{"record", func(s *Spec) any { return &s.Record }},
 	{"grpc_service", func(s *Spec) any { return &s.GRPCService }},
+	{"unsigned_first", func(s *Spec) any { return &s.UnsignedFirst }},
 	{"tls", func(s *Spec) any { return &s.TLS }},
 	{"starttls", func(s *Spec) any { return &s.StartTLS }},
 	{"proxy_protocol", func(s *Spec) any { return &s.ProxyProtocol }},

@@ -17,6 +17,7 @@ type radiusServer struct {
 	secret   string
 	password string // that it accepts
 	sign     bool   // with a Message-Authenticator
+	lenient  bool   // it accepts a request without one
 	spoil    func([]byte) []byte
 }
 
@@ -30,7 +31,8 @@ func (s radiusServer) answer(q []byte) []byte {
 	copy(plain[at[80]:], make([]byte, 16))
 	mac := hmac.New(md5.New, []byte(s.secret))
 	mac.Write(plain)
-	if !hmac.Equal(mac.Sum(nil), attrs[80]) || len(attrs[32]) == 0 {
+	authentic := hmac.Equal(mac.Sum(nil), attrs[80]) || s.lenient && attrs[80] == nil
+	if !authentic || len(attrs[32]) == 0 || int(binary.BigEndian.Uint16(q[2:])) != len(q) {
 		return nil
 	}
 	code := byte(2)
@@ -125,6 +127,70 @@ func TestRADIUS(t *testing.T) {
 		},
 	})
 	tryHostileDatagrams(t, base)
+}
+
+// isSigned reports whether a request begins with a Message-Authenticator.
+func isSigned(q []byte) bool { return q[20] == 80 }
+
+// TestRADIUSUnsignedFirst: the first request that reaches a server has no Message-Authenticator, because FreeRADIUS would
+// demand one of the other clients from then on.
+func TestRADIUSUnsignedFirst(t *testing.T) {
+	lenient := radiusServer{secret: "s3cret", password: "open sesame", lenient: true}
+	strict := radiusServer{secret: "s3cret", password: "open sesame"}
+	for _, tt := range []struct {
+		name   string
+		server radiusServer
+		lost   int // packets at the beginning
+		want   string
+	}{
+		{"lenient", lenient, 0, "Access-Accept"},
+		{"one lost packet", lenient, 1, "Access-Accept"},
+		{"two lost packets", lenient, 2, "Access-Accept"},
+		{"the server starts during the check", lenient, 4, "Access-Accept"},
+		{"strict", strict, 0, "Access-Accept"},
+		{"strict, and two attempts are lost", strict, 7, "Access-Accept"},
+		{"strict, wrong password", radiusServer{secret: "s3cret", password: "x"}, 0, "Access-Reject: not with ****"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			count := 0
+			serve := func(q []byte) [][]byte {
+				if count++; count <= tt.lost {
+					return nil
+				}
+				if count == tt.lost+1 && isSigned(q) {
+					t.Error("the server's first request has a Message-Authenticator")
+				}
+				if a := tt.server.answer(q); a != nil {
+					return [][]byte{a}
+				}
+				return nil
+			}
+			spec := Spec{
+				Type: Radius, Login: "probe", PasswordFile: secretFile(t, "open sesame"), SecretFile: secretFile(t, "s3cret"),
+				UnsignedFirst: true, Target: datagramStandIn(t, "127.0.0.1:0", serve), Timeout: 5 * time.Second,
+			}
+			if r := Once(context.Background(), spec, nil, &bytes.Buffer{}); r.Reason != tt.want {
+				t.Errorf("got %q, want %q", r.Reason, tt.want)
+			}
+		})
+	}
+}
+
+// TestRADIUSLateAnswer: the answer to the unsigned request still counts when the signed one has been sent.
+func TestRADIUSLateAnswer(t *testing.T) {
+	server := radiusServer{secret: "s3cret", password: "open sesame", lenient: true}
+	var late [][]byte
+	serve := func(q []byte) [][]byte {
+		if isSigned(q) {
+			return late
+		}
+		late = [][]byte{server.answer(q)}
+		return nil
+	}
+	base := Spec{Type: Radius, Login: "probe", PasswordFile: secretFile(t, "open sesame"), SecretFile: secretFile(t, "s3cret")}
+	base.UnsignedFirst = true
+	tryAllDatagrams(t, base, []datagramTrial{{name: "late", serve: serve, ok: true, reason: "Access-Accept"}})
 }
 
 // TestRADIUSTells: neither password nor secret, nor what they could be guessed

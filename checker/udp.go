@@ -93,34 +93,39 @@ type datagrams struct {
 type datagramFunc func(datagram []byte) (Result, error)
 
 // ask sends a request, up to maxAttempts times until an answer arrives.
-func (d *datagrams) ask(question []byte, judge datagramFunc) Result {
-	buf := datagramBuffers.Get().(*[maxDatagram]byte)
-	defer datagramBuffers.Put(buf)
+func (d *datagrams) ask(question []byte, judge datagramFunc) Result { return d.repeat(judge, question) }
+
+// repeat divides the rest of the timeout into maxAttempts attempts.
+func (d *datagrams) repeat(judge datagramFunc, packets ...[]byte) Result {
+	now := time.Now()
+	rest := d.start.Add(d.spec.Timeout).Sub(now)
 	for try := 1; ; try++ {
-		if _, err := d.Write(question); err != nil {
-			return d.failed(err)
-		}
-		if try > 1 {
-			d.t.done("no answer, trying again")
-		}
-		if !d.private {
-			d.t.sentBytes(question)
-		}
-		_ = d.SetReadDeadline(d.start.Add(d.spec.Timeout * time.Duration(try) / maxAttempts))
-		r, err := d.receive(buf[:], judge)
+		r, err := d.attempt(now.Add(rest*time.Duration(try)/maxAttempts), judge, packets...)
 		switch {
 		case err == nil:
 			return r
 		case try == maxAttempts, !os.IsTimeout(err):
 			return d.failed(err)
 		}
+		d.t.done("no answer, trying again")
 	}
 }
 
-// receive waits for an answer that judge does not ignore.
-func (d *datagrams) receive(buf []byte, judge datagramFunc) (Result, error) {
+// attempt sends packets, and waits for an answer that judge does not ignore.
+func (d *datagrams) attempt(deadline time.Time, judge datagramFunc, packets ...[]byte) (Result, error) {
+	for _, p := range packets {
+		if _, err := d.Write(p); err != nil {
+			return Result{}, err
+		}
+		if !d.private {
+			d.t.sentBytes(p)
+		}
+	}
+	_ = d.SetReadDeadline(deadline)
+	buf := datagramBuffers.Get().(*[maxDatagram]byte)
+	defer datagramBuffers.Put(buf)
 	for {
-		n, err := d.Read(buf)
+		n, err := d.Read(buf[:])
 		if err != nil {
 			return Result{}, err
 		}

@@ -68,7 +68,7 @@ func ParseConverted(c Converted) (*Config, []Warning, error) {
 	}
 	sum := sha256.Sum256(c.Text)
 	cfg.Text, cfg.Hash = c.Text, hex.EncodeToString(sum[:])
-	cfg.Note = noteRADIUSLogin(cfg, func(line int) (string, int) { return cfg.File, c.Line(line) }) // the others name keys of TOML
+	cfg.Note = nil // notes name keys of TOML
 	shared := map[checker.Spec]*checker.Spec{}
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]

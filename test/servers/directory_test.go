@@ -159,6 +159,7 @@ server default {
 	login := checker.Spec{Type: checker.Radius, Login: "probe", PasswordFile: h.secret(), SecretFile: h.secret()}
 	h.trials(
 		try{name: "login", port: "radius", spec: login},
+		try{name: "unsigned first", port: "radius", spec: with(login, func(s *checker.Spec) { s.UnsignedFirst = true })},
 		try{name: "status", port: "radius", spec: with(login, func(s *checker.Spec) { s.Login, s.PasswordFile = "", "" })},
 		try{name: "wrong password", port: "radius", spec: with(login, func(s *checker.Spec) { s.PasswordFile = h.other() }), bad: "Access-Reject"},
 		try{name: "unknown user", port: "radius", spec: with(login, func(s *checker.Spec) { s.Login = "nobody" }), bad: "Access-Reject"},

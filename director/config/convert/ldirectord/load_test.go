@@ -49,6 +49,13 @@ func TestLoadKeepsDefaults(t *testing.T) {
 	}
 }
 
+func TestLoadRADIUSLogin(t *testing.T) {
+	cfg := loaded(t, web+"\tservice=radius\n\tlogin=\"a\"\n\tpasswd=\"b\"\n\tsecret=\"c\"\n")
+	if !cfg.Virtuals[0].Reals[0].Check.UnsignedFirst {
+		t.Error("the check begins with a Message-Authenticator")
+	}
+}
+
 func TestLoadRefuses(t *testing.T) {
 	for more, want := range map[string]string{
 		"\tweight=3\n":                                       "x.cf:4: this is not a directive",

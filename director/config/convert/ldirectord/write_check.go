@@ -214,6 +214,9 @@ func (w *virtualWriter) logins(c *emit.Table) {
 		default:
 			put(c, "login", text, i)
 		}
+		if w.kind == checker.Radius {
+			c.Set("unsigned_first", true).Note("ldirectord sends no Message-Authenticator")
+		}
 	} else if i := w.used("passwd"); i != nil {
 		w.remark(i.line, "passwd: ldirectord ignores it without a login|; it was left out")
 		return
