@@ -26,6 +26,21 @@ func TestHolderAndItsAddresses(t *testing.T) {
 	})
 }
 
+// A clone that is switched off may have had the last word.
+func TestAnnouncementAfterStranger(t *testing.T) {
+	expect(t, "active, stranger claims", func(s *situation) any {
+		s.c.actions = nil
+		s.turn()
+		return number[Announce](s)
+	}, []rule{
+		{"after 5999", 0},
+		{"after 6000", 1},
+		{"after 6000, turn, after 60000", 0},
+		{"after 5000, stranger claims, after 5999", 0},
+		{"after 5000, stranger claims, after 6000", 1},
+	})
+}
+
 func TestLifetime(t *testing.T) {
 	expect(t, "", func(s *situation) any { return s.c.lifetime() }, []rule{
 		{"no quorum", "2s"},
