@@ -159,8 +159,7 @@ func (c Commands) Register(mux *http.ServeMux) {
 	for _, action := range []override.Action{override.Withdraw, override.Announce} {
 		do := func(ctx context.Context, q override.DirectorRequest) (override.DirectorResponse, error) {
 			q.Wish = action
-			// Interrupting the command doesn't cancel the move of the VIPs, so it must not cancel the withdrawal either.
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout-time.Second)
+			ctx, cancel := context.WithTimeout(ctx, moveTimeout-time.Second)
 			defer cancel()
 			return c.Withdraw(ctx, q), nil
 		}

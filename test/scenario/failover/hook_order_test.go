@@ -3,12 +3,10 @@ package failover
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -77,16 +75,19 @@ func TestFailoverWaitsForHook(t *testing.T) {
 	}
 }
 
-// The VIPs move after the command has ended, so the director must be withdrawn, too.
-func TestInterruptedWithdraw(t *testing.T) {
-	one, two := startWithHangingHook(t)
+// The last command wins, although the move of the interrupted one is still waiting.
+func TestAnnounceAfterInterruptedWithdraw(t *testing.T) {
+	_, two := startWithHangingHook(t)
 	if out, err := two.Host.Try(append([]string{"timeout", "4"}, two.Argv("withdraw")...)...); err == nil {
 		t.Fatalf("the command didn't wait for the hook: %s", out)
 	}
-	lab.Within(t, 15*time.Second, "the director has handed over and is withdrawn", func() bool {
-		withdrawn := func(m cluster.Member) bool { return m.Self && m.Withdrawn != "" }
-		return one.HoldsVIP() && slices.ContainsFunc(two.Status().Cluster.Members, withdrawn)
-	})
+	two.Must("announce")
+	time.Sleep(15 * time.Second)
+	for _, m := range two.Status().Cluster.Members {
+		if m.Withdrawn != "" {
+			t.Errorf("%s is withdrawn: %s", m.Name, m.Withdrawn)
+		}
+	}
 }
 
 // A forced move overtakes a command that waits for the hook. That command has nothing left to wait for.
