@@ -233,6 +233,25 @@ func TestFailOpenSparesNoReturningServer(t *testing.T) {
 	})
 }
 
+// TestReturnInEachService enables a server in one virtual service after the other, as the playbook does.
+func TestReturnInEachService(t *testing.T) {
+	const check = "check = { type = 'http' }\n"
+	var file string
+	for i := range 4 {
+		file += edited(deployFile, `"web"`, fmt.Sprintf(`"site%d"`, i), "192.0.2.10", fmt.Sprint("192.0.2.1", i)) + check
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := runSite(t, file)
+		s.must(override.Disable, 0, "web1")
+		for _, v := range s.d.Config().Virtuals {
+			s.d.OverrideAll(t.Context(), override.Enable, override.Batch{Requests: []override.Request{{Real: "web1", Virtual: v.Name}}})
+			if got, want := s.table(v.Service.ServiceKey), "1 1 1"; got != want {
+				t.Errorf("the weights of %s are %q, want %q", v.Name, got, want)
+			}
+		}
+	})
+}
+
 // TestSwitchByMaintenanceFile moves the clients from one server to another, whose check is slow.
 func TestSwitchByMaintenanceFile(t *testing.T) {
 	for name, file := range map[string]string{

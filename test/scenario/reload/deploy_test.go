@@ -17,7 +17,7 @@ import (
 // checkedPage has the default interval, and a fall that keeps scheduled checks from finding a short fault.
 const checkedPage = "scheduler = \"rr\"\ncheck = { type = \"http\", fall = 3 }\n"
 
-// budgetTime is how long the director remembers its connections to a real server.
+// budgetTime is how long the director and ufw limit remember connections to a real server.
 const budgetTime = 32 * time.Second
 
 func breakApp(web *lab.Web) { web.Page("/", http.StatusServiceUnavailable, "loading") }
@@ -47,9 +47,10 @@ func TestRollingUpdateUnderLimit(t *testing.T) {
 			t.Errorf("%s starts in 3 s, and had its weight after %v; want at most 4 s", server, took)
 		}
 	}
-	for range 2 { // the budget is spent
+	time.Sleep(budgetTime)
+	for range 2 { // with the three scheduled checks, that is all that the limit allows
 		f.Must("drain", scenario.Web2)
-		f.Must("enable", scenario.Web2, "--wait", "--timeout", "11s")
+		f.Must("enable", scenario.Web2, "--wait", "--timeout", "1s")
 	}
 	scenario.NoneFailed(t, load.Stop())
 
@@ -63,6 +64,21 @@ func TestRollingUpdateUnderLimit(t *testing.T) {
 	f.WantExit(1, "drain", scenario.Web2, "--keep", "1")
 	scenario.NoneFailed(t, load.Stop())
 	f.NeverRejected("deploys")
+}
+
+// TestCrashAfterDeploy: the checks of a returning server leave the test connections to the passive check.
+func TestCrashAfterDeploy(t *testing.T) {
+	f, webs := farm.NewDR(t, 2)
+	f.StartReady(scenario.PairFile(checkedPage, false))
+	time.Sleep(budgetTime)
+	f.Must("drain", scenario.Web1, "--wait")
+	startApp(webs[0], 2*time.Second)
+	f.Must("enable", scenario.Web1, "--wait")
+	load := f.Client.Load("http://"+farm.VIP4+"/", lab.Every(50*time.Millisecond))
+	defer load.Stop()
+	time.Sleep(2 * time.Second)
+	webs[0].Close()
+	lab.Within(t, 2*time.Second, "web1 is suspended", func() bool { return farm.FindReal(f.Status(), "web", scenario.Web1+":80").Weight == 0 })
 }
 
 func TestMaintenanceFileOfLdirectordEnds(t *testing.T) {

@@ -76,24 +76,15 @@ func eachCheck(status checker.Status) []checker.Status {
 	return status.Checks
 }
 
-// CheckReturns passes the real servers that are due for an additional check to run, which returns those that get one.
-func (f *Collector) CheckReturns(now time.Time, run func(due map[table.Pair]bool) []table.Pair) {
-	due := map[table.Pair]bool{}
+// DueReturns returns the checks of the real servers that are due for an additional run.
+func (f *Collector) DueReturns(now time.Time) (due []checker.ID) {
 	for pair, r := range f.Returning {
-		underWay := r.Checked && !r.Failed
-		again := r.Tries == 1 && !underWay && now.Sub(r.Since) >= secondTry
+		again := r.Tries == 1 && r.Failed && now.Sub(r.Since) >= secondTry
 		if r.Tries == 0 || again {
 			r.Tries++
 			f.Returning[pair] = r
-			due[pair] = true
+			due = append(due, f.Checks[pair])
 		}
 	}
-	if len(due) == 0 {
-		return
-	}
-	for _, pair := range run(due) {
-		r := f.Returning[pair]
-		r.Checked = true
-		f.Returning[pair] = r
-	}
+	return due
 }
