@@ -83,12 +83,12 @@ func Detect(root string) (scheme, why string, err error) {
 	case runsIfupdown(root):
 		return Ifupdown, "ifup runs at boot", nil
 	case enabled(root, "NetworkManager.service"):
-		return Unit, "NetworkManager is enabled, which does not change lo", nil
+		return Unit, "NetworkManager is enabled", nil
 	case hasSystemd(root):
 		return Unit, "neither systemd-networkd nor ifupdown manages this machine's network", nil
 	}
-	return "", "", errors.New("persist: this machine has neither systemd nor ifupdown; " +
-		"run this command without --persist from the script that starts its network")
+	return "", "", errors.New("this machine has neither systemd nor ifupdown; " +
+		"run this command with --persist=false from the script that starts its network")
 }
 
 func enabled(root, unit string) bool {
@@ -97,7 +97,8 @@ func enabled(root, unit string) bool {
 }
 
 func runsNetworkd(root string) bool {
-	return enabled(root, "systemd-networkd.service") || exists(root, "/run/systemd/netif/state")
+	byNetplan := exists(root, "/run/systemd/generator/multi-user.target.wants/systemd-networkd.service")
+	return byNetplan || enabled(root, "systemd-networkd.service") || exists(root, "/run/systemd/netif/state")
 }
 
 func runsIfupdown(root string) bool {
@@ -125,19 +126,17 @@ func (p persistence) files() []File {
 	if len(p.want.Addrs) == 0 {
 		return list
 	}
-	switch p.rec.Persist {
-	case Networkd, Ifupdown:
-		list = append(list, p.scriptFiles()...)
-	case Unit:
-		list = append(list, p.units()...)
+	if p.rec.Persist == Unit && !p.needsWatcher() {
+		return append(list, p.units()...)
 	}
-	return list
+	return append(list, p.scriptFiles()...)
 }
 
 // units returns the files that run `ipvsd realserver setup` at boot. If the Debian package is
 // installed, that is only the link that `systemctl enable` makes to its unit.
 func (p persistence) units() []File {
-	if !slices.Contains(p.rec.Files, unitFile) { // ipvsd's own unit takes precedence over the package's
+	hasUsualRecord := p.node.record() == DefaultRecord(p.node.Root)
+	if hasUsualRecord && !slices.Contains(p.rec.Files, unitFile) { // ipvsd's own unit takes precedence over the package's
 		for _, dir := range []string{"/lib/systemd/system/", "/usr/lib/systemd/system/"} {
 			if exists(p.node.Root, dir+unitName) {
 				return []File{{Path: unitEnabled, Target: dir + unitName}}

@@ -17,8 +17,8 @@
 //   - desired_state.go: labels such as lo:0; sysctl.go: which kernel settings are changed, to which values
 //   - plan_setup.go: the order of the steps, and what makes a setup impossible; step.go: how they are printed
 //   - setup_teardown.go: carries them out, and the notes at the end, such as the MTU; teardown_record.go: the old
-//     values that teardown restores; validate.go: a damaged record is refused
-//   - after_reboot.go: the files that restore the setup after a reboot (--persist), for networkd, ifupdown or systemd
+//     values that teardown restores; validate.go: a damaged record is refused; hidden_addresses.go: what else arp_ignore hides
+//   - after_reboot.go: the files that restore the setup after a reboot; persist_decision.go: when setup writes them
 //   - restore_script.go: the script among those files; operator_entries.go: the VIPs that the operator configures, too
 //   - retry.go: the ports and interfaces of --retry; retry_filter.go: the tc filter that drops their resets
 //   - status_report.go: what `ipvsd realserver status` checks and prints (cmd/ipvsd/realserver.go: its exit status);

@@ -22,6 +22,7 @@ type fakeMachine struct {
 	rules        []netlink.Rule
 	listings     map[string]string // by command; all other commands fail
 	isUser       bool
+	isHost       bool
 	hasARPTables bool
 }
 
@@ -53,6 +54,13 @@ func (m *fakeMachine) ruleList(family int) []netlink.Rule {
 func (m *fakeMachine) egress(string) egress { return egress{} }
 
 func (m *fakeMachine) lacksRoot() bool { return m.isUser }
+
+func (m *fakeMachine) checkHost() error {
+	if m.isHost {
+		return nil
+	}
+	return errOtherNamespace
+}
 
 func (m *fakeMachine) hasLegacyARPTables() bool { return m.hasARPTables }
 

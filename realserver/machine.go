@@ -2,6 +2,8 @@ package realserver
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -18,6 +20,7 @@ type machine interface {
 	routeList(family int) []netlink.Route // the main table
 	ruleList(family int) []netlink.Rule
 	lacksRoot() bool
+	checkHost() error // whether process 1 has this network namespace and this /etc
 	hasLegacyARPTables() bool
 	output(command string) (text string, ok bool)
 	egress(link string) egress
@@ -38,6 +41,7 @@ func (emptyMachine) routeGet(routeQuery) []netlink.Route { return nil }
 func (emptyMachine) routeList(int) []netlink.Route       { return nil }
 func (emptyMachine) ruleList(int) []netlink.Rule         { return nil }
 func (emptyMachine) lacksRoot() bool                     { return false }
+func (emptyMachine) checkHost() error                    { return errOtherNamespace }
 func (emptyMachine) hasLegacyARPTables() bool            { return false }
 func (emptyMachine) output(string) (string, bool)        { return "", false }
 func (emptyMachine) egress(string) egress                { return egress{} }
@@ -59,6 +63,26 @@ func (Linux) ruleList(family int) []netlink.Rule {
 }
 
 func (Linux) lacksRoot() bool { return os.Geteuid() != 0 }
+
+func (Linux) checkHost() error {
+	for _, c := range []struct {
+		own, first string
+		differs    error
+	}{
+		{"/proc/thread-self/ns/net", "/proc/1/ns/net", errOtherNamespace},
+		{"/etc", "/proc/1/root/etc", errors.New("it runs in a chroot or container, with another /etc than process 1")},
+	} {
+		own, ownErr := os.Stat(c.own)
+		first, firstErr := os.Stat(c.first)
+		if err := errors.Join(ownErr, firstErr); err != nil {
+			return fmt.Errorf("it may run in a container (%w); --persist keeps it anyway", err)
+		}
+		if !os.SameFile(own, first) {
+			return c.differs
+		}
+	}
+	return nil
+}
 
 func (Linux) hasLegacyARPTables() bool {
 	tables, _ := os.ReadFile("/proc/thread-self/net/arp_tables_names")

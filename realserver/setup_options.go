@@ -66,11 +66,14 @@ const DefaultPort = 6080
 // Options are the operator's options, not yet validated.
 type Options struct {
 	VIPs    []string
-	Method  string // "": dr
-	Port    uint16 // gue: UDP port; 0: the one in use, or DefaultPort
-	Gateway string // nat: the director's address on the real servers' side; "": not checked
-	Persist bool
+	Method  string   // "": dr
+	Port    uint16   // gue: UDP port; 0: the one in use, or DefaultPort
+	Gateway string   // nat: the director's address on the real servers' side; "": not checked
 	Retry   []string // lists of TCP ports such as "80,443", or "none"
+
+	// Without these two, a setup that names a VIP or nat persists where it can.
+	Persist   bool // fail if it can't
+	Temporary bool // don't persist
 }
 
 // Goal is the validated and sorted setup that the operator asked for.
@@ -81,6 +84,8 @@ type Goal struct {
 	Gateway netip.Addr `json:"gateway,omitzero"`  // nat: required gateway of the default route
 	Persist bool       `json:"persist,omitempty"` // keep the setup across reboots
 	Retry   []uint16   `json:"retry,omitempty"`   // TCP ports whose clients retry instead of being refused
+
+	Temporary bool `json:"-"` // see Options
 }
 
 func (g Goal) empty() bool { return len(g.VIPs) == 0 && !g.NAT }
@@ -93,7 +98,7 @@ func (g Goal) has(addr netip.Addr) bool { return g.index(addr) >= 0 }
 
 // Goal validates the options. The error lists all mistakes.
 func (o Options) Goal() (Goal, error) {
-	goal := Goal{Persist: o.Persist}
+	goal := Goal{Persist: o.Persist, Temporary: o.Temporary}
 	var errs []error
 	method := Method(o.Method)
 	switch method {

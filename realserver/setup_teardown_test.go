@@ -509,12 +509,10 @@ func TestRecordOfLaterVersion(t *testing.T) {
 }
 
 func TestSetupWithoutNotes(t *testing.T) {
-	temporary := many
-	temporary.Persist = false
 	for _, wantNotes := range []bool{true, false} {
 		h := newHost(t)
 		h.NoNotes = !wantNotes
-		out, err := h.setup(t, temporary)
+		out, err := h.setup(t, vips(firstVIP))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,8 +20,11 @@ type Record struct {
 	Links     []string `json:"links,omitempty"`     // interfaces that were down or did not exist
 	Addresses []Addr   `json:"addresses,omitempty"` // addresses that did not exist, and those of withShared
 	Ports     []Port   `json:"ports,omitempty"`     // ports for GUE that were closed
-	Persist   string   `json:"persist,omitempty"`   // way to restore the setup after a reboot
+	Persist   string   `json:"persist,omitempty"`   // way to restore the setup after a reboot; it outlasts Goal.Persist
 	Files     []string `json:"files,omitempty"`     // files that ipvsd wrote
+
+	ByDefault      bool `json:"by_default,omitempty"`      // nobody asked for Goal.Persist, so its files must not make a setup fail
+	NetworkManager bool `json:"network_manager,omitempty"` // it may remove the VIPs, so they need the watcher
 }
 
 // Saved is a changed sysctl: its value before the first setup, and the value that setup set.

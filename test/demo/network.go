@@ -108,7 +108,7 @@ func (f *network) build(scale bool) {
 	for i := range webServerCount {
 		name := fmt.Sprintf("web%d", i+1)
 		w := f.web(host(name, 101+i), name)
-		printed := w.host.Run(f.exe, "realserver", "setup", "--vip", f.vip)
+		printed := w.host.Run(f.exe, "realserver", "setup", "--vip", f.vip, "--persist=false")
 		if i == 0 {
 			f.setup = printed
 		} else {

@@ -64,6 +64,9 @@ func buildPackages(dir string) error {
 	if out, err := exec.Command("sh", "-ec", unpack, dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("download ifupdown2; apt-get update may help: %v\n%s", err, out)
 	}
+	if out, err := exec.Command("sh", "testdata/unpack-networkmanager.sh", dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("download NetworkManager; apt-get update may help: %v\n%s", err, out)
+	}
 	return os.Setenv(folderVar, dir)
 }
 

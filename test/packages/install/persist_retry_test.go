@@ -40,7 +40,7 @@ func TestPersistRetry(t *testing.T) {
 			n.setUp(newer, "dr")
 			n.run("ipvsd", "realserver", "setup", "--retry", "81")
 			n.reboot()
-			if row.name == "unit" { // as NetworkManager would, after the unit
+			if row.name == "unit" { // as other software would, after the unit
 				n.change("ip link set eth0 up; ip address add 192.168.0.101/24 dev eth0; ip address add fd00::101/64 dev eth0 nodad")
 			}
 			n.expectRetry("after a reboot", true)

@@ -193,7 +193,8 @@ func (n *rebootingNode) tearDown(operators ...string) {
 			n.t.Errorf("after teardown: lo has %s: %t, want %t", address, got, want)
 		}
 	}
-	if left := n.run("find", "/mnt/etc", "/etc/systemd/system", "/run", "-name", "*ipvsd-realserver*"); left != "" {
+	const find = "find /mnt/etc /etc/systemd/system /run -path /run/systemd -prune -o -name *ipvsd-realserver* -print"
+	if left := n.run(strings.Fields(find)...); left != "" {
 		n.t.Errorf("teardown left:\n%s", left)
 	}
 	n.expectNoStandIns("after teardown")

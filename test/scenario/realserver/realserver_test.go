@@ -80,7 +80,7 @@ net.ipv4.conf.eth0.arp_ignore: 3 -> 1
 net.ipv4.conf.all.arp_announce: 1 -> 2
 added 192.168.0.105/32 to lo (label lo:1)
 added fd00::105/128 to lo
-note: this setup is lost at the next reboot; --persist keeps it
+note: this setup is lost at the next reboot: it is in another network namespace than process 1
 `
 	if out != want {
 		t.Errorf("setup printed\n%swant\n%s", out, want)
@@ -113,7 +113,7 @@ note: this setup is lost at the next reboot; --persist keeps it
 		t.Errorf("second teardown printed %s", out)
 	}
 
-	// A reboot without --persist: addresses gone, sysctls at their defaults.
+	// A reboot without the files: addresses gone, sysctls at their defaults.
 	scenario.RunRealserver(h, "setup", "--vip", scenario.NodeVIP4.String())
 	h.DelAddr("lo", scenario.NodeVIP4.String()+"/32")
 	for _, key := range []string{"all.arp_ignore", "all.arp_announce", "eth0.arp_ignore"} {
