@@ -89,7 +89,7 @@ var (
 	DuplicateName = newCode("duplicate-name", "another ipvsd process also uses the director name %s")
 	NotHeardBy    = newCode("not-heard-by", "%s does not receive adverts from this director")
 	ForeignAnswer = newCode("foreign-answer", "the VIP also answers from %m, which is not the active director: "+
-		"if that is a real server, run `ipvsd realserver setup --vip VIP --persist` there (add --method unless it uses dr)")
+		"if that is a real server, run `ipvsd realserver setup --vip VIP` there (add --method unless it uses dr)")
 	ManyAnswers = newCode("many-answers", "the VIP answers from more than %o machines that are not directors "+
 		"(%n more answers): are the answers forged?")
 	Conflict       = newCode("conflict", "split brain: %s was active at the same time")

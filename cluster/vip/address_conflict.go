@@ -138,7 +138,7 @@ func (k *Keeper) applyProbeResult(v probeResult, now time.Time) {
 		switch {
 		case len(holders) > 0:
 			p.err = fmt.Errorf("%s is in use by %s on %s: another director has this VIP, or a real server answers ARP for it; "+
-				"on a real server, run `ipvsd realserver setup --vip %[1]s --persist` (add --method unless it uses dr)",
+				"on a real server, run `ipvsd realserver setup --vip %[1]s` (add --method unless it uses dr)",
 				p.addr, strings.Join(slices.Compact(holders), " and "), p.link.Name)
 		case v.err != nil:
 			p.err = fmt.Errorf("check on %s whether another machine has %s: %v", p.link.Name, p.addr, v.err)

@@ -17,7 +17,7 @@ var errBusy = errors.New("busy")
 const (
 	verdictTime = 150 * time.Millisecond
 	contested   = "192.0.2.10 is in use by 02:00:00:00:00:99 on eth0: another director has this VIP, " +
-		"or a real server answers ARP for it; on a real server, run `ipvsd realserver setup --vip 192.0.2.10 --persist` (add --method unless it uses dr)"
+		"or a real server answers ARP for it; on a real server, run `ipvsd realserver setup --vip 192.0.2.10` (add --method unless it uses dr)"
 )
 
 func guarded(addr, name string) Want {

@@ -107,12 +107,12 @@ func TestAddProblems(t *testing.T) {
 
 func TestCommandsInCuresHaveTheirArguments(t *testing.T) {
 	for want, p := range map[string]Problem{
-		`"ipvsd probe web"`:                                    {Code: "real_down", Virtual: "web", Real: "192.0.2.1:80"},
-		`"ipvsd probe REAL"`:                                   {Code: "check_overdue", Virtual: "REAL"},
-		`"ipvsd explain 'fwmark 7'"`:                           {Code: "not_serving", Virtual: "fwmark 7"},
-		`"ipvsd explain '[2001:db8::1]:80'"`:                   {Code: "real_flaps", Virtual: "web", Real: "[2001:db8::1]:80"},
-		`"ipvsd realserver setup --vip 192.0.2.10 --persist"`:  {Code: "address_conflict", About: "192.0.2.10/24"},
-		`"ipvsd realserver setup --vip 2001:db8::a --persist"`: {Code: "address_conflict", About: "2001:db8::a/128"},
+		`"ipvsd probe web"`:                          {Code: "real_down", Virtual: "web", Real: "192.0.2.1:80"},
+		`"ipvsd probe REAL"`:                         {Code: "check_overdue", Virtual: "REAL"},
+		`"ipvsd explain 'fwmark 7'"`:                 {Code: "not_serving", Virtual: "fwmark 7"},
+		`"ipvsd explain '[2001:db8::1]:80'"`:         {Code: "real_flaps", Virtual: "web", Real: "[2001:db8::1]:80"},
+		`"ipvsd realserver setup --vip 192.0.2.10"`:  {Code: "address_conflict", About: "192.0.2.10/24"},
+		`"ipvsd realserver setup --vip 2001:db8::a"`: {Code: "address_conflict", About: "2001:db8::a/128"},
 	} {
 		s := &Status{Active: true}
 		diagnosis{Status: s}.add(p)

@@ -60,7 +60,7 @@ func (g *Gate) refuseTaken(v *Verdict, link vip.Link, answer vip.Announcement, w
 		text += "it is a gateway, a witness or a real server"
 		wait, v.Final = Wait{}, true
 	} else {
-		text += `if that is a real server, run "ipvsd realserver setup --vip ` + addr.String() + ` --persist" there ` +
+		text += `if that is a real server, run "ipvsd realserver setup --vip ` + addr.String() + `" there ` +
 			"(add --method unless it uses dr)"
 	}
 	v.refuse(g.problem(0, text, "the configuration"), wait, addr.String())

@@ -75,7 +75,7 @@ func TestProbeOfAnotherHolder(t *testing.T) {
 	lab.Eventually(t, "the other", func() bool { return holds(other, "eth0", v4)() && holds(other, "eth0", v6)() })
 	p := start(director, wants(v4+"@", v6+"@"), probing)
 	for _, a := range []netip.Addr{v4Addr, v6Addr} {
-		said := fmt.Sprintf("%s is in use by %s on eth0: another director has this VIP, or a real server answers ARP for it; on a real server, run `ipvsd realserver setup --vip %[1]s --persist` (add --method unless it uses dr)", a, other.MAC())
+		said := fmt.Sprintf("%s is in use by %s on eth0: another director has this VIP, or a real server answers ARP for it; on a real server, run `ipvsd realserver setup --vip %[1]s` (add --method unless it uses dr)", a, other.MAC())
 		lab.Eventually(t, said, func() bool { return strings.Contains(p.Output(), said) })
 	}
 	time.Sleep(6 * time.Second)

@@ -33,7 +33,7 @@ func TestStuckHandshake(t *testing.T) {
 	time.Sleep(130 * time.Second)
 	for _, command := range []string{"doctor", "explain", "explain web", "explain 192.168.0.101"} {
 		got := f.WantExit(0, strings.Fields(command)...)
-		scenario.Says(t, got, "ipvsd realserver setup --vip 192.168.0.105 --persist")
+		scenario.Says(t, got, "ipvsd realserver setup --vip 192.168.0.105")
 		if strings.Contains(got, "nothing is wrong") {
 			t.Errorf("%s says that nothing is wrong, want only the hint:\n%s", command, got)
 		}
@@ -45,5 +45,5 @@ func TestStuckHandshakeInTunnel(t *testing.T) {
 	f := newFaultyFarm(t, false)
 	hangOnce("tun")(f)
 	time.Sleep(20 * time.Second) // the kernel's counters lag
-	scenario.Says(t, f.WantExit(0, "doctor"), "ipvsd realserver setup --vip 192.168.0.105 --method tun --persist")
+	scenario.Says(t, f.WantExit(0, "doctor"), "ipvsd realserver setup --vip 192.168.0.105 --method tun")
 }

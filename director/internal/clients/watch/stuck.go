@@ -46,7 +46,7 @@ func stuckCause(v *config.Virtual, r table.Real, vip netip.Addr) (cause, cure st
 	switch {
 	case r.Forward != table.NAT:
 		return "If clients hang, that server most likely lacks the VIP; run this command there",
-			"ipvsd realserver setup --vip " + vip.String() + MethodFlag(r) + " --persist"
+			"ipvsd realserver setup --vip " + vip.String() + MethodFlag(r)
 	case v.SNAT.Enabled:
 		return "If clients hang, a firewall most likely drops the packets",
 			"open the port on that server, and let this director forward to it"
