@@ -48,56 +48,103 @@ func failingReals(s status.Status, justBack []table.Pair) map[string]bool {
 	return failing
 }
 
-// checkKeep returns an error if a virtual service would have fewer than keep real servers that serve without those in out.
-// A real server counts only if both this director and the holders can use it.
-func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
-	holders, clientsFail := known.holders, failingReals(known.status, l.facts.JustBack())
+// capacity has the labels of the real servers of a virtual service that are not taken out.
+type capacity struct {
+	serving     []string
+	clientsFail []string // they keep their weight, so no backup replaces them
+	checkFails  []string // without those that the file keeps out of service anyway
+}
+
+// capacities returns what the virtual services of pairs would have without the real servers in out.
+// If the holders were asked, a real server counts only if both they and this director can use it.
+func (l *loop) capacities(pairs, out []table.Pair, known keepFacts) map[table.ServiceKey]capacity {
 	f := l.facts.Facts
 	f.Roles, f.Overrides = nil, map[table.Pair]decide.Override{} // as if this director held the addresses
 	f.Returning = nil                                            // their old verdicts count, unless a new check has failed
 	f.Verdicts = maps.Clone(f.Verdicts)
+	for _, p := range out {
+		f.Overrides[p] = decide.Override{Effect: override.Remove}
+	}
 	failed := map[table.Pair]bool{}
-	for _, p := range l.run.Neighbors(out) {
+	for _, p := range l.run.Neighbors(pairs) {
+		u := known.holders.uses[p]
 		_, isOut := l.facts.Overrides[p]
-		u := holders.uses[p]
-		if isOut || slices.Contains(out, p) || u == useUnfit || u == useUnseen {
+		unusable := known.holders.uses != nil && (u == useUnfit || u == useUnseen)
+		if isOut || unusable {
 			f.Overrides[p] = decide.Override{Effect: override.Remove}
 		}
 		switch r, returns := l.facts.Returning[p]; {
 		case returns && u == useServing: // the holders' checks are newer than those of this standby
 			f.Verdicts[l.run.Checks[p]] = checker.Up
-		case r.Failed:
+		case r.Failed, l.facts.Last.Reason(p).Rule == decide.Suspended:
 			failed[p] = true
 		}
 	}
-	decision := decide.Table(l.run.Config, &f, table.Have{}, time.Now(), facts.ServicesOf(out))
-	for _, p := range out {
-		v, s := l.run.Virtuals[p.Service], decision.Of(p.Service)
-		var left, failing []string
-		for _, r := range v.Reals {
-			pair, label := table.Pair{Service: p.Service, Real: r.Addr}, l.run.Config.RealNames.Label(r.Addr)
+	services := facts.ServicesOf(pairs)
+	decision := decide.Table(l.run.Config, &f, table.Have{}, time.Now(), services)
+	clientsFail := failingReals(known.status, l.facts.JustBack())
+	all := map[table.ServiceKey]capacity{}
+	for key := range services {
+		var c capacity
+		s := decision.Of(key)
+		for _, r := range l.run.Virtuals[key].Reals {
+			pair, label := table.Pair{Service: key, Real: r.Addr}, l.run.Config.RealNames.Label(r.Addr)
 			switch {
-			case s.Entry.Reals[r.Addr].Weight == 0 || s.Of(r.Addr).Rule == decide.Fallback:
+			case f.Overrides[pair].Effect != 0:
 			case f.Verdict(pair) == checker.Down || failed[pair]:
-			case clientsFail[pair.String()]: // it keeps its weight, so no backup replaces it
-				failing = append(failing, label)
+				if r.Weight > 0 && r.Check.Type != checker.Off {
+					c.checkFails = append(c.checkFails, label)
+				}
+			case s.Entry.Reals[r.Addr].Weight == 0 || s.Of(r.Addr).Rule == decide.Fallback:
+			case clientsFail[pair.String()]:
+				c.clientsFail = append(c.clientsFail, label)
 			default:
-				left = append(left, label)
+				c.serving = append(c.serving, label)
 			}
 		}
-		if len(left) >= keep {
+		all[key] = c
+	}
+	return all
+}
+
+// checkKeep returns an error if a virtual service would have fewer than keep real servers that serve without those in out.
+func (l *loop) checkKeep(keep int, out []table.Pair, known keepFacts) error {
+	left := l.capacities(out, out, known)
+	for _, p := range out {
+		c := left[p.Service]
+		if len(c.serving) >= keep {
 			continue
 		}
-		text := fmt.Sprintf("%s would have %s that can serve, fewer than %d", v.Name, table.Count(len(left), "real server"), keep)
-		if left != nil {
-			text += ": " + config.JoinNames(left)
-		} else if holders.by[p] == nil {
+		const format = "%s would have %s that can serve, fewer than %d"
+		text := fmt.Sprintf(format, l.run.ServiceName(p.Service), table.Count(len(c.serving), "real server"), keep)
+		if c.serving != nil {
+			text += ": " + config.JoinNames(c.serving)
+		} else if known.holders.by[p] == nil {
 			text += ": no director is known to have its VIP"
 		}
-		if failing != nil {
-			text += "; the clients of " + config.JoinNames(failing) + " fail"
+		if c.clientsFail != nil {
+			text += "; the clients of " + config.JoinNames(c.clientsFail) + " fail"
 		}
 		return errors.New(text + "; nothing was changed")
+	}
+	return nil
+}
+
+// checkLast returns an error if a drain of out would stop a virtual service because of a failure that the operator may have missed.
+// It asks no other director, so that a drain also works while one doesn't answer.
+func (l *loop) checkLast(out []table.Pair) error {
+	left := l.capacities(out, out, keepFacts{})
+	stopping := slices.DeleteFunc(slices.Clone(out), func(p table.Pair) bool {
+		c := left[p.Service]
+		return c.serving != nil || c.checkFails == nil || l.run.Virtuals[p.Service].Exclusive // a replica fails its check by design
+	})
+	before := l.capacities(stopping, nil, keepFacts{})
+	for _, p := range stopping {
+		if before[p.Service].serving != nil {
+			const format = "%s would have no real server that can serve, because the check of %s fails; nothing was changed. " +
+				"To drain anyway, add --keep 0"
+			return fmt.Errorf(format, l.run.ServiceName(p.Service), config.JoinNames(left[p.Service].checkFails))
+		}
 	}
 	return nil
 }

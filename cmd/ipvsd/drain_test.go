@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -41,7 +42,8 @@ func controlSocket(t *testing.T, c api.Commands) string {
 func TestOperateCommands(t *testing.T) {
 	t.Setenv("SUDO_USER", "alice")
 	asked := make(chan override.Request, 1)
-	socket := controlSocket(t, api.Commands{Override: func(_ context.Context, w override.Request) override.Response {
+	socket := controlSocket(t, api.Commands{OverrideAll: func(_ context.Context, _ override.Action, b override.Batch) override.Response {
+		w := b.Requests[0]
 		asked <- w
 		if w.Real == "nobody" {
 			return override.Response{Error: `no real server "nobody"; there are 10.0.0.1:80 (web)`}
@@ -259,7 +261,8 @@ func TestRequestedReals(t *testing.T) {
 func TestBatchCommands(t *testing.T) {
 	var today api.Commands
 	today.OverrideAll = func(_ context.Context, wish override.Action, b override.Batch) override.Response {
-		return override.Response{Notes: []string{fmt.Sprintln(wish, len(b.Requests), b.Keep)}}
+		keep, _ := json.Marshal(b.Keep)
+		return override.Response{Notes: []string{fmt.Sprintln(wish, len(b.Requests), string(keep))}}
 	}
 	today.Serving = func(_ context.Context, b override.Batch) override.Serving {
 		return override.Serving{Done: b.Requests[0].Real == "up", Lines: []string{"a line"}}
@@ -271,6 +274,8 @@ func TestBatchCommands(t *testing.T) {
 		want     string
 	}{
 		{today, "disable a b --keep 2", 0, "disable 2 2"},
+		{today, "drain a", 0, "drain 1 null"},
+		{today, "drain a --keep 0", 0, "drain 1 0"},
 		{today, "drain a --keep -1", 1, "--keep"},
 		{today, "enable a --timeout 1s", 1, "needs --wait"},
 		{today, "enable up b --wait", 0, "a line"},
@@ -280,6 +285,21 @@ func TestBatchCommands(t *testing.T) {
 		code := run(&env{stdout: &out, stderr: &out}, append(strings.Fields(tt.args), "--socket", controlSocket(t, tt.director)))
 		if code != tt.code || !strings.Contains(out.String(), tt.want) {
 			t.Errorf("%s: exit %d\n%s", tt.args, code, &out)
+		}
+	}
+}
+
+func TestKeepInSingleRequest(t *testing.T) {
+	socket := controlSocket(t, api.Commands{OverrideAll: func(_ context.Context, _ override.Action, b override.Batch) override.Response {
+		return override.Response{Notes: []string{fmt.Sprint(b.Requests[0].Real, " ", b.Keep != nil)}}
+	}})
+	for body, want := range map[string]string{`{"real": "a"}`: "a false", `{"real": "a", "keep": 0}`: "a true"} {
+		var a override.Response
+		if err := api.NewClient(socket).Post(t.Context(), "/v1/drain", json.RawMessage(body), &a); err != nil {
+			t.Fatal(err)
+		}
+		if a.Notes[0] != want {
+			t.Errorf("%s: got %q, want %q", body, a.Notes[0], want)
 		}
 	}
 }

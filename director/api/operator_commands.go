@@ -25,8 +25,7 @@ import (
 type Commands struct {
 	Apply, Confirm, Rollback func(context.Context, reload.Request) (reload.Result, error)
 
-	Override func(context.Context, override.Request) override.Response
-	// OverrideAll handles several real servers, and --keep. Serving is for `ipvsd enable --wait`.
+	// OverrideAll handles drain, disable and enable. Serving is for `ipvsd enable --wait`.
 	OverrideAll func(context.Context, override.Action, override.Batch) override.Response
 	Serving     func(context.Context, override.Batch) override.Serving
 	// ChangeReal handles `ipvsd real`. uid is the user who sent the request.
@@ -51,6 +50,12 @@ type Commands struct {
 	Unpin    func(context.Context) error
 	Rotate   func(ctx context.Context, anew bool) (gossip.Rotation, error)
 	Withdraw func(context.Context, override.DirectorRequest) override.DirectorResponse
+}
+
+// singleRequest is a batch for one real server.
+type singleRequest struct {
+	override.Request
+	Keep *uint16 `json:"keep"`
 }
 
 // ProbeRequest is the request of `ipvsd probe`.
@@ -100,15 +105,6 @@ func (c Commands) Register(mux *http.ServeMux) {
 		mux.HandleFunc("POST /v1/client", c.serveFindClient)
 	}
 	for _, action := range []override.Action{override.Drain, override.Disable, override.Enable} {
-		mux.Handle("POST /v1/"+string(action), handleJSON(func(ctx context.Context, q override.Request) (override.Response, error) {
-			if err := checkBatch(action, override.Batch{Requests: []override.Request{q}}); err != nil {
-				return override.Response{}, err
-			}
-			q.Wish = action
-			ctx, cancel := context.WithTimeout(ctx, overrideTimeout)
-			defer cancel()
-			return c.Override(ctx, q), nil
-		}))
 		batch := func(ctx context.Context, b override.Batch) (override.Response, error) {
 			if err := checkBatch(action, b); err != nil {
 				return override.Response{}, err
@@ -117,6 +113,9 @@ func (c Commands) Register(mux *http.ServeMux) {
 			defer cancel()
 			return c.OverrideAll(ctx, action, b), nil
 		}
+		mux.Handle("POST /v1/"+string(action), handleJSON(func(ctx context.Context, q singleRequest) (override.Response, error) {
+			return batch(ctx, override.Batch{Requests: []override.Request{q.Request}, Keep: q.Keep})
+		}))
 		mux.Handle("POST /v1/"+string(action)+"/batch", handleLarge(maxBatch, batch))
 	}
 	if c.Serving != nil {
@@ -174,8 +173,8 @@ func checkBatch(action override.Action, b override.Batch) error {
 		return badRequest("requests: the list is empty")
 	case slices.ContainsFunc(b.Requests, wrongDeadline):
 		return badRequest("deadline: it must be in the future, and is only possible for a drain")
-	case b.Keep < 0 || action == override.Enable && (b.Keep > 0 || b.Running != nil):
-		return badRequest("keep: it must not be negative, and is only possible for a drain or disable")
+	case action == override.Enable && (b.Keeps() || b.Running != nil):
+		return badRequest("keep: it is only possible for a drain or disable")
 	}
 	return nil
 }

@@ -27,9 +27,15 @@ type Request struct {
 // Batch has several requests for the same action. Either all are carried out, or none.
 type Batch struct {
 	Requests []Request `json:"requests"`
-	Keep     int       `json:"keep,omitempty"`    // refuse if one of their virtual services would have fewer real servers that serve
 	Running  []Request `json:"running,omitempty"` // drains that stay as they are; Keep applies to their virtual services, too
+
+	// Keep refuses the batch if one of its virtual services would have fewer real servers that serve.
+	// Without it, only a drain is refused, if it takes the last one while another one fails its check.
+	Keep *uint16 `json:"keep,omitempty"`
 }
+
+// Keeps reports whether the batch demands that real servers stay in service.
+func (b Batch) Keeps() bool { return b.Keep != nil && *b.Keep > 0 }
 
 // Serving says whether the real servers of a Batch get clients.
 type Serving struct {

@@ -346,11 +346,11 @@ func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 
 // operate drains a real server, or enables it again if it is drained.
 func (s *soak) operate(began time.Time, l *farm.Director, addr string) {
-	command, drained := "drain", addr
+	command, drained := "drain --keep 0", addr // the other real servers may be down
 	if s.drained == addr {
 		command, drained = "enable", ""
 	}
-	out, code := l.Try(command, addr)
+	out, code := l.Try(append(strings.Fields(command), addr)...)
 	s.history = append(s.history, fmt.Sprintf("%8.3f s  on %s: ipvsd %s %s: exit status %d", time.Since(began).Seconds(), l.Name, command, addr, code))
 	if code != 0 {
 		s.T.Errorf("ipvsd %s %s: exit status %d\n%s", command, addr, code, out)

@@ -164,7 +164,7 @@ func (p *Process) listen() (err error) {
 	p.Format.PrepareReloader(&reloads)
 	p.reloader = reload.New(reloads)
 	commands := api.Commands{
-		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, Override: d.Override, ChangeReal: d.ChangeReal,
+		Apply: p.reloader.Apply, Confirm: p.reloader.Confirm, Rollback: p.reloader.Rollback, ChangeReal: d.ChangeReal,
 		FindClient: d.FindClient, Facts: d.Facts, OverrideAll: d.OverrideAll, Serving: d.Serving, Doctor: p.doctor.Recheck,
 		Probe: func(ctx context.Context, request api.ProbeRequest, w io.Writer) (unhealthy int, err error) {
 			noteOtherFile(w, d.Config())

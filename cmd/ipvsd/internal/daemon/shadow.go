@@ -119,7 +119,6 @@ func shadowCommands(d *shadow.Director) api.Commands {
 	}
 	return api.Commands{
 		Apply: noReload, Confirm: noReload, Rollback: noReload,
-		Override: func(context.Context, override.Request) override.Response { return override.Response{Error: refusal} },
 		OverrideAll: func(context.Context, override.Action, override.Batch) override.Response {
 			return override.Response{Error: refusal}
 		},
