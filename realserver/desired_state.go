@@ -56,6 +56,7 @@ func setLabels(addrs, have []Addr) {
 	for _, a := range have {
 		taken[a.Label] = true
 	}
+	next := 0
 	for i := range addrs {
 		a := &addrs[i]
 		if there := indexAddr(have, *a); there >= 0 {
@@ -65,7 +66,7 @@ func setLabels(addrs, have []Addr) {
 		if a.Link != "lo" || !a.Prefix.Addr().Is4() {
 			continue
 		}
-		for next := 0; a.Label == ""; next++ {
+		for ; a.Label == ""; next++ {
 			if label := fmt.Sprintf("lo:%d", next); !taken[label] {
 				a.Label, taken[label] = label, true
 			}

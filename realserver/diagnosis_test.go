@@ -132,7 +132,7 @@ func TestRuleReplacesNoRecordedAddress(t *testing.T) {
 	for _, recorded := range []bool{false, true} {
 		d := newDiagnosis(newFake().withEthernet().state, goal.VIPs[0], func() ruleset { return rules })
 		d.isRecorded = recorded
-		d.run(goal)
+		d.run(goal, desiredFor(goal, d.have).Addrs)
 		if hasFault := len(d.faults) > 0; hasFault != recorded {
 			t.Errorf("recorded: %v; faults: %+v", recorded, d.faults)
 		}

@@ -13,8 +13,8 @@ func (d *diagnosis) removeMisplaced() (faults []Finding) {
 		if d.have.isCard(a.Link) {
 			f.Why, f.Cure = d.damageOnCard(a)
 			d.wasRevealed = d.wasRevealed || f.Cure != ""
-		} else {
-			f.Why, f.Cure = d.damageByMask(a, f.What), d.deletion(a)
+		} else if f.Why = d.damageByMask(a, f.What); f.Why != "" {
+			f.Cure = d.deletion(a)
 		}
 		if f.Why == "" {
 			continue

@@ -47,7 +47,7 @@ func TestPortRulesOnNodeWithoutVIP(t *testing.T) {
 		for _, port := range c.ports {
 			d.sockets = append(d.sockets, Socket{"tcp", netip.AddrPortFrom(netip.IPv4Unspecified(), port)})
 		}
-		d.run(goal)
+		d.run(goal, desiredFor(goal, d.have).Addrs)
 		if hasFault := len(d.faults) > 0; hasFault != c.wantFault {
 			t.Errorf("%s: faults %+v, want one: %v", c.name, d.faults, c.wantFault)
 		}
