@@ -52,9 +52,11 @@ func build(dir string) error {
 
 const noHTTP = "[http]\nlisten = \"\"\n"
 
+func binaryOf(release string) string { return filepath.Join(os.Getenv(folderVar), release) }
+
 // start starts the daemon of a release. Commands use that release from now on, too.
 func start(d *farm.Director, release, file string) {
-	d.Binary = filepath.Join(os.Getenv(folderVar), release)
+	d.Binary = binaryOf(release)
 	d.Start(noHTTP + file)
 	lab.Eventually(d.T, release+" is ready", func() bool { return strings.Contains(d.Proc.Output(), "ready") })
 	time.Sleep(3 * time.Second) // for the first checks and lists
