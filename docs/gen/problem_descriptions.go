@@ -249,7 +249,7 @@ var problemDescriptions = map[string]problemDescription{
 		reason:  "{open /run/maintenance: permission denied}",
 	},
 	"problems_unknown": {
-		meaning: "Another director is alive, but didn't answer in time, or is [not upgraded yet](upgrade.md#clusters-with-mixed-versions).",
+		meaning: "Another director is alive, but didn't answer in time.",
 		args:    []any{"lb2"},
 	},
 }

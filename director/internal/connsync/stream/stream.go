@@ -118,7 +118,7 @@ func (s *Stream) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // otherwise a panic would wait forever
 	tasks.Go(func() {
-		worker.ForEach(ctx, s.peersChanged, s.streamingPeers, func(present context.Context, name string) { s.receiveFrom(ctx, present, name) })
+		worker.ForEach(ctx, s.peersChanged, s.peerNames, func(present context.Context, name string) { s.receiveFrom(ctx, present, name) })
 	})
 	for {
 		select {
@@ -131,7 +131,7 @@ func (s *Stream) Run(ctx context.Context) {
 	}
 }
 
-func (s *Stream) streamingPeers() (names []string) {
+func (s *Stream) peerNames() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.view.Peers {
