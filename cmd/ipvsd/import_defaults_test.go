@@ -98,3 +98,20 @@ func TestImportSync(t *testing.T) {
 		}
 	}
 }
+
+// TestImportMixedFamilies: sync is off if rules beside the cluster's files have a real server of the other family.
+func TestImportMixedFamilies(t *testing.T) {
+	for real, want := range map[string]bool{"10.0.0.1": true, "[2001:db8::1]": false} {
+		result := convertAll(map[convert.Format][]convert.File{
+			convert.Heartbeat: {{Name: "haresources", Data: []byte("lb1 192.0.2.1/24/eth0\n")}},
+			convert.Ipvsadm:   {{Name: "rules", Data: []byte("-A -t 192.0.2.1:80\n-a -t 192.0.2.1:80 -r " + real + ":80 -i\n")}},
+		}, convert.Options{})
+		cfg, _, err := config.Parse("ipvsd.toml", result.TOML())
+		if err != nil {
+			t.Fatalf("%v\n%s", err, result.TOML())
+		}
+		if got := cfg.Cluster.Sync.Enabled; got != want {
+			t.Errorf("with %s, sync is %t, want %t", real, got, want)
+		}
+	}
+}

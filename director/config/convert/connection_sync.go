@@ -26,6 +26,15 @@ func (o Options) DefaultSync(cluster *emit.Table, directive string, notes *Notes
 		`when all directors run ipvsd, write DAEMON="none" there, and enabled = true in [cluster.sync]`, ipvsadmDefaults)
 }
 
+// MixedFamilies is a reason to turn connection sync off.
+const MixedFamilies = "the kernel can't sync connections while a real server has a different address family than its virtual service"
+
+// TurnSyncOff writes [cluster.sync] for a file with MixedFamilies.
+func TurnSyncOff(cluster *emit.Table, notes *Notes, at Position) {
+	cluster.Table("sync").Set("enabled", false).Note(MixedFamilies)
+	notes.Info(at, "connection sync is off, so each failover breaks the open connections: "+MixedFamilies)
+}
+
 // daemonAssignment matches the text before an assignment in its line, and the value.
 var daemonAssignment = Pattern(`(?m)^([^#\n]*?)\bDAEMON=["']?([^"';\s]*)`)
 

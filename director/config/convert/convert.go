@@ -236,6 +236,8 @@ type Options struct {
 	// Ldirectord says that files of ldirectord, which have the virtual services, are
 	// imported together with these.
 	Ldirectord bool
+	// Clustered says that the files of another format, which were imported before these, gave a [cluster].
+	Clustered bool
 	// Read reads a file that an imported file includes. Glob lists the files that
 	// match a pattern. If they are nil, no file exists.
 	Read func(path string) ([]byte, error)

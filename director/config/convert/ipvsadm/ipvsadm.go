@@ -46,6 +46,7 @@ type importer struct {
 	services []*service
 	byKey    map[serviceKey]*service
 	hosts    map[string]netip.Addr // by name and family
+	mixed    *entry                // a real server with another address family than its virtual service
 }
 
 // Convert imports files of rules. Several files are read as one.
@@ -75,6 +76,9 @@ func Convert(files []convert.File, opts convert.Options) convert.Result {
 	im.doc.End(above...)
 	im.write()
 	convert.DisableInvalid(&im.doc, func(t *emit.Table, what string) { im.Dropped(im.places[t], "%s", what) })
+	if im.mixed != nil && opts.Clustered {
+		convert.TurnSyncOff(im.doc.Table("cluster"), &im.Notes, im.mixed.Position)
+	}
 	return convert.Result{Doc: &im.doc, Notes: convert.Sort(im.Notes, files)}
 }
 

@@ -79,6 +79,9 @@ func (im *importer) persistence(t *emit.Table, s *service) {
 func (im *importer) writeReal(virtual *emit.Table, s *service, e *entry) {
 	t, address := virtual.Array("real"), e.addr.String()
 	im.places[t] = e.Position
+	if ipv6 := s.v6 || s.serviceKey.addr.Addr().Is6(); e.addr.Addr().Is6() != ipv6 {
+		im.mixed = e
+	}
 	if e.addr.Port() == s.serviceKey.addr.Port() || e.forward() != "nat" {
 		address = e.addr.Addr().String()
 	}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config/convert"
 	"github.com/ipvsd/ipvsd/director/config/convert/emit"
 )
 
@@ -38,21 +39,19 @@ func (im *importer) timeouts(n *node) {
 
 // sync writes [cluster.sync] from lvs_sync_daemon, or the older lvs_sync_daemon_interface.
 func (c *cluster) sync() {
-	t := c.t.Table("sync")
 	n, instance := c.syncDaemon()
-	const mixed = "the kernel can't sync connections while a real server has a different address family than its virtual service"
 	switch {
 	case c.mixed:
-		t.Set("enabled", false).Note(mixed)
-		c.Info(c.instances[0].Position, "connection sync is off, so each failover breaks the open connections: "+mixed)
+		convert.TurnSyncOff(c.t, &c.Notes, c.instances[0].Position)
 		if n != nil {
-			c.noteDropped(n, mixed)
+			c.noteDropped(n, convert.MixedFamilies)
 		}
 		return
 	case n == nil:
 		c.opts.DefaultSync(c.t, "lvs_sync_daemon", &c.Notes, c.instances[0].Position)
 		return
 	}
+	t := c.t.Table("sync")
 	set(t, n, "enabled", true)
 	id := int64(0)
 	for i := 1; i+1 < len(n.words); i++ {
