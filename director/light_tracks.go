@@ -24,7 +24,7 @@ func lightTrackNotes(cfg *config.Config, members []cluster.Member, peers []core.
 		}
 		for _, t := range cfg.Cluster.Tracks {
 			needed := trackweight.Successor(g.Priority, t.Weight, cfg.Cluster.Preempt)
-			if t.Weight <= 0 || best >= needed {
+			if t.Weight <= 0 || t.Weight >= core.Decisive || best >= needed {
 				continue
 			}
 			t.Command, _, _ = strings.Cut(t.Command, "\x00") // arguments may hold secrets

@@ -60,6 +60,10 @@ func TestTrackThatFailsOnAllDirectors(t *testing.T) {
 	expect(t, pair+"active", stateAfterTurn, []rule{
 		{"tracks 100, lb2 tracks 100", "active"},
 		{"tracks 120, lb2 tracks 100", "releasing"},
+		{"tracks 254, lb2 tracks 254", "active"},
+		{"tracks 508, lb2 tracks 254", "releasing"},
+		{"lb2 priority 5, tracks 254", "releasing"},
+		{"lb2 priority 5, tracks 100", "active"},
 		{"serves:A0, lb2 serves:AA, lb2 priority 50, tracks 2, lb2 tracks 2", "releasing"},
 		{"serves:AA, lb2 serves:A0, lb2 priority 150, tracks 2, lb2 tracks 2", "active"},
 	})

@@ -83,9 +83,13 @@ func (t Track) String() string {
 // 10.
 const sharedFaultWeight = 20
 
+// maxTrackWeight takes any priority down to the lowest, so the addresses move to any director with fewer failed conditions.
+const maxTrackWeight = 254
+
 func (b *clusterReader) tracks() []Track {
 	var list []Track
 	first := make(map[string]int)
+	ranked := false // a condition has a weight that maxTrackWeight would outweigh
 	for i, t := range b.Tracks {
 		at := b.table.get("track").item(i)
 		if !b.track(at, &t) {
@@ -97,6 +101,15 @@ func (b *clusterReader) tracks() []Track {
 		}
 		first[t.String()] = at.lineOf(string(t.Kind))
 		list = append(list, t)
+		watchesProgram := t.Kind == TrackProcess || t.Kind == TrackCheck || t.Kind == TrackCommand
+		if t.Weight != 0 && (at.has("weight") || !watchesProgram) {
+			ranked = true
+		}
+	}
+	for i := range list {
+		if !ranked && list[i].Weight != 0 {
+			list[i].Weight = maxTrackWeight
+		}
 	}
 	return list
 }
@@ -131,7 +144,7 @@ func (b *clusterReader) track(at *position, t *Track) bool {
 	case t.Kind == TrackFile && !strings.HasPrefix(t.File, "/"):
 		b.keyErrorf(at, "file", "%q doesn't begin with /; write the whole path, such as file = \"/run/weight\"", t.File)
 	}
-	b.limit(at, "weight", t.Weight, 0, 254)
+	b.limit(at, "weight", t.Weight, 0, maxTrackWeight)
 	switch {
 	case t.Kind == TrackGateway && t.Weight == 0:
 		b.warnf(at.lineOf("weight"), "weight: 0 means that no director can be active while the gateway itself is down; "+

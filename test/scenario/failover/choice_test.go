@@ -10,7 +10,7 @@ import (
 )
 
 func TestChoiceEndsWhenAnotherProxyIsRepaired(t *testing.T) {
-	c, one, two := proxyCluster(t, "haproxy", "", "")
+	c, one, two := proxyCluster(t, "haproxy", 99, "", "")
 	expectChoice := func(when string, want bool) {
 		t.Helper()
 		for _, d := range c.Directors {

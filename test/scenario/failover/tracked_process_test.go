@@ -48,19 +48,20 @@ func (p *proxy) run() {
 }
 
 // proxyCluster starts two directors as in docs/haproxy.md; keys and track have more lines for [cluster] and [[cluster.track]].
-func proxyCluster(t *testing.T, program, keys, track string) (c *farm.Cluster, one, two *proxy) {
+// The first has priority 100, and the second has priority.
+func proxyCluster(t *testing.T, program string, priority int, keys, track string) (c *farm.Cluster, one, two *proxy) {
 	c = farm.ClusterOf(farm.New(t, 0), 2)
 	both := []*proxy{newProxy(c.Directors[0], program), newProxy(c.Directors[1], program)}
 	c.StartWith(func(i int) string {
 		more := fmt.Sprintf("%s\n%s\n[[cluster.track]]\nprocess = %q\n%s\n", farm.Witnessed, keys, both[i].process, track)
 		head := c.Head(i, more)
-		return strings.Replace(head, "priority = 90", "priority = 99", 1) + fmt.Sprintf("\n[[vip]]\naddress = \"%s/24\"\n", farm.VIP4)
+		return strings.Replace(head, "priority = 90", fmt.Sprint("priority = ", priority), 1) + fmt.Sprintf("\n[[vip]]\naddress = \"%s/24\"\n", farm.VIP4)
 	})
 	return c, both[0], both[1]
 }
 
-func testTrackedProcess(t *testing.T, program, keys, track string, reload syscall.Signal) {
-	c, one, two := proxyCluster(t, program, keys, track)
+func testTrackedProcess(t *testing.T, program string, priority int, keys, track string, reload syscall.Signal) {
+	c, one, two := proxyCluster(t, program, priority, keys, track)
 	term := one.Status().Cluster.Groups[0].Term
 	for range 3 {
 		one.master.Signal(reload)
@@ -83,15 +84,16 @@ func testTrackedProcess(t *testing.T, program, keys, track string, reload syscal
 
 // TestTrackedHAProxy has the settings that the import of docs/haproxy.md writes.
 func TestTrackedHAProxy(t *testing.T) {
-	testTrackedProcess(t, "haproxy", "preempt = true", "weight = 2\ninterval = \"2s\"\nrise = 1\nfall = 1", syscall.SIGUSR2)
+	testTrackedProcess(t, "haproxy", 99, "preempt = true", "weight = 2\ninterval = \"2s\"\nrise = 1\nfall = 1", syscall.SIGUSR2)
 }
 
+// TestTrackedNginx has no weight, so the priorities don't matter.
 func TestTrackedNginx(t *testing.T) {
-	testTrackedProcess(t, "nginx", "", "", syscall.SIGHUP)
+	testTrackedProcess(t, "nginx", 5, "", "", syscall.SIGHUP)
 }
 
 func TestTrackedProcessWithFall(t *testing.T) {
-	c, one, two := proxyCluster(t, "haproxy", "", "fall = 3")
+	c, one, two := proxyCluster(t, "haproxy", 99, "", "fall = 3")
 	one.master.Signal(syscall.SIGTERM)
 	time.Sleep(6500 * time.Millisecond) // three tests take at least 2 s, and then the other director must be better for 5 s
 	if !one.HoldsVIP() {
