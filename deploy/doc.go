@@ -1,7 +1,7 @@
 // Package deploy has the files that install and run ipvsd. Its folders have examples of the configuration, the alerts
 // for Prometheus and the dashboard for Grafana; see also ansible, cloud, discover and routing.
 //   - ipvsd.service: the rights, the memory limit and the restarts of the daemon
-//   - secure-directories: who owns which directory, also after an upgrade; before-start: the owner of the cluster key
+//   - secure-directories: who owns which directory, also after an upgrade; before-start: the owner of the cluster key, and the group of ipvsd.toml
 //   - one-director: ipvsd.service and ldirectord.service never run together
 //   - package: builds the Debian packages, and writes their changelog, licenses and completion for shells
 //   - debian: what only the package ipvsd needs. nfpm.yaml lists its files; postinst, prerm and postrm say what an

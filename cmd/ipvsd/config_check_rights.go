@@ -33,9 +33,15 @@ func callerIsLimited() bool {
 // rightsOf returns the rights for properties of a unit, as systemctl shows them.
 func rightsOf(properties string) config.Rights {
 	var r config.Rights
-	_, after, _ := strings.Cut(properties, "User=")
-	name, _, _ := strings.Cut(after, "\n")
-	if u, err := user.Lookup(name); err == nil && u.Uid != "0" {
+	value := func(key string) string {
+		_, after, _ := strings.Cut(properties, key+"=")
+		text, _, _ := strings.Cut(after, "\n")
+		return text
+	}
+	if u, err := user.Lookup(value("User")); err == nil && u.Uid != "0" {
+		if group, err := user.LookupGroup(value("Group")); err == nil {
+			u.Gid = group.Gid
+		}
 		r.Run = func(check func()) {
 			if rights.RunAs(rights.AccountOf(u), check) != nil {
 				check() // as root, whose file it is

@@ -91,7 +91,7 @@ func TestInit(t *testing.T) {
 	if strings.Contains(printed, "warning") {
 		t.Errorf("a warning about a good farm:\n%s", printed)
 	}
-	const want = "ipvsd 600\nipvsd 644\n/etc/ipvsd/ipvsd.toml: fine: 3 virtual services, 6 real servers\n"
+	const want = "ipvsd 600\nipvsd 640\n/etc/ipvsd/ipvsd.toml: fine: 3 virtual services, 6 real servers\n"
 	if got := w.must("lb1", "stat -c '%U %a' /etc/ipvsd/cluster.key /etc/ipvsd/ipvsd.toml; ipvsd config check"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

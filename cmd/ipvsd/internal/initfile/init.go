@@ -198,7 +198,11 @@ func (o Options) writeFarm(f *farm) (cfg *config.Config, err error) {
 	if f.paths.file == f.paths.service { // the director writes it for "ipvsd apply --all" and for a rollback
 		uid, gid = rights.DirectorOwner()
 	}
-	if err = host.CreateFileAs(f.paths.file, text, 0o644, uid, gid); errors.Is(err, fs.ErrExist) {
+	mode := fs.FileMode(0o640) // URLs and headers that are added later may have secrets
+	if os.Geteuid() != 0 {
+		mode = 0o600 // all users may share this user's group
+	}
+	if err = host.CreateFileAs(f.paths.file, text, mode, uid, gid); errors.Is(err, fs.ErrExist) {
 		return nil, existsError(f.paths.file)
 	} else if err != nil {
 		return nil, err

@@ -218,10 +218,13 @@ func farmIn(t *testing.T, dir string) *farm {
 }
 
 func TestInitOverwritesNothing(t *testing.T) {
-	key := gossip.GenerateKey()
+	key, created := gossip.GenerateKey(), "a.toml 600"
+	if os.Geteuid() == 0 {
+		created = "a.toml 640"
+	}
 	for _, tt := range []struct{ meanwhile, err, files string }{
-		{"", "<nil>", "a.toml 644 cluster.key 600"},
-		{"echo " + key + " >cluster.key; chmod 400 cluster.key", "<nil>", "a.toml 644 cluster.key 400"},
+		{"", "<nil>", created + " cluster.key 600"},
+		{"echo " + key + " >cluster.key; chmod 400 cluster.key", "<nil>", created + " cluster.key 400"},
 		{"install -m 400 /dev/null a.toml", "never overwrites", "a.toml 400"},
 		{"ln -s nowhere a.toml", "never overwrites", "a.toml 777"},
 		{"ln -s nowhere cluster.key", "cluster.key", "cluster.key 777"},

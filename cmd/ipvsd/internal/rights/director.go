@@ -67,7 +67,7 @@ func listenerOf(socket string) (peer *unix.Ucred) {
 
 // Unit returns properties of ipvsd.service as systemctl shows them, or "" without systemd.
 func Unit(ctx context.Context) string {
-	const wanted = "--property=LoadState,User,SupplementaryGroups,NoNewPrivileges,ProtectHome,PrivateTmp"
+	const wanted = "--property=LoadState,User,Group,SupplementaryGroups,NoNewPrivileges,ProtectHome,PrivateTmp"
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", wanted, "ipvsd.service").Output()
 	return string(out)
 }
