@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/gob"
 	"fmt"
+	"maps"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -137,4 +138,16 @@ func ExplainSteps(steps []table.Step) (notes []string) {
 func ReadOwned(dir string) (map[table.ServiceKey]bool, error) {
 	owned, _, err := reconcile.ReadOwned(dir)
 	return owned, err
+}
+
+// PreviewTimeouts returns the timeouts that a director with this configuration would give a kernel with these timeouts
+// and this table. owned is the result of ReadOwned.
+func PreviewTimeouts(cfg *config.Config, have table.Timeouts, kernel table.State, owned map[table.ServiceKey]bool) table.Timeouts {
+	foreign := maps.Clone(kernel)
+	maps.DeleteFunc(foreign, func(key table.ServiceKey, _ table.Entry) bool { return owned[key] })
+	for _, v := range cfg.Virtuals {
+		delete(foreign, v.Service.ServiceKey)
+	}
+	want, _ := reconcile.ReadTimeoutRecord(cfg.Director.StateDir).Next(cfg, have, len(foreign))
+	return want
 }

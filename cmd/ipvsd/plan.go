@@ -266,7 +266,7 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 		p.Steps = append(p.Steps, step)
 	}
 	p.notes = director.ExplainSteps(plain)
-	if want := cfg.IPVS.Timeouts().Or(now.timeouts); want != now.timeouts && now.timeouts != (table.Timeouts{}) {
+	if want := director.PreviewTimeouts(cfg, now.timeouts, now.have.State, state.owned); want != now.timeouts {
 		p.Steps = append(p.Steps, planStep{Step: want.String()})
 	}
 	p.SNAT, err = previewSNAT(cfg, outdated)

@@ -135,22 +135,3 @@ func TestSentPoolNeedsPrivileges(t *testing.T) {
 		t.Error(problems)
 	}
 }
-
-func TestNoteAboutIdleConnections(t *testing.T) {
-	const cluster = "\n[cluster]\njoin = ['192.0.2.3', '192.0.2.4']"
-	for text, want := range map[string]int{
-		"address = '192.0.2.10:5432'":                              1,
-		"address = '192.0.2.10:1883,8883'":                         1,
-		"address = '192.0.2.10:7000'\ncheck.type = 'redis'":        1,
-		"address = '192.0.2.10:5432'" + cluster:                    2, // and that about the scheduler
-		"address = '192.0.2.10:5432'\n[ipvs]\ntcp_timeout = '15m'": 0,
-		"address = '192.0.2.10:389'\nprotocol = 'udp'":             0,
-		"address = '192.0.2.10:80'":                                0,
-	} {
-		cfg, _ := mustParse(t, "[[virtual]]\nreal = ['192.0.2.11']\n"+text)
-		note := fmt.Sprint(cfg.Note)
-		if strings.Count(note, "ipvsd.toml:1: note: ") != want || strings.Contains(note, `tcp_timeout = "3h"`) != (want > 0) {
-			t.Errorf("%s\n%s", text, note)
-		}
-	}
-}

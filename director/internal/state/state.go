@@ -33,9 +33,10 @@ const (
 	Discovered  File = "discovered.json"
 	Sysctls     File = "sysctls.json"
 	FailedMoves File = "failed-moves.json"
+	Timeouts    File = "timeouts.json"
 )
 
-var files = []File{Overrides, Services, Writers, Addresses, Discovered, Sysctls, FailedMoves}
+var files = []File{Overrides, Services, Writers, Addresses, Discovered, Sysctls, FailedMoves, Timeouts}
 
 // readOptions has the size limit of each file, and whether it must not be a symbolic link.
 var readOptions = map[File]host.ReadOptions{
@@ -46,6 +47,7 @@ var readOptions = map[File]host.ReadOptions{
 	Discovered:  {Limit: 256 << 20, NoLink: true},
 	Sysctls:     {Limit: 4096, NoLink: true},
 	FailedMoves: {Limit: 1 << 20},
+	Timeouts:    {Limit: 4096, NoLink: true},
 }
 
 // Content returns the text of a file. It may run later and in another goroutine, so its value must not change any more.

@@ -27,3 +27,34 @@ func TestTimeouts(t *testing.T) {
 	f.AwaitState("web", "192.168.0.101:80", "up")
 	f.WantExit(0, "plan", "-c", f.Config())
 }
+
+// TestTimeoutOfDatabases: the default goes with its reason, also after a restart, and an operator's value stays.
+func TestTimeoutOfDatabases(t *testing.T) {
+	const database = "[[virtual]]\naddress = \"192.168.0.105:5432\"\nreal = [\"192.168.0.101\"]\ncheck = { port = 80 }\n"
+	f, _ := farm.NewDR(t, 1)
+	both := farm.WebFile("", farm.Real1) + database
+	await := func(when, want string) {
+		t.Helper()
+		lab.Eventually(t, when+", the timeouts are "+want, func() bool {
+			return strings.Contains(f.Host.Run("ipvsadm", "-L", "--timeout"), ": "+want)
+		})
+	}
+	f.StartReady(database)
+	await("with only a database", "10800 120 300")
+	f.Stop()
+	f.Write(both)
+	scenario.Says(t, f.WantExit(2, "plan", "-c", f.Config()), "--set 900 120 300")
+	f.LaunchReady()
+	await("beside a web service", "900 120 300")
+	f.Reload(database)
+	await("without the web service", "10800 120 300")
+	f.Stop()
+	f.Must("clean", "--state-dir", f.StateDir())
+	await("after clean", "900 120 300")
+
+	f.Host.Run("ipvsadm", "--set", "10800", "0", "0")
+	f.LaunchReady()
+	f.Reload(both)
+	time.Sleep(5 * time.Second)
+	await("after ipvsadm --set", "10800 120 300")
+}

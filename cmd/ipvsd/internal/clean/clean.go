@@ -76,7 +76,7 @@ func cleanTable(ctx context.Context, out io.Writer, stateDir string) error {
 	for _, s := range done {
 		fmt.Fprintln(out, s)
 	}
-	var errs []error
+	errs := []error{director.RestoreTimeouts(ctx, kernel, stateDir, out)}
 	if snat.MayExist("/proc/sys") {
 		removed, err := snat.Apply(nil)
 		if removed {

@@ -42,7 +42,7 @@ func (f *farm) text() []byte {
 	line("fall = 2", "a real server is down after two failed checks in a row")
 	if slices.ContainsFunc(f.services, func(s netip.AddrPort) bool { return config.IsIdlePort(s.Port()) }) {
 		b = append(b, "\n[ipvs]\n"...)
-		line(fmt.Sprintf("tcp_timeout = %q", config.IdleTimeout), "idle timeout; longer than the 2 h before a TCP keepalive")
+		line(fmt.Sprintf(`tcp_timeout = "%gh"`, config.IdleTimeout.Hours()), "idle timeout; longer than the 2 h before a TCP keepalive")
 	}
 	pools := map[bool]string{} // by whether their addresses are IPv6
 	for _, a := range f.vips() {
@@ -69,7 +69,7 @@ func (f *farm) text() []byte {
 		line(`forward = "dr"`, `direct routing: each real server needs "ipvsd realserver setup"`)
 		if len(f.directors) > 0 {
 			line(`scheduler = "mh"`, "all directors choose alike, so new connections survive a failover")
-			b = append(b, "scheduler_flags = [\"mh-port\", \"mh-fallback\"]\n"...)
+			b = append(b, "scheduler_flags = [\"mh-port\"]\n"...)
 		} else {
 			line(`scheduler = "wlc"`, "the real server with the fewest connections")
 		}
