@@ -30,7 +30,7 @@ func TestRemovedServerFailsItsCheck(t *testing.T) {
 		{name: "closed port", keys: http, result: closed, want: stays},
 		{name: "not quiescent", keys: http + "quiescent = false", result: closed, want: stays},
 		{name: "sticky sessions move", keys: http + "persistence = '5m'", result: closed, expire: "1", want: stays},
-		{name: "hash with fallback", keys: http + "scheduler = 'sh'\nscheduler_flags = ['sh-fallback']", result: closed, want: stays},
+		{name: "hash with fallback", keys: http + "scheduler = 'sh'", result: closed, want: stays},
 
 		{name: "sick", keys: http, result: loading, want: goes},
 		{name: "sick, and another port closed", keys: twoChecks, result: loading, want: goes},
@@ -40,7 +40,7 @@ func TestRemovedServerFailsItsCheck(t *testing.T) {
 		{name: "a program", keys: "check = { type = 'external', command = '/bin/true' }", result: checker.Result{}, want: goes},
 		{name: "UDP", keys: http + "protocol = 'udp'", result: closed, want: goes},
 		{name: "sticky sessions stay", keys: http + "persistence = '5m'\n[sysctl]\nmanage = false", result: closed, expire: "0", want: goes},
-		{name: "hash refuses", keys: http + "scheduler = 'mh'", result: closed, want: goes},
+		{name: "hash refuses", keys: http + "scheduler = 'dh'", result: closed, want: goes},
 		{name: "one writer", keys: http + "exclusive = true", result: closed, want: "- 1 -"},
 		{name: "the service is gone", keys: http, result: closed, then: other, want: "- - -"},
 	} {

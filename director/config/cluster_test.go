@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -216,35 +215,5 @@ func TestSignalsProcess(t *testing.T) {
 				t.Errorf("%q: %q, want %q", c.command, got, want)
 			}
 		}
-	}
-}
-
-// TestNote recommends the scheduler mh only where nobody has chosen one.
-func TestNote(t *testing.T) {
-	const cluster = "[cluster]\nname = \"lb1\"\nlisten = \"192.0.2.3\"\njoin = [\"192.0.2.4\"]\ninsecure = true\n"
-	virtual := func(port int, keys string) string {
-		return fmt.Sprintf("[[virtual]]\naddress = \"192.0.2.10:%d\"\n%s\n[[virtual.real]]\naddress = \"192.0.2.11\"\n", port, keys)
-	}
-	for _, tt := range []struct{ name, text, want string }{
-		{"a single director", virtual(80, ""), ""},
-		{"without sync", cluster + "sync = { enabled = false }\n" + virtual(80, ""), ""},
-		{"one", cluster + virtual(80, ""), "connections of 192.0.2.10:80 break"},
-		{"several", cluster + virtual(80, `scheduler = "rr"`) + virtual(81, "") + virtual(82, "") + virtual(83, ""), "ipvsd.toml:11: note: "},
-		{"several, counted", cluster + virtual(81, "") + virtual(82, "") + virtual(83, ""), "192.0.2.10:81, 192.0.2.10:82, 192.0.2.10:83 break"},
-		{"a range", cluster + strings.Replace(virtual(80, ""), ":80", ":80-82", 1), "192.0.2.10:80, 192.0.2.10:81, 192.0.2.10:82 break"},
-		{"chosen", cluster + virtual(80, `scheduler = "wlc"`), ""},
-		{"persistent", cluster + virtual(80, `persistence = "5m"`), ""},
-		{"slow start, which mh doesn't have", cluster + virtual(80, `slow_start = "30s"`), ""},
-		{"udp", cluster + virtual(80, `protocol = "udp"`), ""},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			cfg, _ := mustParse(t, tt.text)
-			switch {
-			case tt.want == "" && cfg.Note != nil:
-				t.Errorf("got %s", cfg.Note)
-			case tt.want != "" && (cfg.Note == nil || !strings.Contains(cfg.Note.String(), tt.want)):
-				t.Errorf("got %v, want %q", cfg.Note, tt.want)
-			}
-		})
 	}
 }

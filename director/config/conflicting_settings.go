@@ -1,8 +1,6 @@
 package config
 
 import (
-	"cmp"
-	"fmt"
 	"net/netip"
 
 	"github.com/ipvsd/ipvsd/director/table"
@@ -58,28 +56,4 @@ func checkRealsInCluster(r *diagnostics, cfg *Config) {
 			}
 		}
 	}
-}
-
-// recommendHashing returns a note if the newest connections break when the
-// machine of the active director fails, only because the file names no
-// scheduler. A scheduler in the file is a decision and needs no note.
-func recommendHashing(r *diagnostics, cfg *Config) *Problem {
-	if !cfg.syncs() {
-		return nil
-	}
-	var found []string
-	first := 0 // the line of the first one
-	for _, v := range cfg.Virtuals {
-		if v.Service.Protocol == table.TCP && v.Service.Timeout == 0 && v.Pool.SlowStart == 0 && !v.chosenScheduler && !v.Exclusive {
-			found, first = append(found, v.Name), cmp.Or(first, v.Line)
-		}
-	}
-	if len(found) == 0 {
-		return nil
-	}
-	file, line := r.place(first)
-	return &Problem{File: file, Line: line, Text: fmt.Sprintf("note: if the active director's machine fails, "+
-		"the newest connections of %s break; "+
-		`scheduler = "mh" with scheduler_flags = ["mh-port", "mh-fallback"] keeps them, but ignores the load of the real servers; `+
-		`write scheduler = "wlc" to accept that they break`, JoinNames(found))}
 }

@@ -68,13 +68,9 @@ func (s sharedService) fail(key, format string, args ...any) {
 // alone knows. The hash table of sh doesn't qualify: it depends on the present
 // weights, so one real server that is down moves the clients of the others.
 func (s sharedService) checkHashing() {
-	const write = `scheduler_flags = ["mh-port", "mh-fallback"]`
-	switch {
-	case s.Service.Scheduler != "mh":
-		s.fail("scheduler", `%q: %s, and only with "mh" they choose the same real server for a connection; write scheduler = "mh" and %s`, s.Service.Scheduler, s.because, write)
-	case s.Service.RefusesClients():
-		s.fail("scheduler_flags", `"mh-fallback" is missing: %s, and without this flag each refuses the clients of a real server that `+
-			`is down; write %s`, s.because, write)
+	if s.Service.Scheduler != "mh" {
+		s.fail("scheduler", `%q: %s, and only with "mh" they choose the same real server for a connection; `+
+			`write scheduler = "mh" and scheduler_flags = ["mh-port"]`, s.Service.Scheduler, s.because)
 	}
 	if !s.Quiescent {
 		s.fail("quiescent", "%s; removing a real server that is down would move clients of the others, at a different time on each "+

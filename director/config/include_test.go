@@ -70,10 +70,10 @@ DIR/conf.d: this is a directory; name the file in it, such as ipvsd.toml`,
 		{
 			"the note names its file",
 			map[string]string{
-				"ipvsd.toml":    "include = [\"conf.d/*.toml\"]\n[cluster]\nname = \"lb1\"\nlisten = \"192.0.2.3\"\njoin = [\"192.0.2.4\"]\ninsecure = true\n",
-				"conf.d/a.toml": virtual("192.0.2.10:80"),
+				"ipvsd.toml":    "include = [\"conf.d/*.toml\"]\n" + virtual("192.0.2.10:80"),
+				"conf.d/a.toml": virtual("192.0.2.10:5432"),
 			},
-			"192.0.2.10:80 connect, DIR/conf.d/a.toml:1",
+			"192.0.2.10:80 connect, 192.0.2.10:5432 connect, DIR/conf.d/a.toml:1",
 		},
 		{"wrong type", map[string]string{"ipvsd.toml": "include = 1\n" + virtual("192.0.2.10:80")}, `DIR/ipvsd.toml:1: include: 1 is not a list; write include = ["…", "…"]`},
 	}

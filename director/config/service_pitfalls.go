@@ -38,7 +38,7 @@ func warnPitfalls(r *diagnostics, cfg *Config) {
 		}
 		if v.Service.Timeout > 0 && cfg.Cluster != nil && slices.ContainsFunc(v.Reals, cfg.Cluster.isDirectRealServer) {
 			r.warnf(v.Line, `persistence: a real server is a director, too, so a client that connects during a failover can move to `+
-				`another server permanently; without persistence, scheduler = "mh" with scheduler_flags = ["mh-fallback"] brings it back`)
+				`another server permanently; without persistence, scheduler = "mh" brings it back`)
 		}
 		for _, real := range v.Reals {
 			if v.Service.Family == table.IPv6 && real.Addr.Addr().Is4() && real.Forward == table.Tun && real.Tunnel == (table.Tunnel{}) {

@@ -56,17 +56,24 @@ func TestFingerprint(t *testing.T) {
 	}
 }
 
-// TestFingerprintQuiescent: 0.1.0 had quiescent = true for UDP, too, and must
-// see no difference in a file that doesn't set it.
-func TestFingerprintQuiescent(t *testing.T) {
-	of := func(keys string) uint64 {
-		cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = \"192.0.2.10:53\"\nprotocol = \"udp\"\n"+keys))
+// TestFingerprintIgnoresDefaults has the numbers of release 0.11, whose defaults for flags and fall were different.
+func TestFingerprintIgnoresDefaults(t *testing.T) {
+	for keys, want := range map[string]uint64{
+		"protocol = 'udp'":                                               0x901fb21948f29e60,
+		"protocol = 'udp'\nquiescent = false":                            0x96444285136eef16,
+		"scheduler = 'sh'":                                               0xff17800bec0c971f,
+		"scheduler = 'mh'\nscheduler_flags = ['mh-port']":                0x15e995b4e150c6e9,
+		"scheduler = 'mh'\nscheduler_flags = ['mh-port', 'mh-fallback']": 0xd833fcc401805862,
+		"exclusive = true":                                               0xf7026ebd4dcc712a,
+		"exclusive = true\ncheck = { fall = 2 }":                         0x4bbd71a52feb3a01,
+		"exclusive = true\ncheck = [{ port = 1, fall = 3 }, { port = 2 }, { port = 3, fall = 2 }]": 0x6b9e0380edc5b224,
+	} {
+		cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = '192.0.2.10:53'\nreal = ['192.0.2.21']\n"+keys))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fingerprint(cfg)
-	}
-	if of("") != of("quiescent = true") || of("") == of("quiescent = false") {
-		t.Error("the default of quiescent has another fingerprint than in 0.1.0")
+		if got := fingerprint(cfg); got != want {
+			t.Errorf("%q: fingerprint %#x, want %#x", keys, got, want)
+		}
 	}
 }

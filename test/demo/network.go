@@ -39,7 +39,7 @@ name = "web"
 address = "192.168.0.105:80"
 scheduler = "mh"                 # both directors choose the same real server for
                                  # a connection, so even new ones survive
-scheduler_flags = ["mh-port", "mh-fallback"]
+scheduler_flags = ["mh-port"]
   [[virtual.real]]
   address = "192.168.0.101"
   [[virtual.real]]
@@ -51,7 +51,7 @@ scheduler_flags = ["mh-port", "mh-fallback"]
 name = "chat"                    # connections that live for hours
 address = "192.168.0.105:5222"
 scheduler = "mh"
-scheduler_flags = ["mh-port", "mh-fallback"]
+scheduler_flags = ["mh-port"]
   [virtual.check]
   type = "connect"
   [[virtual.real]]

@@ -39,14 +39,14 @@ receive = "Test Page"
 name = "web"
 address = "203.0.113.10:80"
 scheduler = "mh"                 # all directors choose the same real server
-scheduler_flags = ["mh-port", "mh-fallback"]
+scheduler_flags = ["mh-port"]
 real = [{ address = "192.0.2.101" }, { address = "192.0.2.102" }, { address = "192.0.2.103" }]
 
 [[virtual]]
 name = "chat"                    # connections that live for hours
 address = "203.0.113.10:5222"
 scheduler = "mh"
-scheduler_flags = ["mh-port", "mh-fallback"]
+scheduler_flags = ["mh-port"]
 check = { type = "connect" }
 real = [{ address = "192.0.2.102" }, { address = "192.0.2.103" }]
 `

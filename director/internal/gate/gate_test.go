@@ -364,6 +364,8 @@ func TestHarmOfStep(t *testing.T) {
 		{"rr", table.Step{Op: table.DeleteReal, Real: real}, true},
 		{"rr", table.Step{Op: table.EditService}, false},
 		{"sh", table.Step{Op: table.EditService}, true},
+		{"sh", table.Step{Op: table.EditService, Service: table.Service{Scheduler: "sh", Flags: table.Sched1}}, false},
+		{"sh", table.Step{Op: table.EditService, Service: table.Service{Scheduler: "sh", Flags: table.Sched1 | table.Sched2}}, true},
 		{"sh", table.Step{Op: table.EditReal, Real: real}, false},
 	} {
 		held := table.Entry{Service: table.Service{Scheduler: c.scheduler}, Reals: map[netip.AddrPort]table.Real{real.Addr: real}}

@@ -103,7 +103,7 @@ func harmOf(step table.Step, held table.Entry) string {
 	case held.Service.Hashes() && before != after:
 		return fmt.Sprintf("send clients to different real servers (scheduler %s): it would give %s the weight %d instead of %d",
 			held.Service.Scheduler, step.Real.Addr, after, before)
-	case held.Service.Hashes() && step.Op == table.EditService:
+	case held.Service.Hashes() && step.Op == table.EditService && !step.Service.AddsOnlyFallback(held.Service):
 		return fmt.Sprintf("send clients to different real servers (scheduler %s): %s", held.Service.Scheduler, step)
 	}
 	return ""

@@ -132,7 +132,7 @@ func TestExplainHashedClient(t *testing.T) {
 	}
 	f.StartReady(file)
 	director := api.NewClient(f.Socket())
-	compare := func(firstPort uint16) (moved, refused int) {
+	compare := func(firstPort uint16) (moved int) {
 		for _, client := range f.clients {
 			for port := uint16(1); port <= 3; port++ {
 				from := netip.AddrPortFrom(client, firstPort+port)
@@ -145,14 +145,12 @@ func TestExplainHashedClient(t *testing.T) {
 					!strings.HasPrefix(v.Virtual, strconv.Itoa(int(port))) {
 					t.Errorf("%s went to %q, not as in %+v", from, got, v)
 				}
-				if v.Next == "" {
-					refused++
-				} else if v.Skipped != "" {
+				if v.Skipped != "" {
 					moved++
 				}
 			}
 		}
-		return moved, refused
+		return moved
 	}
 	compare(2000)
 	f.explain("203.0.113.7", 0,
@@ -167,7 +165,7 @@ func TestExplainHashedClient(t *testing.T) {
 		}
 		return true
 	})
-	if moved, refused := compare(3000); moved == 0 || refused == 0 {
-		t.Errorf("%d connections moved and %d were refused; the test needs some of each", moved, refused)
+	if compare(3000) == 0 {
+		t.Error("no connection moved; the test needs some")
 	}
 }

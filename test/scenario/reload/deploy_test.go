@@ -129,7 +129,7 @@ func TestReturnSurvivesDirectors(t *testing.T) {
 
 // TestCanceledDrain: the client keeps its server, and its connection.
 func TestCanceledDrain(t *testing.T) {
-	for _, keys := range []string{`persistence = "5m"`, `scheduler = "sh"`, `exclusive = true`} {
+	for _, keys := range []string{`persistence = "5m"`, `scheduler = "dh"`, `exclusive = true`} {
 		t.Run(strings.Fields(keys)[0], func(t *testing.T) {
 			f, hold, server := holdOnEchoFarm(t, keys)
 			f.Must("drain", server)
@@ -156,7 +156,7 @@ func holdOnEchoFarm(t *testing.T, keys string) (_ *farm.Farm, _ *lab.Hold, serve
 
 // TestGracefulStopAfterRemoval closes the checked port of a removed server, whose connection stays open.
 func TestGracefulStopAfterRemoval(t *testing.T) {
-	for keys, keeps := range map[string]bool{`scheduler = "rr"`: true, `persistence = "5m"`: true, `scheduler = "mh"`: false} {
+	for keys, keeps := range map[string]bool{`scheduler = "rr"`: true, `persistence = "5m"`: true, `scheduler = "dh"`: false} {
 		t.Run(keys, func(t *testing.T) {
 			f, hold, server := holdOnEchoFarm(t, keys)
 			f.Must("real", "remove", "web", server)

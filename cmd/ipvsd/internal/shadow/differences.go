@@ -31,6 +31,10 @@ func (t tables) differences() map[table.Pair]status.Difference {
 			kind = status.DiffersIn
 		case ours != theirs:
 			kind = status.DiffersWeight
+		case d.Kind == table.RealMissing: // out on both sides; ipvsd keeps it at weight 0 by default
+			continue
+		case d.Kind == table.ServiceChanged && t.ours[p.Service].Service.AddsOnlyFallback(t.kernel[p.Service].Service):
+			continue
 		}
 		x := status.Difference{Kind: kind, Virtual: p.Service.String(), Ipvsd: d.Before, Kernel: d.After}
 		if p.Real.IsValid() {

@@ -43,7 +43,8 @@ func TestKinds(t *testing.T) {
 		{"111", "101", "in 1s"},
 		{"00", "10", "out 1s"}, // nobody knows when it began
 		{"1221", "1111", "weight 2s"},
-		{"10001", "11--1", "out_sooner 1s, settings 2s"},
+		{"10001", "11--1", "out_sooner 1s"},
+		{"1--1", "1001", "settings 2s"}, // the removal would cut connections
 		{"1000", "1111", "open out 2s"},
 	} {
 		r := play(c.ours, c.kernel)
@@ -65,5 +66,29 @@ func TestHistoryIsBounded(t *testing.T) {
 	r := play(strings.Repeat("1000", 5000), strings.Repeat("1110", 5000))
 	if want := (status.DifferenceTotal{Count: 5000, Seconds: 10000, Longest: 2}); len(r.Recent) != kept || r.Totals[status.OutSooner] != want {
 		t.Errorf("%d kept, %+v", len(r.Recent), r.Totals)
+	}
+}
+
+func TestFallbackFlagIsNoDifference(t *testing.T) {
+	withFlags := func(flags table.Flags) table.State {
+		s := state('1')
+		for key, e := range s {
+			e.Service.Scheduler, e.Service.Flags = "sh", flags
+			s[key] = e
+		}
+		return s
+	}
+	for _, c := range []struct {
+		ours, kernel table.Flags
+		want         int
+	}{
+		{table.Sched1, 0, 0},
+		{table.Sched1 | table.Sched2, table.Sched2, 0},
+		{table.Sched1, table.Sched2, 1},
+		{0, table.Sched1, 1},
+	} {
+		if got := (tables{withFlags(c.ours), withFlags(c.kernel)}).differences(); len(got) != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
 	}
 }

@@ -76,10 +76,10 @@ func TestWeights(t *testing.T) {
 		{"", "up silent, up", "0 suspended, 5"},
 		{"not-quiescent", "up silent, up", "0 suspended, 5"},
 		{"persistent", "up silent, up resets, up", "5, 5, 5"},
-		{"sh", "up silent, up", "5, 5"},
-		{"mh", "up resets, up", "5, 5"},
+		{"sh default-fallback", "up silent, up resets, up", "5, 0 suspended, 5"},
+		{"mh default-fallback hash-port", "up silent, up", "0 suspended, 5"},
 		{"dh not-quiescent", "up silent, up", "5, 5"},
-		{"sh not-quiescent", "up silent, up", "0 suspended, 5"},
+		{"sh default-fallback not-quiescent", "up silent, up", "0 suspended, 5"},
 		{"sh hash-fallback", "up silent, up", "0 suspended, 5"},
 		{"", "up outdated, up silent, up", "5, 0 suspended, 5"},
 		{"", "up silent, up resets, down", "5, 5, 0 down"},
@@ -146,27 +146,6 @@ func TestServing(t *testing.T) {
 		_, wanted := f.Last.Table()[web]
 		if got := (state{wanted, s.Serving, s.Fallback, s.Waiting}); got != c.want || s.Why != c.why {
 			t.Errorf("got %+v, %q, want %+v", got, s.Why, c)
-		}
-	}
-}
-
-func TestClientsOfSuspendedServer(t *testing.T) {
-	for _, c := range []struct {
-		settings, reals string
-		fallbackFlag    bool
-	}{
-		{"sh not-quiescent", "up silent, up", true},
-		{"mh not-quiescent", "up silent, up", true},
-		{"dh not-quiescent", "up silent, up", false},
-		{"not-quiescent", "up silent, up", false},
-		{"sh", "up silent, up", false},
-		{"sh not-quiescent", "up, up", false},
-		{"sh not-quiescent", "up silent", false},
-	} {
-		s := newFarm(t, c.settings, c.reals).decide()
-		flag, explained := s.Entry.Service.Flags == table.Sched1, strings.Contains(s.WhyEntry, "suspended")
-		if flag != c.fallbackFlag || explained != c.fallbackFlag {
-			t.Errorf("%+v: flags %v, %q", c, s.Entry.Service.Flags, s.WhyEntry)
 		}
 	}
 }

@@ -83,6 +83,11 @@ func (f *farm) setting(t *testing.T, word string) {
 		f.v.Service.Scheduler = word
 	case "hash-fallback":
 		f.v.Service.Flags = table.Sched1
+	case "default-fallback":
+		f.v.Service.Flags |= table.Sched1
+		f.v.FallbackDefault = true
+	case "hash-port":
+		f.v.Service.Flags |= table.Sched2
 	case "persistent":
 		f.v.Service.Timeout = 300
 	case "not-quiescent":

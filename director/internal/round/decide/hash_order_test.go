@@ -25,6 +25,8 @@ func TestHashOrder(t *testing.T) {
 		{"mh cluster", "unconfigured kernel=5 busy, up", "2:5"},
 		{"mh cluster", "up, down", "1:5"},
 		{"mh cluster hash-fallback", "adopted=3, down", "1:3 2:5"},
+		{"mh cluster default-fallback", "up, down, up backup", "1:5 2:5"},
+		{"mh cluster default-fallback", "down, up backup", "1:5 2:5"},
 		{"mh cluster held-by-all no-sysctl", "up, down", "1:5 2:5"},
 	} {
 		f := newFarm(t, c.settings, c.reals)
