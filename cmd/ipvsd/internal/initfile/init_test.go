@@ -269,7 +269,7 @@ func TestInitPaths(t *testing.T) {
 }
 
 func TestInitCommands(t *testing.T) {
-	const setup, start = "ipvsd realserver setup --vip 192.168.0.105 --persist\n", "systemctl enable --now ipvsd\n"
+	const setup, start = "ipvsd realserver setup --vip 192.168.0.105\n", "systemctl enable --now ipvsd\n"
 	const chown = "chown ipvsd: /etc/ipvsd/ipvsd.toml\n"
 	for _, tt := range []struct {
 		file, key, join string

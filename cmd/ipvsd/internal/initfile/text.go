@@ -150,7 +150,7 @@ func (f *farm) printSteps(w io.Writer, here surroundings) error {
 		for _, a := range f.vips() {
 			setup += " --vip " + a.String()
 		}
-		step("On each real server ("+listOf(reals)+"), install ipvsd and run", setup+" --persist")
+		step("On each real server ("+listOf(reals)+"), install ipvsd and run", setup)
 	}
 	if len(here.open) > 0 && !f.elsewhere {
 		step("On this machine, open the ports that its firewall closes (docs/firewall.md)", here.open...)
