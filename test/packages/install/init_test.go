@@ -12,7 +12,7 @@ func TestFileOfInit(t *testing.T) {
 		{"as written", "true"},
 		{"a copy", "chown root: " + file},
 		{"another user", "chown ipvsd: " + file + `; printf '[Service]\nUser=daemon\n' >` + dropIns + "/user.conf"},
-		{"root without its capabilities", `printf '[Service]\nUser=root\n' >` + dropIns + "/user.conf"},
+		{"root without its capabilities", `printf '[Service]\nUser=root\nSystemCallFilter=\n' >` + dropIns + "/user.conf"},
 		{"another group", `printf '[Service]\nUser=daemon\nGroup=daemon\n' >` + dropIns + "/user.conf"},
 	} {
 		m.sh("root", c.change+"; systemctl daemon-reload; systemctl restart ipvsd; ipvsd config check")
