@@ -46,6 +46,7 @@ func TestImportQuiescent(t *testing.T) {
 		{"udp", ldirectord, cf(vip, server, "protocol=udp"), false},
 		{"mark", ldirectord, cf("7", server, "protocol=fwm"), false},
 		{"dh", ldirectord, cf(vip, server, "scheduler=dh"), false},
+		{"sh", ldirectord, cf(vip, server, "scheduler=sh"), true},
 		{"sticky sh", ldirectord, cf(vip, server, "scheduler=sh\n\tpersistent=300"), false},
 		{"database", ldirectord, cf("192.0.2.1:3306", server, "checktype=connect"), false},
 		{"database that says yes", ldirectord, cf("192.0.2.1:3306", server, "checktype=connect\n\tquiescent=yes"), true},
