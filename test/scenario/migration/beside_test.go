@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -235,6 +236,18 @@ func (b *beside) table(h *lab.Host) []string {
 	return out
 }
 
+// withFallbackFlags adds the flag that ipvsd gives sh and mh without persistence.
+func withFallbackFlags(table []string) []string {
+	hashing := regexp.MustCompile(`^(-A .* -s (sh|mh)\b.*?)(?: -b (\S+))?$`)
+	for i, line := range table {
+		m := hashing.FindStringSubmatch(line)
+		if m != nil && !strings.Contains(line, " -p ") && !strings.Contains(line, "-fallback") {
+			table[i] = strings.TrimSuffix(m[1]+" -b "+m[2]+"-fallback,"+m[3], ",")
+		}
+	}
+	return table
+}
+
 // unlike returns the lines that only one of two tables has.
 func unlike(a, b []string) (onlyA, onlyB []string) {
 	without := func(x, y []string) []string {
@@ -250,7 +263,7 @@ func (b *beside) same(when string) {
 	const calm = 3 * time.Second // two looks at least
 	began, since := time.Now(), time.Time{}
 	for {
-		theirs, ours := b.table(b.theirs), b.table(b.ours)
+		theirs, ours := withFallbackFlags(b.table(b.theirs)), b.table(b.ours)
 		onlyTheirs, onlyOurs := unlike(theirs, ours)
 		for i, d := range differences {
 			if _, none := unlike(onlyTheirs, d.theirs); len(none) > 0 {
