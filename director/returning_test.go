@@ -233,6 +233,22 @@ func TestFailOpenSparesNoReturningServer(t *testing.T) {
 	})
 }
 
+// TestFailOpenSparesNoLastResort: web1 gets its weight unchecked, because the only other server goes down before it does.
+func TestFailOpenSparesNoLastResort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := runSite(t, deployFile+"check = { type = 'http', fall = 5 }\nfail_open = { percent = 40, within = '2m' }")
+		s.must(override.Disable, 0, "web1 web3")
+		s.answer(2, loading, 0)
+		time.Sleep(20 * time.Second)
+		s.answer(1, loading, 0)
+		s.must(override.Enable, 0, "web1")
+		time.Sleep(28 * time.Second)
+		s.wantTable("web2 is down", "1 0 -")
+		time.Sleep(30 * time.Second)
+		s.wantTable("both are down", "0 0 -")
+	})
+}
+
 // TestReturnInEachService enables a server in one virtual service after the other, as the playbook does.
 func TestReturnInEachService(t *testing.T) {
 	const check = "check = { type = 'http' }\n"

@@ -33,6 +33,7 @@ func (p Policy) updateFailOpen(m *History, servers []Server, now time.Time) Even
 	for _, s := range servers {
 		rec := m.records[s.Addr]
 		switch {
+		case s.Returning:
 		case rec.good:
 			of++
 		case rec.failing(now, f.Within):

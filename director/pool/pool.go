@@ -80,6 +80,7 @@ type Server struct {
 	KernelWeight       uint32 // its weight in the kernel, if Adopted
 	Percent            uint16 // of the weight, as its agent asks; 100 without an agent
 	Overridden         bool   // an operator's override or a maintenance file applies
+	Returning          bool   // it is back from an override or a removal, and has passed no check since
 	RefusesConnections bool   // down for a reason that overload does not explain: nothing listens, or the host is unreachable
 	Unresponsive       bool   // it was found to accept no connections, whatever its verdict is
 }

@@ -8,6 +8,7 @@ func (r Rules) suspend(list []Assignment, servers []Server, m History, now time.
 	of, failing := 0, 0
 	for _, s := range servers {
 		switch {
+		case s.Returning:
 		case s.good() && !s.Unresponsive:
 			of++
 		case s.good() || m.records[s.Addr].failing(now, r.FailOpen.Within):
@@ -17,6 +18,7 @@ func (r Rules) suspend(list []Assignment, servers []Server, m History, now time.
 	}
 	overload := !m.open.since.IsZero() || r.FailOpen.Percent > 0 && failing >= 2 && failing*100 > r.FailOpen.Percent*of
 	for i, s := range servers {
-		list[i].Suspended = s.Unresponsive && list[i].Weight > 0 && (s.RefusesConnections || !overload)
+		protected := overload && !s.RefusesConnections && !s.Returning
+		list[i].Suspended = s.Unresponsive && list[i].Weight > 0 && !protected
 	}
 }
