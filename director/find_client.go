@@ -9,6 +9,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/internal/clients/locate"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -28,7 +29,7 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 	if s.Table, err = d.opts.Kernel.ReadState(ctx); err != nil {
 		return status.Client{}, err
 	}
-	s.ExpireQuiesced = d.opts.sessionsMove()
+	s.ExpireQuiesced = d.opts.sessionsMove() || sysctl.IsBorrowed(d.opts.SysctlRoot, sysctl.ExpireSessions)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return s.Run(conns.List(ctx)), nil

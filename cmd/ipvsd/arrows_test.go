@@ -55,6 +55,7 @@ var arrows = map[string][]string{
 		"cmd/ipvsd/internal/interrupt", "cmd/ipvsd/internal/ldlog", "cmd/ipvsd/internal/memory", "director", "director/config",
 		"director/config/convert", "director/config/convert/emit", "director/override",
 		"director/config/convert/ldirectord", "director/ipvs", "director/reload", "director/status", "director/table", "realserver/host",
+		"director/sysctl",
 	},
 	"cmd/ipvsd/internal/ldlog": {
 		"checker", "cluster/worker", "director/config", "director/notify", "director/table", "realserver/host",
@@ -86,7 +87,7 @@ var arrows = map[string][]string{
 		"director/internal/gate", "director/internal/kernel/conns", "director/internal/kernel/owntable", "director/internal/peers",
 		"director/internal/peers/problems", "director/internal/peers/withdrawal", "director/internal/peers/writers",
 		"director/internal/round/decide", "director/internal/round/facts", "director/internal/round/reconcile",
-		"director/internal/round/report", "director/internal/state", "director/internal/trackweight",
+		"director/internal/round/expire", "director/internal/round/report", "director/internal/state", "director/internal/trackweight",
 		"director/member", "director/notify", "director/override",
 		"director/pool", "director/snat", "director/status", "director/sysctl", "director/table", "realserver/host",
 	},
@@ -190,6 +191,10 @@ var arrows = map[string][]string{
 	"director/internal/round/decide": {
 		"checker", "cluster", "cluster/core", "director/config", "director/internal/clients/liveness", "director/override",
 		"director/pool", "director/table",
+	},
+	"director/internal/round/expire": {
+		"checker", "director/config", "director/internal/kernel/conns", "director/internal/round/decide", "director/internal/round/facts",
+		"director/table",
 	},
 	"director/internal/round/facts": {
 		"checker", "director/config", "director/event", "director/internal/clients/liveness", "director/internal/round/decide",

@@ -38,6 +38,7 @@ func Run(ctx context.Context, out io.Writer, stateDir, socket string) error {
 		fmt.Fprintf(out, "removed the VIP %s from %s\n", a.Prefix, a.Link)
 	}
 	member.RemoveQdiscs(log)
+	sysctl.ReturnAll(host.ProcSys)
 	err = errors.Join(err, sysctl.RestoreAfterGuard(host.ProcSys, stateDir))
 	if _, balances := doctor.ThisMachine.OldPrograms(); balances {
 		fmt.Fprintln(out, "left the virtual services and sync daemons alone: keepalived or ldirectord runs, and may be using them")

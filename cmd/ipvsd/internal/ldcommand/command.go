@@ -23,6 +23,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
@@ -297,6 +298,7 @@ func (c *ldirectordCall) cleanUpAfterKill() {
 			instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
 		}
 	}
+	sysctl.ReturnAll(host.ProcSys)
 	c.RemoveStalePIDFiles()
 }
 
@@ -325,6 +327,7 @@ func (c *ldirectordCall) end(daemon instance.Process, sig syscall.Signal) (kille
 		if daemon.Signal(syscall.SIGKILL) != nil || !daemon.AwaitEnd(500*time.Millisecond) {
 			return true, fmt.Errorf("pid %d can't be killed", daemon.PID)
 		}
+		sysctl.ReturnAll(host.ProcSys)
 	}
 	instance.RemovePIDFiles(daemon.PID)
 	return killed, nil
@@ -371,6 +374,7 @@ func EndDaemons(pids []string, o Options) (err error) {
 			err = errors.Join(err, c.endForRestart(d.Process, nil))
 		}
 	}
+	sysctl.ReturnAll(host.ProcSys) // a daemon may have been killed earlier
 	return err
 }
 
