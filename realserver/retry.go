@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-var errRetryWithNAT = errors.New("retry: only for dr and tunnels; with nat, clients and health checks use one address, so both would hang")
+var errRetryWithNAT = errors.New("retry: only for dr and tunnels; with nat, clients and health checks use one address, so both would hang; " +
+	"write retry = true in the director's [[virtual]] instead")
 
 // parseRetry returns the sorted ports. The result is nil without the flag, and empty for "none".
 func parseRetry(lists []string) ([]uint16, error) {
@@ -78,7 +79,7 @@ func retryConflict(have State, goal Goal) error {
 func planRetry(have State, services []netip.AddrPort, links ...string) (steps []Step) {
 	var wanted []string
 	for _, service := range services {
-		wanted = append(wanted, formatKeys(refusalKeys(service)))
+		wanted = append(wanted, formatRefusal(service))
 	}
 	for _, link := range links {
 		now := have.ask().egress(link)

@@ -75,69 +75,12 @@ func watchNetwork(ctx context.Context, changed func()) {
 // in the place of clsact. If there are none, it also deletes the qdisc clsact, if ipvsd
 // created it, no other program uses it, and this director is known to serve no clients.
 func (l *Linux) silence(link int, qdisc string, want []*netlink.U32) error {
-	switch {
-	case qdisc == "" && len(want) == 0:
-		return nil
-	case qdisc == "":
-		if err := tc.AddOwn(link); err != nil {
-			return err
-		}
-	case qdisc != "clsact":
-		// It would accept the filters, and apply them to incoming packets. Earlier versions left them there.
-		if err := setFilters(link, nil); err != nil || len(want) == 0 {
-			return err
-		}
-		return fmt.Errorf("it has the qdisc %s, which can't filter outgoing packets; use clsact for your filters instead", qdisc)
-	}
-	if err := setFilters(link, want); err != nil {
+	if _, err := tc.SetEgress(link, qdisc, want, preference4, preference6); err != nil {
 		return err
 	}
-	if len(want) == 0 && l.blocking && !l.keepQdiscs {
+	mayRemove := qdisc == "clsact" && l.blocking && !l.keepQdiscs
+	if len(want) == 0 && mayRemove {
 		_, _ = tc.RemoveOwn(link) // a stop tries again, and reports the error
-	}
-	return nil
-}
-
-// setFilters adds the filters that are missing, and deletes ours for other addresses.
-// Those that are right stay, so no reset passes meanwhile.
-func setFilters(link int, want []*netlink.U32) error {
-	have, err := tc.Filters(link, netlink.HANDLE_MIN_EGRESS)
-	if err != nil {
-		return fmt.Errorf("list filters: %v", err)
-	}
-	missing := make(map[string]bool, len(want))
-	needed := map[uint16]bool{} // by priority
-	for _, f := range want {
-		missing[matches(f)], needed[f.Priority] = true, true
-	}
-	surplus := map[netlink.FilterAttrs]bool{}
-	for _, f := range have {
-		u, ok := f.(*netlink.U32)
-		if !ok || u.Priority != preference4 && u.Priority != preference6 {
-			continue
-		}
-		at := filterAt(link, u.Priority, u.Protocol) // without a handle: all of this priority
-		if m := matches(u); missing[m] {
-			delete(missing, m)
-			continue
-		}
-		if needed[u.Priority] {
-			at.Handle = u.Handle
-		}
-		surplus[at] = true
-	}
-	for at := range surplus {
-		if err := netlink.FilterDel(&netlink.U32{FilterAttrs: at}); err != nil && !errors.Is(err, unix.ENOENT) {
-			return fmt.Errorf("remove filters: %v", err)
-		}
-	}
-	for _, f := range want {
-		if !missing[matches(f)] {
-			continue
-		}
-		if err := netlink.FilterAdd(f); err != nil {
-			return fmt.Errorf("add a filter: %v", err)
-		}
 	}
 	return nil
 }
@@ -151,9 +94,9 @@ func resetFilters(link *netlink.LinkAttrs, addrs []netip.Addr) (list []*netlink.
 	ttl4, ttl6 := readTTL("net/ipv4/ip_default_ttl"), readTTL(host.Sysctl("net/ipv6/conf/"+link.Name+"/hop_limit"))
 	drop := []netlink.Action{&netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}}
 	for _, a := range addrs {
-		at, ttl := filterAt(link.Index, preference4, unix.ETH_P_IP), ttl4
+		at, ttl := tc.EgressAt(link.Index, preference4, unix.ETH_P_IP), ttl4
 		if a.Is6() {
-			at, ttl = filterAt(link.Index, preference6, unix.ETH_P_IPV6), ttl6
+			at, ttl = tc.EgressAt(link.Index, preference6, unix.ETH_P_IPV6), ttl6
 		}
 		list = append(list, &netlink.U32{FilterAttrs: at, Sel: resets(a, ttl), Actions: drop})
 	}
@@ -164,16 +107,6 @@ func readTTL(key host.Sysctl) uint32 {
 	text, _ := key.Get(host.ProcSys) // an interface without IPv6 has none, and sends no such packets
 	ttl, _ := strconv.ParseUint(text, 10, 8)
 	return uint32(ttl)
-}
-
-func filterAt(link int, pref, proto uint16) netlink.FilterAttrs {
-	return netlink.FilterAttrs{LinkIndex: link, Parent: netlink.HANDLE_MIN_EGRESS, Priority: pref, Protocol: proto}
-}
-
-// matches returns a text that is equal for filters that match the same packets.
-func matches(f *netlink.U32) string {
-	isPadding := func(k netlink.TcU32Key) bool { return k.Mask == 0 } // package netlink adds such keys
-	return fmt.Sprint(slices.DeleteFunc(slices.Clone(f.Sel.Keys), isPadding))
 }
 
 // resets matches TCP segments with the RST bit (RFC 9293 section 3.1) from an

@@ -17,10 +17,13 @@ var ownMark = netlink.NewChain(netlink.HANDLE_MIN_EGRESS, 7760)
 // AddOwn adds the qdisc clsact to an interface, and marks it for RemoveOwn.
 func AddOwn(link int) error {
 	if err := netlink.QdiscAdd(Clsact(link)); err != nil {
-		return fmt.Errorf("add qdisc clsact: %v", err)
+		if kinds, _ := Kinds(); kinds[link] == "clsact" {
+			return nil // another user of filters was faster
+		}
+		return fmt.Errorf("add qdisc clsact: %w", err)
 	}
 	if err := netlink.ChainAdd(linkAt(link), ownMark); err != nil {
-		return fmt.Errorf("mark qdisc clsact: %v", err)
+		return fmt.Errorf("mark qdisc clsact: %w", err)
 	}
 	return nil
 }
