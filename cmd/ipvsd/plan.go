@@ -20,6 +20,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/retry"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -67,7 +68,7 @@ run, 1 error, or the director would refuse the configuration.`,
 			case p.Refused != "":
 				fmt.Fprintln(e.stderr, p.Refused)
 				err = &exitError{code: 1}
-			case len(p.Steps) > 0 || p.SNAT != "" || p.checkFails() || p.untried:
+			case len(p.Steps) > 0 || p.SNAT != "" || p.Retry != "" || p.checkFails() || p.untried:
 				err = &exitError{code: 2}
 			}
 			return err
@@ -82,7 +83,8 @@ run, 1 error, or the director would refuse the configuration.`,
 // plan is what the director would now change in the kernel, as `ipvsd plan --json` prints it.
 type plan struct {
 	Steps []planStep `json:"steps"`
-	SNAT  string     `json:"snat,omitempty"` // how the nftables rules for snat change; "": they don't
+	SNAT  string     `json:"snat,omitempty"`  // how the nftables rules for snat change; "": they don't
+	Retry string     `json:"retry,omitempty"` // the same for the filters for retry
 
 	Checks  []planCheck `json:"checks,omitempty"`  // those that differ from the running director's
 	Refused string      `json:"refused,omitempty"` // why the director would refuse the file
@@ -216,6 +218,7 @@ func (e *env) plan(ctx context.Context, f configFile, socket string) (*config.Co
 	}
 	cfg, _ = state.lists.Merge(cfg)
 	p, err := preview(cfg, now, state, outdated)
+	p.Retry = retry.Preview(cfg)
 	if err == nil && now.facts != nil {
 		err = e.rehearse(ctx, runner, &p, now.facts, kernel)
 	}
@@ -296,6 +299,9 @@ func writePlan(w io.Writer, cfg *config.Config, p plan) {
 	if p.SNAT != "" {
 		fmt.Fprintln(w, p.SNAT)
 	}
+	if p.Retry != "" {
+		fmt.Fprintln(w, p.Retry)
+	}
 	if p.changed {
 		fmt.Fprintln(w, "# The plan includes the changes made with \"ipvsd real\"; \"ipvsd status\" shows them.")
 	}
@@ -303,7 +309,7 @@ func writePlan(w io.Writer, cfg *config.Config, p plan) {
 		fmt.Fprintln(w, "# This director is a standby and a real server, so only its own real server has weight here.")
 	}
 	if len(p.Steps) == 0 {
-		if p.SNAT == "" && len(p.Checks) == 0 {
+		if p.SNAT == "" && p.Retry == "" && len(p.Checks) == 0 {
 			fmt.Fprintln(w, "Nothing to do: the IPVS table is in sync.")
 		}
 		return

@@ -111,6 +111,7 @@ func TestAdviceInWords(t *testing.T) {
 		{whole + "[email]\ntimeout = \"1s\"", "the keys there are"},
 		{whole + "[http]\nport = 9117", `listen = "127.0.0.1:9117"`},
 		{whole + "[check]\nretries = 3", "fall = 3"},
+		{whole + "[check]\nretry = 3", "fall = 3"},
 		{whole + "[check]\nscheduler = \"rr\"", "it belongs in [[virtual]]"},
 		{whole + "[email]\nautoreload = true", "it belongs in [director]"},
 	} {

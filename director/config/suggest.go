@@ -77,7 +77,14 @@ var misplaced = map[string]string{
 	"group.virtual":             `list the group's VIPs in vips`,
 	"group.preempt":             `it is the same for all groups: preempt in [cluster]`,
 	"group.preempt_delay":       `it is the same for all groups: preempt_delay in [cluster]`,
+
+	"check.retry":              retryInCheck,
+	"virtual.check.retry":      retryInCheck,
+	"virtual.real.check.retry": retryInCheck,
 }
+
+// retryInCheck is for a word that keepalived uses for something else.
+const retryInCheck = `to repeat a failed check, write fall = 3; retry = true is for clients, and belongs in [[virtual]]`
 
 // ldirectord maps each of ldirectord's keywords to the ipvsd key, or to advice.
 var ldirectord = map[string]string{

@@ -17,6 +17,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/firewall"
 	"github.com/ipvsd/ipvsd/director/ipvs"
 	"github.com/ipvsd/ipvsd/director/member"
+	"github.com/ipvsd/ipvsd/director/retry"
 	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -37,6 +38,11 @@ func Run(ctx context.Context, out io.Writer, stateDir, socket string) error {
 	for _, a := range slices.DeleteFunc(before, func(a realserver.Addr) bool { return slices.Contains(after, a) }) {
 		fmt.Fprintf(out, "removed the VIP %s from %s\n", a.Prefix, a.Link)
 	}
+	removed, retryErr := retry.Remove()
+	if removed {
+		fmt.Fprintln(out, "removed the filters for retry")
+	}
+	err = errors.Join(err, retryErr)
 	member.RemoveQdiscs(log)
 	sysctl.ReturnAll(host.ProcSys)
 	err = errors.Join(err, sysctl.RestoreAfterGuard(host.ProcSys, stateDir))

@@ -9,6 +9,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/reload"
+	"github.com/ipvsd/ipvsd/director/retry"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -42,7 +43,8 @@ func (OwnFormat) Begin(ctx context.Context, _ *config.Config, _ table.Kernel) (c
 	return ctx, func(error) {}
 }
 
-func (f OwnFormat) PrepareDirector(cfg *config.Config, _ *director.Options) *config.Config {
+func (f OwnFormat) PrepareDirector(cfg *config.Config, parts *director.Options) *config.Config {
+	parts.Retry = retry.NewKeeper(f.Log)
 	if cfg.Cluster == nil {
 		if err := member.RemoveResetFilters(); err != nil {
 			f.Log.Warn("cannot remove the packet filters that this director may have set as a standby", "err", err)
