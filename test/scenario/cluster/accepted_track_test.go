@@ -29,7 +29,7 @@ func TestAcceptedTrackOverRestart(t *testing.T) {
 	trackExits(1)
 	one.Start(c.File(0, farm.Witnessed))
 	two.Start(file)
-	priority(tr, "loadb2", 70)
+	priority(tr, "loadb2", 1)
 	c.AwaitHolder("loadb1")
 	one.WantExit(0, "failover", "--force")
 
