@@ -37,10 +37,10 @@ func startWithQdiscs(c *farm.Cluster) {
 	}
 }
 
-// followUpgradeNote runs the commands of docs/upgrade-from-earlier.md whose block has this name.
-func followUpgradeNote(d *farm.Director, name string) {
+// followManual runs the commands of docs/network.md whose block has this name.
+func followManual(d *farm.Director, name string) {
 	d.T.Helper()
-	d.Host.Run("sh", "-ec", scenario.ShellBlock(d.T, "docs/upgrade-from-earlier.md", name))
+	d.Host.Run("sh", "-ec", scenario.ShellBlock(d.T, "docs/network.md", name))
 }
 
 // TestQdiscEndsWithStop: the qdisc stays over a restart, and a later process removes it.
@@ -92,35 +92,35 @@ func TestQdiscWithoutSync(t *testing.T) {
 	expectClsact(one, "after its stop", false)
 }
 
-// TestQdiscOfOperator follows the upgrade notes. The operator's filter and the operator's own qdisc stay.
+// TestQdiscOfOperator follows the manual. The operator's filter and the operator's own qdisc stay.
 func TestQdiscOfOperator(t *testing.T) {
 	c := farm.NewCluster(t, 2)
 	one, two := c.Directors[0], c.Directors[1]
 	clean := func(d *farm.Director) { d.Must("clean", "--state-dir", d.StateDir()) }
-	followUpgradeNote(two, "police")
-	followUpgradeNote(two, "unpolice")
+	followManual(two, "police")
+	followManual(two, "unpolice")
 	startWithQdiscs(c)
 	two.Stop()
 	clean(two)
 	expectClsact(two, "the operator has created it", true)
-	followUpgradeNote(two, "remove-qdisc")
+	two.Host.Run("tc", "qdisc", "del", "dev", "eth0", "clsact")
 
 	const refusal = "Error: Exclusivity flag on, cannot modify."
 	if got, _ := one.Host.Try("sh", "-c", "tc qdisc add dev eth0 handle ffff: ingress 2>&1"); !strings.Contains(got, refusal) {
 		t.Errorf("adding the qdisc ingress: got %q, want %q", got, refusal)
 	}
-	followUpgradeNote(one, "police")
+	followManual(one, "police")
 	one.Stop()
 	clean(one)
 	expectClsact(one, "with the operator's filter", true)
-	followUpgradeNote(one, "unpolice")
+	followManual(one, "unpolice")
 	clean(one)
 	expectClsact(one, "without the operator's filter", false)
 
 	one.Launch()
 	lab.Eventually(t, "loadb1 has the VIP", one.HoldsVIP)
 	time.Sleep(time.Second)
-	followUpgradeNote(one, "remove-qdisc")
+	one.Host.Run("tc", "qdisc", "del", "dev", "eth0", "clsact")
 	one.Host.Run("tc", "qdisc", "add", "dev", "eth0", "clsact")
 	one.Stop()
 	expectClsact(one, "the operator has replaced it", true)
