@@ -78,6 +78,11 @@ warning: a warning
 		{args: []string{"enable", "nobody"}, want: override.Request{Wish: override.Enable, Real: "nobody", By: "alice"}, code: 1, err: "ipvsd: enable: no real server \"nobody\"; there are 10.0.0.1:80 (web)\n"},
 		{args: []string{"drain", "10.0.0.1", "--deadline", "0s"}, code: 1, err: "ipvsd: drain: a deadline of 0s is not in the future; write a longer one, such as 30m, or use \"ipvsd disable\"\n"},
 		{args: []string{"disable", "10.0.0.1", "--deadline", "30m"}, code: 1, err: "ipvsd: unknown flag: --deadline; \"ipvsd disable -h\" has the flags\n"},
+		{
+			args: []string{"enable", "nobody", "--by", "ben", "--all"}, want: override.Request{Wish: override.Enable, Real: "nobody", By: "ben", All: true},
+			code: 1, err: "ipvsd: enable: no real server \"nobody\"; there are 10.0.0.1:80 (web)\n",
+		},
+		{args: []string{"enable", "web1", "--by", ""}, code: 1, err: "ipvsd: enable: --by needs a name of 1 to 52 bytes of printable text, not \"\"\n"},
 		{args: []string{"drain"}, code: 1, err: "ipvsd: an argument is missing; write ipvsd drain REAL... [flags]\n"},
 	} {
 		t.Run(strings.Join(tt.args, " "), func(t *testing.T) {
@@ -172,7 +177,7 @@ func TestWaitDrained(t *testing.T) {
 					}}, ctx.Err()
 				}
 				var out bytes.Buffer
-				err := waitDrained(ctx, &out, ask, reals)
+				err := waitDrained(ctx, &out, ask, reals, "")
 				got := errText(err)
 				if exit, ok := errors.AsType[*exitError](err); ok {
 					got = fmt.Sprintf("exit status %d", exit.code)
@@ -186,7 +191,7 @@ func TestWaitDrained(t *testing.T) {
 			})
 		})
 	}
-	if _, _, lost := drainProgress(&status.Status{}, reals, time.Now()); !strings.Contains(lost, "removed from the configuration") {
+	if _, _, lost := drainProgress(&status.Status{}, reals, "", time.Now()); !strings.Contains(lost, "removed from the configuration") {
 		t.Errorf("of an empty file: %q", lost)
 	}
 }
@@ -201,9 +206,9 @@ func errText(err error) string {
 // TestJoinDrains has a machine whose web server drains, and whose mail server doesn't.
 func TestJoinDrains(t *testing.T) {
 	now := time.Now()
-	hold := &status.Override{Wish: "drain", Reason: "new disk", Deadline: new(now.Add(time.Minute))}
+	hold := &status.Override{Wish: "drain", By: "anna", Reason: "new disk", Deadline: new(now.Add(time.Minute))}
 	st := &status.Status{Virtuals: []status.Virtual{
-		{Name: "web", Reals: []status.Real{{Address: "10.0.0.1:80", Verdict: "up", State: status.StateDraining, Hold: hold}}},
+		{Name: "web", Reals: []status.Real{{Address: "10.0.0.1:80", Verdict: "up", State: status.StateDraining, Hold: hold, Holds: []status.Override{*hold}}}},
 		{Name: "mail", Reals: []status.Real{{Address: "10.0.0.1:25", Verdict: "up", State: status.StateUp}}},
 	}}
 	for _, tt := range []struct {
@@ -216,9 +221,14 @@ func TestJoinDrains(t *testing.T) {
 		{override.Request{Virtual: "web", Reason: "fan"}, "[web 10.0.0.1:80 1m0s fan]"},
 		{override.Request{Virtual: "web", Deadline: time.Hour}, "[web 10.0.0.1:80 1h0m0s new disk]"},
 		{override.Request{Deadline: time.Hour, Reason: "fan"}, "[ 10.0.0.1 1h0m0s fan]"},
+		{override.Request{By: "ben"}, "[web 10.0.0.1:80 1m0s ] [mail 10.0.0.1:25 0s ]"},
+		{override.Request{By: "ben", Deadline: time.Hour}, "[ 10.0.0.1 1h0m0s ]"},
 	} {
 		tt.request.Real = "10.0.0.1"
-		requests, running := joinDrains(st, tt.request, now)
+		if tt.request.By == "" {
+			tt.request.By = hold.By
+		}
+		requests, running := joinDrains(indexReals(st).requested(tt.request), tt.request, tt.request.By, now)
 		var got []string
 		for _, r := range requests {
 			got = append(got, fmt.Sprint([]any{r.Virtual, r.Real, r.Deadline, r.Reason}))
@@ -240,16 +250,21 @@ func TestRequestedReals(t *testing.T) {
 			{Address: "192.0.2.12:" + port, Verdict: status.StateUp},
 		}})
 	}
+	st.Virtuals = append(st.Virtuals, status.Virtual{Name: "six", Service: "[fd00::10]:80/tcp", Reals: []status.Real{
+		{Name: "web1", Address: "[fd00::11]:81", Verdict: status.StateUp},
+	}})
 	for request, want := range map[override.Request]string{
-		{Real: "web1"}:                    "192.0.2.11:80 192.0.2.11:443",
-		{Real: "web1", Virtual: "web"}:    "192.0.2.11:80 192.0.2.11:443",
-		{Real: "web1", Virtual: "web-80"}: "192.0.2.11:80",
-		{Real: "web1:443"}:                "192.0.2.11:443",
-		{Real: "web1", Virtual: "mail"}:   "",
-		{Real: ""}:                        "",
+		{Real: "192.0.2.11"}:                         "192.0.2.11:80 192.0.2.11:443 [fd00::11]:81",
+		{Real: "192.0.2.11", Wish: override.Disable}: "192.0.2.11:80 192.0.2.11:443",
+		{Real: "web1"}:                               "192.0.2.11:80 192.0.2.11:443 [fd00::11]:81",
+		{Real: "web1", Virtual: "web"}:               "192.0.2.11:80 192.0.2.11:443",
+		{Real: "web1", Virtual: "web-80"}:            "192.0.2.11:80",
+		{Real: "web1:443"}:                           "192.0.2.11:443",
+		{Real: "web1", Virtual: "mail"}:              "",
+		{Real: ""}:                                   "",
 	} {
 		var got []string
-		for _, r := range requestedReals(st, request) {
+		for _, r := range indexReals(st).requested(request) {
 			got = append(got, r.Address)
 		}
 		if strings.Join(got, " ") != want {
@@ -310,7 +325,7 @@ func TestProgressCountsUDPFlows(t *testing.T) {
 		{Name: "udp", Service: "192.0.2.10:53/udp", Reals: reals},
 		{Name: "tcp", Service: "192.0.2.10:53/tcp", Reals: reals},
 	}}
-	got, _, _ := drainProgress(&st, []override.Result{{Virtual: "udp", Real: "10.0.0.1:53"}, {Virtual: "tcp", Real: "10.0.0.1:53"}}, time.Time{})
+	got, _, _ := drainProgress(&st, []override.Result{{Virtual: "udp", Real: "10.0.0.1:53"}, {Virtual: "tcp", Real: "10.0.0.1:53"}}, "", time.Time{})
 	if want := "0 of 2 real servers drained, 0 active connections and 2 UDP flows left"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -44,7 +44,7 @@
           ansible.builtin.shell:
             cmd: "{{ ipvsd_found | ipvsd_drain_commands(ipvsd_deadline) }}"
           delegate_to: "{{ ipvsd_director.name }}"
-          when: "'nobody' in ipvsd_found | map(attribute='held_by')"
+          when: ipvsd_found | ipvsd_drain_commands(ipvsd_deadline) is truthy
           changed_when: true
 
         - name: Wait until its connections have ended

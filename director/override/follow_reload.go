@@ -17,7 +17,8 @@ type server struct {
 	service, virtual string // as in the status
 	addr             netip.AddrPort
 	name             string
-	hold             *status.Override // nil: it is not taken out
+	hold             *status.Override  // nil: it is not taken out
+	others           []status.Override // its holds besides that one
 }
 
 func (s server) String() string {
@@ -41,9 +42,13 @@ func (b Set) Follow(before []status.Virtual, file *config.Config) (_ Set, warnin
 	if len(out) == 0 {
 		return b, nil
 	}
-	known := map[server]server{}
+	type place struct {
+		service string
+		addr    netip.AddrPort
+	}
+	known := map[place]server{}
 	for _, s := range all {
-		known[server{service: s.service, addr: s.addr}] = s
+		known[place{s.service, s.addr}] = s
 	}
 	cfg := b.withReals(file)
 	var heirs []Override
@@ -52,8 +57,9 @@ func (b Set) Follow(before []status.Virtual, file *config.Config) (_ Set, warnin
 		for _, r := range v.Reals {
 			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
 			now := server{service: service, virtual: v.Name, addr: r.Addr, name: cfg.RealNames.Of(r.Addr)}
-			old, existed := known[server{service: service, addr: r.Addr}]
-			if _, stays := b.Active(pair); stays || old.isRequested() || existed && old.hold == nil && old.name == now.name {
+			old, existed := known[place{service, r.Addr}]
+			stays := b.Holds(pair) != nil
+			if existed && stays || old.isRequested() || existed && old.hold == nil && old.name == now.name {
 				continue
 			}
 			related := slices.DeleteFunc(slices.Clone(out), func(s server) bool {
@@ -63,10 +69,10 @@ func (b Set) Follow(before []status.Virtual, file *config.Config) (_ Set, warnin
 			if !existed && len(related) > 0 {
 				from = predecessors(all, now, v, cfg)
 			}
-			heir, inherits := b.inherit(from, pair)
+			inherited := b.inherit(from, pair)
 			switch {
-			case inherits:
-				heirs = append(heirs, heir)
+			case stays || inherited != nil:
+				heirs = append(heirs, inherited...)
 			case from != nil && !slices.ContainsFunc(from, server.isOut): // it was out only in another virtual service
 			case slices.ContainsFunc(related, func(s server) bool { return s.fileCovers(pair, all, cfg) }):
 			case len(related) > 0:
@@ -89,12 +95,12 @@ func (b Set) serversOf(virtuals []status.Virtual) (all []server) {
 	for _, v := range virtuals {
 		for _, r := range v.Reals {
 			if addr, err := netip.ParseAddrPort(r.Address); err == nil && r.Verdict != "" {
-				all = append(all, server{v.Service, v.Name, addr, r.Name, r.Hold})
+				all = append(all, server{v.Service, v.Name, addr, r.Name, r.Hold, r.Holds[min(1, len(r.Holds)):]})
 			}
 		}
 		for _, m := range removed {
 			if m.Service.String() == v.Service {
-				all = append(all, server{v.Service, v.Name, m.Real, "", &status.Override{Wish: string(RemoveReal)}})
+				all = append(all, server{v.Service, v.Name, m.Real, "", &status.Override{Wish: string(RemoveReal)}, nil})
 			}
 		}
 	}
@@ -150,23 +156,32 @@ func predecessors(all []server, now server, v config.Virtual, cfg *config.Config
 	return kin
 }
 
-// inherit returns the override for a new real server, if operators have taken out all that it comes from, and have not
-// enabled it since. It keeps the version, so all directors make the same one, whenever they load the file.
-func (b Set) inherit(from []server, p table.Pair) (Override, bool) {
+// inherit returns the holds for a new real server, if operators have taken out all that it comes from, and have neither
+// enabled nor held it since. They keep their versions, so all directors make the same ones, whenever they load the file.
+func (b Set) inherit(from []server, p table.Pair) (heirs []Override) {
 	if len(from) == 0 || slices.ContainsFunc(from, func(s server) bool { return !s.isRequested() }) {
-		return Override{}, false
+		return nil
 	}
-	hold, key := from[0].hold, Key{Service: p.Service, Real: p.Real}
-	version := Version{Time: hold.Since.UnixNano(), Director: hold.Director}
-	if old, ok := b.records[recordID{key: key}]; ok && b.hasEnded(old) {
-		version.Time = max(version.Time, old.Version.Time+1)
+	key := Key{Service: p.Service, Real: p.Real}
+	ended := b.ended[key].Version.Time
+	if old := b.records[recordID{key: key}]; old.isTombstone() {
+		ended = max(ended, old.Version.Time)
 	}
-	var deadline time.Time
-	if hold.Deadline != nil {
-		deadline = *hold.Deadline
+	for _, hold := range append([]status.Override{*from[0].hold}, from[0].others...) {
+		version := Version{Time: max(hold.Since.UnixNano(), ended+1), Director: hold.Director}
+		var deadline time.Time
+		if hold.Deadline != nil {
+			deadline = *hold.Deadline
+		}
+		heir := NewOverride(key, version, Action(hold.Wish), deadline, Holder(hold.By, hold.Keep), hold.Reason)
+		outranks := func(m Override) bool {
+			return m.By == heir.By && (m.Wish != Release || m.Version.Compare(version) >= 0)
+		}
+		if b.newestEnable(p).Version.Compare(version) < 0 && !slices.ContainsFunc(b.newestOfHolders(p), outranks) {
+			heirs = append(heirs, heir)
+		}
 	}
-	enabled, found := b.Newest(p)
-	return NewOverride(key, version, Action(hold.Wish), deadline, hold.By, hold.Reason), !found || enabled.Version.Compare(version) < 0
+	return heirs
 }
 
 func (s server) warning(now server) string {

@@ -51,7 +51,7 @@ func (b Set) dropOldest(named func(Key) bool, limit int) Set {
 // newestFirst counts an override that has ended from its end. The order is total, so that all directors drop the same records.
 func (b Set) newestFirst(x, y Override) int {
 	changed := func(m Override) int64 { return max(m.Version.Time, b.ended[m.Key].After) }
-	return cmp.Or(cmp.Compare(changed(y), changed(x)), y.Version.Compare(x.Version), x.Key.compare(y.Key))
+	return cmp.Or(cmp.Compare(changed(y), changed(x)), y.Version.Compare(x.Version), x.compare(y))
 }
 
 // outsByMachine returns the drains and disables that may still apply, here or on a director that is away.
@@ -71,7 +71,8 @@ func (m Override) hides(out Override) bool {
 	var all table.ServiceKey
 	sameService := m.Service == out.Service || m.Service == all || out.Service == all
 	samePort := m.Real == out.Real || m.AllPorts || out.AllPorts
-	return m.Wish == Enable && sameService && samePort && m.Version.Compare(out.Version) > 0
+	cancels := m.Wish == Enable || m.Wish == Release && m.By == out.By
+	return cancels && sameService && samePort && m.Version.Compare(out.Version) > 0
 }
 
 // keysToHold returns Set.held for the next change. It includes the keys of canceling records, because an operator can

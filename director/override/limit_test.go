@@ -1,6 +1,7 @@
 package override
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,10 +129,7 @@ func (d *agingDirector) servers() (list []string) {
 	d.do(func(m *Manager) {
 		for _, v := range m.cfg.Virtuals {
 			for _, r := range v.Reals {
-				wish := Enable
-				if o, out := m.set.Active(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}); out {
-					wish = o.Wish
-				}
+				wish := cmp.Or(m.set.wish(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}), Enable)
 				list = append(list, fmt.Sprint(v.Name, " ", r.Addr, " ", r.Weight, " ", wish))
 			}
 		}
@@ -207,10 +205,8 @@ func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 func (f *agingFarm) request(i int, q Request) {
 	f.both(i, fmt.Sprint(q), func(d *agingDirector) {
 		d.do(func(m *Manager) {
-			keys, _, _ := FindKeys(m.cfg, q.Real, q.Virtual) // an operator may name a server that is gone
-			for _, key := range keys {
-				m.Add(q, key, d.name)
-			}
+			targets, _ := FindTargets(m.cfg, q.Wish, []Request{q}) // an operator may name a server that is gone
+			_, _ = m.Apply(q.Wish, targets, d.name)
 		})
 	})
 }
@@ -268,7 +264,8 @@ func (f *agingFarm) step() {
 		}
 	case n < 7:
 		real := pick(f.random, addr, strings.Split(addr, ":")[0])
-		f.request(i, Request{Wish: pick(f.random, Drain, Disable, Enable, Enable), Real: real, Virtual: pick(f.random, "", "web")})
+		wish := pick(f.random, Drain, Disable, Enable, Enable)
+		f.request(i, Request{Wish: wish, Real: real, Virtual: pick(f.random, "", "web"), By: pick(f.random, "anna", "ben")})
 	case n < 9:
 		f.changeReal(i, pick(f.random, AddReal, RemoveReal), addr)
 	case n < 11:

@@ -1,15 +1,12 @@
 package override
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -22,6 +19,15 @@ type Request struct {
 	Deadline time.Duration `json:"deadline,omitempty"` // of a drain, from now; 0: none
 	By       string        `json:"by,omitempty"`
 	Reason   string        `json:"reason,omitempty"`
+	All      bool          `json:"all,omitempty"` // an enable ends the holds of all users
+}
+
+func (r Request) override(key Key, version Version, now time.Time) Override {
+	var deadline time.Time
+	if r.Deadline > 0 {
+		deadline = now.Add(r.Deadline)
+	}
+	return NewOverride(key, version, r.Wish, deadline, r.By, r.Reason)
 }
 
 // Batch has several requests for the same action. Either all are carried out, or none.
@@ -49,6 +55,17 @@ const (
 	MaxBy     = 64
 	MaxReason = 200
 )
+
+// ReasonWarnings returns a warning if one of the reasons is too long to be stored whole. That refuses no command,
+// because it may be urgent.
+func ReasonWarnings(reasons ...string) []string {
+	for _, reason := range reasons {
+		if len(Clean(reason, len(reason))) > MaxReason {
+			return []string{fmt.Sprintf("the reason is too long, so only its first %d bytes are kept", MaxReason)}
+		}
+	}
+	return nil
+}
 
 // Response is the result of a Request or a RealRequest.
 type Response struct {
@@ -109,76 +126,31 @@ type PeerResult struct {
 	Error string `json:"error,omitempty"`
 }
 
-// FindKeys returns the keys of the overrides for an operator's request, and the configured real
-// servers that they cover. An address without a port refers to all real servers with that
-// address, including those added later. A name is the same as its addresses in the file.
-func FindKeys(cfg *config.Config, real, virtual string) (keys []Key, pairs []table.Pair, err error) {
-	virtuals := cfg.Virtuals
-	if virtual != "" {
-		if virtuals, err = config.FindVirtuals(cfg, virtual); err != nil {
-			return nil, nil, err
-		}
-	}
-	wanted := keysFor(cfg.RealNames, real)
-	for _, v := range virtuals {
-		for _, key := range wanted {
-			if virtual != "" {
-				key.Service = v.Service.ServiceKey
-			}
-			before := len(pairs)
-			for _, r := range v.Reals {
-				if p := (table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}); key.Covers(p) {
-					pairs = append(pairs, p)
-				}
-			}
-			if len(pairs) > before && !slices.Contains(keys, key) {
-				keys = append(keys, key)
-			}
-			if f := v.Fallback; f != nil && key.Covers(table.Pair{Service: v.Service.ServiceKey, Real: f.Addr}) {
-				err = fmt.Errorf("%s is the fallback of %s; only a real server can be taken out", real, v.Name)
-			}
-		}
-	}
-	if len(pairs) == 0 {
-		return nil, nil, cmp.Or(err, config.NoReal(cfg, real, virtuals))
-	}
-	return keys, pairs, nil
-}
-
-// keysFor returns the keys, for all virtual services, that an address or a name in the file stands for.
-func keysFor(names config.RealNames, text string) []Key {
-	if addr, allPorts, ok := config.ParseReal(text); ok {
-		return []Key{{Real: addr, AllPorts: allPorts}}
-	}
-	var keys []Key
-	for _, addr := range names.Find(text) {
-		keys = append(keys, Key{Real: addr, AllPorts: addr.Port() == 0})
-	}
-	return keys
-}
-
-// ResultOf returns the state of one real server after a request.
-func ResultOf(s *status.Status, p table.Pair) Result {
-	out := Result{Real: p.Real.String()}
+// Results returns the state of each real server after a request.
+func Results(s *status.Status, pairs []table.Pair) (results []Result) {
+	type place struct{ service, real string }
+	virtuals, reals := map[string]string{}, map[place]*status.Real{}
 	for i := range s.Virtuals {
 		v := &s.Virtuals[i]
-		if v.Service != p.Service.String() {
-			continue
+		virtuals[v.Service] = v.Name
+		for j := range v.Reals {
+			reals[place{v.Service, v.Reals[j].Address}] = &v.Reals[j]
 		}
-		out.Virtual, out.Next = v.Name, "removed"
-		for _, r := range v.Reals {
-			if r.Address != out.Real {
-				continue
-			}
-			out.RealName = r.Name
-			out.State, out.Active, out.Inactive = r.State, r.Active, r.Inactive
+	}
+	for _, p := range pairs {
+		at := place{p.Service.String(), p.Real.String()}
+		out := Result{Virtual: virtuals[at.service], Real: at.real, Next: "removed"}
+		if r := reals[at]; r != nil {
+			out.RealName, out.State = r.Name, r.State
+			out.Active, out.Inactive = r.Active, r.Inactive
 			if r.Hold != nil {
 				out.Deadline = r.Hold.Deadline
 			}
-			out.Next = nextStep(&r, p.Service)
+			out.Next = nextStep(r, p.Service)
 		}
+		results = append(results, out)
 	}
-	return out
+	return results
 }
 
 // restOfDrain says what a drain waits for. The kernel counts UDP flows as inactive, however busy they are.

@@ -72,9 +72,17 @@ test("figures move by themselves", async (t) => {
 test("a drain is shown with what is left of it", async (t) => {
   const { page, director } = await look(t, "pair");
   director.say("drain web 10.0.0.102:80 10");
-  await page.locator("#drain-list li").waitFor();
+  await page.locator("#drain-list > li").waitFor();
   assert.match(await text(page, "#drain-list"), /10\.0\.0\.102:80 of web[^]*77 connections left, will be cut in \d+ (s|min)[^]*by anna on loadb1 “new kernel”/);
   await page.getByRole("progressbar", { name: "drain of 10.0.0.102:80 of web" }).waitFor();
+});
+
+test("each hold is listed with its time", async (t) => {
+  const { page } = await look(t, "hostile");
+  const holds = page.locator("#virtuals ul.reason li");
+  await holds.nth(1).waitFor();
+  assert.match(await holds.nth(1).innerText(), /^drain by deploy with --keep on loadb2, (.* ago|just now)$/);
+  assert.equal(await holds.first().locator("bdi").count(), 2);
 });
 
 test("a restart of the director is seen, said, and got over", async (t) => {

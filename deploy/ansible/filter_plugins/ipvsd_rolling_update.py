@@ -8,8 +8,11 @@ from typing import Any, Callable, Union
 # A JSON object, or an entry as entries returns it.
 Object = dict[str, Any]
 
-# Marks the drains of the playbook. It ends no others.
+# Marks the holds of the playbook. It ends no others.
 REASON = "rolling update by Ansible"
+
+# The user of these holds. With the login, they would replace those of an operator who has the same one.
+USER = "rolling-update.yml"
 
 
 def choose_director(results: list[Object]) -> Object:
@@ -42,24 +45,18 @@ def entries(status: Union[Object, str], addresses: list[str]) -> list[Object]:
         reals = [real for real in virtual["reals"] or [] if "verdict" in real]  # not the fallback, nor one that leaves
         others = [real for real in reals if not is_own(real)]
         for real in filter(is_own, reals):
-            hold = real.get("hold", {})
+            holds = [hold for hold in real.get("holds", [real.get("hold", {})]) if hold.get("wish") in ("drain", "disable")]
             found.append({
                 "name": f"{real['address']} of {virtual['name']}",
                 "arguments": shlex.join([real["address"], "--virtual", virtual["service"]]),
                 "state": real["state"],
-                "held_by": holder(hold),
+                "own_holds": [hold["by"] for hold in holds if hold.get("reason") == REASON],
+                "held_by_operator": any(hold.get("reason") != REASON for hold in holds),
                 "last": real["weight"] > 0 and not any(can_replace(other, real) for other in others),
                 "verdict": real["verdict"],
                 "checks": [check.get("last") for check in real.get("checks", [real["check"]]) if check["type"] not in ("on", "off")],
             })
     return found
-
-
-def holder(hold: Object) -> str:
-    """Returns who has taken a real server out of service. A file in maintenance_dir outlasts drain and enable."""
-    if hold.get("wish") not in ("drain", "disable"):
-        return "nobody"
-    return "playbook" if hold.get("reason") == REASON else "operator"
 
 
 def can_replace(other: Object, real: Object) -> bool:
@@ -70,24 +67,24 @@ def can_replace(other: Object, real: Object) -> bool:
 
 
 def drain_commands(found: list[Object], seconds: Union[int, str]) -> str:
-    """Returns the shell commands that drain the entries in service."""
-    options = f"--deadline {int(seconds)}s --reason {shlex.quote(REASON)}"
-    return " && ".join(f"ipvsd drain {entry['arguments']} {options}" for entry in found if entry["held_by"] == "nobody")
+    """Returns the shell commands that give the playbook a hold on each entry, also where an operator has one."""
+    options = f"--deadline {int(seconds)}s --by {USER} --reason {shlex.quote(REASON)}"
+    return " && ".join(f"ipvsd drain {entry['arguments']} {options}" for entry in found if not entry["own_holds"])
 
 
 def enable_commands(found: list[Object]) -> str:
     """Returns the shell commands that end the playbook's drains."""
-    return " && ".join(f"ipvsd enable {entry['arguments']}" for entry in found if entry["held_by"] == "playbook")
+    return " && ".join(f"ipvsd enable {entry['arguments']} --by {shlex.quote(by)}" for entry in found for by in entry["own_holds"])
 
 
 def unhealthy(found: list[Object], before: list[Object]) -> list[str]:
-    """Returns why the entries that the playbook drained can't serve yet. Only checks after the status before count."""
+    """Returns why the entries that only the playbook holds can't serve yet. Only checks after the status before count."""
     if not found:
         return ["the director does not answer, or no longer has this server"]
     old = [check for entry in before for check in entry["checks"]]
     reasons = []
     for entry in found:
-        if entry["held_by"] != "playbook":
+        if entry["held_by_operator"] or not entry["own_holds"]:
             continue
         failed = [check["reason"] for check in entry["checks"] if check and not check["ok"]]
         if failed:

@@ -26,12 +26,12 @@
   ansible.builtin.shell:
     cmd: "{{ ipvsd_latest | ipvsd_enable_commands }}"
   delegate_to: "{{ ipvsd_director.name }}"
-  when: "'playbook' in ipvsd_latest | map(attribute='held_by')"
+  when: ipvsd_latest | ipvsd_enable_commands is truthy
   changed_when: true
 
 - name: Name what an operator has taken out
   ansible.builtin.debug:
     msg: >-
       Not enabled, because an operator has drained or disabled it:
-      {{ ipvsd_latest | selectattr('held_by', 'eq', 'operator') | map(attribute='name') | join(', ') }}
-  when: "'operator' in ipvsd_latest | map(attribute='held_by')"
+      {{ ipvsd_latest | selectattr('held_by_operator') | map(attribute='name') | join(', ') }}
+  when: ipvsd_latest | selectattr('held_by_operator') | list is truthy

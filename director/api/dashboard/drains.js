@@ -1,6 +1,7 @@
 // Shows the real servers that are being drained.
 
-import { count, el, keyed, known, now, setAttr, setHidden, setLine, setText, span } from "./dom.js";
+import { count, el, keyed, known, now, setAttr, setHidden, setText, span } from "./dom.js";
+import { showHolds } from "./holds.js";
 import { label } from "./model.js";
 
 export class Drains {
@@ -29,8 +30,8 @@ class Drain {
     this.title = el("p", { class: "title" });
     this.bar = el("progress", { max: "1" });
     this.left = el("p");
-    this.who = el("p", { class: "small" });
-    this.node = el("li", {}, this.title, this.bar, this.left, this.who);
+    this.holds = el("ul", { class: "small" });
+    this.node = el("li", {}, this.title, this.bar, this.left, this.holds);
   }
 
   update({ key, v, r }) {
@@ -47,7 +48,6 @@ class Drain {
     const deadline = Date.parse(r.hold?.deadline);
     const end = known(deadline) ? deadline > now() ? ", will be cut in " + span(deadline - now()) : ", deadline reached" : ", no deadline";
     setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + (r.state === "leaving" ? "; removed from the configuration" : end));
-    const h = r.hold;
-    setLine(this.who, h ? [h.by && "by " + h.by, h.director && "on " + h.director, h.reason && "“" + h.reason + "”"].filter(Boolean).join(" ") : "");
+    showHolds(this.holds, r.holds ?? []);
   }
 }

@@ -8,7 +8,8 @@ import ipvsd_cluster
 import ipvsd_rolling_update as rolling
 
 OWN = ["192.0.2.1", "2001:DB8:0::1"]
-OURS = {"wish": "drain", "reason": rolling.REASON}
+OURS = {"wish": "drain", "by": rolling.USER, "reason": rolling.REASON}
+THEIRS = {"wish": "disable", "by": "root", "reason": "disk"}
 
 
 def real(address, state="up", weight=1, ok=True, at="1", **more):
@@ -45,22 +46,30 @@ class RollingUpdate(unittest.TestCase):
         self.assertFalse(entries(real("192.0.2.1:80", "down", 0))[0]["last"])
 
     def test_ends_only_its_own_drains(self):
-        for hold, drains, enables in [
-            ({}, True, False),
-            ({"wish": "maintenance"}, True, False),
-            ({"wish": "drain"}, False, False),
-            ({"wish": "disable", "reason": "disk"}, False, False),
-            (OURS, False, True),
+        for holds, drains, ends in [
+            ([], True, []),
+            ([THEIRS], True, []),
+            ([OURS], False, [rolling.USER]),
+            ([THEIRS, OURS], False, [rolling.USER]),
+            ([{**OURS, "by": "root"}], False, ["root"]),
         ]:
-            found = entries(real("192.0.2.1:80", hold=hold))
-            self.assertEqual((bool(rolling.drain_commands(found, 1)), bool(rolling.enable_commands(found))), (drains, enables), hold)
+            found = entries(real("192.0.2.1:80", holds=holds))
+            self.assertEqual(f"--by {rolling.USER} " in rolling.drain_commands(found, 1), drains, holds)
+            self.assertEqual(shlex.split(rolling.enable_commands(found))[6:], ends, holds)
+
+    def test_maintenance_file_is_no_hold(self):
+        self.assertFalse(entries(real("192.0.2.1:80", hold={"wish": "maintenance"}))[0]["held_by_operator"])
+
+    def test_server_under_repair_needs_no_health(self):
+        found = entries(real("192.0.2.1:80", ok=False, holds=[THEIRS, OURS]))
+        self.assertEqual(rolling.unhealthy(found, []), [])
 
     def test_arguments_stay_text(self):
-        command = rolling.enable_commands(entries(real("[2001:db8::1]:0", hold=OURS), service="fwmark 1/ipv6"))
-        self.assertEqual(shlex.split(command), ["ipvsd", "enable", "[2001:db8::1]:0", "--virtual", "fwmark 1/ipv6"])
+        command = rolling.enable_commands(entries(real("[2001:db8::1]:0", holds=[OURS]), service="fwmark 1/ipv6"))
+        self.assertEqual(shlex.split(command), ["ipvsd", "enable", "[2001:db8::1]:0", "--virtual", "fwmark 1/ipv6", "--by", rolling.USER])
 
     def test_health_needs_a_new_check(self):
-        before = entries(real("192.0.2.1:80", hold=OURS))
+        before = entries(real("192.0.2.1:80", holds=[OURS]))
         for change, want in [
             ({"at": "2"}, ""),
             ({"check": {"type": "on"}}, ""),
@@ -69,7 +78,7 @@ class RollingUpdate(unittest.TestCase):
             ({"at": "2", "ok": False}, "fails its check: refused"),
             ({"at": "2", "verdict": "down"}, "is still down"),
         ]:
-            reasons = rolling.unhealthy(entries(real("192.0.2.1:80", hold=OURS, **change)), before)
+            reasons = rolling.unhealthy(entries(real("192.0.2.1:80", holds=[OURS], **change)), before)
             self.assertEqual("".join(reasons).removeprefix("192.0.2.1:80 of web "), want)
         self.assertTrue(rolling.unhealthy(rolling.entries("", OWN), before))
 

@@ -74,6 +74,7 @@ func service(name, address, net string, reals int, now time.Time) status.Virtual
 
 func heal(r *status.Real, at time.Time) {
 	r.State, r.Verdict, r.Reason, r.Since, r.Weight, r.Hold = status.StateUp, status.StateUp, "status 200, the answer matches", at, r.Configured, nil
+	r.Holds = nil
 	r.Check.Last = &status.CheckResult{OK: true, Reason: r.Reason, At: at, Seconds: .0014}
 	r.Check.Streak = 1
 }
@@ -89,7 +90,8 @@ func hold(r *status.Real, state string, minutes int, at time.Time) {
 	end := at.Add(time.Duration(minutes) * time.Minute)
 	r.State, r.Weight, r.Since = state, 0, at
 	wish := map[string]string{status.StateDraining: "drain", status.StateDisabled: "disable"}[state]
-	r.Hold = &status.Override{Wish: wish, By: "anna", Director: "loadb1", Reason: "new kernel", Since: at}
+	r.Holds = []status.Override{{Wish: wish, By: "anna", Director: "loadb1", Reason: "new kernel", Since: at}}
+	r.Hold = &r.Holds[0]
 	r.Reason = "disabled by anna: new kernel"
 	if state == status.StateDraining {
 		r.Hold.Deadline = &end
@@ -212,6 +214,8 @@ func (s *stage) hostile(now time.Time) {
 	v.Reals[0].Check.Last.Sample = hostileText
 	hold(&v.Reals[1], status.StateDraining, 10, now)
 	v.Reals[1].Hold.By, v.Reals[1].Hold.Reason = hostileText, hostileText
+	deploy := status.Override{Wish: "drain", By: "deploy", Keep: true, Director: "loadb2", Since: v.Reals[1].Since}
+	v.Reals[1].Holds = append(v.Reals[1].Holds, deploy)
 	v.Reals[2].WeightReason = hostileText
 	s.status.Virtuals = []status.Virtual{v}
 	s.address(hostileText)

@@ -145,7 +145,15 @@ func (s *explainer) nextHeld(r *status.Real) {
 	case status.StateDraining:
 		next = "it is removed from the IPVS table once its connections have ended"
 	}
-	s.say("Out of rotation since %s: %s; %s.", s.when(r.Since), open(r.Reason), next)
+	if len(r.Holds) < 2 {
+		s.say("Out of rotation since %s: %s; %s.", s.when(r.Since), open(r.Reason), next)
+		return
+	}
+	var lines []string
+	for _, h := range r.Holds {
+		lines = append(lines, fmt.Sprintf("since %s: %s", s.when(h.Since), h.Cause()))
+	}
+	s.quote(lines, "It stays out until each of these %d holds has ended, or until `ipvsd enable %s --all`.", len(lines), r.Address)
 }
 
 // virtualNow explains which real servers serve a virtual service, and why others do not.

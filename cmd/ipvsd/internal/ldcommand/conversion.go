@@ -81,11 +81,19 @@ func (c *conversion) addOverrides(f convert.File, stateDir string) error {
 	for i, v := range running.Virtuals {
 		c.addRealChanges(f.Name, file.Virtuals[i], v)
 		for _, r := range v.Reals {
-			if o, ok := set.Active(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}); ok {
-				state := map[override.Action]string{override.Drain: "drained", override.Disable: "disabled"}[o.Wish]
-				c.Dropped(convert.Position{File: f.Name, Line: r.Line}, "%s of %s is %s, but the new director would give it clients",
-					file.RealNames.Label(r.Addr), v.Name, state)
-				c.commands = append(c.commands, overrideCommand(o, v, r))
+			holds := set.Holds(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr})
+			if holds == nil {
+				continue
+			}
+			state := map[override.Action]string{override.Drain: "drained", override.Disable: "disabled"}[holds[0].Wish]
+			c.Dropped(convert.Position{File: f.Name, Line: r.Line}, "%s of %s is %s, but the new director would give it clients",
+				file.RealNames.Label(r.Addr), v.Name, state)
+			for _, o := range holds {
+				command := overrideCommand(o, v, r)
+				if len(holds) > 1 && o.By != "" { // anybody can end a single hold
+					command += " --by " + host.ShellWord(o.By)
+				}
+				c.commands = append(c.commands, command)
 			}
 		}
 	}

@@ -245,13 +245,28 @@ func (r *renderer) held(st *status.Status) {
 		v := &st.Virtuals[i]
 		for j := range v.Reals {
 			if real := &v.Reals[j]; real.Hold != nil {
-				text := fmt.Sprintf("%s of %s is %s: %s", real.Label(), v.Name, StateWords(real.State), real.Reason)
-				lines := terminal.Wrap(terminal.Clean(text), r.opts.Width-4)
+				var lines []string
+				for _, text := range r.holdTexts(v, real) {
+					lines = append(lines, terminal.Wrap(terminal.Clean(text), r.opts.Width-4)...)
+				}
 				list = append(list, cell{text: strings.Join(lines, "\n    "), style: stateStyle(real.State)})
 			}
 		}
 	}
 	r.list("Maintenance:", list)
+}
+
+// holdTexts says why a real server is out. Several holds get a line each.
+func (r *renderer) holdTexts(v *status.Virtual, real *status.Real) []string {
+	head := fmt.Sprintf("%s of %s is %s", real.Label(), v.Name, StateWords(real.State))
+	if len(real.Holds) < 2 {
+		return []string{head + ": " + real.Reason}
+	}
+	texts := []string{fmt.Sprintf("%s, with %d holds:", head, len(real.Holds))}
+	for _, h := range real.Holds {
+		texts = append(texts, fmt.Sprintf("%s ago: %s", r.age(h.Since), h.Cause()))
+	}
+	return texts
 }
 
 // list writes the first of many entries below a title.
