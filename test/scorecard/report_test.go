@@ -42,20 +42,22 @@ type sums struct {
 	cells  int
 	mine   score
 	stored map[string]score
+	played map[string]int // how many of the cells each name has
 }
+
+func newSums() sums { return sums{stored: map[string]score{}, played: map[string]int{}} }
 
 func (s *sums) add(mine score, entries []entry) {
 	s.cells++
 	s.mine = s.mine.plus(mine)
 	for _, e := range entries {
 		s.stored[e.who] = s.stored[e.who].plus(e.score)
+		s.played[e.who]++
 	}
 }
 
 func newReport(t table, s stored) *report {
-	r := &report{table: t, stored: s}
-	r.core.stored = map[string]score{}
-	r.all.stored = map[string]score{}
+	r := &report{table: t, stored: s, core: newSums(), all: newSums()}
 	for _, e := range s.entries {
 		if e.isRelease() && !slices.Contains(r.names, e.who) {
 			r.names = append(r.names, e.who)
@@ -143,4 +145,7 @@ func (r *report) printSums() {
 
 func (r *report) printSum(name string, s sums) {
 	r.print("", name, r.format(s.mine), func(who string) string { return r.format(s.stored[who]) })
+	if slices.ContainsFunc(r.names, func(who string) bool { return s.played[who] < s.cells }) {
+		r.print("", "cells in that sum", fmt.Sprint(s.cells), func(who string) string { return fmt.Sprint(s.played[who]) })
+	}
 }
