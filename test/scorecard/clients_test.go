@@ -13,6 +13,10 @@ const (
 
 	patience     = 5 * time.Second  // a client gives up after this time
 	longPatience = 20 * time.Second // with the option retry; its SYNs come after 1, 3, 7 and 15 s
+
+	// With the option udp, requests take so many ports in turn. A sender must give up before its port has the next one.
+	senders     = 30
+	udpPatience = time.Second
 )
 
 // clients send the requests and count the outcomes. Their methods run on a thread of the clients' host.
@@ -26,11 +30,12 @@ type clients struct {
 }
 
 func (c *clients) request() {
-	s := c.reuse()
-	if s == nil {
+	s, patience := c.reuse(), patience
+	if c.run.setup.has(udp) {
+		s, patience = c.send(), udpPatience
+	} else if s == nil {
 		s = c.connect()
 	}
-	patience := patience
 	if c.run.setup.has(retry) {
 		patience = longPatience
 	}
@@ -54,7 +59,7 @@ func (c *clients) reuse() *socket {
 }
 
 func (c *clients) connect() *socket {
-	fd, err := newSocket()
+	fd, err := newSocket(unix.SOCK_STREAM)
 	must(c.run.t, err)
 	if len(c.sources) > 0 {
 		source := c.sources[c.opened%len(c.sources)]
@@ -64,6 +69,18 @@ func (c *clients) connect() *socket {
 	// After an error, the socket is readable and has no answer.
 	_ = unix.Connect(fd, &unix.SockaddrInet4{Addr: c.run.setup.vip().As4(), Port: port})
 	return c.run.sockets.add(fd)
+}
+
+// send sends a datagram from the port of the next sender.
+func (c *clients) send() *socket {
+	fd, err := newSocket(unix.SOCK_DGRAM)
+	must(c.run.t, err)
+	must(c.run.t, unix.Bind(fd, &unix.SockaddrInet4{Port: 9000 + c.opened%senders}))
+	must(c.run.t, unix.Connect(fd, &unix.SockaddrInet4{Addr: c.run.setup.vip().As4(), Port: port}))
+	c.opened++
+	s := c.run.sockets.add(fd)
+	s.write(nextRequest)
+	return s
 }
 
 func (c *clients) finish(s *socket, began time.Time, answer byte) {

@@ -35,7 +35,10 @@ func (d *director) ldirectordCF() string {
 	var b strings.Builder
 	b.WriteString("supervised=yes\nquiescent=yes\nchecktimeout=5\nnegotiatetimeout=5\n")
 	fmt.Fprintf(&b, "checkinterval=%.0f\nmaintenancedir=%s\n", s.interval.Seconds(), d.maintenanceDir)
-	fmt.Fprintf(&b, "virtual=%s:%d\n\tprotocol=tcp\n\tscheduler=%s\n", s.vip(), port, s.scheduler)
+	fmt.Fprintf(&b, "virtual=%s:%d\n\tprotocol=%s\n\tscheduler=%s\n", s.vip(), port, s.protocol(), s.scheduler)
+	if s.has(udp) {
+		b.WriteString("\tquiescent=no\n")
+	}
 	method := map[string]string{"dr": "gate", "nat": "masq"}[s.forward]
 	for _, addr := range serverAddrs {
 		fmt.Fprintf(&b, "\treal=%s:%d %s\n", addr, port, method)
@@ -53,7 +56,7 @@ func (d *director) ldirectordCF() string {
 
 func (s setup) keepalivedService() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "virtual_server %s %d {\nprotocol TCP\ndelay_loop %.0f\n", s.vip(), port, s.interval.Seconds())
+	fmt.Fprintf(&b, "virtual_server %s %d {\nprotocol %s\ndelay_loop %.0f\n", s.vip(), port, strings.ToUpper(s.protocol()), s.interval.Seconds())
 	fmt.Fprintf(&b, "lb_algo %s\nlb_kind %s\n", s.scheduler, strings.ToUpper(s.forward))
 	if s.has(sticky) {
 		b.WriteString("persistence_timeout 300\n")
@@ -66,8 +69,11 @@ func (s setup) keepalivedService() string {
 	if s.has(initChecks) {
 		limits = fmt.Sprintf("connect_port %d\nconnect_timeout 2\nretry 1\ndelay_before_retry 2", checkPort)
 	}
+	if !s.has(udp) {
+		check = "inhibit_on_failure\n" + check
+	}
 	for _, addr := range serverAddrs {
-		fmt.Fprintf(&b, "real_server %s %d {\ninhibit_on_failure\n%s\n%s\n}\n}\n", addr, port, check, limits)
+		fmt.Fprintf(&b, "real_server %s %d {\n%s\n%s\n}\n}\n", addr, port, check, limits)
 	}
 	return b.String() + "}\n"
 }

@@ -67,7 +67,7 @@ func startDirector(t *testing.T, h *lab.Host, s setup) *director {
 	h.Private("/run", "/var/lib/ipvsd", "/var/lib/ipvsd-ldirectord")
 
 	// With its own file, ipvsd sets these itself. The rivals then get them, too.
-	if s.has(twoSysctls) || d.program != ipvsd && !s.has(ldirectordFile) {
+	if d.program != ipvsd && !s.has(ldirectordFile) {
 		h.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1")
 		h.SetSysctl("net.ipv4.vs.expire_quiescent_template", "1")
 	}

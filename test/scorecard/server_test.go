@@ -26,6 +26,7 @@ type server struct {
 	addr netip.Addr
 
 	listener    *socket
+	datagrams   *socket // with the option udp
 	connections []*connection
 	silent      bool      // the machine drops all packets
 	readyAt     time.Time // until then, the program answers 503
@@ -45,12 +46,16 @@ func (s *server) starting() bool { return s.run.sockets.now.Before(s.readyAt) }
 
 func (s *server) sick() bool { return s.listener.closed() || s.silent || s.starting() }
 
-func (s *server) start() {
-	var fd int
+func (s *server) newSocket(kind int) (fd int) {
 	must(s.run.t, s.host.Do(func() (err error) {
-		fd, err = newSocket()
+		fd, err = newSocket(kind)
 		return err
 	}))
+	return fd
+}
+
+func (s *server) start() {
+	fd := s.newSocket(unix.SOCK_STREAM)
 	must(s.run.t, errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
 		unix.Bind(fd, &unix.SockaddrInet4{Port: port}),
@@ -58,11 +63,29 @@ func (s *server) start() {
 	))
 	s.listener = s.run.sockets.add(fd)
 	s.listener.readable = s.accept
+	if s.run.setup.has(udp) {
+		s.datagrams = s.run.sockets.add(s.newSocket(unix.SOCK_DGRAM))
+		must(s.run.t, unix.Bind(s.datagrams.fd, &unix.SockaddrInet4{Addr: s.run.setup.vip().As4(), Port: port}))
+		s.datagrams.readable = s.answerDatagrams
+	}
+}
+
+func (s *server) answerDatagrams() {
+	for {
+		_, from, err := unix.Recvfrom(s.datagrams.fd, make([]byte, 1), 0)
+		if err != nil {
+			return
+		}
+		_ = unix.Sendto(s.datagrams.fd, []byte{goodAnswer}, 0, from) // the client counts the request that gets no answer
+	}
 }
 
 func (s *server) kill() {
 	s.accept() // the kernel has accepted these for the program
 	s.listener.close()
+	if s.datagrams != nil {
+		s.datagrams.close()
+	}
 	for _, c := range s.connections {
 		if c.unanswered && !c.closed() {
 			s.lost++

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket is a nonblocking TCP socket with the next steps of its owner.
+// socket is a nonblocking socket with the next steps of its owner.
 type socket struct {
 	fd       int    // -1 after close
 	readable func() // runs when there is data, an end or an error; nil: the socket isn't polled
@@ -40,8 +40,8 @@ type sockets struct {
 	open []*socket
 }
 
-func newSocket() (int, error) {
-	return unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+func newSocket(kind int) (int, error) {
+	return unix.Socket(unix.AF_INET, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 }
 
 func (all *sockets) add(fd int) *socket {
