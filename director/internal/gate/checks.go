@@ -30,6 +30,8 @@ type Check struct {
 	Virtual string     // its name
 	Spec    checker.Spec
 	Result  checker.Result
+
+	vips checker.VIPs // see checker.Watch
 }
 
 var notTried = checker.Result{Void: true, Reason: "not tried, because the other checks took too long"}
@@ -159,7 +161,8 @@ func runChecks(ctx context.Context, checks []*Check, path checker.PathCheck, nee
 			rows = rows[1:]
 			if i := slices.IndexFunc(row, func(s checker.Spec) bool { return slices.ContainsFunc(users[s], needed) }); i >= 0 {
 				running++
-				go func() { ended <- run{row[i:], runCheck(ctx, wanted, row[i], path)} }()
+				vips := users[row[i]][0].vips
+				go func() { ended <- run{row[i:], runCheck(ctx, wanted, vips.WithSource(wanted, row[i]), path)} }()
 			}
 			continue
 		}

@@ -103,6 +103,7 @@ type Gate struct {
 
 	now      *Now
 	cfg      *config.Config
+	vips     checker.VIPs
 	question Question
 	risks    []*risk
 	machine  func() (vip.KernelState, error)
@@ -112,7 +113,7 @@ type Gate struct {
 
 // New finds what must be measured for cfg, which has its discovered real servers and those of `ipvsd real`.
 func New(now *Now, cfg *config.Config, q Question) *Gate {
-	g := &Gate{now: now, cfg: cfg, question: q, machine: vip.Read}
+	g := &Gate{now: now, cfg: cfg, vips: cfg.DirectVIPs(), question: q, machine: vip.Read}
 	g.changesHolders = len(now.Addresses.VIPs) > 0 && cfg.Ldirectord == nil && now.Addresses.Settings != settingsOf(cfg)
 	known := fingerprinter{}
 	for i := range cfg.Virtuals {

@@ -88,7 +88,7 @@ func (g *Gate) addService(v *config.Virtual, known fingerprinter) {
 	for i := range v.Reals {
 		real := &v.Reals[i]
 		running, present := g.now.Fingerprints[pairOf(v, real.Addr)]
-		checks := slices.DeleteFunc(checksOf(v, real), func(c *Check) bool { return slices.Contains(running, known.of(c.Spec)) })
+		checks := slices.DeleteFunc(checksOf(v, real, g.vips), func(c *Check) bool { return slices.Contains(running, known.of(c.Spec)) })
 		if present {
 			changed = append(changed, checks...)
 		} else {
@@ -123,9 +123,9 @@ func (g *Gate) addService(v *config.Virtual, known fingerprinter) {
 	}
 }
 
-func checksOf(v *config.Virtual, r *config.Real) (checks []*Check) {
+func checksOf(v *config.Virtual, r *config.Real, vips checker.VIPs) (checks []*Check) {
 	for _, c := range r.Checks() {
-		checks = append(checks, &Check{Pair: pairOf(v, r.Addr), Virtual: v.Name, Spec: c.Spec})
+		checks = append(checks, &Check{Pair: pairOf(v, r.Addr), Virtual: v.Name, Spec: c.Spec, vips: r.Avoids(vips)})
 	}
 	return checks
 }
@@ -145,7 +145,7 @@ func (g *Gate) addChances(r *risk, changed []*Check) {
 	tried := map[netip.AddrPort]bool{} // false: only its changed checks are
 	for i := range r.Reals {
 		real := &r.Reals[i]
-		checks := checksOf(r.Virtual, real)
+		checks := checksOf(r.Virtual, real, g.vips)
 		switch pair := checks[0].Pair; {
 		case out(real):
 		case g.isNew(pair) && needsConnect(r.Virtual, real):

@@ -29,11 +29,12 @@ func TakeOver(ctx context.Context, cfg *config.Config, kernel table.Kernel, runn
 	if err != nil {
 		return err
 	}
+	vips := cfg.DirectVIPs()
 	var checks []*Check
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
 		for j := range v.Reals {
-			checks = append(checks, checksOf(v, &v.Reals[j])...)
+			checks = append(checks, checksOf(v, &v.Reals[j], vips)...)
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, timeLimit)

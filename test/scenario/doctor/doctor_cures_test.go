@@ -323,6 +323,32 @@ var cureCases = []cureCase{
 		}
 		onServer(f, cure)
 	}},
+	{checks: "check-source", hurts: true, cause: func(f *faultyFarm) {
+		f.DirectorKeys = scenario.LeaveAddresses
+		f.sh(f.Host, "ip address del 192.168.0.103/24 dev eth0")
+		f.Host.AddAddr("eth0", f.text("192.168.0.105/24"))
+		f.run(scenario.WebByDR)
+	}, apply: func(f *faultyFarm, cure string) {
+		f.Host.AddAddr(f.quoted(cure, `give (\w+) an address of its own`), f.text("192.168.0.103/24"))
+	}},
+	{checks: "check-source", name: "tun", hurts: true, cause: func(f *faultyFarm) {
+		f.DirectorKeys = scenario.LeaveAddresses
+		f.server.DelAddr("lo", f.text("192.168.0.105/32"))
+		f.sh(f.server, "ipvsd realserver setup --vip 192.168.0.105 --method tun")
+		f.Host.AddAddr("eth0", map[bool]string{false: "192.168.0.105/25", true: "fd00::105/64"}[f.ipv6])
+		f.run(scenario.WebBy("tun", "192.168.0.101", ""))
+	}, apply: func(f *faultyFarm, cure string) {
+		if !f.ipv6 {
+			cure = "ip route change 192.168.0.0/25 dev eth0 " + f.quoted(cure, `"(src .*)"`)
+		}
+		f.paste(f.Host, cure)
+	}},
+	{checks: "check-source", name: "external", only: "IPv6", hurts: true, cause: func(f *faultyFarm) {
+		f.DirectorKeys = scenario.LeaveAddresses
+		f.Host.AddAddr("eth0", "fd00::105/64")
+		check := f.Save("check", "#!/bin/sh\nexec curl -gs http://[fd00::101]/\n")
+		f.run(scenario.WebBy("dr", "192.168.0.101", fmt.Sprintf(`check = { type = "external", command = [%q] }`, check)))
+	}},
 	{checks: "director-is-real", cause: func(f *faultyFarm) {
 		f.Host.Own("/etc", "/var/lib")
 		f.sh(f.Host, "mkdir -p /etc/systemd/system/a.wants; touch /etc/systemd/system/a.wants/NetworkManager.service")

@@ -36,7 +36,7 @@ func Run(ctx context.Context, cfg *config.Config, kernel table.Kernel, request a
 	if kernel != nil {
 		path = director.CheckPath(kernel)
 	}
-	probed := 0
+	probed, vips := 0, cfg.DirectVIPs()
 	for _, v := range virtuals {
 		for _, r := range v.Reals {
 			if request.Real != "" && !config.MatchReal(request.Real, cfg.RealNames.Of(r.Addr), r.Addr.String()) {
@@ -46,7 +46,7 @@ func Run(ctx context.Context, cfg *config.Config, kernel table.Kernel, request a
 				fmt.Fprintln(w)
 			}
 			fmt.Fprintf(w, "%s -> %s\n", v.Name, cfg.RealNames.Label(r.Addr))
-			if !probeReal(ctx, r, path, w) {
+			if !probeReal(ctx, r, r.Avoids(vips), path, w) {
 				unhealthy++
 			}
 			if ctx.Err() != nil {
@@ -61,7 +61,7 @@ func Run(ctx context.Context, cfg *config.Config, kernel table.Kernel, request a
 }
 
 // probeReal runs all checks of a real server, and reports whether none has failed.
-func probeReal(ctx context.Context, r config.Real, path checker.PathCheck, w io.Writer) bool {
+func probeReal(ctx context.Context, r config.Real, vips checker.VIPs, path checker.PathCheck, w io.Writer) bool {
 	if r.Check.Type == checker.Off {
 		fmt.Fprintln(w, "check type off: never checked")
 		return true
@@ -71,7 +71,7 @@ func probeReal(ctx context.Context, r config.Real, path checker.PathCheck, w io.
 		if len(r.Further) > 0 {
 			fmt.Fprintln(w, c.Spec.Name(i))
 		}
-		healthy = checker.Once(ctx, c.Spec, path, w).OK && healthy
+		healthy = checker.Once(ctx, vips.WithSource(ctx, c.Spec), path, w).OK && healthy
 	}
 	return healthy
 }

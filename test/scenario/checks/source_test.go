@@ -1,0 +1,87 @@
+package checks
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/test/internal/farm"
+	"github.com/ipvsd/ipvsd/test/internal/scenario"
+)
+
+// sourceFile has a check for each way in which the checker opens a socket, and more.
+func sourceFile(vip, real, more string) string {
+	return fmt.Sprintf(`[check]
+interval = "1s"
+timeout = "1s"
+[[virtual]]
+name = "web"
+address = %q
+real = [%q]
+check = [{ type = "connect" }, { type = "http", follow_redirects = true }, { type = "ping" },
+  { type = "udp", port = 7, send = "a", expect = "web1" }%s]
+`, net.JoinHostPort(vip, "80"), real, more)
+}
+
+func wantNoFailedCheck(f *farm.Farm, when string) {
+	f.T.Helper()
+	time.Sleep(5 * time.Second)
+	if r := f.Status().Virtuals[0].Reals[0]; r.State != status.StateUp || r.Check.Bad > 0 {
+		f.T.Errorf("%s: want a real server without a failed check, got %s after %d: %s", when, r.State, r.Check.Bad, r.Reason)
+	}
+}
+
+// TestChecksAvoidTheVIP has another program that adds the VIP, so that the kernel prefers it as the source.
+func TestChecksAvoidTheVIP(t *testing.T) {
+	for _, c := range []struct{ name, vip, real, add, remove string }{
+		{"IPv6", farm.VIP6, "fd00::101", "ip addr add fd00::105/64 dev eth0 nodad", "ip addr del fd00::105/64 dev eth0"},
+		{"IPv4", farm.VIP4, "192.168.0.101", "ip addr add 192.168.0.105/25 dev eth0", "ip addr del 192.168.0.105/25 dev eth0"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			f := farm.New(t, 1)
+			f.SetUpNodes("dr", c.vip)
+			f.StartWebs()
+			f.Nodes[0].Echo("udp", net.JoinHostPort(c.real, "7"), "web1")
+			f.DirectorKeys = scenario.LeaveAddresses
+			f.StartReady(sourceFile(c.vip, c.real, ""))
+			wantNoFailedCheck(f, "without the VIP")
+
+			f.Host.Run("sh", "-ec", c.add)
+			if route := f.Host.Run("ip", "route", "get", c.real); !strings.Contains(route, "src "+c.vip) {
+				t.Fatalf("the kernel doesn't choose the VIP: %s", route)
+			}
+			wantNoFailedCheck(f, "with the VIP")
+			f.WantExit(0, "probe", "web")
+			f.Write(sourceFile(c.vip, c.real, `, { type = "http" }`))
+			f.WantExit(0, "apply")
+			f.Reload(sourceFile(c.vip, c.real, `, { type = "connect", path = "vip" }`))
+			wantNoFailedCheck(f, "with path vip")
+
+			f.Reload(sourceFile(c.vip, c.real, ""))
+			f.Host.Run("sh", "-ec", c.remove)
+			wantNoFailedCheck(f, "after the removal of the VIP")
+		})
+	}
+}
+
+// TestChecksWithAnAddressInAnotherSubnet has a director whose only address in the real server's subnet is the VIP.
+func TestChecksWithAnAddressInAnotherSubnet(t *testing.T) {
+	for name, server := range map[string]string{
+		"it answers only the other address": "ip addr add 192.168.0.105/32 dev lo; ip route add 10.1.0.0/24 dev eth0",
+		"it answers only the VIP":           "iptables-legacy -t nat -A PREROUTING -d 192.168.0.105 -p tcp -j REDIRECT",
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := farm.New(t, 1)
+			f.StartWebs()
+			f.Nodes[0].Run("sh", "-ec", server)
+			f.Host.Run("sh", "-ec", "ip -4 addr flush eth0; ip addr add 192.168.0.105/24 dev eth0; ip addr add 10.1.0.1/24 dev eth0")
+			f.DirectorKeys = scenario.LeaveAddresses
+			f.StartReady("[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n" + scenario.WebByDR)
+			wantNoFailedCheck(f, "after the start")
+			f.WantExit(0, "probe", "web")
+		})
+	}
+}
