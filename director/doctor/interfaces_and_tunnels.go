@@ -255,7 +255,8 @@ func directorIsReal(f *Facts) (out []Finding) {
 				Object: a.String(),
 				Reason: "this machine is also a real server, but lo doesn't have the VIP: " +
 					"as a standby it drops the packets from the active director, unless a firewall rule redirects them",
-				Fix: "ipvsd realserver setup --vip " + a.String() + " --persist",
+				Fix: "# first remove any REDIRECT rule for the VIP, and the notify scripts or hooks that add it\n" +
+					"ipvsd realserver setup --vip " + a.String() + " --persist",
 			})
 		}
 	}
