@@ -160,7 +160,7 @@ func TestWaitDrained(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), tc.cancel)
 				defer cancel()
 				ask := func(ctx context.Context) (status.Status, error) {
-					web := status.Real{Address: "192.0.2.11:80", State: status.StateDraining, Hold: &status.Override{Deadline: &deadline}}
+					web := status.Real{Address: "192.0.2.11:80", Verdict: "up", State: status.StateDraining, Hold: &status.Override{Deadline: &deadline}}
 					if gone := 2 * int(time.Since(start).Seconds()); gone < 5 {
 						web.Active, web.Inactive = uint32(5-gone), 7
 					} else {
@@ -171,7 +171,7 @@ func TestWaitDrained(t *testing.T) {
 					} else if web.State == "away" {
 						web.State = status.StateDrained
 					}
-					mail := status.Real{Address: "192.0.2.11:25", State: status.StateDrained}
+					mail := status.Real{Address: "192.0.2.11:25", Verdict: "up", State: status.StateDrained}
 					return status.Status{Virtuals: []status.Virtual{
 						{Name: "web", Reals: []status.Real{web}}, {Name: "mail", Reals: []status.Real{mail}},
 					}}, ctx.Err()
@@ -320,7 +320,7 @@ func TestKeepInSingleRequest(t *testing.T) {
 }
 
 func TestProgressCountsUDPFlows(t *testing.T) {
-	reals := []status.Real{{Address: "10.0.0.1:53", State: status.StateDraining, Inactive: 2}}
+	reals := []status.Real{{Address: "10.0.0.1:53", Verdict: "up", State: status.StateDraining, Inactive: 2}}
 	st := status.Status{Virtuals: []status.Virtual{
 		{Name: "udp", Service: "192.0.2.10:53/udp", Reals: reals},
 		{Name: "tcp", Service: "192.0.2.10:53/tcp", Reals: reals},
