@@ -45,7 +45,7 @@ def entries(status: Union[Object, str], addresses: list[str]) -> list[Object]:
         reals = [real for real in virtual["reals"] or [] if "verdict" in real]  # not the fallback, nor one that leaves
         others = [real for real in reals if not is_own(real)]
         for real in filter(is_own, reals):
-            holds = [hold for hold in real.get("holds", [real.get("hold", {})]) if hold.get("wish") in ("drain", "disable")]
+            holds = real.get("holds", [])
             found.append({
                 "name": f"{real['address']} of {virtual['name']}",
                 "arguments": shlex.join([real["address"], "--virtual", virtual["service"]]),
@@ -67,9 +67,10 @@ def can_replace(other: Object, real: Object) -> bool:
 
 
 def drain_commands(found: list[Object], seconds: Union[int, str]) -> str:
-    """Returns the shell commands that give the playbook a hold on each entry, also where an operator has one."""
+    """Returns the shell commands that give the playbook its holds. A running drain keeps its own deadline."""
     options = f"--deadline {int(seconds)}s --by {USER} --reason {shlex.quote(REASON)}"
-    return " && ".join(f"ipvsd drain {entry['arguments']} {options}" for entry in found if not entry["own_holds"])
+    needed = [entry for entry in found if not entry["own_holds"] and entry["state"] != "draining"]
+    return " && ".join(f"ipvsd drain {entry['arguments']} {options}" for entry in needed)
 
 
 def enable_commands(found: list[Object]) -> str:

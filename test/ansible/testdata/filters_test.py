@@ -57,6 +57,10 @@ class RollingUpdate(unittest.TestCase):
             self.assertEqual(f"--by {rolling.USER} " in rolling.drain_commands(found, 1), drains, holds)
             self.assertEqual(shlex.split(rolling.enable_commands(found))[6:], ends, holds)
 
+    def test_cuts_no_running_drain(self):
+        found = entries(real("192.0.2.1:80", "draining", holds=[{**THEIRS, "wish": "drain"}]))
+        self.assertEqual(rolling.drain_commands(found, 1), "")
+
     def test_maintenance_file_is_no_hold(self):
         self.assertFalse(entries(real("192.0.2.1:80", hold={"wish": "maintenance"}))[0]["held_by_operator"])
 
