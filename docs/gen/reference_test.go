@@ -2,6 +2,8 @@ package gen
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,6 +23,10 @@ func TestDefaults(t *testing.T) {
 		track   = "[cluster]\njoin = [\"127.0.0.1\", \"127.0.0.2\"]\nlisten = \"127.0.0.1\"\n[[cluster.track]]\ngateway = \"192.0.2.1\"\n%s\n" + virtual
 	)
 	check := func(keys string) string { return virtual + "[virtual.check]\n" + keys + "\n%s\n" }
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte("word"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	// A file in which the key means something, with a place for it.
 	files := map[string]string{
 		"cluster.track.interval":         track,
@@ -36,6 +42,7 @@ func TestDefaults(t *testing.T) {
 		"virtual.check.starttls":         check(`type = "smtp"`),
 		"virtual.check.verify":           check(`type = "https"`),
 		"virtual.check.min_days":         check(`type = "https"`),
+		"virtual.check.unsigned_first":   check(fmt.Sprintf("type = 'radius'\nlogin = 'monitor'\npassword_file = %q\nsecret_file = %[1]q", secret)),
 	}
 	// The config leaves these to the checker, whose tests have them.
 	checkers := map[string]bool{"virtual.check.record": true, "virtual.check.min_tls": true}
