@@ -99,7 +99,7 @@ func (g *Gate) addService(v *config.Virtual, known fingerprinter) {
 		}
 	}
 	last := g.now.Facts.Last.Of(key)
-	guarded := r.needed || last.Up() && last.FailOpen == ""
+	guarded := r.needed || last.Up() && last.FailOpen == "" && !last.AwaitsListed()
 	if g.cfg.Ldirectord != nil { // ldirectord loads any file
 		guarded = guarded && slices.ContainsFunc(changed, g.isUp)
 	}

@@ -10,17 +10,17 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// retain returns want with those real servers of held that it lacks but that clients still need. If the virtual
-// service waits for a first verdict, those with weight stay and replace the fallback. Of the others, those that
-// finish their connections stay at weight 0. It modifies neither entry.
-func retain(want, held table.Entry, waiting bool, goes, finishes func(netip.AddrPort) bool) table.Entry {
+// retain returns want with those real servers of held that it lacks but that clients still need. Those that stand in
+// keep their weight, and replace the fallback. Of the others, those that finish their connections stay at weight 0.
+// It modifies neither entry.
+func retain(want, held table.Entry, standsIn, goes, finishes func(netip.AddrPort) bool) table.Entry {
 	reals := map[netip.AddrPort]table.Real{}
 	serving := false
 	for addr, real := range held.Reals {
 		if _, ok := want.Reals[addr]; ok || goes(addr) {
 			continue
 		}
-		if waiting && real.Weight > 0 {
+		if standsIn(addr) && real.Weight > 0 {
 			reals[addr], serving = real, true
 		} else if finishes(addr) {
 			real.Weight = 0
@@ -31,7 +31,7 @@ func retain(want, held table.Entry, waiting bool, goes, finishes func(netip.Addr
 		return want
 	}
 	for addr, real := range want.Reals {
-		if serving && real.Weight > 0 { // in a service that waits, only the fallback has weight
+		if serving && real.Weight > 0 { // beside a stand-in, only the fallback has weight
 			if _, inKernel := held.Reals[addr]; !inKernel {
 				continue
 			}
@@ -72,10 +72,19 @@ func (in input) keepLeaving(s *Service, v *config.Virtual) {
 		_, configured := s.Reasons[addr] // its health check has removed it
 		return !configured && in.have.Open(pair(addr)) > 0 && in.now.Before(in.deadline(pair(addr)))
 	}
-	s.Entry = retain(s.Entry, held, s.Waiting, goes, finishes)
+	unserved := s.Entry.Live() == 0 // also by the fallback
+	standsIn := func(addr netip.AddrPort) bool { return s.Waiting || unserved && in.justUnlisted(v, pair(addr)) }
+	s.Entry = retain(s.Entry, held, standsIn, goes, finishes)
 	for _, addr := range unconfigured {
 		s.set(addr, in.whyUnconfigured(s, v, pair(addr)))
 	}
+}
+
+// justUnlisted reports whether discovery has removed a real server within removal_grace. A former writer never counts,
+// nor does one that asks for no clients.
+func (in input) justUnlisted(v *config.Virtual, p table.Pair) bool {
+	at, unlisted := in.Unlisted[p]
+	return unlisted && !v.Exclusive && in.Percent(in.id(p)) > 0 && in.now.Sub(at) < in.cfg.Director.RemovalGrace
 }
 
 // deadline returns until when a real server may finish its connections.
@@ -97,6 +106,8 @@ func (in input) whyUnconfigured(s *Service, v *config.Virtual, p table.Pair) *Re
 		return &Reason{Rule: Leaving, Why: idleFallback, Until: in.deadline(p)}
 	case fallback && !stays:
 		return &Reason{Rule: Gone, Why: idleFallback}
+	case real.Weight > 0 && !s.Waiting:
+		return &Reason{Rule: StandIn, Why: "no longer listed, in service until a listed real server is up, for at most removal_grace"}
 	case real.Weight > 0:
 		return &Reason{Rule: StandIn, Why: "removed from the configuration, in service until another real server has a check result"}
 	case stays:
