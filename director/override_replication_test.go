@@ -172,7 +172,7 @@ func TestDirectorsAgree(t *testing.T) {
 		one = directors(t, net, cfg, "lb1")["lb1"]
 		time.Sleep(2 * time.Second)
 		one.want("after a loss of its disk", map[string]uint32{real1: 3})
-		if book, err := override.ReadOnly(dirs["lb1"]); err != nil || book.Len() != 2 {
+		if book, err := override.ReadOnly(dirs["lb1"]); err != nil || book.Len() != 3 { // an enable during an absence is also stored as a release
 			t.Errorf("stored: %d, %v", book.Len(), err)
 		}
 	})
