@@ -227,7 +227,7 @@ var arrows = map[string][]string{
 		"director/internal/connsync/records", "director/internal/connsync/relay", "director/internal/connsync/stream", "director/internal/kernel/conns",
 		"director/internal/kernel/owntable", "realserver/host/tc", "director/internal/peers", "director/internal/state",
 		"director/ipvs/syncd", "director/ipvs/transfer", "director/notify", "director/override", "director/status", "director/sysctl",
-		"director/table", "realserver/host",
+		"director/firewall", "director/table", "realserver/host",
 	},
 	"director/notify": {
 		"checker", "checker/command", "cluster/worker", "director/config", "director/internal/authorities", "director/status", "director/table",

@@ -13,6 +13,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
+	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -29,9 +30,8 @@ up to a minute for connection sync to catch up. If connections would break, it s
 why, and fails over 5 s later unless you stop it.
 
 --lossless is for scripts. It fails over only to a director that is known to have
-all connections of the virtual services, even with --force. It refuses if connection
-sync is off, if a virtual service has snat, or if there is no virtual service,
-because connections to programs on the director itself never move.
+all connections, even with --force. It refuses if connection sync is off, if a
+virtual service has snat, or if connections that end on a director would break.
 
 The command refuses a director that is known to be unable to serve a virtual service
 that works now. After the failover it watches new clients for a few seconds, and
@@ -84,6 +84,13 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 		fmt.Fprintf(e.stderr, "moving in %.0f s; Ctrl-C leaves the VIPs where they are\n", timeToCancel.Seconds())
 		if !worker.Sleep(ctx, timeToCancel) {
 			return ctx.Err()
+		}
+	}
+	if request.Lossless {
+		if st, _ := client.Status(ctx); st.Version != version { // the request below reports an error
+			if err := member.CheckForOldDaemon(&st, member.Move{Group: request.Group, To: request.To}); err != nil {
+				return fmt.Errorf("failover: %w", err)
+			}
 		}
 	}
 	a, err := client.Failover(ctx, request)

@@ -9,19 +9,22 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// TranslatingChain names the chain that gives new TCP connections to an address another destination before IPVS sees them.
-// It returns "" unless that is certain.
-func TranslatingChain(to netip.AddrPort) string {
+// TranslatingChain names a chain that gives new TCP connections to one of the addresses another destination before IPVS
+// sees them. It returns "" unless that is certain.
+func TranslatingChain(addrs ...netip.AddrPort) string {
 	rs, err := readRuleset(true)
 	if err != nil || !rs.tracks {
 		return ""
 	}
-	family := table.FamilyOf(to.Addr())
-	p := packet{family: family, protocol: table.TCP, dst: to.Addr(), dstPort: to.Port(), srcPort: clientPort, flags: flagSYN, state: stateNew}
-	for _, in := range orUnknown(readNetwork().clientLinks(family, to.Addr())) {
-		p.in = []link{in} // one at a time, because Docker's rule leaves out its own bridge
-		if c := rs.translator(p); c != nil {
-			return c.String()
+	network := readNetwork()
+	for _, to := range addrs {
+		family := table.FamilyOf(to.Addr())
+		p := packet{family: family, protocol: table.TCP, dst: to.Addr(), dstPort: to.Port(), srcPort: clientPort, flags: flagSYN, state: stateNew}
+		for _, in := range orUnknown(network.clientLinks(family, to.Addr())) {
+			p.in = []link{in} // one at a time, because Docker's rule leaves out its own bridge
+			if c := rs.translator(p); c != nil {
+				return c.String()
+			}
 		}
 	}
 	return ""

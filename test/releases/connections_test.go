@@ -53,3 +53,26 @@ func TestRollingUpgradeKeepsConnections(t *testing.T) {
 		}
 	}
 }
+
+// TestLosslessBeforeTheRestart runs this tree's command against the previous release's daemon, as the package does.
+func TestLosslessBeforeTheRestart(t *testing.T) {
+	c := newPair(t)
+	one, two := c.Directors[0], c.Directors[1]
+	web := c.Net.Host("web", "192.0.2.20/24")
+	farm.SetUpNodeByHand(web, "192.0.2.10")
+	web.QuietServer(":9")
+	quiet := service("quiet", 9, `real = [{ address = "192.0.2.20" }]`)
+	start(one, previous, witnessedTable(c, 0)+quiet)
+	lab.Eventually(t, "lb1 has the VIP", one.HoldsVIP)
+	start(two, thisTree, witnessedTable(c, 1)+quiet)
+	one.Binary = binaryOf(thisTree)
+
+	one.Host.Echo("tcp", ":7", "proxy")
+	hold := c.Client.Hold("tcp", "192.0.2.10:7")
+	if out := one.WantExit(1, "failover", "--lossless"); !strings.Contains(out, "connected to a program") {
+		t.Errorf("with a client of a program on the director: %s", out)
+	}
+	hold.Stop()
+	time.Sleep(time.Second)
+	one.WantExit(0, "failover", "--lossless")
+}

@@ -25,6 +25,7 @@ type Topic struct {
 var (
 	Abilities = Topic{ID: 'a'}
 	Rollout   = Topic{ID: 'f', Timeout: time.Second, echoed: true}
+	Lossless  = Topic{ID: 'l', Timeout: 2 * time.Second}
 	Moves     = Topic{ID: 'm', Timeout: 2 * time.Second}
 	Overrides = Topic{ID: 'o', Timeout: time.Second, echoed: true}
 	Problems  = Topic{ID: 'p'}
