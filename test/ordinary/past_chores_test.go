@@ -66,16 +66,18 @@ func (d *director) startAndJoin() {
 	d.farm.expectCleanStatus()
 }
 
-// upgrade runs the commands of the package on each director. The package ignores their exit status.
+// upgrade runs the commands of the package on each director.
 func upgrade(f *testFarm) {
 	for _, d := range slices.Backward(f.directors) {
 		if d != f.holder() {
 			d.restart()
 			continue
 		}
-		_, _ = d.Try("failover")
+		_, code := d.Try("failover", "--lossless")
 		d.restart()
-		_, _ = d.Try("failover", "--unpin")
+		if code == 0 {
+			_, _ = d.Try("failover", "--unpin")
+		}
 	}
 }
 

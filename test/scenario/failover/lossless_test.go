@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -130,5 +131,26 @@ func TestUpgradeKeepsConnectionsOfAProgram(t *testing.T) {
 	s.expectHolder("after an upgrade", s.one)
 	if r := hold.Stop(); r.Broken != nil {
 		t.Errorf("the connection broke: %v", r)
+	}
+}
+
+// TestUpgradeInPlaceWhoseDaemonFails has a new daemon that doesn't start, so the standby must take over unasked.
+func TestUpgradeInPlaceWhoseDaemonFails(t *testing.T) {
+	s := newSite(t, "dr")
+	s.pair("", "")
+	s.one.Host.Web(":8080", "lb1")
+	s.two.Host.Web(":8080", "lb2")
+	s.one.Host.Echo("tcp", ":7", "proxy")
+	hold := s.Client.Hold("tcp", siteVIP+":7")
+	defer hold.Stop()
+	load := s.Client.Load("http://"+siteVIP+":8080/", lab.Every(50*time.Millisecond))
+	if got, want := s.postinst(), "restarting in place"; !strings.Contains(got, want) {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+	s.one.StopWith(syscall.SIGUSR2, 15*time.Second)
+	time.Sleep(10 * time.Second)
+	s.expectHolder("without a new daemon", s.two)
+	if r := load.Stop(); r.Outage.Duration() > time.Second {
+		t.Error(r)
 	}
 }

@@ -1,7 +1,7 @@
 - name: Wait before the upgrade
   ansible.builtin.import_tasks: wait.yml
 
-# The package hands the VIPs over, and restarts the director.
+# The package hands the VIPs over if that breaks no connection, and restarts the director.
 - name: Upgrade the director
   ansible.builtin.import_role:
     name: ipvsd_package
