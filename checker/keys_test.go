@@ -2,6 +2,7 @@ package checker
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 )
@@ -41,6 +42,8 @@ func TestKeysOfProtocols(t *testing.T) {
 		{"udp, no hex", Spec{Type: UDP, Send: "hex:0", Expect: "."}, `send: "hex:0" is not valid hex…`},
 		{"udp, no pattern", Spec{Type: UDP, Send: "x", Expect: "("}, "expect: pattern…"},
 		{"udp, too long", Spec{Type: UDP, Send: string(make([]byte, 3000)), Expect: "."}, "send: is too long…"},
+		{"udp, 1,200 bytes in hex", Spec{Type: UDP, Send: "hex:" + strings.Repeat("00 ", 1200), Expect: "."}, ""},
+		{"udp, 1,201 bytes in hex", Spec{Type: UDP, Send: "hex:" + strings.Repeat("00", 1201), Expect: "."}, "send: is too long…"},
 		{"sip, no address", Spec{Type: SIP, Request: "example.org"}, `request: "example.org" is not a SIP address…`},
 		{"sip, a line end", Spec{Type: SIP, Request: "sip:x\r\nVia: y"}, "request: …"},
 		{"sip, no user", Spec{Type: SIP, Login: "probe"}, `login: "probe" is not a SIP user…`},

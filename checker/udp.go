@@ -36,8 +36,8 @@ func (v *problems) udp(s Spec) {
 	if s.Send == "" {
 		v.add("send", `check type "udp" needs something to send, as text or as "hex:0a1b"`)
 	}
-	if len(s.Send) > maxSend {
-		v.add("send", "is too long for one packet; %d characters at most", maxSend)
+	if len(s.payload()) > maxSend {
+		v.add("send", "is too long for one packet; %d bytes at most", maxSend)
 	}
 	if s.Expect == "" {
 		v.add("expect", `check type "udp" needs an expected answer, because silence doesn't show that the port is open; `+
@@ -45,7 +45,7 @@ func (v *problems) udp(s Spec) {
 	}
 }
 
-// maxSend is the maximum length of send. A request of this size fits into one packet on
+// maxSend is the maximum number of bytes in send. A request of this size fits into one packet on
 // any network.
 const maxSend = 1200
 
