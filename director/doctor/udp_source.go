@@ -28,7 +28,7 @@ const (
 	udpTimeout    = 500 * time.Millisecond // with a correct server, the doctor always waits for this long
 )
 
-// udpServer is a real server that answers its UDP clients directly, and whose health check has a request for it.
+// udpServer is a real server that answers its UDP clients directly, and for which a request is known: that of its health check, or of QUIC.
 type udpServer struct {
 	virtual string
 	vip     netip.AddrPort
@@ -37,6 +37,7 @@ type udpServer struct {
 }
 
 func udpServers(cfg *config.Config) (list []udpServer) {
+	var quic []udpServer
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
 		if v.Service.Protocol != table.UDP {
@@ -55,9 +56,12 @@ func udpServers(cfg *config.Config) (list []udpServer) {
 			checks := r.Checks()
 			if j := slices.IndexFunc(checks, usable); j >= 0 {
 				list = append(list, udpServer{v.Name, v.Service.Addr, r.Forward, checks[j].Spec})
+			} else if v.HTTP3 && own != v.Service.Addr {
+				quic = append(quic, udpServer{v.Name, v.Service.Addr, r.Forward, quicCheck(r.Check.Source, own)})
 			}
 		}
 	}
+	list = append(list, quic...) // last, so that many web servers don't crowd out the others
 	return list[:min(len(list), maxUDPServers)]
 }
 

@@ -35,3 +35,26 @@ func TestUDPServers(t *testing.T) {
 		}
 	}
 }
+
+func TestQUICServers(t *testing.T) {
+	const both, https = "protocol = ['tcp', 'udp']\n", "address = '192.0.2.10:443'\n"
+	for keys, want := range map[string]string{
+		both + https: quicRequest,
+		both + https + "check = { type = 'https' }": quicRequest,
+		both + https + "forward = 'nat'":            "",
+		both + "address = '192.0.2.10:444'":         "",
+		https + "protocol = 'udp'":                  "",
+	} {
+		cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\nreal = ['192.0.2.11']\n"+keys))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, s := range udpServers(cfg) {
+			got += s.check.Send
+		}
+		if got != want {
+			t.Errorf("%q: the requests are %.40q, want %.40q", keys, got, want)
+		}
+	}
+}

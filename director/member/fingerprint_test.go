@@ -77,3 +77,14 @@ func TestFingerprintIgnoresDefaults(t *testing.T) {
 		}
 	}
 }
+
+// Release 0.11 has this number, although its UDP half is not quiescent.
+func TestFingerprintOfHTTP3(t *testing.T) {
+	cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = '192.0.2.10:443'\nreal = ['192.0.2.21']\nprotocol = ['tcp', 'udp']"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fingerprint(cfg), uint64(0xe57f700a90f78adc); got != want {
+		t.Errorf("fingerprint %#x, want %#x", got, want)
+	}
+}

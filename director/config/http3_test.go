@@ -1,0 +1,27 @@
+package config
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestHTTP3IsQuiescent(t *testing.T) {
+	const both, https = "protocol = ['udp', 'tcp']\n", "address = '192.0.2.10:443'\n"
+	for keys, want := range map[string][]bool{
+		both + https:                           {true, true},
+		both + "address = '192.0.2.10:53,443'": {false, true, true, true},
+		both + https + "quiescent = false":     {false, false},
+		both + https + "scheduler = 'dh'":      {false, true}, // at weight 0, it would refuse clients
+		https + "protocol = 'udp'":             {false},
+		https + "protocol = ['udp', 'sctp']":   {false, true},
+	} {
+		cfg, _ := mustParse(t, "[[virtual]]\nreal = ['192.0.2.11']\n"+keys)
+		var got []bool
+		for _, v := range cfg.Virtuals {
+			got = append(got, v.Quiescent)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%q: quiescent is %v, want %v", keys, got, want)
+		}
+	}
+}
