@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -20,6 +21,9 @@ func (f *Collector) UpdateUnresponsive(run Running, now map[table.Pair]liveness.
 			continue
 		}
 		changed = append(changed, pair)
+		if suspends(now, pair) && !suspends(before, pair) && f.Verdict(pair) != checker.Down {
+			f.countFailure(pair)
+		}
 		if _, known := before[pair]; !known {
 			events = append(events, event.Event{
 				Kind: event.Weight, Pair: pair, Time: failure.Since, After: "unresponsive", Cause: failure.Reason,
