@@ -77,6 +77,7 @@ type diagnostics struct {
 	invalid  map[keyPlace]bool    // keys that have a problem; later checks ignore their values
 	prefixes map[*position]string // put before key names in messages, such as "fallback." for an inline table, where "address" alone would be ambiguous
 
+	retrying  int  // how many of the virtual services so far have retry
 	markPorts bool // real servers of a firewall mark may have a port that the kernel doesn't use, as ldirectord gives them
 
 	here  *hostInfo // the machine whose files and addresses are checked; nil: none (Parse)

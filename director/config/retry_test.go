@@ -55,6 +55,19 @@ func TestRetryAccepts(t *testing.T) {
 	}
 }
 
+func TestRetryLimit(t *testing.T) {
+	const most = retryHead + retryNAT + "address = \"192.0.2.10:1001-2000\"\n"
+	for more, want := range map[string]string{
+		"[[virtual]]\n" + retryNAT + retryPort: "<nil>",
+		retryHead + retryNAT + retryPort:       "ipvsd.toml:7: retry: more than 1,000 addresses and ports",
+	} {
+		_, _, err := Parse("ipvsd.toml", []byte(most+more))
+		if !strings.HasPrefix(fmt.Sprint(err), want) {
+			t.Errorf("%s\ngot %v, want %s", more, err, want)
+		}
+	}
+}
+
 // The cluster's fingerprint is a hash of the JSON.
 func TestRetryIsNotInJSONByDefault(t *testing.T) {
 	text, err := json.Marshal(Virtual{})
