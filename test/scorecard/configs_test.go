@@ -7,8 +7,12 @@ import (
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
-func (d *director) ipvsdTOML() string {
-	return fmt.Sprintf("[director]\nmanage_addresses = false\nmaintenance_dir = %q\n", d.maintenanceDir) + d.setup.ipvsdService()
+func (d *director) ipvsdTOML(withRetry bool) string {
+	text := fmt.Sprintf("[director]\nmanage_addresses = false\nmaintenance_dir = %q\n", d.maintenanceDir) + d.setup.ipvsdService()
+	if withRetry && d.setup.forward == "nat" {
+		text += "retry = true\n"
+	}
+	return text
 }
 
 func (s setup) ipvsdService() string {

@@ -43,10 +43,14 @@ func canPlay(program string, c cell) bool {
 	return true
 }
 
-// hasRetry reports whether a binary has "realserver setup --retry".
-func hasRetry(binary string) bool {
+// hasRetry reports whether a binary has what the option retry needs on a farm.
+func hasRetry(binary string, s setup) bool {
 	if programOf(binary) != ipvsd {
 		return false
+	}
+	if s.forward == "nat" {
+		keys, _ := exec.Command(binary, "config", "reference").Output()
+		return strings.Contains(string(keys), "retry = false")
 	}
 	help, _ := exec.Command(binary, "realserver", "setup", "-h").CombinedOutput()
 	return strings.Contains(string(help), "-retry")
@@ -62,7 +66,7 @@ type director struct {
 	table          int // the host's /proc/net/ip_vs
 }
 
-func startDirector(t *testing.T, h *lab.Host, s setup) *director {
+func startDirector(t *testing.T, h *lab.Host, s setup, withRetry bool) *director {
 	d := &director{program: programOf(farm.Binary()), setup: s, host: h, maintenanceDir: t.TempDir()}
 	h.Private("/run", "/var/lib/ipvsd", "/var/lib/ipvsd-ldirectord")
 
@@ -90,7 +94,7 @@ func startDirector(t *testing.T, h *lab.Host, s setup) *director {
 	case s.has(ldirectordFile):
 		d.proc = h.Start(farm.Binary(), "director", "-c", save("web.cf", d.ldirectordCF()))
 	default:
-		d.proc = h.Start(farm.Binary(), "director", "-c", save("web.toml", d.ipvsdTOML()))
+		d.proc = h.Start(farm.Binary(), "director", "-c", save("web.toml", d.ipvsdTOML(withRetry)))
 	}
 	return d
 }

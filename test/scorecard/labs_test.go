@@ -71,7 +71,7 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 // playInside is the part of labs.play that runs in the lab.
 func playInside(t *testing.T, cells []cell) {
 	runs := map[string][]outcome{}
-	withRetry := cells[0].setup.has(retry) && hasRetry(farm.Binary()) // all cells have the same farm
+	withRetry := cells[0].setup.has(retry) && hasRetry(farm.Binary(), cells[0].setup) // all cells have the same farm
 	for _, c := range cells {
 		for i := range c.moments() * *rounds {
 			t.Run(c.name, func(t *testing.T) {

@@ -41,7 +41,7 @@ func playOnce(t *testing.T, c cell, number int, withRetry bool) outcome {
 		s.start()
 		r.servers = append(r.servers, s)
 	}
-	r.director = startDirector(t, addDirectorHost(net, c.setup), c.setup)
+	r.director = startDirector(t, addDirectorHost(net, c.setup), c.setup, withRetry)
 	defer func() { t.Logf("the director's log:\n%s", r.director.proc.Output()) }()
 
 	must(t, clientHost.Do(func() error {

@@ -30,7 +30,7 @@ func (s score) plus(other score) score {
 type outcome struct {
 	score
 	Rejected   int // packets of the director that a server's firewall limit rejected
-	Unaccepted int // with --retry: failed requests that no killed program had accepted
+	Unaccepted int // with retry: failed requests that no killed program had accepted
 
 	Violation  string // in a cluster: how the directors violated the farm's property
 	KnownFault string // a violation that the story tolerates; the report prints it

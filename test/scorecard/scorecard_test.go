@@ -111,8 +111,8 @@ func judgeTable(t *testing.T, r *report, cells []cell, farms map[string]farmRuns
 		problem := verdict(c, o, r.stored.of(c.name))
 		r.add(c, o.score, problem)
 		r.printRounds(c, runs[c.name])
-		if c.setup.has(retry) && !hasRetry(farm.Binary()) {
-			r.note("played without --retry, which this program lacks")
+		if c.setup.has(retry) && !hasRetry(farm.Binary(), c.setup) {
+			r.note("played without retry, which this program lacks")
 		}
 		r.printExceptions(c, o)
 		if problem != "" {
