@@ -246,7 +246,7 @@ func directorIsReal(f *Facts) (out []Finding) {
 				out = append(out, Finding{
 					Object: d.String(),
 					Reason: fmt.Sprintf("this director is also a real server of %s, with forward = %q: as a standby it can't answer clients", joinNames(methods[m]), m),
-					Fix:    "set forward = \"dr\" for it, and run `ipvsd realserver setup --vip VIP --persist` there",
+					Fix:    "set forward = \"dr\" for it, and run `ipvsd realserver setup --vip VIP` there",
 				})
 			}
 		}
@@ -256,7 +256,7 @@ func directorIsReal(f *Facts) (out []Finding) {
 				Reason: "this machine is also a real server, but lo doesn't have the VIP: " +
 					"as a standby it drops the packets from the active director, unless a firewall rule redirects them",
 				Fix: "# first remove any REDIRECT rule for the VIP, and the notify scripts or hooks that add it\n" +
-					"ipvsd realserver setup --vip " + a.String() + " --persist",
+					"ipvsd realserver setup --vip " + a.String(),
 			})
 		}
 	}
