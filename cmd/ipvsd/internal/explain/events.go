@@ -81,7 +81,6 @@ func (s *explainer) choose(n int, about func(event.Event) bool) []event.Event {
 	if s.since == 0 && len(out) > n {
 		out = out[len(out)-n:]
 	}
-	s.shown = append(s.shown, out...)
 	return out
 }
 
@@ -90,12 +89,22 @@ func (s *explainer) choose(n int, about func(event.Event) bool) []event.Event {
 func (s *explainer) events(n int, none string, about func(event.Event) bool) {
 	list := s.choose(n, about)
 	for _, e := range list {
+		if isSummary(e) && s.about != "" {
+			if slices.ContainsFunc(s.shown, func(o event.Event) bool { return o.Seq == e.Seq && o.Time.Equal(e.Time) }) {
+				continue
+			}
+			e.Steps, e.More = nil, 0 // they are those of any servers
+		}
+		s.shown = append(s.shown, e)
 		s.entry(e)
 	}
 	if len(list) == 0 {
 		s.noEvents(none)
 	}
 }
+
+// isSummary reports whether an event stands for all verdicts of a large round. It may concern any real server.
+func isSummary(e event.Event) bool { return e.Kind == event.Verdict && e.Real == "" }
 
 func (s *explainer) everything() {
 	if s.status != nil {
@@ -265,7 +274,7 @@ func (s *explainer) findVirtuals() (named []*status.Virtual, err error) {
 
 func (s *explainer) real(p place) {
 	s.events(lastChanges, fmt.Sprintf("Nothing has happened to %s of %s", s.realLabel(p), p.virtual), func(e event.Event) bool {
-		return e.Virtual == p.virtual && e.Real == p.real || e.Kind == event.Verdict && e.Real == ""
+		return e.Virtual == p.virtual && e.Real == p.real || isSummary(e)
 	})
 	s.realNow(p.virtual, p.real)
 }
@@ -273,7 +282,7 @@ func (s *explainer) real(p place) {
 // virtual explains a virtual service. If it is no longer in the file, now is nil.
 func (s *explainer) virtual(name string, now *status.Virtual) {
 	s.events(lastOfAll, "Nothing has happened to "+name, func(e event.Event) bool {
-		return e.Virtual == name || e.Kind == event.Verdict && e.Virtual == ""
+		return e.Virtual == name || isSummary(e)
 	})
 	if now != nil {
 		s.virtualNow(now)
@@ -353,6 +362,7 @@ func (s *explainer) reload() {
 		s.noEvents("The configuration has not been reloaded")
 	}
 	for _, e := range list {
+		s.shown = append(s.shown, e)
 		lines := slices.Clip(e.Details)
 		if e.More > 0 && len(e.Steps) == 0 {
 			lines = append(lines, fmt.Sprintf("and %d more", e.More))

@@ -238,6 +238,31 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+// TestExplainLargeRound: a server that is in two services gets the summary once, and without the steps of others.
+func TestExplainLargeRound(t *testing.T) {
+	summary := event.Event{
+		Seq: 1, Time: ago(time.Minute), Kind: event.Verdict, Text: "600 real servers changed state: 600 up, 0 down.",
+		Steps: []string{"-e -t 192.168.0.7:80 -r 192.168.0.8:80 -g -w 1"}, More: 599,
+	}
+	for about, steps := range map[string]int{"192.168.0.101": 0, "web": 0, "": 1} {
+		s := &explainer{now: statustest.Now, about: about, entries: []event.Event{summary}, status: present()}
+		if err := s.explain(); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		if err := s.answer().WriteText(&out); err != nil {
+			t.Fatal(err)
+		}
+		got := out.String()
+		if strings.Count(got, "600 real servers") != 1 || strings.Count(got, "192.168.0.8:80") != steps || strings.Contains(got, "Nothing has") {
+			t.Errorf("explain %s:\n%s", about, got)
+		}
+		if len(s.shown) != 1 || len(s.shown[0].Steps) != steps {
+			t.Errorf("explain --json %s has the entries %+v", about, s.shown)
+		}
+	}
+}
+
 func TestExplainStrangers(t *testing.T) {
 	for about, want := range map[string]string{
 		"192.168.0.110":    `nothing is known of "192.168.0.110"; did you mean "192.168.0.101:80"? Otherwise there are web, mail, 192.168.0.101:80`,

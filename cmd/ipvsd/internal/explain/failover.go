@@ -45,6 +45,7 @@ func (s *explainer) failover() error {
 		}
 		return s.since > 0 || e.Time.After(begin) && e.Time.Before(end)
 	})
+	s.shown = append(s.shown, list...)
 	var moments []moment
 	for _, e := range list {
 		switch {
