@@ -31,6 +31,7 @@ require (
 	golang.org/x/net v0.59.0 // ICMP messages and filters; miekg/dns links it already
 	golang.org/x/sys v0.49.0 // raw sockets, sysctls, namespaces
 	golang.org/x/term v0.47.0 // status --watch
+	golang.org/x/text v0.42.0 // byte order marks and UTF-16; pgx links it already
 	google.golang.org/protobuf v1.36.12 // grpc checks: only protowire; client_golang links it already
 	mvdan.cc/sh/v3 v3.14.1 // the commands in scripts that keepalived ran; only its parser
 	pgregory.net/rapid v1.3.0 // property tests of the plan
@@ -55,5 +56,4 @@ require (
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
-	golang.org/x/text v0.42.0 // indirect
 )

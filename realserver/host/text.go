@@ -2,53 +2,34 @@ package host
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Text returns a file that a person saved as if an editor on Linux had saved it. It drops byte order
-// marks, decodes UTF-16, and turns CRLF and CR into LF. All other bytes stay, even if they are not UTF-8.
+// Text returns a file that a person saved as if an editor on Linux had saved it. It drops byte order marks,
+// decodes UTF-16 that has one, and turns CRLF and CR into LF. All other bytes stay, even if they are not UTF-8.
 func Text(data []byte) ([]byte, error) {
-	if bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) {
-		return nil, errors.New("the file is in UTF-32; save it in UTF-8")
+	const mark, invalid = "\ufeff", "\ufffd"
+	text, _, err := transform.Bytes(encoding.BOMOverride(transform.Nop), data)
+	if bytes.Contains(text[:min(len(text), 2)], []byte{0}) {
+		return nil, errors.New("the file begins with NUL, like UTF-32 or UTF-16 without a byte order mark; save it in UTF-8")
 	}
-	if order := utf16Order(data); order != nil {
-		if len(data)%2 != 0 {
-			return nil, errors.New("the file begins as UTF-16, but its end is not valid UTF-16; save it in UTF-8")
-		}
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		data = []byte(string(utf16.Decode(units)))
+	if err != nil || bytes.HasSuffix(text, []byte(invalid)) && !bytes.HasSuffix(data, []byte(invalid)) {
+		return nil, errors.New("the file begins as UTF-16, but its end is not valid UTF-16; save it in UTF-8")
 	}
-	const mark = "\ufeff"
-	for bytes.HasPrefix(data, []byte(mark)) {
-		data = data[len(mark):]
-	}
-	// Two CRs come from converting twice, and a mark at the start of a line from joining files.
+	// Two CRs come from converting twice, and further marks from joining files.
 	for _, end := range []string{"\r\r\n", "\r\n", "\r", "\n" + mark} {
-		if bytes.Contains(data, []byte(end)) {
-			data = bytes.ReplaceAll(data, []byte(end), []byte("\n"))
+		if bytes.Contains(text, []byte(end)) {
+			text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
 		}
 	}
-	return data, nil
-}
-
-// utf16Order recognizes UTF-16 by its byte order mark, or by two ASCII characters at the start.
-func utf16Order(data []byte) binary.ByteOrder {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		ascii := func(at int) bool { c := order.Uint16(data[at:]); return c >= '\t' && c < utf8.RuneSelf }
-		if len(data) >= 2 && order.Uint16(data) == 0xfeff || len(data) >= 4 && ascii(0) && ascii(2) {
-			return order
-		}
-	}
-	return nil
+	return bytes.TrimLeft(text, mark), nil
 }
 
 // Excerpt returns a user's text, or an error that quotes it, for a message. It escapes what is not UTF-8 and what

@@ -16,10 +16,11 @@ func TestText(t *testing.T) {
 		{name: "Latin-1 stays", in: "Gr\xfc\xdfe", want: "Gr\xfc\xdfe"},
 		{name: "UTF-16", in: "\xff\xfea\x00\xfc\x00\r\x00\n\x00", want: "aü\n"},
 		{name: "UTF-16, big end first", in: "\xfe\xff\x00a\xd8\x3d\xde\x00", want: "a😀"},
-		{name: "UTF-16 without a mark", in: "a\x00b\x00", want: "ab"},
+		{name: "UTF-16 without a mark", in: "a\x00b\x00", wantErr: "UTF-16 without a byte order mark"},
 		{name: "UTF-16 with a byte added", in: "\xff\xfea\x00\n", wantErr: "UTF-16"},
 		{name: "UTF-32", in: "\xff\xfe\x00\x00a\x00\x00\x00", wantErr: "UTF-32"},
-		{name: "zeros", in: "\x00\x00\x00\x00", want: "\x00\x00\x00\x00"},
+		{name: "zeros", in: "\x00\x00\x00\x00", wantErr: "NUL"},
+		{name: "a later NUL stays", in: "# a\x00\n", want: "# a\x00\n"},
 	} {
 		got, err := Text([]byte(c.in))
 		if string(got) != c.want || (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
