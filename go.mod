@@ -21,6 +21,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0 // metrics registry, Go and process collectors
 	github.com/prometheus/client_model v0.6.3 // its data model, for OpenMetrics
 	github.com/prometheus/common v0.72.0 // exposition format; the version client_golang asks for
+	github.com/prometheus/procfs v0.22.0 // sockets and processes in /proc; client_golang links it already
 	github.com/sirupsen/logrus v1.10.2 // only to silence moby/ipvs's logger; this version is off CVE-2025-65637
 	github.com/spf13/cobra v1.10.2 // commands and completions without templates in the binary
 	github.com/spf13/pflag v1.0.9 // flags as values, for the pages made from cobra's tree
@@ -53,7 +54,6 @@ require (
 	github.com/jackc/pgpassfile v1.0.0 // indirect
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
-	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
 )

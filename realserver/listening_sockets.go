@@ -1,20 +1,14 @@
 package realserver
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Socket is a listening TCP socket or an unconnected UDP socket.
@@ -34,19 +28,13 @@ func (s Socket) String() string { return s.Protocol + " " + s.Addr.String() }
 
 // Sockets lists the node's listening TCP and unconnected UDP sockets.
 func Sockets() ([]Socket, error) {
+	found, err := Listeners("/proc")
+	if err != nil {
+		return nil, fmt.Errorf("read sockets: %v", err)
+	}
 	var list []Socket
-	for _, name := range []string{"tcp", "tcp6", "udp", "udp6"} {
-		table, err := os.ReadFile("/proc/thread-self/net/" + name)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // without IPv6, there is no tcp6
-			return nil, fmt.Errorf("read sockets: %v", err)
-		}
-		found, err := ParseListeners(bytes.NewReader(table), strings.TrimSuffix(name, "6"))
-		if err != nil {
-			return nil, fmt.Errorf("read sockets: %s: %v", name, err)
-		}
-		for _, l := range found {
-			list = append(list, l.Socket)
-		}
+	for _, l := range found {
+		list = append(list, l.Socket)
 	}
 	slices.SortFunc(list, func(a, b Socket) int {
 		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), a.Addr.Compare(b.Addr))
@@ -54,42 +42,34 @@ func Sockets() ([]Socket, error) {
 	return slices.Compact(list), nil
 }
 
-// ParseListeners parses /proc/net/tcp and similar tables (proc_net_tcp.rst). Addresses
-// are 32-bit words in the byte order of the host.
-func ParseListeners(r io.Reader, protocol string) ([]Listener, error) {
-	waiting := map[string]string{"tcp": "0A", "udp": "07"}[protocol]
-	var list []Listener
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		words := strings.Fields(lines.Text())
-		if len(words) < 4 || words[3] != waiting {
-			continue
-		}
-		addr, err := parseSocketAddr(words[1])
-		if err != nil {
-			return nil, err
-		}
-		l := Listener{Socket: Socket{protocol, addr}}
-		if len(words) > 9 {
-			l.Inode, _ = strconv.ParseUint(words[9], 10, 64) // 0 matches no socket
-		}
-		list = append(list, l)
+// Listeners lists those of this thread's network namespace. proc is usually /proc.
+func Listeners(proc string) (list []Listener, failed error) {
+	const listening, unconnected = 10, 7 // TCP_LISTEN and TCP_CLOSE
+	thread, err := procfs.NewFS(proc + "/thread-self")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
-	return list, lines.Err()
-}
-
-func parseSocketAddr(text string) (netip.AddrPort, error) {
-	host, port, ok := strings.Cut(text, ":")
-	number, err := strconv.ParseUint(port, 16, 16)
-	data, hexErr := hex.DecodeString(host)
-	if !ok || err != nil || hexErr != nil || len(data) != 4 && len(data) != 16 {
-		return netip.AddrPort{}, fmt.Errorf("not a socket address: %q", text)
+	add := func(protocol string, state uint64, table procfs.NetIPSocket, err error) {
+		if !errors.Is(err, fs.ErrNotExist) { // without IPv6, there is no tcp6
+			failed = cmp.Or(failed, err)
+		}
+		for _, s := range table {
+			if addr, _ := netip.AddrFromSlice(s.LocalAddr); s.St == state {
+				list = append(list, Listener{Socket{protocol, netip.AddrPortFrom(addr.Unmap(), uint16(s.LocalPort))}, s.Inode})
+			}
+		}
 	}
-	for word := range slices.Chunk(data, 4) {
-		binary.BigEndian.PutUint32(word, binary.NativeEndian.Uint32(word))
+	for _, read := range []func() (procfs.NetTCP, error){thread.NetTCP, thread.NetTCP6} {
+		table, err := read()
+		add("tcp", listening, procfs.NetIPSocket(table), err)
 	}
-	addr, _ := netip.AddrFromSlice(data)
-	return netip.AddrPortFrom(addr.Unmap(), uint16(number)), nil
+	for _, read := range []func() (procfs.NetUDP, error){thread.NetUDP, thread.NetUDP6} {
+		table, err := read()
+		add("udp", unconnected, procfs.NetIPSocket(table), err)
+	}
+	return list, failed
 }
 
 // serving returns the sockets that receive packets for addr. A socket on [::] also

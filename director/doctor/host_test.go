@@ -242,7 +242,7 @@ func FuzzProc(f *testing.F) {
 		if into[""] || len(into) > strings.Count(loaded, "\n")+1 {
 			t.Errorf("loaded %v of %q", into, loaded)
 		}
-		if name := nameOf(comm, parseArgs([]byte(cmdline))); name != "" && !slices.Contains(tablePrograms, name) {
+		if name := nameOf(comm, strings.Split(cmdline, "\x00")); name != "" && !slices.Contains(tablePrograms, name) {
 			t.Errorf("program %q", name)
 		}
 	})

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/api"
@@ -84,28 +84,25 @@ func (m machine) checkStart(ctx context.Context) (faults error) {
 
 // daemonsOfKeepalived names the programs that scripts have left in keepalived's unit. Unlike a check, they keep a socket for long.
 func daemonsOfKeepalived() (found error) {
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	if dirs = slices.DeleteFunc(dirs, isHarmless); len(dirs) > 0 {
+	all, _ := procfs.AllProcs()
+	if all = slices.DeleteFunc(all, isHarmless); len(all) > 0 {
 		time.Sleep(5 * time.Second)
 	}
-	for _, dir := range slices.DeleteFunc(dirs, isHarmless) {
-		name, _ := os.ReadFile(dir + "/comm")
-		found = errors.Join(found, fmt.Errorf("%s (pid %s) would end with keepalived.service; start it by a unit of its own, "+
-			"also in keepalived's scripts", strings.TrimSpace(string(name)), filepath.Base(dir)))
+	for _, p := range slices.DeleteFunc(all, isHarmless) {
+		name, _ := p.Comm()
+		found = errors.Join(found, fmt.Errorf("%s (pid %d) would end with keepalived.service; start it by a unit of its own, "+
+			"also in keepalived's scripts", name, p.PID))
 	}
 	return found
 }
 
-func isHarmless(process string) bool {
-	group, _ := os.ReadFile(process + "/cgroup")
-	name, _ := os.ReadFile(process + "/comm")
-	replaced := strings.HasPrefix(string(name), "keepalived") || strings.HasPrefix(string(name), "ldirectord")
-	if replaced || !strings.Contains(string(group), "/keepalived.service") {
+func isHarmless(p procfs.Proc) bool {
+	groups, _ := p.Cgroups()
+	name, _ := p.Comm()
+	replaced := strings.HasPrefix(name, "keepalived") || strings.HasPrefix(name, "ldirectord")
+	if replaced || !slices.ContainsFunc(groups, func(g procfs.Cgroup) bool { return strings.Contains(g.Path, "/keepalived.service") }) {
 		return true
 	}
-	files, _ := filepath.Glob(process + "/fd/*")
-	return !slices.ContainsFunc(files, func(file string) bool {
-		target, _ := os.Readlink(file)
-		return strings.HasPrefix(target, "socket:")
-	})
+	targets, _ := p.FileDescriptorTargets()
+	return !slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(target, "socket:") })
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // Process is a process of this machine. The zero Process is none.
@@ -142,16 +144,10 @@ func (i Instance) Find() (daemon Process, stale bool) {
 
 // originals returns the processes of the Perl program: daemons, workers and commands.
 func originals() (list []Process) {
-	proc, err := os.Open("/proc")
-	if err != nil {
-		return nil
-	}
-	defer proc.Close()
-	names, _ := proc.Readdirnames(0) // after an error, those that were read
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if p := (Process{PID: pid}); err == nil && p.isNamedLikeTheProgram() && p.runsPerl() {
-			list = append(list, readProcess(pid))
+	all, _ := procfs.AllProcs()
+	for _, found := range all {
+		if p := (Process{PID: found.PID}); p.isNamedLikeTheProgram() && p.runsPerl() {
+			list = append(list, readProcess(p.PID))
 		}
 	}
 	return list

@@ -7,12 +7,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
+	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -40,8 +38,7 @@ func Multicast() ([]Socket, error) {
 		}
 		noModule.Store(errors.Is(err, unix.ENOENT))
 	}
-	text, err := os.ReadFile("/proc/thread-self/net/udp")
-	return parseList(string(text)), err
+	return readList("/proc/thread-self")
 }
 
 // askKernel builds its own request, because package netlink has no filters.
@@ -77,36 +74,20 @@ func multicastFilter() []byte {
 	return slices.Concat(instruction(source, 16, 20), prefix, instruction(jump, 4, 20), instruction(destination, 16, 20), prefix)
 }
 
-// parseList reads lines such as
-//
-//	77: 0251FFEF:C350 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 4711 2 0000000000000000 0
-func parseList(text string) (list []Socket) {
-	const local, remote, queues, uid, inode, drops = 1, 2, 4, 7, 9, 12
-	for line := range strings.Lines(text) {
-		f := strings.Fields(line)
-		if len(f) <= drops {
-			continue
-		}
-		s := Socket{Local: parseEndpoint(f[local]), Remote: parseEndpoint(f[remote])}
-		if s.Local.Addr().IsMulticast() || s.Remote.Addr().IsMulticast() {
-			_, queued, _ := strings.Cut(f[queues], ":")
-			s.Queued = parseNumber(queued, 16)
-			s.UID = parseNumber(f[uid], 10)
-			s.Inode = parseNumber(f[inode], 10)
-			s.Drops = parseNumber(f[drops], 10)
-			list = append(list, s)
+func readList(dir string) (list []Socket, _ error) {
+	proc, err := procfs.NewFS(dir)
+	if err != nil {
+		return nil, err
+	}
+	all, err := proc.NetUDP()
+	for _, s := range all {
+		if s.LocalAddr.IsMulticast() || s.RemAddr.IsMulticast() {
+			list = append(list, Socket{
+				Local:  netip.AddrPortFrom(netip.AddrFrom4([4]byte(s.LocalAddr)), uint16(s.LocalPort)),
+				Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte(s.RemAddr)), uint16(s.RemPort)),
+				UID:    uint32(s.UID), Inode: uint32(s.Inode), Queued: uint32(s.RxQueue), Drops: uint32(*s.Drops),
+			})
 		}
 	}
-	return list
-}
-
-func parseEndpoint(text string) netip.AddrPort {
-	addr, port, _ := strings.Cut(text, ":")
-	raw := binary.NativeEndian.AppendUint32(nil, parseNumber(addr, 16))
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(raw)), uint16(parseNumber(port, 16)))
-}
-
-func parseNumber(text string, base int) uint32 {
-	n, _ := strconv.ParseUint(text, base, 32) // the titles give 0
-	return uint32(n)
+	return list, err
 }

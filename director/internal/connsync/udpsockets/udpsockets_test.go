@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,24 +17,20 @@ import (
 
 func TestMain(m *testing.M) { lab.Suite{Contained: true}.Main(m) }
 
-func FuzzParseList(f *testing.F) {
+func TestReadList(t *testing.T) {
 	const list = ` sl local_address rem_address st tx_queue rx_queue tr tm->when retrnsmt uid timeout inode ref pointer drops
  76: 0100007F:0035 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 4710 2 0000000000000000 0
  77: 0251FFEF:C350 00000000:0000 07 00000000:00000100 00:00000000 00000000 12 0 4711 2 0000000000000000 30
  78: 0100007F:0400 0151FFEF:C351 01 00000200:00000000 00:00000000 00000000 0 0 4712 2 0000000000000000 0
 `
 	const want = "[{239.255.81.2:50000 0.0.0.0:0 0 12 4711 256 30} {127.0.0.1:1024 239.255.81.1:50001 0 0 4712 0 0}]"
-	if got := fmt.Sprint(parseList(list)); got != want {
-		f.Errorf("got %s", got)
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"net/udp": {Data: []byte(list)}}); err != nil {
+		t.Fatal(err)
 	}
-	f.Add(list)
-	f.Fuzz(func(t *testing.T, text string) {
-		for _, s := range parseList(text) {
-			if !s.Local.Addr().IsMulticast() && !s.Remote.Addr().IsMulticast() {
-				t.Errorf("got %v", s)
-			}
-		}
-	})
+	if got, err := readList(dir); err != nil || fmt.Sprint(got) != want {
+		t.Errorf("got %v, %v", got, err)
+	}
 }
 
 // TestBothSourcesAgree has a receiver that overflows, its sender, and another socket.
@@ -58,8 +55,8 @@ func TestBothSourcesAgree(t *testing.T) {
 			_, _ = unix.Write(sender, make([]byte, 1000))
 		}
 		time.Sleep(time.Second) // a kernel thread may deliver the last packets; the lab's clock waits for it
-		text, err := os.ReadFile("/proc/thread-self/net/udp")
-		if listed = parseList(string(text)); err == nil {
+		var err error
+		if listed, err = readList("/proc/thread-self"); err == nil {
 			asked, err = askKernel()
 		}
 		return err

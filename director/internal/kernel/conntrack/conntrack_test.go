@@ -1,9 +1,10 @@
 package conntrack
 
 import (
-	"fmt"
 	"math"
+	"os"
 	"testing"
+	"testing/fstest"
 	"testing/synctest"
 	"time"
 )
@@ -63,13 +64,16 @@ func TestOldDropsAreNotNew(t *testing.T) {
 	})
 }
 
-func FuzzParseCounters(f *testing.F) {
-	f.Add("drop\n1 2 x\n", uint32(0xab), uint32(math.MaxUint32))
-	f.Fuzz(func(t *testing.T, junk string, a, b uint32) {
-		parseCounters(junk)
-		text := fmt.Sprintf("entries  drop early_drop\n00000009  %08x 00000001\n00000009  %08x %08[1]x\n", a, b)
-		if got := parseCounters(text); got != (counters{dropped: a + b, admitted: a + 1}) {
-			t.Errorf("%+v from\n%s", got, text)
-		}
-	})
+func TestCountersOfAllProcessors(t *testing.T) {
+	const text = `entries clashres found new invalid ignore delete chainlength insert insert_failed drop early_drop icmp_error expect_new expect_create expect_delete search_restart
+9 0 0 0 0 0 0 0 0 7 000000ab 00000001 7 0 0 0 0
+9 0 0 0 0 0 0 0 0 7 ffffffff 00000010 7 0 0 0 0
+`
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"net/stat/nf_conntrack": {Data: []byte(text)}}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := readFile(dir); err != nil || got != (counters{dropped: 0xaa, admitted: 0x11}) {
+		t.Errorf("%+v, %v", got, err)
+	}
 }

@@ -2,9 +2,8 @@ package conntrack
 
 import (
 	"os"
-	"strconv"
-	"strings"
 
+	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -16,9 +15,8 @@ type counters struct{ dropped, admitted uint32 }
 
 // readCounters prefers the file, which not every kernel has, because netlink loads a module.
 func readCounters() (counters, error) {
-	text, err := os.ReadFile("/proc/thread-self/net/stat/nf_conntrack")
-	if err == nil {
-		return parseCounters(string(text)), nil
+	if sum, err := readFile("/proc/thread-self"); err == nil {
+		return sum, nil
 	}
 	if _, err := os.Stat("/proc/sys/net/netfilter/nf_conntrack_count"); err != nil {
 		return counters{}, nil // connection tracking is not loaded, and netlink would load it
@@ -26,19 +24,17 @@ func readCounters() (counters, error) {
 	return askNetlink()
 }
 
-// parseCounters reads a line of titles, and a line of numbers for each processor.
-func parseCounters(text string) counters {
-	heading, lines, _ := strings.Cut(text, "\n")
-	titles := strings.Fields(heading)
-	sums := map[string]uint32{}
-	for line := range strings.Lines(lines) {
-		for i, word := range strings.Fields(line) {
-			if n, err := strconv.ParseUint(word, 16, 32); err == nil && i < len(titles) {
-				sums[titles[i]] += uint32(n)
-			}
-		}
+func readFile(dir string) (sum counters, _ error) {
+	proc, err := procfs.NewFS(dir)
+	if err != nil {
+		return sum, err
 	}
-	return counters{dropped: sums["drop"], admitted: sums["early_drop"]}
+	cpus, err := proc.ConntrackStat()
+	for _, cpu := range cpus {
+		sum.dropped += uint32(cpu.Drop)
+		sum.admitted += uint32(cpu.EarlyDrop)
+	}
+	return sum, err
 }
 
 func askNetlink() (sum counters, err error) {
