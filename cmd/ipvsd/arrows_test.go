@@ -69,7 +69,7 @@ var arrows = map[string][]string{
 		"director/status", "realserver", "realserver/host",
 	},
 	"cmd/ipvsd/internal/probe": {
-		"checker", "director", "director/api", "director/config", "director/ipvs", "director/table",
+		"checker", "cluster/worker", "director", "director/api", "director/config", "director/ipvs", "director/table",
 	},
 	"cmd/ipvsd/internal/render": {
 		"cmd/ipvsd/internal/pair",

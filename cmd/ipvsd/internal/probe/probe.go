@@ -36,42 +36,39 @@ func Run(ctx context.Context, cfg *config.Config, kernel table.Kernel, request a
 	if kernel != nil {
 		path = director.CheckPath(kernel)
 	}
-	probed, vips := 0, cfg.DirectVIPs()
+	var servers [][]*check
+	vips := cfg.DirectVIPs()
 	for _, v := range virtuals {
 		for _, r := range v.Reals {
 			if request.Real != "" && !config.MatchReal(request.Real, cfg.RealNames.Of(r.Addr), r.Addr.String()) {
 				continue
 			}
-			if probed++; probed > 1 {
-				fmt.Fprintln(w)
+			title := fmt.Sprintf("%s -> %s\n", v.Name, cfg.RealNames.Label(r.Addr))
+			if len(servers) > 0 {
+				title = "\n" + title
 			}
-			fmt.Fprintf(w, "%s -> %s\n", v.Name, cfg.RealNames.Label(r.Addr))
-			if !probeReal(ctx, r, r.Avoids(vips), path, w) {
-				unhealthy++
-			}
-			if ctx.Err() != nil {
-				return unhealthy, ctx.Err()
-			}
+			servers = append(servers, checksOf(r, title, r.Avoids(vips), path))
 		}
 	}
-	if probed == 0 {
+	if len(servers) == 0 {
 		return 0, config.NoReal(cfg, request.Real, virtuals)
 	}
-	return unhealthy, nil
+	return runAll(ctx, servers, w)
 }
 
-// probeReal runs all checks of a real server, and reports whether none has failed.
-func probeReal(ctx context.Context, r config.Real, vips checker.VIPs, path checker.PathCheck, w io.Writer) bool {
+// checksOf returns the checks of a real server. The first has the title.
+func checksOf(r config.Real, title string, vips checker.VIPs, path checker.PathCheck) (list []*check) {
 	if r.Check.Type == checker.Off {
-		fmt.Fprintln(w, "check type off: never checked")
-		return true
+		return []*check{{title: title + "check type off: never checked\n", run: func(context.Context, io.Writer) bool { return true }}}
 	}
-	healthy := true
 	for i, c := range r.Checks() {
 		if len(r.Further) > 0 {
-			fmt.Fprintln(w, c.Spec.Name(i))
+			title += c.Spec.Name(i) + "\n"
 		}
-		healthy = checker.Once(ctx, vips.WithSource(ctx, c.Spec), path, w).OK && healthy
+		run := func(ctx context.Context, w io.Writer) bool {
+			return checker.Once(ctx, vips.WithSource(ctx, c.Spec), path, w).OK
+		}
+		list, title = append(list, &check{title: title, run: run, queued: c.Spec.Queue != ""}), ""
 	}
-	return healthy
+	return list
 }
