@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -11,18 +13,27 @@ import (
 )
 
 // Move carries out a failover and returns one answer for each group, when all have moved or failed. It ignores f.ID.
+// It begins none after ctx has ended.
 func (n *Node) Move(ctx context.Context, f core.Failover) ([]core.Answer, error) {
 	results, groups := make(chan core.Answer, core.MaxGroups), 1
 	f.ID = results
+	var claimed atomic.Bool // by the loop, or by the caller that gives up
 	err := n.do(ctx, func(l *loop) {
+		if ctx.Err() != nil || claimed.Swap(true) {
+			return
+		}
 		if f.Group == "" {
 			groups = max(len(l.opts.Groups), 1)
 		}
 		l.push(f)
 		l.flush()
 	})
+	if !claimed.Swap(true) {
+		return nil, fmt.Errorf("the failover was not begun: %w", cmp.Or(err, ctx.Err()))
+	}
+	const unknown = "the failover was begun, but its outcome is unknown: %w"
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf(unknown, err)
 	}
 	var answers []core.Answer
 	for range groups {
@@ -30,7 +41,7 @@ func (n *Node) Move(ctx context.Context, f core.Failover) ([]core.Answer, error)
 		case a := <-results:
 			answers = append(answers, a)
 		case <-ctx.Done():
-			return nil, fmt.Errorf("failover: %w", ctx.Err())
+			return nil, fmt.Errorf(unknown, ctx.Err())
 		}
 	}
 	_ = n.do(ctx, func(l *loop) { l.publish(l.stepAt) }) // so that Election is not older than the answers
@@ -53,18 +64,21 @@ const (
 
 // Unpin ends the operator's choice of a holder for all groups, so that preemption applies again.
 func (n *Node) Unpin(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, unpinLimit)
+	limited, cancel := context.WithTimeout(ctx, unpinLimit)
 	defer cancel()
 	for {
 		var pending error
 		if err := n.do(context.WithoutCancel(ctx), func(l *loop) {
+			if pending = ctx.Err(); pending != nil {
+				return
+			}
 			l.push(core.Unpin{})
 			l.flush()
 			pending = checkUnpinned(l.core.Status())
 		}); err != nil {
 			return err
 		}
-		if pending == nil || !worker.Sleep(ctx, unpinEvery) {
+		if pending == nil || !worker.Sleep(limited, unpinEvery) {
 			return pending
 		}
 	}

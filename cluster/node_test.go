@@ -168,6 +168,10 @@ func TestFailoverByTheOperator(t *testing.T) {
 			t.Fatalf("%+v %v", a, err)
 		}
 		r.until(webVIP, "lb2", 100*time.Millisecond)
+		cancel()
+		if _, err := r.nodes[0].Move(ctx, core.Failover{Group: "web", To: "lb1"}); err == nil || !strings.Contains(err.Error(), "not begun") {
+			t.Errorf("after the operator has given up: %v", err)
+		}
 		r.stays(webVIP, "lb2", 20*time.Second)
 		ctx, cancel = context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

@@ -299,11 +299,11 @@ func handleLarge[Request, Result any](limit int64, do func(context.Context, Requ
 }
 
 // decodeRequest decodes the request body. If it is invalid, it writes an error
-// response and returns false.
+// response and returns false. It also returns false if nobody waits for the response.
 func decodeRequest(w http.ResponseWriter, r *http.Request, limit int64, q any) bool {
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(q); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return false
 	}
-	return true
+	return !clientHasLeft(r.Context())
 }

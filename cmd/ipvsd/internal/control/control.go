@@ -55,7 +55,7 @@ func ReloadBySignal(ctx context.Context, socket string, signal func(syscall.Sign
 		case is["ok"] > was["ok"]:
 			return nil
 		case time.Now().After(end):
-			return fmt.Errorf("the director has not reloaded its configuration within %v; see \"ipvsd explain reload\"", reload.Timeout)
+			return fmt.Errorf("the director has not reloaded its configuration within %v, but may still do so; see \"ipvsd explain reload\"", reload.Timeout)
 		}
 		time.Sleep(pause)
 		now, err = client.Status(ctx)
