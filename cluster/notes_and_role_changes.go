@@ -22,6 +22,7 @@ type history struct {
 	holders     map[string]string   // the last known holder of each group, for Failover.From
 	claims      map[string]Failover // the last claim of each group: why, and from which holder
 	failovers   map[string]*Failover
+	moves       map[string]*LastMove
 	notes       map[string]note
 	changed     bool
 }
@@ -45,6 +46,7 @@ func newHistory(e *env, o Options) *history {
 		holders:     make(map[string]string),
 		claims:      make(map[string]Failover),
 		failovers:   make(map[string]*Failover),
+		moves:       make(map[string]*LastMove),
 		notes:       make(map[string]note),
 	}
 	if h.onTransition == nil {
@@ -90,6 +92,17 @@ func (h *history) transition(t core.Transition) {
 			Group: t.Group, From: from, To: to, Time: h.wallTime(t.At), Term: t.Term, Holder: t.Holder, Reason: t.Reason.String(),
 		})
 	}
+}
+
+// heldBy notes the holder of a group; "": none is known.
+func (h *history) heldBy(group, holder string) {
+	if holder == "" {
+		return
+	}
+	if former := h.holders[group]; former != "" && former != holder {
+		h.moves[group] = &LastMove{At: time.Now(), From: former, To: holder}
+	}
+	h.holders[group] = holder
 }
 
 // isUnplanned reports whether a fault makes this director take a group over, or give it up.

@@ -41,7 +41,9 @@ func (r *renderer) cluster(st *status.Status) {
 		r.rows(2, rows)
 	}
 	for i := range c.Groups {
-		if g := &c.Groups[i]; g.Last != nil {
+		if g := &c.Groups[i]; g.Moved != nil && !g.Active() {
+			r.labelled("failover", terminal.Plain, fmt.Sprintf("of %s from %s to %s %s ago", g.Name, g.Moved.From, g.Moved.To, r.age(g.Moved.At)))
+		} else if g.Last != nil {
 			r.lastFailover(g.Name, g.Last)
 		}
 	}

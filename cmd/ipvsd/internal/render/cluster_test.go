@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/test/statustest"
@@ -73,5 +74,19 @@ func TestStatusTellsWhy(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in:\n%s", want, out.String())
 		}
+	}
+}
+
+func TestStandbyShowsTheFailoverAwayFromIt(t *testing.T) {
+	st := statustest.ClusterOf("loadb1")
+	g := &st.Cluster.Groups[0]
+	g.State, g.Holder, g.Last = "standby", "loadb2", &statustest.LastFailover
+	g.Moved = &cluster.LastMove{At: statustest.Now.Add(-5 * time.Second), From: "loadb1", To: "loadb2"}
+	var out bytes.Buffer
+	if err := Status(&out, st, Options{Now: statustest.Now}); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.String(); !strings.Contains(got, "of web from loadb1 to loadb2 5s ago") || strings.Contains(got, "to this director") {
+		t.Error(got)
 	}
 }
