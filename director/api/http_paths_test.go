@@ -297,7 +297,7 @@ func TestJournalRefuses(t *testing.T) {
 		"?limit=1001": "limit=1001: must be a number from 1 to 1000\n",
 		"?kind=drifts": "kind=drifts: must be one of verdict, weight, virtual, operator, reload, role, failover, " +
 			"member, address, sync, drift, kernel, daemon, discovery, clients\n",
-		"?reals=a": "unknown parameter \"reals\"; valid parameters are after, limit, real, virtual and kind\n",
+		"?reals=a": "unknown parameter \"reals\"; valid parameters are after, limit, real, virtual, kind and search\n",
 	} {
 		rec := httptest.NewRecorder()
 		newHandlers(&fakeSource{}, NewMetrics(""), quiet()).public().ServeHTTP(rec, httptest.NewRequest("GET", "/api/v1/journal"+query, nil))

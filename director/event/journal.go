@@ -42,12 +42,15 @@ type Options struct {
 	Dir  string       // directory of the files; "": keep events in memory only
 	Size int64        // bytes on disk; 0: DefaultSize
 	Log  *slog.Logger // required
+
+	After uint64 // an empty journal numbers its events from After+1
 }
 
 // Journal is the ring of events. New creates it, Run operates it. A nil Journal
 // discards all events.
 type Journal struct {
 	log    *slog.Logger
+	after  uint64
 	disk   disk                    // used only by Run
 	failed bool                    // the last write did; used only by Run
 	bytes  int                     // size of the events in now; used only by Run
@@ -65,7 +68,7 @@ func New(o Options) *Journal {
 	if o.Size <= 0 {
 		o.Size = DefaultSize
 	}
-	j := &Journal{log: o.Log, disk: disk{dir: o.Dir, size: o.Size}, wake: worker.NewSignal()}
+	j := &Journal{log: o.Log, after: o.After, disk: disk{dir: o.Dir, size: o.Size}, wake: worker.NewSignal()}
 	j.now.Store(&[]Event{})
 	return j
 }
@@ -150,7 +153,7 @@ func (j *Journal) process() {
 		return
 	}
 	for i := range news {
-		news[i].Seq = j.Last() + uint64(i) + 1
+		news[i].Seq = cmp.Or(j.Last(), j.after) + uint64(i) + 1
 	}
 	// Appending to the shared array is safe: each reader sees only the length that
 	// was published to it.

@@ -13,7 +13,7 @@ func TestSelect(t *testing.T) {
 		{Seq: 1, Kind: event.Verdict, Virtual: "web", Real: "192.168.0.101:80"},
 		{Seq: 2, Kind: event.Weight, Virtual: "web", Real: "192.168.0.102:80"},
 		{Seq: 3, Kind: event.Verdict, Virtual: "mail", Real: "[fd00::101]:25"},
-		{Seq: 4, Kind: event.Daemon},
+		{Seq: 4, Kind: event.Daemon, Text: "The director started.", Details: []string{"line 3"}},
 	}
 	for _, tt := range []struct {
 		name string
@@ -31,6 +31,8 @@ func TestSelect(t *testing.T) {
 		{"machine", event.Query{Real: "192.168.0.102"}, []uint64{2}},
 		{"IPv6 machine", event.Query{Real: "fd00::101"}, []uint64{3}},
 		{"IPv6 machine in brackets", event.Query{Real: "[fd00::101]"}, []uint64{3}},
+		{"words", event.Query{Search: "WEB  verdict"}, []uint64{1}},
+		{"words in the text and the details", event.Query{Search: "the line"}, []uint64{4}},
 		{"nobody", event.Query{Real: "192.168.0.10"}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

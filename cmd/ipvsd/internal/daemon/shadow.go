@@ -47,7 +47,8 @@ func (s Shadow) Run(stop context.Context) error {
 	var kernel ipvs.Table // not opened, which would load the module
 	defer kernel.Close()
 	d := &shadow.Director{HasIPVS: ipvs.Loaded, ReadKernel: kernel.ReadState, Log: log}
-	metrics, journal := api.NewMetrics(s.Version), event.New(event.Options{Log: log})
+	// The journal isn't stored. Its numbers begin at the time, so that a reader who follows it finds the next run's events.
+	metrics, journal := api.NewMetrics(s.Version), event.New(event.Options{Log: log, After: uint64(time.Now().UnixMilli())})
 	server, err := api.Listen(d, metrics, api.Options{Log: log, Socket: s.Socket, Journal: journal}) // while this process is root
 	if errors.Is(err, api.ErrRunning) {
 		return fmt.Errorf("%w; a shadow beside it needs a different path with --socket", err)
