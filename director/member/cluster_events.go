@@ -230,7 +230,7 @@ func syncChanges(old, now cluster.Sync) []event.Event {
 	case "off":
 		e.Text = "connections are no longer synchronized, as configured."
 	case "running":
-		e.Text = "connections are synchronized."
+		e.Text = "connection sync is running."
 	default:
 		e.Text = "connections are not synchronized: " + now.Error + "."
 	}

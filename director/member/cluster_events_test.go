@@ -92,7 +92,7 @@ func TestObserved(t *testing.T) {
 			"sync running -> in trouble: connections are not synchronized: eth0 is gone.",
 		}},
 		{"sync is turned off", nil, func(l *Snapshot) { l.Cluster.Sync = cluster.Sync{} }, []string{"sync running -> off: connections are no longer synchronized, as configured."}},
-		{"sync is back", func(l *Snapshot) { l.Cluster.Sync.Error = "eth0 is gone" }, nil, []string{"sync in trouble -> running: connections are synchronized."}},
+		{"sync is back", func(l *Snapshot) { l.Cluster.Sync.Error = "eth0 is gone" }, nil, []string{"sync in trouble -> running: connection sync is running."}},
 		{"a note", nil, note("this process did not run for 600 ms"), []string{"member  -> : cluster: this process did not run for 600 ms."}},
 		{"a note whose age grows", note("this process did not run for 600 ms"), note("this process did not run for 711 ms"), nil},
 		{"a problem", nil, func(l *Snapshot) { l.Cluster.Problems = []string{"the key of lb2 differs"} }, []string{"member  -> : cluster: the key of lb2 differs."}},
@@ -115,7 +115,7 @@ func TestObservedAtTheStart(t *testing.T) {
 	for _, e := range Changes(Snapshot{}, lookAt(nil)) {
 		got = append(got, e.Text)
 	}
-	want := []string{"the VIP 192.0.2.10/32 was added to eth0.", "director lb2 is alive.", "connections are synchronized."}
+	want := []string{"the VIP 192.0.2.10/32 was added to eth0.", "director lb2 is alive.", "connection sync is running."}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
