@@ -205,6 +205,9 @@ func TestStoryOfManyIsShort(t *testing.T) {
 		if len(got) > 60 || !strings.HasPrefix(got[0], "verdict: 300 real servers changed state: 300 up, 0 down; 302 steps in the kernel.") {
 			t.Errorf("%d lines:\n%s", len(got), strings.Join(got, "\n"))
 		}
+		if ready := got[len(got)-1]; !strings.HasSuffix(ready, "every real server has a check result: 300 up, 0 down.") {
+			t.Errorf("the start ends with %q", ready)
+		}
 	})
 }
 

@@ -91,8 +91,8 @@ func TestSuspensionIsSafe(t *testing.T) {
 		if a.Weight != one || b.Weight != two || a.State != status.StateUp || !a.InKernel || s.Virtuals[0].Fallback {
 			t.Errorf("%s: want weights %d and %d, without a verdict or the fallback: %+v", what, one, two, s.Virtuals[0])
 		}
-		if got := strings.HasPrefix(a.WeightReason, "suspended, it accepts no connections"); got != (one == 0) {
-			t.Errorf("%s: the reason is %q", what, a.WeightReason)
+		if got := strings.HasPrefix(a.WeightReason, "suspended, it accepts no connections"); got != (one == 0) || a.Suspended != got {
+			t.Errorf("%s: the reason is %q, suspended is %t", what, a.WeightReason, a.Suspended)
 		}
 	}
 	f.StartReady(file(scenario.SorryKey))

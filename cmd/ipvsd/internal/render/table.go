@@ -192,6 +192,9 @@ func realSeverity(r *status.Real) int {
 	if r.ClientsFail {
 		return sevFailed
 	}
+	if r.Suspended || r.Damped || r.NoAccount {
+		return max(sevUnsettled, severity(r.State))
+	}
 	return severity(r.State)
 }
 

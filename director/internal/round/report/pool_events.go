@@ -1,10 +1,12 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/internal/round/decide"
@@ -15,6 +17,7 @@ import (
 // Decision records where damping and fail-open have begun or ended.
 func (rec *Recorder) Decision(before, now decide.Decision) {
 	rec.before = before
+	rec.noteOutages(now)
 	events := map[table.ServiceKey][]pool.Event{}
 	for key, s := range now {
 		if len(s.Events) > 0 {
@@ -26,6 +29,16 @@ func (rec *Recorder) Decision(before, now decide.Decision) {
 			rec.recordPoolEvent(table.Pair{Service: key, Real: e.Real}, e)
 		}
 	}
+}
+
+func (rec *Recorder) noteOutages(d decide.Decision) {
+	outages, now := map[table.ServiceKey]time.Time{}, time.Now()
+	for key, s := range d {
+		if !s.Serving || s.Fallback {
+			outages[key] = cmp.Or(rec.Outages[key], now)
+		}
+	}
+	rec.Outages = outages
 }
 
 func (rec *Recorder) recordPoolEvent(pair table.Pair, e pool.Event) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -32,10 +33,11 @@ type Recorder struct {
 
 	events  []*event.Event
 	steps   []appliedStep
-	drifted map[table.Pair]time.Time  // when each drift was last recorded, so that repeated changes don't fill the journal
-	before  decide.Decision           // the one before the last, until its steps are recorded
-	crowded map[table.ServiceKey]bool // virtual services with more real servers than buckets
-	IsReady bool                      // the ready event was recorded
+	drifted map[table.Pair]time.Time       // when each drift was last recorded, so that repeated changes don't fill the journal
+	before  decide.Decision                // the one before the last, until its steps are recorded
+	crowded map[table.ServiceKey]bool      // virtual services with more real servers than buckets
+	Outages map[table.ServiceKey]time.Time // since when a virtual service has no real server in service; replaced, never modified
+	IsReady bool                           // the ready event was recorded
 }
 
 // tableWords are what events say about the table that the director writes.
@@ -140,12 +142,22 @@ func (rec *Recorder) Programmed(complete bool) {
 	rec.Add(event.Event{WholeRound: true, Kind: event.Daemon, After: event.Programmed, Text: text})
 }
 
-func (rec *Recorder) Ready() {
-	rec.IsReady = true
-	rec.Add(event.Event{
+// Ready records that each real server has a verdict. It counts them if they were too many for entries of their own.
+func (rec *Recorder) Ready(f *facts.Collector) {
+	e := event.Event{
 		Kind: event.Daemon, After: event.Ready,
 		Text: fmt.Sprintf("the director is ready: %s is %s, and every real server has a check result", rec.words.table, rec.words.written),
-	})
+	}
+	if rec.startsMany() {
+		var sum [checker.Down + 1]int
+		for pair := range rec.run.Checks {
+			sum[f.Verdict(pair)]++
+		}
+		e.Text += fmt.Sprintf(": %d up, %d down", sum[checker.Up], sum[checker.Down])
+		e.Message, e.Attrs = "all real servers are checked", []any{"up", sum[checker.Up], "down", sum[checker.Down]}
+	}
+	rec.IsReady = true
+	rec.Add(e)
 }
 
 // Flush writes the collected events to the journal, each with the steps
@@ -364,7 +376,11 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 		for _, pair := range news {
 			sum[f.Verdict(pair)]++
 		}
-		level, attrs := slog.LevelInfo, []any{"count", len(news)}
+		count := strconv.Itoa(len(news))
+		if all := len(rec.run.Checks); all > len(news) {
+			count += " of " + strconv.Itoa(all)
+		}
+		level, attrs := slog.LevelInfo, []any{"count", len(news), "of", len(rec.run.Checks)}
 		if sum[checker.Down] > 0 && rec.run.Config.Ldirectord == nil { // ldirectord's log has a line for each
 			level, attrs = slog.LevelWarn, append(attrs, "down", sum[checker.Down])
 		}
@@ -372,7 +388,7 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 			Level: level, Message: "real servers changed state", Attrs: attrs,
 			WholeRound: true,
 			Kind:       event.Verdict,
-			Text:       fmt.Sprintf("%d real servers changed state: %d up, %d down", len(news), sum[checker.Up], sum[checker.Down]),
+			Text:       fmt.Sprintf("%s real servers changed state: %d up, %d down", count, sum[checker.Up], sum[checker.Down]),
 		})
 		return
 	}

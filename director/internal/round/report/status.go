@@ -26,7 +26,8 @@ type Snapshot struct {
 	Returning map[table.Pair]decide.Return
 	Refused   []config.Refusal // the discovered real servers that can't be used
 	NotCut    map[table.ServiceKey]string
-	Spared    map[table.Pair]string // what a cut has left to other virtual services
+	Outages   map[table.ServiceKey]time.Time // see Recorder
+	Spared    map[table.Pair]string          // what a cut has left to other virtual services
 
 	// The latest results of checks and sources don't wait for a round.
 	Checker   facts.Checker
@@ -48,6 +49,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		FailOpen:  decision.FailOpen,
 		Exclusive: v.Exclusive,
 		NotCut:    s.NotCut[key],
+		OutSince:  s.Outages[key],
 		Counters:  traffic(have.Services[key]),
 	}
 	if v.SNAT.Enabled {
@@ -78,6 +80,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		if reason := decision.Of(r.Addr); reason.Rule != decide.Overridden {
 			rs.WeightReason, rs.Passing, rs.Damped = reason.Why, reason.Passing, reason.Damped
 			rs.NoAccount = reason.Rule == decide.NoAccount
+			rs.Suspended = reason.Rule == decide.Suspended
 			if reason.Rule != decide.NoVerdict { // it has no WeightReason
 				setTime(&rs.WeightUntil, reason.Until)
 			}
