@@ -18,7 +18,7 @@ var dashboardFiles embed.FS
 
 // contentPolicy lets the page load only its own files, even if a name or a
 // reason contains injected markup.
-const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // kinds maps file extensions to media types. The MIME table of the host may

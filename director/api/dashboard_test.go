@@ -76,7 +76,7 @@ func TestDashboardFilters(t *testing.T) {
 	_, filters, _ := strings.Cut(string(assets()["index.html"].plain), `<select id="kind">`)
 	filters, _, _ = strings.Cut(filters, "</select>")
 	for _, kind := range event.Kinds {
-		if n := len(regexp.MustCompile(`\b`+string(kind)+`\b[a-z ]*">`).FindAllString(filters, -1)); n != 1 {
+		if n := len(regexp.MustCompile(`\b`+string(kind)+`\b[a-z,]*">`).FindAllString(filters, -1)); n != 1 {
 			t.Errorf("%s is in %d filters", kind, n)
 		}
 	}

@@ -88,7 +88,7 @@ const cases = [
     [/^warn\|web\|10\.0\.0\.1:80: its certificate has expired\|valid until .*2026/],
   ],
   [
-    "an address is missing", status([up()], { addresses: [{ address: "192.0.2.1/24", state: "missing", error: "no interface", since: at }] }), "No real server is down, but 1 thing needs attention.", "1 virtual service",
+    "an address is missing", status([up()], { addresses: [{ address: "192.0.2.1/24", state: "missing", error: "no interface", since: at }] }), "Critical: address 192.0.2.1/24 is missing: no interface.", "1 virtual service",
     [/^bad\|this director\|address 192.0.2.1\/24 is missing\|no interface/],
   ],
   [
@@ -98,7 +98,7 @@ const cases = [
   [
     "another machine answers, and the doctor has an error",
     status([up()], { addresses: [{ address: "192.0.2.1/24", state: "added", conflict: "10.0.0.1" }], doctor: { error: "closed", cure: "open" } }),
-    "No real server is down, but 2 things need attention.", "1 virtual service",
+    "Critical: doctor: closed.", "1 virtual service",
     ["bad|this director|doctor|closed|open", /^bad\|.*192\.0\.2\.1\/24: another machine answers for it, too\|10\.0\.0\.1\|/],
   ],
   ["a standby", status([up()], { active: false, cluster: clusterOf({}) }), "All 2 real servers are up.", "1 virtual service", []],
@@ -129,9 +129,10 @@ const cases = [
 for (const [name, st, text, sub, wrong] of cases) {
   test(`it says: ${name}`, async () => {
     const got = await visit.page.evaluate(async (st) => {
-      const { headline, problems } = await import("/dashboard/problems.js");
+      const { problems } = await import("/dashboard/problems.js");
+      const { verdict } = await import("/dashboard/verdict.js");
       const list = problems(st);
-      return { ...headline(st, list), list: list.map((t) => [t.level, t.where, t.what, t.why, t.advice].filter(Boolean).join("|")) };
+      return { ...verdict(st, list, {}), list: list.map((t) => [t.level, t.where, t.what, t.why, t.advice].filter(Boolean).join("|")) };
     }, JSON.parse(execFileSync(process.env.DIRECTOR, ["-diagnose", at], { input: JSON.stringify(st) })));
     assert.equal(got.text, text);
     assert.equal(got.sub, sub);
@@ -139,6 +140,99 @@ for (const [name, st, text, sub, wrong] of cases) {
     wrong.forEach((w, i) => w instanceof RegExp ? assert.match(got.list[i], w) : assert.equal(got.list[i], w));
   });
 }
+
+// inPage calls a function in the page with a diagnosed status.
+const inPage = (f, st) => visit.page.evaluate(f, JSON.parse(execFileSync(process.env.DIRECTOR, ["-diagnose", at], { input: JSON.stringify(st) })));
+
+const doctor = { doctor: { findings: 1 } };
+const second = (state, more) => virtual("web", [real("up"), real(state, { address: "10.0.0.2:80", ...more })]);
+const lb2Dead = { members: [{ name: "lb1", state: "alive", since: at, self: true, active: [] }, { name: "lb2", state: "dead", since: at, active: [] }] };
+
+for (const [name, st, want] of [
+  ["a notice", status([up()], doctor), "ok|all up, 1 notice"],
+  ["a notice, and clients fail", status([{ ...up(), clients_fail: { since: at, reason: "no answers" } }], doctor), "bad|CRITICAL: clients fail"],
+  ["a notice, and all are drained", status([virtual("web", [real("drained")])], doctor), "bad|CRITICAL: no server for web"],
+  ["a notice, and one is down", status([second("down")], doctor), "warn|1 down"],
+  ["one is down, and a VIP is missing", status([second("down")], { addresses: [{ address: "192.0.2.1/24", state: "missing" }] }), "bad|CRITICAL: address missing"],
+  ["a dead director", status([up()], { cluster: clusterOf(lb2Dead) }), "warn|warning: director lost"],
+  ["one is down, and a director is dead", status([second("down")], { cluster: clusterOf(lb2Dead) }), "warn|1 down, 1 warning"],
+  ["a drained one", status([second("drained", { verdict: "up" })]), "held|1 taken out"],
+  ["one that its agent drains is down", status([second("down", { verdict: "down", agent_drains: true })]), "held|1 taken out (1 down)"],
+  ["a suspended one", status([second("up", { suspended: true, weight: 0 })]), "warn|1 suspended"],
+]) {
+  test(`the tab says: ${name}`, async () => {
+    assert.equal(await inPage(async (st) => {
+      const { level, mark } = (await import("/dashboard/verdict.js")).verdict(st, (await import("/dashboard/problems.js")).problems(st), {});
+      return level + "|" + mark;
+    }, st), want);
+  });
+}
+
+test("a real server that passes its check but is kept from clients isn't green", async () => {
+  const reals = ["suspended", "damped", "no_account", "agent_drains"].map((field) => real("up", { [field]: true }));
+  const got = await inPage(async (st) => {
+    const { shownState, standing, STATES } = await import("/dashboard/model.js");
+    const [v] = st.virtuals;
+    return [standing(v).word, ...v.reals.map((r) => STATES[shownState(r)][1])];
+  }, status([virtual("web", reals)]));
+  assert.deepEqual(got, ["1 suspended", "warn", "warn", "warn", "held"]);
+});
+
+test("servers that went down at different times have the first and the last", async () => {
+  const times = ["2026-03-01T11:59:40Z", "2026-03-01T11:59:20Z", "2026-03-01T11:59:00Z"];
+  const reals = times.map((since, i) => real("down", { address: "10.0.0.1:8" + i, since, check: { good: 5 } }));
+  const lineOf = (reals) => inPage(async (st) => (await import("/dashboard/problems.js")).problems(st).at(-1), status([virtual("web", reals)]));
+  const { began, since, latest } = await lineOf(reals);
+  assert.deepEqual([began, since, latest], ["the first", times[2], times[0]]);
+  assert.equal((await lineOf([real("down", { check: { good: 0 } })])).began, "since the first check,");
+});
+
+test("a counter that comes back after an enable is no new traffic", async () => {
+  const rates = await visit.page.evaluate(async () => {
+    const model = new (await import("/dashboard/model.js")).Model();
+    return [[true, 3000], [true, 3000], [false, 0], [true, 3000], [true, 3000], [true, 3050]].map(([in_kernel, connections], i) => {
+      const reals = [{ address: "a", in_kernel, counters: { connections } }];
+      model.take({ at: new Date(5000 * i).toISOString(), kernel: {}, virtuals: [{ name: "web", reals }] });
+      model.pace();
+      return model.rates.get("web\na") ?? null;
+    });
+  });
+  assert.deepEqual(rates, [null, 0, 0, null, 0, 10]);
+});
+
+// clusterTexts returns the lines of the groups and the notes.
+const clusterTexts = (more) => inPage(async (st) => {
+  const lists = { groups: document.createElement("ul"), notes: document.createElement("ul") };
+  Object.assign(new (await import("/dashboard/cluster.js")).Cluster(), lists).render(st);
+  return Object.values(lists).map((list) => [...list.children].map((row) => row.textContent));
+}, status([up()], { cluster: clusterOf(more) }));
+
+test("the last failover is the last one, and a first start is none", async () => {
+  const start = { ...clusterOf({}).groups[0], last_failover: { at, announced: .221 } };
+  const lineOf = async (more) => (await clusterTexts({ groups: [{ ...start, ...more }] }))[0][0];
+  assert.doesNotMatch(await lineOf({ state: "active" }), /failover/);
+  assert.match(await lineOf({ last_move: { at, from: "lb1", to: "lb2" } }), /Last failover from lb1 to lb2,/);
+  assert.match(await lineOf({ state: "active", last_failover: { at, from: "lb2", announced: .003 } }), /Last failover from lb2 took 3 ms,/);
+});
+
+test("nothing is synchronized with a dead director, and each note has a line", async () => {
+  const [, notes] = await clusterTexts({ ...lb2Dead, sync: { enabled: true, running: true }, notes: ["stalled for 700 ms", "default: no advert"] });
+  assert.deepEqual(notes, ["No other director is alive, so none gets the connections.", "stalled for 700 ms", "default: no advert"]);
+});
+
+test("a reason in Hebrew or Arabic leaves the next number where it is", async () => {
+  for (const reason of ["שדרוג ליבה", "ترقية النواة"]) {
+    const [words, number] = await visit.page.evaluate(async (reason) => {
+      const line = document.body.appendChild(document.createElement("p"));
+      (await import("/dashboard/dom.js")).setText(line, `drain by anna: ${reason}; 77 connections left`);
+      const digits = new Range();
+      digits.setStart(line.lastChild, line.lastChild.data.indexOf("77"));
+      digits.setEnd(line.lastChild, line.lastChild.data.indexOf("77") + 2);
+      return [line.querySelector("bdi").getBoundingClientRect().right, digits.getBoundingClientRect().left];
+    }, reason);
+    assert.ok(number > words, reason);
+  }
+});
 
 test("a cure inside of a reason is not shown as the cause", async () => {
   const st = status([up()], {

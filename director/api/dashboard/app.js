@@ -7,7 +7,8 @@ import { Stream } from "./stream.js";
 import { label, Model } from "./model.js";
 import { Services } from "./services.js";
 import { Journal } from "./journal.js";
-import { headline, problems } from "./problems.js";
+import { problems } from "./problems.js";
+import { tabIcon, verdict } from "./verdict.js";
 
 const at = (id) => document.getElementById(id);
 const model = new Model();
@@ -18,6 +19,7 @@ const journal = new Journal(model);
 
 const shownProblems = 8;
 let allProblems = false;
+let list = []; // the lines for the problems in model.status
 
 // Problem is one line in the list of problems.
 class Problem {
@@ -26,9 +28,13 @@ class Problem {
     this.where = el("a", { href: "#services" });
     this.what = el("span", { class: "what" });
     this.why = el("span", { class: "why" });
+    this.began = el("span");
     this.since = time();
+    this.latest = time();
+    this.later = el("span", {}, ", the last ", this.latest);
+    const when = el("span", { class: "when small" }, this.began, " ", this.since, this.later);
     this.advice = el("span", { class: "advice" });
-    this.node = el("li", {}, this.icon, el("p", {}, this.where, " ", this.what, " ", this.why, " ", this.since, " ", this.advice));
+    this.node = el("li", {}, this.icon, el("p", {}, this.where, " ", this.what, " ", this.why, " ", when, " ", this.advice));
     this.where.addEventListener("click", (e) => {
       if (!this.problem.virtual) return;
       e.preventDefault();
@@ -45,24 +51,41 @@ class Problem {
     setText(this.what, t.what && t.why ? t.what + ":" : t.what);
     setLine(this.why, t.why);
     setLine(this.advice, t.advice);
+    setText(this.began, t.began);
     setTime(this.since, t.since ?? 0);
+    setTime(this.latest, t.latest);
+    setHidden(this.later, !t.latest);
   }
 }
 
-function renderSummary() {
+// showVerdict waits for no frame, because a hidden tab gets none.
+function showVerdict() {
   const st = model.status;
-  const list = problems(st);
-  const head = headline(st, list);
-  setAttr(at("summary"), "data-level", head.level);
-  setText(at("headline"), head.text);
-  setLine(at("subline"), [head.sub, role(st)].filter(Boolean).join(" · "));
+  const contact = stream.contact();
+  const { level, mark, text, sub } = verdict(st, list, contact);
+  const title = mark + " – ipvsd" + (st?.cluster ? " " + st.cluster.name : "");
+  if (document.title !== title) document.title = title;
+  setAttr(at("tab-icon"), "href", tabIcon(level));
+  setAttr(at("summary"), "data-level", level);
+  setText(at("headline"), text);
+  setLine(at("subline"), st && !contact.stale ? [sub, role(st)].filter(Boolean).join(" · ") : "");
+  showContact(contact);
+}
+
+function showContact({ state, ms, stale }) {
+  setAttr(at("live"), "data-state", state);
+  setText(at("live"), stale ? "not updated for " + span(ms) : { wait: "connecting", live: "live", lost: "reconnecting" }[state]);
+  setAttr(document.body, "data-stale", stale ? "" : null);
+  const why = state === "lost" ? ": the director can't be reached. " : ". ";
+  setLine(at("stale"), stale && model.status ? "Not updated for " + span(ms) + why + "What is below may be out of date." : "");
+}
+
+function renderProblems() {
+  const st = model.status;
   keyed(at("troubles"), allProblems ? list : list.slice(0, shownProblems), (t) => t.key, () => new Problem());
   setHidden(at("troubles"), list.length === 0);
   setHidden(at("more-troubles"), list.length <= shownProblems);
   setText(at("more-troubles"), allProblems ? "Show fewer" : "Show all " + list.length);
-  const mark = head.down ? head.down + " down" : head.level === "ok" ? "all up" : "attention";
-  const title = mark + " – ipvsd" + (st.cluster ? " " + st.cluster.name : "");
-  if (document.title !== title) document.title = title;
   setText(at("about"), "ipvsd " + st.version + " · " + st.config.file + " · hash " + st.config.hash.slice(0, 12));
 }
 
@@ -83,87 +106,86 @@ function announce(changed) {
   setText(at("announce"), lines.join(" "));
 }
 
-// render updates the page, at most once for each frame.
+// render updates the rest of the page, at most once for each frame.
 let waiting = false;
 function render() {
   if (waiting) return;
   waiting = true;
-  // A page in the background gets no frames, but its title must be right.
-  (document.hidden ? setTimeout : requestAnimationFrame)(() => {
+  requestAnimationFrame(() => {
     waiting = false;
     if (!model.status) return;
-    renderSummary();
+    renderProblems();
     drains.render();
     cluster.render(model.status);
     services.render();
   });
 }
 
-let journalTimer = 0;
-function renderJournal() {
-  clearTimeout(journalTimer);
-  journalTimer = setTimeout(() => journal.render(), 0);
-}
-
 const stream = new Stream({
   status(update) {
+    if (update.partial && !model.status) return;
     setClock(update.at);
     announce(model.take(update));
+    list = problems(model.status);
     if (!update.partial) {
-      model.pace(now());
-      renderJournal();
+      model.forgetRates();
+      model.pace();
+      journal.refresh();
     }
+    showVerdict();
     render();
   },
   figures(figures) {
     if (!model.status) return;
     setClock(figures.at);
     model.move(figures);
+    if (journal.failed) journal.refresh();
     render();
   },
-  journal(entry) {
-    model.note(entry);
-    renderJournal();
-  },
+  journal: () => journal.refresh(),
   history(history) {
     model.remember(history);
     render();
   },
+  tick: showVerdict,
 });
-
-function showLife() {
-  const { state, ms } = stream.age();
-  const live = at("live"), stale = at("stale");
-  setAttr(live, "data-state", state);
-  const old = "not updated for " + span(ms);
-  setText(live, { wait: "connecting", live: "live", silent: old, lost: ms < 3000 ? "reconnecting" : old }[state]);
-  const late = (state === "silent" || state === "lost") && ms >= 3000;
-  setAttr(document.body, "data-stale", late ? "" : null);
-  setLine(stale, late ? "Not updated for " + span(ms) + (state === "lost" ? ": the director can't be reached. " : ". ") + "What is below may be out of date." : "");
-}
 
 let seconds = 0;
 setInterval(() => {
   seconds++;
   for (const part of [at("summary"), document.querySelector(".state"), at("journal")]) tick(part);
   services.tick();
-  showLife();
-  if (!model.status || stream.age().state !== "live") return;
-  if (seconds % 5 === 0) model.pace(now());
-  if (seconds % 10 === 0) {
-    model.sample(now());
+  showVerdict(); // also if the worker has died
+  if (!model.status) return;
+  if (stream.contact().state !== "live") {
+    model.forgetRates();
+    render();
+    return;
+  }
+  if (seconds % 5 === 0) {
+    model.pace();
     render();
   }
+  if (seconds % 10 === 0) model.sample(now());
 }, 1000);
 
-// Browsers slow down the timers of pages in the background, so samples are missing.
+// Browsers slow down the timers of hidden tabs, so samples are missing, and the rates are old.
 document.addEventListener("visibilitychange", () => {
-  if (!document.hidden) stream.fetchHistory();
+  if (document.hidden) return;
+  model.forgetRates();
+  stream.fetchHistory();
+  journal.refresh();
 });
+
+// A browser restores the filters of a page to which the reader goes back, and sends no event for them.
+window.addEventListener("pageshow", () => setTimeout(() => {
+  render();
+  journal.refresh();
+}));
 
 at("more-troubles").addEventListener("click", () => {
   allProblems = !allProblems;
-  renderSummary();
+  renderProblems();
 });
 
 document.addEventListener("keydown", (e) => {

@@ -11,7 +11,7 @@ export class Cluster {
     this.role = at("role");
     this.members = at("members");
     this.groups = at("groups");
-    this.sync = at("sync");
+    this.notes = at("sync");
     this.section = at("addresses");
     this.addresses = at("address-list");
     this.more = at("more-addresses");
@@ -34,7 +34,9 @@ export class Cluster {
     const many = c ? c.groups.length > 1 : false;
     keyed(this.groups, c ? c.groups : [], (g) => g.name, () => new Group(many));
     const sync = c && st.virtuals.length ? [syncText(c)] : []; // without virtual services there are no connections
-    setLine(this.sync, [...sync, ...(c?.notes ?? [])].join(" "));
+    const notes = new Set([...sync, ...(c?.notes ?? [])]);
+    setHidden(this.notes, notes.size === 0);
+    keyed(this.notes, [...notes], (text) => text, () => new Note());
     this.renderAddresses(st);
   }
 
@@ -62,9 +64,18 @@ function holder(a, self) {
 function syncText(c) {
   if (!c.sync.enabled) return "Connection sync is off.";
   if (!c.sync.running) return "Connection sync isn't running.";
+  if (c.sync.error) return "Connection sync fails: " + c.sync.error + ".";
+  const alone = !c.members.some((m) => !m.self && m.state === "alive");
+  if (alone) return "No other director is alive, so none gets the connections.";
   const words = { complete: "has all connections" };
   const about = (m) => `${m.name} ${words[m.sync.state] ?? "lacks connections"}${m.sync.reason ? ": " + m.sync.reason : ""}.`;
-  return c.members.filter((m) => m.sync).map(about).join(" ") || "Connections are synchronized.";
+  return c.members.filter((m) => m.sync).map(about).join(" ") || "Connection sync is running.";
+}
+
+class Note {
+  node = el("li");
+
+  update(text) { setText(this.node, text); }
 }
 
 class Member {
@@ -119,11 +130,18 @@ class Group {
     const holder = "on " + (g.holders?.join(", ") || g.holder || "no director");
     setText(this.text, (this.named ? g.name + ": " : "VIPs: ") + holder + "; state here: " + g.state + " (" + (g.waits || g.reason) + "),");
     setTime(this.since, g.since);
-    const f = g.last_failover;
-    setText(this.last, f ? ". Last failover" + (f.from ? " from " + f.from : "") + " took "
-      + Math.round((f.announced || f.address_up) * 1000) + " ms," : "");
-    setTime(this.lastAt, f ? f.at : 0);
+    const last = lastFailover(g);
+    setText(this.last, last?.text ?? "");
+    setTime(this.lastAt, last?.at ?? 0);
   }
+}
+
+// lastFailover describes the latest move of a group. Only the director that took over has its timing. A first start is none.
+function lastFailover(g) {
+  const f = g.last_failover, move = g.last_move;
+  if (g.state !== "active" && g.state !== "releasing") return move && { text: `. Last failover from ${move.from} to ${move.to},`, at: move.at };
+  if (!f?.from && !f?.suspected) return null;
+  return { text: ". Last failover" + (f.from ? " from " + f.from : "") + " took " + Math.round((f.announced || f.address_up) * 1000) + " ms,", at: f.at };
 }
 
 class Address {

@@ -41,9 +41,15 @@ export class Badge {
 
 export function setIcon(node, name) { setAttr(node.firstChild, "href", "#i-" + name); }
 
+// Words in Hebrew, Arabic and similar scripts. Without <bdi>, they pull the next number to their left.
+const letter = "[\\u0590-\\u08ff\\ufb1d-\\ufdff\\ufe70-\\ufefc]";
+const rightToLeft = new RegExp(`(${letter}(?:[^a-z;]*${letter})?)`, "i");
+
 // The setters change the document only if the value is new.
 export function setText(node, text) {
-  if (node.shown !== text) node.textContent = node.shown = text;
+  if (node.shown === text) return;
+  node.shown = text;
+  node.replaceChildren(...text.split(rightToLeft).map((part, i) => i % 2 ? el("bdi", {}, part) : part));
 }
 
 export function setAttr(node, name, value) {
@@ -140,3 +146,10 @@ const whole = new Intl.NumberFormat("en");
 export function number(n) { return whole.format(n); }
 
 export function count(n, one, many = one + "s") { return number(n) + " " + (n === 1 ? one : many); }
+
+// some names the first items of a list.
+export function some(list, name = String) {
+  const shown = 4;
+  const text = list.slice(0, shown).map(name).join(", ");
+  return list.length > shown ? text + " and " + number(list.length - shown) + " more" : text;
+}

@@ -1,8 +1,11 @@
-// Shows the journal, the newest entry first.
+// Shows the journal, the newest entry first. The director searches it, because the page has only what it shows.
 
-import { el, keyed, setHidden, setLine, setText, setTime, time } from "./dom.js";
+import { el, keyed, number, setHidden, setLine, setText, setTime, time } from "./dom.js";
 
 const page = 50;
+const most = 1000; // entries in one answer
+const pause = 300; // ms between two requests
+const patience = 9000; // ms for an answer
 
 export class Journal {
   constructor(model) {
@@ -14,28 +17,59 @@ export class Journal {
     this.list = at("entries");
     this.older = at("older");
     this.limit = page;
-    this.kind.addEventListener("change", () => this.render());
-    this.search.addEventListener("input", () => this.render());
+    for (const field of [this.kind, this.search]) {
+      field.addEventListener("input", () => {
+        this.limit = page;
+        this.refresh();
+      });
+    }
     this.older.addEventListener("click", () => {
       this.limit += page;
-      this.render();
+      this.refresh();
     });
   }
 
-  render() {
-    if (!this.model.status) return;
-    const kinds = this.kind.value.split(" ");
-    const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
-    const found = this.model.entries.filter((e) => {
-      if (this.kind.value && !kinds.includes(e.kind)) return false;
-      const text = [e.text, e.cause, e.virtual, e.real, e.group, e.kind].join("\n").toLowerCase();
-      return words.every((w) => text.includes(w));
-    });
-    const filtered = this.model.entries.length > 0;
-    setLine(this.none, found.length ? "" : filtered ? "No event matches." : "The event journal is empty.");
-    keyed(this.list, found.slice(0, this.limit), (e) => e.seq, () => new Entry(!!this.model.status.shadow));
-    setHidden(this.older, found.length <= this.limit);
+  // refresh has one request under way at a time.
+  async refresh() {
+    this.outdated = true;
+    if (this.busy || !this.model.status || document.hidden) return;
+    this.busy = true;
+    this.outdated = false;
+    try {
+      await this.load();
+      this.failed = false;
+    } catch {
+      this.failed = true;
+      setLine(this.none, "The director doesn't answer, so the event journal can't be read or searched.");
+    }
+    setTimeout(() => {
+      this.busy = false;
+      if (this.outdated) this.refresh();
+    }, pause);
   }
+
+  async load() {
+    const { limit } = this, search = this.search.value.trim(), chosen = this.kind.selectedOptions[0];
+    const others = [...this.kind.options].filter((o) => o.value && o !== chosen).map((o) => o.value).join(",");
+    const found = await ask({ search, kind: chosen.value, limit: Math.min(limit + 1, most) });
+    const hidden = search && chosen.value ? await ask({ search, kind: others, limit: 1 }) : [];
+    const notes = [
+      found.length + hidden.length === 0 && (search || chosen.value ? "No event matches." : "The event journal is empty."),
+      hidden.length > 0 && "The filter “" + chosen.text + "” hides events that match.",
+      found.length === most && "These are the newest " + number(most) + " events; search for older ones.",
+    ];
+    setLine(this.none, notes.filter(Boolean).join(" "));
+    // A new journal may use the numbers again.
+    keyed(this.list, found.slice(0, limit), (e) => e.seq + " " + e.time, () => new Entry(!!this.model.status.shadow));
+    setHidden(this.older, found.length <= limit);
+  }
+}
+
+async function ask(query) {
+  const given = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
+  const answer = await fetch("api/v1/journal?" + given, { signal: AbortSignal.timeout(patience) });
+  if (!answer.ok) throw new Error(answer.statusText);
+  return (await answer.json()).entries.reverse();
 }
 
 class Entry {
@@ -48,8 +82,8 @@ class Entry {
   }
 
   update(e) {
-    if (this.entry === e) return;
-    this.entry = e;
+    if (this.filled) return;
+    this.filled = true;
     setTime(this.when, e.time);
     setText(this.kind, e.kind);
     setText(this.text, e.text);

@@ -1,65 +1,51 @@
-// Receives the director's server-sent events, and measures how old the data is.
+// Passes on the director's events from worker.js, and measures how old the data is.
 
 const silence = 9000; // ms without an event until the data counts as old; normally one comes every 4 s
-const broken = 25000; // ms without an event until the page connects again
-const again = 3000; // ms until the next attempt after an error
+const grace = 3000; // ms for a broken connection to come back
 
-// Stream calls on.status, on.figures, on.journal and on.history with new data.
+// Stream calls on.status, on.figures, on.journal and on.history with new data, and on.tick each second, also in a hidden tab.
 export class Stream {
   constructor(on) {
     this.on = on;
-    this.heard = 0; // performance.now() of the last event
-    this.open = false;
-    this.connect();
-    setInterval(() => this.watch(), 1000);
+    this.heard = Date.now(); // performance.now() stands still while a laptop sleeps
+    this.state = "wait";
+    this.refusal = "";
+    const script = "dashboard/worker.js";
+    this.port = window.SharedWorker ? new SharedWorker(script).port : new Worker(script);
+    this.port.onmessage = (e) => this.receive(e.data);
   }
 
-  connect() {
-    clearTimeout(this.timer);
-    this.source?.close();
-    this.began = performance.now();
-    const source = this.source = new EventSource("api/v1/events");
-    source.addEventListener("status", (e) => {
-      const update = JSON.parse(e.data);
-      this.hear();
-      this.on.status(update);
-      if (!update.partial) this.fetchHistory();
-    });
-    source.addEventListener("figures", (e) => {
-      this.hear();
-      this.on.figures(JSON.parse(e.data));
-    });
-    source.addEventListener("journal", (e) => this.on.journal(JSON.parse(e.data)));
-    source.onerror = () => {
-      this.open = false;
-      // Browsers reconnect by themselves after a broken connection, but not after an
-      // answer such as 503.
-      if (source.readyState === EventSource.CLOSED) this.timer = setTimeout(() => this.connect(), again);
-    };
+  receive({ type, data }) {
+    switch (type) {
+      case "status":
+      case "figures": {
+        const update = JSON.parse(data);
+        this.heard = Date.now();
+        this.state = "live";
+        this.refusal = "";
+        this.on[type](update);
+        if (type === "status" && !update.partial && !document.hidden) this.fetchHistory();
+        break;
+      }
+      case "lost":
+        this.state = "lost";
+        this.refusal = data;
+        break;
+      default:
+        this.on[type]();
+    }
   }
 
-  hear() {
-    this.heard = performance.now();
-    this.open = true;
-  }
-
-  // watch closes a connection on which nothing arrives.
-  watch() {
-    const quiet = performance.now() - Math.max(this.heard, this.began);
-    if (this.source.readyState !== EventSource.CLOSED && quiet > broken) this.connect();
-  }
-
-  // age returns how long nothing has arrived, and what that means.
-  age() {
-    if (!this.heard) return { state: "wait", ms: 0 };
-    const ms = performance.now() - this.heard;
-    if (!this.open) return { state: "lost", ms };
-    return { state: ms > silence ? "silent" : "live", ms };
+  // contact returns how long nothing has arrived, and what that means.
+  contact() {
+    const ms = Math.abs(Date.now() - this.heard);
+    const state = this.state !== "lost" && ms > silence ? "silent" : this.state;
+    return { state, ms, stale: state === "silent" || state === "lost" && ms >= grace, refusal: this.refusal };
   }
 
   async fetchHistory() {
     try {
-      const answer = await fetch("api/v1/history");
+      const answer = await fetch("api/v1/history", { signal: AbortSignal.timeout(silence) });
       if (answer.ok) this.on.history(await answer.json());
     } catch {
       // The connection broke; the next one asks again.
