@@ -179,6 +179,7 @@ var fields = [...]Field{
 	{"json_field", func(s *Spec) any { return &s.JSONField }},
 	{"json_value", func(s *Spec) any { return &s.JSONValue }},
 	{"digest", func(s *Spec) any { return &s.Digest }},
+	{"drain_status", func(s *Spec) any { return &s.DrainStatus }},
 	{"http2", func(s *Spec) any { return &s.HTTP2 }},
 	{"record", func(s *Spec) any { return &s.Record }},
 	{"grpc_service", func(s *Spec) any { return &s.GRPCService }},

@@ -163,6 +163,7 @@ func TestHTTP(t *testing.T) {
 		{name: "wrong page", serve: says(page("<h1>It works!</h1>\n")), spec: Spec{Receive: "Test Page"}, reason: `body lacks "Test Page"`, sample: "<h1>It works!</h1>"},
 		{name: "pattern", serve: says(page("web17 is fine")), spec: Spec{Receive: `(?i)WEB\d+ is`}, ok: true, reason: `status 200, body has "(?i)WEB\d+ is"`, sample: "web17 is fine"},
 		{name: "503", serve: says("HTTP/1.1 503 Service Unavailable\r\nContent-Length: 4\r\n\r\nbusy"), reason: "status 503", sample: "busy"},
+		{name: "drain", serve: says("HTTP/1.1 410 Gone\r\nContent-Length: 0\r\n\r\n"), spec: Spec{DrainStatus: 410}, reason: "status 410, the drain_status"},
 		{name: "redirect", serve: says("HTTP/1.1 302 Found\r\nLocation: /login\r\nContent-Length: 0\r\n\r\n"), reason: "status 302"},
 		{name: "status set", serve: says("HTTP/1.1 304 Not Modified\r\n\r\n"), spec: Spec{Status: "200-299,304"}, ok: true, reason: "status 304"},
 		{name: "chunked", serve: says("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nTest \r\n4\r\nPage\r\n0\r\n\r\n"), spec: Spec{Receive: "Test Page"}, ok: true, reason: `status 200, body has "Test Page"`, sample: "Test Page"},

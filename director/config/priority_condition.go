@@ -241,13 +241,13 @@ func (r *diagnostics) trackCheck(into *checker.Spec, v any, at *position) string
 	}
 	own.Address = nil
 	var problems []string
-	for _, key := range []string{"interval", "timeout", "rise", "fall", "port", "path"} {
+	for _, key := range []string{"interval", "timeout", "rise", "fall", "port", "path", "drain_status"} {
 		switch {
 		case !own.has(key):
 		case key == "port":
 			problems = append(problems, `port: the port belongs to the address: address = "127.0.0.1:8080"`)
-		case key == "path":
-			problems = append(problems, "path: is only for real servers; leave it out")
+		case key == "path", key == "drain_status":
+			problems = append(problems, key+": is only for real servers; leave it out")
 		default:
 			problems = append(problems, key+": write it directly in the [[cluster.track]], not inside check")
 		}

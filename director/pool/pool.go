@@ -85,9 +85,9 @@ type Server struct {
 	Unresponsive       bool   // it was found to accept no connections, whatever its verdict is
 }
 
-// good reports whether the server can serve, according to its health check.
+// good reports whether the server can serve, according to its health check. One that asks for a drain can't.
 func (s Server) good() bool {
-	return !s.Overridden && (s.State == checker.Up || s.waits() && s.KernelWeight > 0)
+	return !s.Overridden && s.Percent > 0 && (s.State == checker.Up || s.waits() && s.KernelWeight > 0)
 }
 
 // waits reports whether the server waits for its first verdict and keeps the

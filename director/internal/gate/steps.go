@@ -35,7 +35,7 @@ func (n *Now) Steps(cfg *config.Config, have table.Have) ([]Planned, decide.Deci
 			if !r.AnyCheck(func(s checker.Spec) bool { return s.Type != checker.On }) {
 				f.Verdicts[id] = checker.Up
 			}
-			if !r.AnyCheck(checker.Spec.RequestsWeight) {
+			if !r.AnyCheck(func(s checker.Spec) bool { return s.RequestsWeight() || s.DrainStatus != 0 }) {
 				delete(f.Percents, id)
 			}
 			if !decide.HasMySQLCheck(r) {
