@@ -89,7 +89,7 @@ func (p managedPair) prepare(d *director) {
 	d.DefaultPaths = !p.ownFile
 	d.Host.Own("/run")
 	d.Host.Private("/etc/ha.d", "/etc/keepalived", "/var/log", "/var/lib/ipvsd-ldirectord")
-	sh(d.Host, "mkdir /run/resource-agents; sysctl -w net.ipv4.vs.expire_nodest_conn=1\n%s", p.script)
+	sh(d.Host, "mkdir /run/resource-agents\n%s", p.script)
 	f.afterWrite(d)
 	f.ldirectord = roundRobin
 	for i, file := range p.files() {

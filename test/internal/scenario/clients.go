@@ -68,6 +68,11 @@ func NewFlow(t *testing.T, from *lab.Host, to string) Flow {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return FlowOn(t, conn)
+}
+
+// FlowOn returns the flow of a connected socket, which the end of the test closes.
+func FlowOn(t *testing.T, conn net.Conn) Flow {
 	t.Cleanup(func() { conn.Close() })
 	return Flow{t, conn}
 }

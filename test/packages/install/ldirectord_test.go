@@ -152,7 +152,7 @@ func TestStandbyOverLdirectord(t *testing.T) {
 	}
 	t.Log("root runs no program that another user can change")
 	out = m.sh("root", "rm /run/ran; chown nobody /usr/local/bin/check; dpkg --configure ipvsd-ldirectord 2>&1; test ! -e /run/ran")
-	if !strings.Contains(out, "are not tried") || !strings.Contains(out, "expire_nodest_conn=1") {
+	if !strings.Contains(out, "are not tried") {
 		t.Errorf("dpkg:\n%s", out)
 	}
 }

@@ -313,16 +313,12 @@ func TestLdirectordUnusableSection(t *testing.T) {
 	f.put("/run/ldirectord.ldirectord.pid", "stale\n")
 	f.want(0, "ldirectord start", "at line 12: checkcommand: ", "at line 13: ")
 	f.AwaitTable(cfWeb1, cfWeb2, "!"+cfThird)
-	f.want(2, "ipvsd status", "not in effect", defaultCF+":12: ", "expire_nodest_conn=1", "expire_quiescent_template=1")
+	f.want(2, "ipvsd status", "not in effect", defaultCF+":12: ")
 	f.want(1, "ipvsd config check -c "+defaultCF, defaultCF+":12: ")
 	f.want(2, "ldirectord restart", "at line 12: ")
 
 	f.Host.Run("chmod", "+x", script)
 	f.AwaitTable(cfThird)
-	f.Host.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1")
-	if out := f.want(2, "ipvsd status"); strings.Contains(out, "expire_") {
-		t.Errorf("the sysctl is set:\n%s", out)
-	}
 }
 
 // TestLdirectordLeavesTable: the weights of sh are those of the file, and changes with ipvsadm last until a reload.

@@ -50,7 +50,6 @@ func newManagedPair(t *testing.T, vips ...string) *managedPair {
 		p.webs = append(p.webs, h.Web(":80", h.Name))
 	}
 	p.one, p.two = newManagedNode(t, n.Host("lb1", "192.168.0.103/24")), newManagedNode(t, n.Host("lb2", "192.168.0.104/24"))
-	p.onBoth("mkdir -p /etc/modules-load.d; " + scenario.ShellBlock(t, "docs/ldirectord.md", "sysctls"))
 	p.neverOnBoth(p.one, p.two)
 	p.neverOnBoth(p.two, p.one)
 	return p
