@@ -50,7 +50,7 @@ func TestWeightsFollowTheRole(t *testing.T) {
 		checks.say(pair(web2), checker.Up, "status 200")
 		alone, both := map[string]uint32{web1.String(): 3, web2.String(): 0}, map[string]uint32{web1.String(): 3, web2.String(): 5}
 		want("standby", alone)
-		if r := d.Status(ctx).Virtuals[0].Reals[1]; r.WeightReason != decide.StandbyReason {
+		if r := d.Status(ctx).Virtuals[0].Reals[1]; r.WeightReason != decide.StandbyReason || !r.Spare {
 			t.Errorf("status on the standby: %+v", r)
 		}
 		checks.say(pair(web1), checker.Down, "connection refused")
@@ -58,7 +58,7 @@ func TestWeightsFollowTheRole(t *testing.T) {
 		checks.say(pair(web1), checker.Up, "status 200")
 		role(core.Active)
 		want("active", both)
-		if r := d.Status(ctx).Virtuals[0].Reals[1]; r.WeightReason != "" {
+		if r := d.Status(ctx).Virtuals[0].Reals[1]; r.WeightReason != "" || r.Spare {
 			t.Errorf("status on the active director: %+v", r)
 		}
 

@@ -28,6 +28,7 @@ type Snapshot struct {
 	NotCut    map[table.ServiceKey]string
 	Outages   map[table.ServiceKey]time.Time // see Recorder
 	Spared    map[table.Pair]string          // what a cut has left to other virtual services
+	Failures  map[table.Pair]uint64          // see facts.Collector
 
 	// The latest results of checks and sources don't wait for a round.
 	Checker   facts.Checker
@@ -64,6 +65,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		out.Writer = decision.Writer.String()
 	}
 	out.Reals = make([]status.Real, 0, max(len(v.Reals), len(held)))
+	first := firstTier(v.Reals)
 	for _, r := range v.Reals {
 		pair := table.Pair{Service: key, Real: r.Addr}
 		st, _ := s.Checker.Status(s.Checks[pair])
@@ -90,6 +92,7 @@ func (s *Snapshot) Virtual(v config.Virtual, have table.Have, now time.Time) sta
 		}
 		_, rs.Returning = s.Returning[pair]
 		rs.UpOn = s.DownHere[pair].UpOn
+		rs.Spare, rs.Failures = isSpare(&r, first, decision), s.Failures[pair]
 		out.Up = out.Up || rs.State == status.StateUp || rs.State == status.StateUnknown && rs.Weight > 0
 		out.Reals = append(out.Reals, rs)
 	}
