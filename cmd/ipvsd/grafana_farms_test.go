@@ -70,6 +70,11 @@ func TestGrafanaFarms(t *testing.T) {
 		},
 		{name: "only the healthy cluster", series: slices.Concat(outage, healthyB), selected: b, timeline: map[string]string{b: "green"}},
 		{name: "drains", series: pair("up", "draining", "drained", "disabled", "maintenance"), timeline: map[string]string{a: "green"}},
+		{
+			name: "drained servers that pass their checks, and a backup", series: scrapeJob(t, a, capacityOf("serves drained drained backup")),
+			counts:   map[string]int{"Real servers up: up": 1, "Real servers up: all": 3},
+			timeline: map[string]string{a: "green"},
+		},
 		{name: "drain by an agent", series: scrapeJob(t, a, agent), timeline: map[string]string{a: "green"}},
 		{name: "replica", series: scrapeJob(t, a, replica), timeline: map[string]string{a: "green"}},
 		{name: "down on the standby", series: scrapeJob(t, a, active("up"), standby("down")), timeline: map[string]string{a: "green"}},

@@ -24,29 +24,31 @@ import (
 // contractMetrics are promised to dashboards and alerts: they may only be added
 // to. Labels are in the order of the scrape.
 var contractMetrics = map[string]struct{ kind, labels string }{
-	"ipvsd_real_server_up":                   {"gauge", "virtual,real"},
-	"ipvsd_real_server_weight":               {"gauge", "virtual,real"},
-	"ipvsd_real_server_active_connections":   {"gauge", "virtual,real"},
-	"ipvsd_real_server_inactive_connections": {"gauge", "virtual,real"},
-	"ipvsd_real_server_connections_total":    {"counter", "virtual,real"},
-	"ipvsd_real_server_bytes_in_total":       {"counter", "virtual,real"},
-	"ipvsd_real_server_bytes_out_total":      {"counter", "virtual,real"},
-	"ipvsd_real_server_packets_in_total":     {"counter", "virtual,real"},
-	"ipvsd_real_server_packets_out_total":    {"counter", "virtual,real"},
-	"ipvsd_virtual_up":                       {"gauge", "virtual"},
-	"ipvsd_virtual_serving":                  {"gauge", "virtual"},
-	"ipvsd_problems":                         {"gauge", "code,director,severity"},
-	"ipvsd_virtual_fallback":                 {"gauge", "virtual"},
-	"ipvsd_checks_total":                     {"counter", "virtual,real,result"},
-	"ipvsd_check_duration_seconds":           {"histogram", "virtual"},
-	"ipvsd_cluster_active":                   {"gauge", ""},
-	"ipvsd_cluster_members":                  {"gauge", "state"},
-	"ipvsd_cluster_transitions_total":        {"counter", "to"},
-	"ipvsd_failover_duration_seconds":        {"histogram", "phase"},
-	"ipvsd_kernel_drift_total":               {"counter", "kind"},
-	"ipvsd_reload_total":                     {"counter", "result"},
-	"ipvsd_config_hash":                      {"gauge", ""},
-	"ipvsd_build_info":                       {"gauge", "goversion,version"},
+	"ipvsd_real_server_up":                     {"gauge", "virtual,real"},
+	"ipvsd_real_server_weight":                 {"gauge", "virtual,real"},
+	"ipvsd_real_server_active_connections":     {"gauge", "virtual,real"},
+	"ipvsd_real_server_inactive_connections":   {"gauge", "virtual,real"},
+	"ipvsd_real_server_connections_total":      {"counter", "virtual,real"},
+	"ipvsd_real_server_bytes_in_total":         {"counter", "virtual,real"},
+	"ipvsd_real_server_bytes_out_total":        {"counter", "virtual,real"},
+	"ipvsd_real_server_packets_in_total":       {"counter", "virtual,real"},
+	"ipvsd_real_server_packets_out_total":      {"counter", "virtual,real"},
+	"ipvsd_real_server_failures_total":         {"counter", "virtual,real"},
+	"ipvsd_real_server_check_duration_seconds": {"gauge", "virtual,real"},
+	"ipvsd_virtual_up":                         {"gauge", "virtual"},
+	"ipvsd_virtual_serving":                    {"gauge", "virtual"},
+	"ipvsd_problems":                           {"gauge", "code,director,severity"},
+	"ipvsd_virtual_fallback":                   {"gauge", "virtual"},
+	"ipvsd_checks_total":                       {"counter", "virtual,real,result"},
+	"ipvsd_check_duration_seconds":             {"histogram", "virtual"},
+	"ipvsd_cluster_active":                     {"gauge", ""},
+	"ipvsd_cluster_members":                    {"gauge", "state"},
+	"ipvsd_cluster_transitions_total":          {"counter", "to"},
+	"ipvsd_failover_duration_seconds":          {"histogram", "phase"},
+	"ipvsd_kernel_drift_total":                 {"counter", "kind"},
+	"ipvsd_reload_total":                       {"counter", "result"},
+	"ipvsd_config_hash":                        {"gauge", ""},
+	"ipvsd_build_info":                         {"gauge", "goversion,version"},
 }
 
 // fullStatus is a director of which everything can be told that is ever told.
@@ -61,6 +63,7 @@ func fullStatus() status.Status {
 	st.Virtuals[0].Reals[1].Hold.Deadline = &now
 	st.Virtuals[0].Reals[1].UpOn = []string{"loadb2"}
 	st.Virtuals[0].Reals[1].AgentDrains = true
+	st.Virtuals[0].Reals[1].Spare = true
 	st.Virtuals[0].Reals[0].Name = "web1"
 	st.Shadow = &status.Shadow{}
 	st.Virtuals[0].Exclusive = true

@@ -247,6 +247,37 @@ tests:
       - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 9m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 11m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
       - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 27m, exp_samples: []}
+  # IpvsdFewRealServers: an operator and an agent take two of three out, and forget them
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1x130'}
+      - {series: 'ipvsd_real_server_weight{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1x130'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '1x130'}
+      - {series: 'ipvsd_real_server_weight{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '1x9 0x120'}
+      - {series: 'ipvsd_real_server_disabled{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0x9 1x120'}
+      - {series: 'ipvsd_real_server_draining{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0x130'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '1x130'}
+      - {series: 'ipvsd_real_server_weight{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '1x9 0x120'}
+      - {series: 'ipvsd_real_server_agent_drains{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '_x10 1x120'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 16m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 18m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web"}', value: 1}]}
+  # IpvsdFewRealServers: the same for an update of 14 minutes, during which they are down
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1x130'}
+      - {series: 'ipvsd_real_server_weight{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1x130'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '1x11 0x52 1x70'}
+      - {series: 'ipvsd_real_server_weight{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '1x9 0x55 1x70'}
+      - {series: 'ipvsd_real_server_disabled{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0x9 1x55 0x70'}
+      - {series: 'ipvsd_real_server_draining{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0x130'}
+      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '1x11 0x52 1x70'}
+      - {series: 'ipvsd_real_server_weight{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '1x9 0x55 1x70'}
+      - {series: 'ipvsd_real_server_agent_drains{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '_x10 1x55 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 16m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdFewRealServers",alertstate="firing"}', eval_time: 18m, exp_samples: []}
   # IpvsdRealServerDown: down for one director only; out by a person, draining; down for all; drained by its agent; a replica
   - interval: 15s
     input_series:
@@ -273,36 +304,24 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdRealServerDisputed",alertstate="firing"}', eval_time: 9m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdRealServerDisputed",alertstate="firing"}', eval_time: 11m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerDisputed",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="10.0.0.1:80"}', value: 1}]}
-  # IpvsdRealServerFlapping: down once; then to and fro; another one is damped
+  # IpvsdRealServerFlapping: two failures, then a third, then none for long; another one is damped
   - interval: 15s
     input_series:
-      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1x10 0x10 1 0 1 0 1x20'}
-      - {series: 'ipvsd_real_server_damped{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0x40 1x20'}
+      - {series: 'ipvsd_real_server_failures_total{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '0 2x20 3x80'}
+      - {series: 'ipvsd_real_server_damped{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0x40 1x20 0x40'}
     promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 30s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 7m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}]}
       - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 11m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', value: 1}]}
-  # IpvsdRealServerFlapping: three deployments, each enabled before its check passes; three starts of a director
+      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 17m, exp_samples: []}
+  # IpvsdRealServerFlapping: old failures; a restart of the director; four crashes between two scrapes
   - interval: 15s
     input_series:
-      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
-      - {series: 'ipvsd_real_server_disabled{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '0 1 1 0 0 1 1 0 0 1 1 0 0x20'}
-      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
-      - {series: 'ipvsd_real_server_draining{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.2:80"}', values: '0 1 0 0 0 1 0 0 0 1 0 0 0x20'}
-      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
-      - {series: 'ipvsd_real_server_agent_drains{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.3:80"}', values: 'stale 1 1 stale stale 1 1 stale stale 1 1 stale _'}
-      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb2",virtual="web",real="10.0.0.1:80"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
-      - {series: 'ipvsd_ready{job="ipvsd-web",instance="lb2"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
+      - {series: 'ipvsd_real_server_failures_total{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '7x10 8x10 0x20 4x20'}
     promql_expr_test:
-      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 6m, exp_samples: []}
-  # IpvsdRealServerFlapping: a deployment doesn't hide three failures
-  - interval: 15s
-    input_series:
-      - {series: 'ipvsd_real_server_up{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1 0 1 1 0 0 1 1 0 0 1 1 0 0 1x20'}
-      - {series: 'ipvsd_real_server_disabled{job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', values: '1 1 0x30'}
-      - {series: 'ipvsd_ready{job="ipvsd-web",instance="lb1"}', values: '1x30'}
-    promql_expr_test:
-      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing"}', eval_time: 11m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdRealServerFlapping",alertstate="firing",severity="warning",job="ipvsd-web",instance="lb1",virtual="web",real="10.0.0.1:80"}', value: 1}]}
   # IpvsdChecksOverdue: for a minute, then for good
   - interval: 15s
     input_series:

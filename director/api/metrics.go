@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"io"
+	"math"
 	"regexp"
 	"runtime"
 	"slices"
@@ -223,6 +224,17 @@ var realFamilies = []family[status.Real]{
 		func(r *status.Real) uint64 { return uint64(r.Configured) },
 	},
 	{
+		"ipvsd_real_server_spare", gauge,
+		"1 if the real server gets no clients from this director while all is well: it is a backup, has weight 0 in the configuration " +
+			"or is not the writer, or this standby serves only itself. No value otherwise.",
+		func(_ *status.Status, r *status.Real) bool { return r.Spare }, func(*status.Real) uint64 { return 1 },
+	},
+	{
+		"ipvsd_real_server_failures_total", counter,
+		"How often the real server went down or was suspended. One outage counts once, and none counts while the server is drained or disabled.", configured,
+		func(r *status.Real) uint64 { return r.Failures },
+	},
+	{
 		"ipvsd_real_server_damped", gauge, "1 while the real server is up but gets no traffic because it flaps.", configured,
 		func(r *status.Real) uint64 { return boolValue(r.Damped) },
 	},
@@ -380,6 +392,14 @@ func (e *exposition) services(st *status.Status) {
 	for _, x := range reals {
 		if x.item.Name != "" {
 			e.sample(info, 1, x.labels, formatLabel("name", x.item.Name))
+		}
+	}
+
+	const duration = "ipvsd_real_server_check_duration_seconds"
+	e.family(duration, gauge, "Duration of the real server's last health check; with several checks, of the failing one or else the first.")
+	for _, x := range reals {
+		if last := x.item.Check.Last; last != nil {
+			e.ratio(duration, math.Round(last.Seconds*1e6)/1e6, x.labels) // more digits only make the scrape longer
 		}
 	}
 

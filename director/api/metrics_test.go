@@ -77,6 +77,7 @@ func TestMetricsText(t *testing.T) {
 	m.ObserveCheck("left the file", 1)
 	st := testStatus()
 	st.Virtuals[0].FailOpen, st.Virtuals[0].Reals[1].Damped = "2 of 2 real servers fail and are kept in", true
+	st.Virtuals[0].Reals[1].Failures, st.Virtuals[0].Reals[1].Check.Last = 4, &status.CheckResult{Seconds: 0.001234567}
 	text, contentType := mustScrape(t, m, st, "")
 	if contentType != "text/plain; version=0.0.4; charset=utf-8; escaping=underscores" && !strings.HasPrefix(contentType, "text/plain; version=0.0.4; charset=utf-8") {
 		t.Errorf("content type %q", contentType)
@@ -106,6 +107,9 @@ func TestMetricsText(t *testing.T) {
 		"ipvsd_virtual_fail_open{virtual=" + mark + "}":                                      0,
 		"ipvsd_real_server_damped{virtual=web,real=192.168.0.101:80}":                        0,
 		"ipvsd_real_server_damped{virtual=web,real=192.168.0.102:80}":                        1,
+		"ipvsd_real_server_failures_total{virtual=web,real=192.168.0.101:80}":                0,
+		"ipvsd_real_server_failures_total{virtual=web,real=192.168.0.102:80}":                4,
+		"ipvsd_real_server_check_duration_seconds{virtual=web,real=192.168.0.102:80}":        0.001235,
 		"ipvsd_virtual_connections_total{virtual=web}":                                       30,
 		"ipvsd_checks_total{virtual=web,real=192.168.0.101:80,result=ok}":                    7,
 		"ipvsd_checks_total{virtual=web,real=192.168.0.101:80,result=failed}":                1,

@@ -32,6 +32,9 @@ func TestRestartWithoutTestConnection(t *testing.T) {
 			if !strings.Contains(f.Proc.Output(), scenario.Unresponsive) {
 				t.Error("web1 was not suspended")
 			}
+			if n := f.Status().Virtuals[0].Reals[0].Failures; n != 1 {
+				t.Errorf("web1 has %d failures, want 1", n)
+			}
 			f.NeverRejected("a restart")
 		})
 	}
