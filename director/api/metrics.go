@@ -210,7 +210,7 @@ var realFamilies = []family[status.Real]{
 		func(r *status.Real) uint64 { return seconds(*r.Hold.Deadline) },
 	},
 	{
-		"ipvsd_real_server_agent_drains", gauge, "1 while the real server's agent asks for weight 0. No value otherwise.",
+		"ipvsd_real_server_agent_drains", gauge, "1 while the real server asks for weight 0, by its agent or drain_status. No value otherwise.",
 		func(_ *status.Status, r *status.Real) bool { return r.AgentDrains }, func(*status.Real) uint64 { return 1 },
 	},
 	{

@@ -33,3 +33,12 @@ func TestDrainStatusIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestDiffShowsDrainStatus(t *testing.T) {
+	const file = "[[virtual]]\naddress = '192.0.2.10:80'\nreal = ['127.0.0.1']\n[virtual.check]\ntype = 'http'\n"
+	before, _ := mustParse(t, file)
+	after, _ := mustParse(t, file+"drain_status = 410")
+	if got := Diff(before, after); len(got) != 1 || !strings.Contains(got[0], "drain_status") || !strings.Contains(got[0], "410") {
+		t.Errorf("the changes are %q", got)
+	}
+}

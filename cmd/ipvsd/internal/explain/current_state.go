@@ -113,6 +113,10 @@ func (s *explainer) next(r *status.Real) {
 	switch {
 	case r.Hold != nil:
 		s.nextHeld(r)
+	case r.DrainStatusUntil != nil:
+		s.say("It has asked for a drain with its drain_status. It comes back when its checks pass; if they still fail at %s, it is down.",
+			s.when(*r.DrainStatusUntil))
+		return
 	case len(r.UpOn) > 0:
 		s.say("Only this director sees it down: %s.", reason)
 	case r.WeightReason != "":

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -49,6 +50,22 @@ func (f *Collector) UpdateDownHere(run Running, found member.Comparison, now tim
 		f.DownHere[pair] = d
 	}
 	return changed, events
+}
+
+// DrainingAsDown returns the states for other directors. One that has missed a real server's drain_status sees it down,
+// and would give it weight if all others saw it up.
+func (f *Collector) DrainingAsDown(states map[checker.ID]checker.State) map[checker.ID]checker.State {
+	draining := map[checker.ID]checker.State{}
+	for id := range f.Percents {
+		if status, _ := f.Checker.Status(id); status.Drains() {
+			draining[id] = checker.Down
+		}
+	}
+	if len(draining) > 0 {
+		states = maps.Clone(states)
+		maps.Copy(states, draining)
+	}
+	return states
 }
 
 // OtherDirectors are those whose kernels have other hash tables, and those that discovered other real servers.

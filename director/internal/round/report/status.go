@@ -170,7 +170,8 @@ func realStatus(r config.Real, held table.Real, c table.Counters, st checker.Sta
 	}
 	rs.Verdict = rs.State
 	rs.RejectsDirector = st.RejectsDirector
-	rs.AgentDrains = asksForDrain(st) || slices.ContainsFunc(st.Checks, asksForDrain)
+	setTime(&rs.DrainStatusUntil, st.DrainUntil)
+	rs.AgentDrains = st.Drains() || asksForDrain(st) || slices.ContainsFunc(st.Checks, asksForDrain)
 	rs.Source, rs.Added, rs.Until = r.Origin.Source, r.Origin.Since, r.Origin.Until
 	setCounters(&rs, held, c)
 	rs.Forward = r.Forward.String()
