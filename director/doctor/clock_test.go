@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // replyTo is what a machine whose clock is ahead answers, each way taking some

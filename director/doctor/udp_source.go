@@ -16,9 +16,9 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 const (

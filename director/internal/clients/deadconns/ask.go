@@ -9,7 +9,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 const (

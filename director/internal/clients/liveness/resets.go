@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/net/bpf"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // resets receives the packets with which real servers refuse connections. Only nat needs them: the kernel sees them

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/net/bpf"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // Destination is where clients send to.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/net/bpf"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // Handshake is a TCP connection whose SYN this machine has forwarded.

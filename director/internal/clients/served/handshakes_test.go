@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 func ipHeader(protocol byte, from, to netip.Addr) []byte {

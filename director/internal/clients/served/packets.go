@@ -12,7 +12,7 @@ import (
 	"golang.org/x/net/bpf"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 const (

@@ -20,8 +20,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/counters"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 const (

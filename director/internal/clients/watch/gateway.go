@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/internal/clients/served"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // The answers of one round are a sample.

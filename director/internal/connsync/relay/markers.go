@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/packet"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // markers makes the connections and packets that fill one message. They differ in the client's port.
