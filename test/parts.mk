@@ -122,6 +122,8 @@ test-servers: deps-servers
 # be others than Debian's.
 BROWSER = $(GO) build -o test/browser/node_modules/.director ./test/browser/director && \
 	cd test/browser && DIRECTOR="$$PWD/node_modules/.director" node
+test-browser: export IPVSD = $(CURDIR)/test/browser/node_modules/.ipvsd
 test-browser: deps-browser
-	$(BROWSER) --test --test-reporter=spec --test-concurrency=1 words.test.mjs dashboard.test.mjs
+	$(GO) build -o "$(IPVSD)" ./cmd/ipvsd
+	$(BROWSER) --test --test-reporter=spec --test-concurrency=1 words.test.mjs dashboard.test.mjs daemon.test.mjs
 	$(TOOK)
