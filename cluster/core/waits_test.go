@@ -24,7 +24,7 @@ var (
 	waitSuccessor = wait{"for a successor to accept, while the active director still serves", 700, 550, 1500}
 	waitUnhealthy = wait{"the same if the active director has a hard fault", 150, 150, 150}
 	waitQuiet     = wait{"after a stall, after dropping the VIPs, and after a repair if no other director can serve", 200, 50, 1000}
-	waitRecover   = wait{"after a repair if another director [may serve](inside/election.md#after-a-repair), and after a refused VIP", 5000, 5000, 5000}
+	waitRecover   = wait{"after a repair if another director may serve, and after a refused VIP", 5000, 5000, 5000}
 	waitTrack     = wait{"until a failed tracked condition moves the VIPs, unless it is a `process` with `fall = 1`, or `preempt` acts first", 5000, 5000, 5000}
 	waitRestart   = wait{"after a restart, to listen for an active director if a director is missing, at most", 840, 760, 3500}
 	waitBoot      = wait{"the same after a boot, or without a witness or `majority`", 3000, 3000, 5500}
@@ -33,10 +33,8 @@ var (
 	waitYield     = wait{"after giving way to a standby whose messages don't arrive, if that one doesn't take over", 4000, 4000, 7000}
 	waitAnnounce  = wait{"until a neighbor with a wrong ARP entry is told again after a move, at most", 1500, 1500, 1500}
 
-	waits = []wait{
-		waitDead, waitVote, waitProbes, waitRank, waitRetry, waitSuccessor, waitUnhealthy, waitQuiet,
-		waitRecover, waitTrack, waitRestart, waitBoot, waitLifetime, waitSwitch, waitYield, waitAnnounce,
-	}
+	// documentedWaits are those that an operator can notice.
+	documentedWaits = []wait{waitDead, waitVote, waitTrack, waitRestart, waitBoot, waitLifetime, waitSwitch}
 )
 
 // sum adds up waits for a profile.
@@ -82,7 +80,7 @@ func TestWaitsAreThoseOfTheElection(t *testing.T) {
 func TestManualShowsWaits(t *testing.T) {
 	const page, head = "../../docs/timers.md", "| wait, in ms | `standard` | `fast` | `relaxed` |\n|---|---|---|---|"
 	want := ""
-	for _, w := range waits {
+	for _, w := range documentedWaits {
 		want += fmt.Sprintf("\n| %s | %d | %d | %d |", w.what, w.standard, w.fast, w.relaxed)
 	}
 	text, err := os.ReadFile(page)
