@@ -41,5 +41,5 @@ func benchSyncCPU(b *bench) {
 		peer: "without connection sync " + percentOfCore(without), ratio: quotient(with, without),
 	})
 	added := with - without
-	b.report.row(row{what: "  what connection sync adds", ours: points(added), peer: "–", bar: "≤ 2.0 points", pass: 100*added <= 2})
+	b.report.row(row{aside: true, what: "  what connection sync adds", ours: points(added), peer: "–", bar: "≤ 2.0 points", pass: 100*added <= 2})
 }

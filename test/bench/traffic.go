@@ -24,7 +24,7 @@ func benchTraffic(b *bench) {
 	b.report.note("%.0f checks a second, keepalived %.0f", ours.rate, peer.rate)
 	added := ours.share - oursQuiet.share
 	b.report.row(row{
-		what: "  what the clients add", ours: points(added), peer: "keepalived " + points(peer.share-peerQuiet.share),
+		aside: true, what: "  what the clients add", ours: points(added), peer: "keepalived " + points(peer.share-peerQuiet.share),
 		bar: "≤ 0.6 points", pass: 100*added <= 0.6,
 	})
 	b.report.note("without clients %s, keepalived %s", percentOfCore(oursQuiet.share), percentOfCore(peerQuiet.share))
