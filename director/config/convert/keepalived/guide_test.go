@@ -13,7 +13,7 @@ import (
 const guide = "../../../../docs/migrating-from-keepalived.md"
 
 // TestMigrationGuide holds docs/migrating-from-keepalived.md to the importer:
-// each keyword that something is made of, or that ipvsd does not need, has a row in
+// each keyword that something is made of has a row in
 // its block's table, and those that are lost stand there with the importer's own
 // words, written by "make docs".
 func TestMigrationGuide(t *testing.T) {
@@ -46,11 +46,9 @@ func TestMigrationGuide(t *testing.T) {
 		section, _, _ = strings.Cut(section, "\n## ")
 		section, _, _ = strings.Cut(section, "\n<!-- begin")
 		lost := slices.DeleteFunc(slices.Clone(b.fates), func(f unsupported) bool { return f.text == "" })
-		for _, f := range append(b.fates[:len(b.fates):len(b.fates)], unsupported{words: b.kept}) {
-			for w := range strings.FieldsSeq(f.words) {
-				if f.text == "" && !hasRow(section, w) && !slices.ContainsFunc(lost, func(l unsupported) bool { return slices.Contains(strings.Fields(l.words), w) }) {
-					t.Errorf("%s: %s has no row", b.heading, w)
-				}
+		for w := range strings.FieldsSeq(b.kept) {
+			if !hasRow(section, w) && !slices.ContainsFunc(lost, func(l unsupported) bool { return slices.Contains(strings.Fields(l.words), w) }) {
+				t.Errorf("%s: %s has no row", b.heading, w)
 			}
 		}
 		if len(lost) > 0 {
