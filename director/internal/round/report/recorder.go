@@ -380,12 +380,12 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 		if all := len(rec.run.Checks); all > len(news) {
 			count += " of " + strconv.Itoa(all)
 		}
-		level, attrs := slog.LevelInfo, []any{"count", len(news), "of", len(rec.run.Checks)}
+		level, attrs := slog.LevelInfo, []any{"count", len(news)}
 		if sum[checker.Down] > 0 && rec.run.Config.Ldirectord == nil { // ldirectord's log has a line for each
 			level, attrs = slog.LevelWarn, append(attrs, "down", sum[checker.Down])
 		}
 		rec.Add(event.Event{
-			Level: level, Message: "real servers changed state", Attrs: attrs,
+			Level: level, Message: "real servers changed state", Attrs: append(attrs, "total", len(rec.run.Checks)),
 			WholeRound: true,
 			Kind:       event.Verdict,
 			Text:       fmt.Sprintf("%s real servers changed state: %d up, %d down", count, sum[checker.Up], sum[checker.Down]),
