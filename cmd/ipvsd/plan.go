@@ -131,7 +131,6 @@ func readMachineNow(ctx context.Context, kernel *ipvs.Table, socket string) (now
 // askDirector gets the status and the facts of the running director, or sets the warning.
 func (now *machineNow) askDirector(ctx context.Context, socket string) error {
 	client := api.NewClient(socket)
-	defer client.Close()
 	st, err := client.Status(ctx)
 	if errors.Is(err, api.ErrNoDaemon) {
 		now.warning = fmt.Sprintf("no director answers on %s, so this is the plan for a start, and no check was tried", socket)

@@ -37,7 +37,6 @@ Exit status: 0 healthy, 2 not healthy, 1 error.`,
 			}
 			if !cmd.Flags().Changed("config") {
 				client := api.NewClient(socket)
-				defer client.Close()
 				unhealthy, err := client.Probe(cmd.Context(), request, e.stdout)
 				if !errors.Is(err, api.ErrNoDaemon) || cmd.Flags().Changed("socket") {
 					return probeResult(unhealthy, err)

@@ -41,7 +41,6 @@ func TestControlStatus(t *testing.T) {
 		t.Errorf("mode %v", info.Mode())
 	}
 	c := NewClient(socket)
-	defer c.Close()
 	got, err := c.Status(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,6 @@ func TestFrozenDirector(t *testing.T) {
 		<-ended
 	}
 	c := NewClient(socket)
-	defer c.Close()
 	if err := c.Post(ctx, "/v1/drain", struct{}{}, new(override.Response)); err != nil || begun.Load() != 1 {
 		t.Errorf("%d requests were begun, want only the last; %v", begun.Load(), err)
 	}
@@ -57,7 +56,6 @@ func TestFrozenDirector(t *testing.T) {
 func TestUnknownOutcome(t *testing.T) {
 	socket := t.TempDir() + "/ipvsd.sock"
 	c := NewClient(socket)
-	defer c.Close()
 	isUnknown := func(path string) bool {
 		err := c.Post(t.Context(), path, struct{}{}, new(struct{}))
 		return err != nil && strings.Contains(err.Error(), "it is unknown whether")

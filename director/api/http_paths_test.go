@@ -311,7 +311,6 @@ func TestJournalRefuses(t *testing.T) {
 func TestClientJournal(t *testing.T) {
 	_, socket := startWith(t, &fakeSource{}, pastOf(2500))
 	c := NewClient(socket)
-	defer c.Close()
 	list, err := c.Journal(t.Context())
 	if err != nil || len(list) != 2500 || list[0].Seq != 1 || list[2499].Seq != 2500 {
 		t.Errorf("%d entries, %v", len(list), err)

@@ -94,7 +94,7 @@ func (w *httpServer) open(addr string) (endpoint, error) {
 		if ln.Addr().(*net.TCPAddr).IP.IsUnspecified() {
 			handler = hideAtVIPs(w.isVIP, handler)
 		}
-		return endpoint{addr, ln, newHTTP(handler, w.log)}, nil
+		return endpoint{addr, ln, newHTTP(handler, maxConns, w.log)}, nil
 	}
 	hint := ""
 	switch {
@@ -173,8 +173,8 @@ func (w *httpServer) reopen() {
 }
 
 // newHTTP returns an http.Server with the limits of this package.
-func newHTTP(h http.Handler, log *slog.Logger) *http.Server {
-	limit := &connLimit{max: maxConns, open: map[net.Conn]uint64{}}
+func newHTTP(h http.Handler, conns int, log *slog.Logger) *http.Server {
+	limit := &connLimit{max: conns, open: map[net.Conn]uint64{}}
 	return &http.Server{
 		Handler:           guardRequests(h),
 		ReadHeaderTimeout: headerTimeout,

@@ -92,7 +92,7 @@ func startFeed(t *testing.T, st status.Status) *testFeed {
 	f.pages.feed.journal = f.journal
 	ctx, cancel := context.WithCancel(t.Context())
 	f.stop = cancel
-	server := newHTTP(f.pages.public(), quiet())
+	server := newHTTP(f.pages.public(), maxConns, quiet())
 	f.done.Go(func() { f.pages.feed.run(ctx) })
 	f.done.Go(func() { _ = f.journal.Run(ctx) })
 	f.done.Go(func() { _ = server.Serve(f) })

@@ -58,7 +58,7 @@ func answerOf(t *testing.T, p *handlers, path string) *httptest.ResponseRecorder
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	rec := httptest.NewRecorder()
-	newHTTP(p.public(), quiet()).Handler.ServeHTTP(rec, httptest.NewRequestWithContext(ctx, "GET", path, nil))
+	newHTTP(p.public(), maxConns, quiet()).Handler.ServeHTTP(rec, httptest.NewRequestWithContext(ctx, "GET", path, nil))
 	return rec
 }
 

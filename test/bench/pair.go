@@ -128,7 +128,6 @@ func (s *segment) duo(k kind) *duo {
 			socket := filepath.Join(l.dir, "ipvsd.sock")
 			l.argv = []string{s.b.ipvsd, "director", "-c", d.write(l, d.ipvsdFile(i)), "--socket", socket}
 			l.api = api.NewClient(socket)
-			s.b.stage.Cleanup(l.api.Close)
 			continue
 		}
 		l.argv = []string{

@@ -65,7 +65,6 @@ func (p *wirePair) startStandby(sync string) *director {
 
 func (p *wirePair) running(proc *lab.Proc, socket string) *director {
 	l := &director{proc: proc, api: api.NewClient(socket)}
-	p.b.stage.Cleanup(l.api.Close)
 	return l
 }
 

@@ -61,7 +61,6 @@ func (d *director) start() {
 	p := d.host.Start(d.net.exe, "director")
 	d.procs = append(d.procs, p)
 	d.client = api.NewClient(fmt.Sprintf("/proc/%d/root%s", p.PID(), api.DefaultSocket))
-	d.net.stage.Cleanup(d.client.Close)
 }
 
 func (d *director) proc() *lab.Proc { return d.procs[len(d.procs)-1] }

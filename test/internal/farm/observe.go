@@ -22,7 +22,6 @@ import (
 func StatusAt(t *testing.T, socket string) status.Status {
 	t.Helper()
 	client := api.NewClient(socket)
-	defer client.Close()
 	s, err := client.Status(t.Context())
 	if err != nil && !errors.Is(err, api.ErrNoDaemon) {
 		t.Logf("status: %v", err)

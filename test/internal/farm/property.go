@@ -179,7 +179,6 @@ func (d daemon) report(ctx context.Context) (report, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	client := api.NewClient(d.socket)
-	defer client.Close()
 	log := d.proc.Output() // first, so that the status has the cause of each line
 	s, err := client.Status(ctx)
 	return report{Status: s, log: log}, err

@@ -116,7 +116,6 @@ func TestExplainFailover(t *testing.T) {
 func awaitJournal(t *testing.T, socket, text string) {
 	t.Helper()
 	client := api.NewClient(socket)
-	defer client.Close()
 	lab.Eventually(t, "in the journal: "+text, func() bool {
 		events, _ := client.Journal(t.Context())
 		return slices.ContainsFunc(events, func(e event.Event) bool { return strings.Contains(e.Text, text) })

@@ -11,9 +11,9 @@ import (
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
-// TestManyDrainsAtOnce runs 100 commands beside scrapes. The director pauses while they start, so they arrive together.
+// TestManyDrainsAtOnce runs many commands beside scrapes. The director pauses while they start, so they arrive together.
 func TestManyDrainsAtOnce(t *testing.T) {
-	const commands = 100
+	const commands = 140
 	f := farm.New(t, 0)
 	file := "[check]\ntype = \"on\"\n[[virtual]]\naddress = \"192.168.0.105:80\"\nreal = ["
 	for i := range commands + 1 {

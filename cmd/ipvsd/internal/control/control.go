@@ -30,7 +30,6 @@ func IsClosed(socket string) bool {
 func Having(ctx context.Context, list []string, test func(*status.Status) bool) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(socket string) bool {
 		client := api.NewClient(socket)
-		defer client.Close()
 		st, err := client.Status(ctx)
 		return err == nil && !test(&st)
 	})
@@ -40,7 +39,6 @@ func Having(ctx context.Context, list []string, test func(*status.Status) bool) 
 // the new file. The status counts a reload only after that.
 func ReloadBySignal(ctx context.Context, socket string, signal func(syscall.Signal) error) error {
 	client := api.NewClient(socket)
-	defer client.Close()
 	before, err := client.Status(ctx)
 	if err := signal(syscall.SIGHUP); err != nil {
 		return err

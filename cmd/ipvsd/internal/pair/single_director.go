@@ -22,7 +22,6 @@ func SingleDirector(ctx context.Context) func(vip netip.Addr) bool {
 			return nil
 		}
 		client := api.NewClient(api.DefaultSocket)
-		defer client.Close()
 		st, err := client.Status(ctx)
 		if err != nil {
 			return nil
