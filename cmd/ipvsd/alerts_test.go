@@ -140,12 +140,12 @@ func TestAlertRunbooks(t *testing.T) {
 			t.Errorf("%s: runbook_url is %s", a.name, a.runbook)
 		}
 		begin := strings.TrimSuffix("*"+a.severity+"*, after "+a.after, ", after ") + ". "
-		if !strings.HasPrefix(strings.TrimSpace(sections[a.name]), begin) || !strings.Contains(sections[a.name], "**Fix.** ") {
-			t.Errorf("docs/alerts.md: the section %s must begin with %q and have a **Fix.**", a.name, begin)
+		if !strings.HasPrefix(strings.TrimSpace(sections[a.name]), begin) || !strings.Contains(sections[a.name], "\n- Fix: ") {
+			t.Errorf("docs/alerts.md: the section %s must begin with %q and have a fix", a.name, begin)
 		}
 		impact := map[string]string{"critical": "Clients", "warning": "None|Brief", "info": "None|Brief"}[a.severity]
-		if impact == "" || !regexp.MustCompile(`\*\*Impact\.\*\* (`+impact+`)\b`).MatchString(sections[a.name]) {
-			t.Errorf("docs/alerts.md: %s is %s, so its **Impact.** must begin with %q", a.name, a.severity, impact)
+		if impact == "" || !regexp.MustCompile(`\n- Impact: (`+impact+`)\b`).MatchString(sections[a.name]) {
+			t.Errorf("docs/alerts.md: %s is %s, so its impact must begin with %q", a.name, a.severity, impact)
 		}
 	}
 	for name := range sections {

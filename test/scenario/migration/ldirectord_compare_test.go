@@ -183,9 +183,11 @@ func TestLdirectordComparison(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, table, _ := strings.Cut(string(page), "\n| difference | ldirectord | ipvsd |\n")
+	table, _, _ = strings.Cut(table, "\n\n")
 	var listed []string
-	for _, m := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllSubmatch(page, -1) {
-		listed = append(listed, string(m[1]))
+	for _, m := range regexp.MustCompile(`(?m)^\| (.+?) \|`).FindAllStringSubmatch(table, -1) {
+		listed = append(listed, m[1])
 	}
 	if slices.Sort(listed); !slices.Equal(listed, slices.Sorted(maps.Keys(seen))) {
 		t.Errorf("the page lists %q, the test found %q", listed, slices.Sorted(maps.Keys(seen)))
