@@ -21,20 +21,19 @@ type doubt struct {
 // resolveDoubts runs in each round. It fails the servers whose silence is more than packet loss explains.
 func (w *Watcher) resolveDoubts(now time.Duration) {
 	for _, s := range slices.Clone(w.looking) {
-		d := s.doubt
-		if d == nil {
+		if s.state != stateDoubtful {
 			continue
 		}
+		d := s.doubt
 		d.rounds++
 		allHang := d.wasBrisk && s.load.ended == 0 && s.load.unanswered >= hangingFrom
 		if !allHang && d.rounds < doubtRounds {
 			continue
 		}
-		w.endLook(s)
 		if s.load.failing() {
-			w.beginFailure(s, Failure{Reason: d.reason}, now)
+			w.beginFailure(s, onSilence, Failure{Reason: d.reason}, now)
 		} else {
-			s.endAttempt(now)
+			w.move(s, onNoFinding, now)
 		}
 	}
 }
