@@ -1,6 +1,6 @@
 // Package syncd keeps the kernel's connection synchronization running, so that established connections survive a
-// failover. The master daemon multicasts the connections of this director. The backup daemon receives those of the
-// other directors. A director runs both on lo, and carries their messages itself: see director/internal/connsync/relay.
+// failover. The master daemon sends the connections of this director. The backup daemon receives those of the
+// other directors. Both run on lo, and the director carries their messages itself: see director/internal/connsync/relay.
 //
 // Both daemons always run on every director, with one sync ID for the cluster. This way nothing has to be done when
 // an address moves: switching daemons at that moment costs time and loses what the master has not sent yet.
@@ -52,43 +52,47 @@ type Daemon struct {
 // are the kernel's defaults.
 func (d Daemon) String() string {
 	s := fmt.Sprintf("%s --mcast-interface %s --syncid %d", d.Role, d.Interface, d.SyncID)
-	if d != (Want{Interface: d.Interface, SyncID: d.SyncID}).Daemon(d.Role) {
+	if d != d.withDefaults() {
 		s += fmt.Sprintf(" --sync-maxlen %d --mcast-group %s --mcast-port %d --mcast-ttl %d", d.MaxLen, d.Group, d.Port, d.TTL)
 	}
 	return s
 }
 
-// Want describes the wanted synchronization. It is the same on every director
-// of a cluster, except for the interface. The zero value wants no daemon.
+// HasDefaults reports whether the daemon was started with nothing but an interface and a sync ID.
+func (d Daemon) HasDefaults() bool {
+	if d.Role == Backup { // its buffer follows the MTU
+		d.MaxLen = min(d.MaxLen, defaultMaxLen)
+	}
+	return d == d.withDefaults()
+}
+
+func (d Daemon) withDefaults() Daemon {
+	return Daemon{d.Role, d.Interface, d.SyncID, defaultMaxLen, netip.AddrFrom4([4]byte{224, 0, 0, 81}), 8848, defaultTTL}
+}
+
+// Want describes the wanted daemons.
 type Want struct {
-	Interface string // must have an IPv4 address
-	SyncID    uint8  // 1 to 255; with 0, the kernel accepts the connections of every cluster in the network
+	SyncID uint8 // 1 to 255; with 0, the backup accepts the connections of every cluster
 
 	// ManageSysctl allows the package to set backup_only to 0. Without it, no
 	// backup daemon runs while backup_only is 1: see Problems.
 	ManageSysctl bool
 
-	// The groups and ports of the daemons, and the size of the master's messages. They are set
-	// together, and the backup then accepts messages of any size. Zero: the kernel's defaults.
-	Master, Backup netip.AddrPort
-	MaxLen         uint16
+	Master, Backup netip.AddrPort // the groups and ports of the daemons
+	MaxLen         uint16         // of the master's messages
 }
 
 const (
+	loopback      = "lo"
+	defaultTTL    = 1
 	defaultMaxLen = 1472  // of a master, and the least that a backup gets by default
 	maxDatagram   = 65507 // a backup silently drops a message that is longer than its buffer
 )
 
-// Daemon returns the wanted daemon of a role. The settings that Want doesn't have
-// are the kernel's defaults. For a backup, MaxLen is the minimum.
+// Daemon returns the wanted daemon of a role.
 func (w Want) Daemon(r Role) Daemon {
-	d := Daemon{r, w.Interface, w.SyncID, defaultMaxLen, netip.AddrFrom4([4]byte{224, 0, 0, 81}), 8848, 1}
-	switch {
-	case w.MaxLen == 0:
-	case r == Master:
-		d.Group, d.Port, d.MaxLen = w.Master.Addr(), w.Master.Port(), w.MaxLen
-	default:
-		d.Group, d.Port, d.MaxLen = w.Backup.Addr(), w.Backup.Port(), maxDatagram
+	if r == Master {
+		return Daemon{r, loopback, w.SyncID, w.MaxLen, w.Master.Addr(), w.Master.Port(), defaultTTL}
 	}
-	return d
+	return Daemon{r, loopback, w.SyncID, maxDatagram, w.Backup.Addr(), w.Backup.Port(), defaultTTL}
 }

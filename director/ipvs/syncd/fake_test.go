@@ -2,7 +2,6 @@ package syncd_test
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,38 +12,23 @@ import (
 // fakeKernel is an in-memory syncd.Kernel. All methods may be called from any
 // goroutine.
 type fakeKernel struct {
-	mu         sync.Mutex
-	running    []syncd.Running
-	links      map[string]syncd.Link
-	lastIndex  int
-	backupOnly bool
-	blind      bool
-	fail       func(syncd.Step) error
-	readErr    error
-	took       []string
-	reads      int
-	wake       func()
+	mu      sync.Mutex
+	have    syncd.Have
+	fail    func(syncd.Step) error
+	readErr error
+	took    []string
+	reads   int
+	wake    func()
 }
 
-// newFake returns a kernel without interfaces.
-func newFake() *fakeKernel { return &fakeKernel{links: map[string]syncd.Link{}} }
-
 // Read returns the state of the kernel.
-func (f *fakeKernel) Read(want syncd.Want) (syncd.Have, error) {
+func (f *fakeKernel) Read() (syncd.Have, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.reads++
-	if f.readErr != nil {
-		return syncd.Have{}, f.readErr
-	}
-	have := syncd.Have{Running: slices.Clone(f.running), Link: f.links[want.Interface], BackupOnly: f.backupOnly}
-	have.Link.Addrs = slices.Clone(have.Link.Addrs)
-	if f.blind {
-		for i := range have.Running {
-			have.Running[i].Index, have.Running[i].Source = 0, netip.Addr{}
-		}
-	}
-	return have, nil
+	have := f.have
+	have.Running = slices.Clone(have.Running)
+	return have, f.readErr
 }
 
 // Do performs one step.
@@ -56,41 +40,25 @@ func (f *fakeKernel) Do(s syncd.Step) error {
 			return err
 		}
 	}
-	i := slices.IndexFunc(f.running, func(r syncd.Running) bool { return r.Role == s.Daemon.Role })
-	switch s.Op {
-	case syncd.ClearBackupOnly:
-		f.backupOnly = false
-	case syncd.Stop:
-		if i < 0 {
-			return syncd.ErrNotRunning
-		}
-		f.running = slices.Delete(f.running, i, i+1)
-	case syncd.Start:
-		link, ok := f.links[s.Daemon.Interface]
-		if !ok {
-			return fmt.Errorf("there is no interface %s", s.Daemon.Interface)
-		}
-		if i >= 0 {
-			return syncd.ErrExist
-		}
-		f.start(s.Daemon, link)
+	h := &f.have
+	i := slices.IndexFunc(h.Running, func(d syncd.Daemon) bool { return d.Role == s.Daemon.Role })
+	switch {
+	case s.Op == syncd.ClearBackupOnly:
+		h.BackupOnly = false
+	case s.Op == syncd.Stop && i < 0:
+		return syncd.ErrNotRunning
+	case s.Op == syncd.Stop:
+		h.Running = slices.Delete(h.Running, i, i+1)
+	case i >= 0:
+		return syncd.ErrExist
+	case s.Daemon.Role == syncd.Master:
+		h.Running = slices.Insert(h.Running, 0, s.Daemon)
+		h.Source = h.Addrs[0]
+	default:
+		h.Running = append(h.Running, s.Daemon)
 	}
 	f.took = append(f.took, s.String())
 	return nil
-}
-
-func (f *fakeKernel) start(d syncd.Daemon, link syncd.Link) {
-	r := syncd.Running{Daemon: d}
-	if d.Role == syncd.Master {
-		r.Source = netip.IPv4Unspecified()
-		if len(link.Addrs) > 0 {
-			r.Source = link.Addrs[0]
-		}
-		f.running = append([]syncd.Running{r}, f.running...)
-		return
-	}
-	r.Index = link.Index
-	f.running = append(f.running, r)
 }
 
 // Watch calls wake for each event.
@@ -114,47 +82,24 @@ func (f *fakeKernel) change(do func()) {
 	}
 }
 
-// AddLink adds an interface with addresses, or replaces the addresses of an
-// existing one.
-func (f *fakeKernel) AddLink(name string, addrs ...string) {
+// SetAddrs replaces the addresses of the machine.
+func (f *fakeKernel) SetAddrs(addrs ...string) {
 	f.change(func() {
-		l, ok := f.links[name]
-		if !ok {
-			f.lastIndex++
-			l.Index = f.lastIndex
-		}
-		l.Up, l.Addrs, l.Usable = true, nil, len(addrs) > 0
+		f.have.Addrs = nil
 		for _, a := range addrs {
-			l.Addrs = append(l.Addrs, netip.MustParsePrefix(a).Addr())
+			f.have.Addrs = append(f.have.Addrs, netip.MustParseAddr(a))
 		}
-		f.links[name] = l
 	})
 }
 
-// DelLink removes an interface. Its daemons don't notice.
-func (f *fakeKernel) DelLink(name string) { f.change(func() { delete(f.links, name) }) }
-
-// SetDown sets an interface down.
-func (f *fakeKernel) SetDown(name string) {
-	f.change(func() {
-		l := f.links[name]
-		l.Up = false
-		f.links[name] = l
-	})
-}
+// SetDown sets lo down.
+func (f *fakeKernel) SetDown() { f.change(func() { f.have.Down = true }) }
 
 // SetBackupOnly sets the sysctl backup_only. The kernel sends no event for it.
 func (f *fakeKernel) SetBackupOnly(on bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.backupOnly = on
-}
-
-// Blind hides the daemons' sockets, like a kernel without sock_diag.
-func (f *fakeKernel) Blind() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.blind = true
+	f.have.BackupOnly = on
 }
 
 // Fail makes Do call fn first and return its error, and makes Read return

@@ -25,11 +25,10 @@ const (
 // the scheduler allow it; see ForSync in package sysctl.
 const Delay = 3500 * time.Millisecond
 
-// Kernel is the interface to the kernel. Linux is the real implementation. It and the
-// one in memory that the tests use pass the contract test in package syncdtest.
+// Kernel is the interface to the kernel. Linux is the real implementation.
 type Kernel interface {
 	// Read returns the state of the kernel.
-	Read(Want) (Have, error)
+	Read() (Have, error)
 	// Do performs one step. The error is ErrExist if a Start finds a running daemon
 	// of the role, and ErrNotRunning if a Stop finds none.
 	Do(Step) error
@@ -48,13 +47,11 @@ var (
 type Keeper struct {
 	log     *slog.Logger
 	sys     Kernel
-	wake    worker.Signal // want was set
 	event   worker.Signal // an interface changed
 	worker  *worker.Worker
 	changed func()
 
 	mu       sync.Mutex
-	want     Want
 	snapshot Status
 
 	loop loop // used only by the owner of worker
@@ -62,26 +59,15 @@ type Keeper struct {
 
 // Status is the state of the daemons.
 type Status struct {
-	Want     Want
-	Running  []Running // the running daemons according to the kernel, including those of other programs
-	Problems []string  // the reasons why connections are not synchronized
+	Running  []Daemon // the running daemons according to the kernel, including those of other programs
+	Problems []string // the reasons why connections are not synchronized
 }
 
 // New returns a Keeper for the network namespace of the process. It does
 // nothing until Run is called. It calls changed, which must not block, when the result
 // of Snapshot has changed.
 func New(log *slog.Logger, sys Kernel, changed func()) *Keeper {
-	return &Keeper{log: log, sys: sys, changed: changed, wake: worker.NewSignal(), event: worker.NewSignal(), worker: worker.New()}
-}
-
-// Set changes the wanted daemons. The zero Want stops the daemons that match the
-// last Want of this process. Other daemons may belong to another program and are
-// left alone.
-func (k *Keeper) Set(w Want) {
-	k.mu.Lock()
-	k.want = w
-	k.mu.Unlock()
-	k.wake.Set()
+	return &Keeper{log: log, sys: sys, changed: changed, event: worker.NewSignal(), worker: worker.New()}
 }
 
 // Wake makes the Keeper read the kernel soon. It never blocks.
@@ -96,12 +82,10 @@ func (k *Keeper) Snapshot() Status {
 	return s
 }
 
-// Run manages the daemons until ctx ends and then returns nil. It leaves the
-// daemons running, so that a restart of ipvsd loses no connection. Only one Run
-// may be active at a time.
-func (k *Keeper) Run(ctx context.Context) error {
+// Run keeps the wanted daemons running until ctx ends, and doesn't stop them then. Only one Run may be active at a time.
+func (k *Keeper) Run(ctx context.Context, want Want) {
 	if !k.worker.Start(ctx) {
-		return nil
+		return
 	}
 	defer k.worker.End()
 	var tasks sync.WaitGroup
@@ -114,21 +98,16 @@ func (k *Keeper) Run(ctx context.Context) error {
 		})
 	})
 
-	k.loop.due = time.Now()
-	for {
+	k.loop.want, k.loop.settled, k.loop.due = want, false, time.Now()
+	for ctx.Err() == nil {
 		k.turn(time.Now())
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Until(k.loop.due)):
-		case <-k.wake:
-			k.loop.due = time.Now()
 		case <-k.event:
 			k.loop.by(k.loop.looked.Add(eventDelay))
 		case f := <-k.worker.Calls():
 			f()
-		}
-		if ctx.Err() != nil {
-			return nil
 		}
 	}
 }

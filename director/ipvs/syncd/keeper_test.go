@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -17,14 +18,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd/syncdtest"
 )
 
-var want = syncd.Want{Interface: "eth0", SyncID: 1, ManageSysctl: true}
+var want = syncd.Want{
+	SyncID: 1, ManageSysctl: true, MaxLen: 4000,
+	Master: netip.MustParseAddrPort("239.255.81.1:1001"), Backup: netip.MustParseAddrPort("239.255.81.2:1002"),
+}
 
 const (
-	startM, stopM = "--start-daemon master --mcast-interface eth0 --syncid 1", "--stop-daemon master"
-	startB, stopB = "--start-daemon backup --mcast-interface eth0 --syncid 1", "--stop-daemon backup"
+	master = "master --mcast-interface lo --syncid 1 --sync-maxlen 4000 --mcast-group 239.255.81.1 --mcast-port 1001 --mcast-ttl 1"
+	backup = "backup --mcast-interface lo --syncid 1 --sync-maxlen 65507 --mcast-group 239.255.81.2 --mcast-port 1002 --mcast-ttl 1"
+
+	startM, stopM = "--start-daemon " + master, "--stop-daemon master"
+	startB, stopB = "--start-daemon " + backup, "--stop-daemon backup"
 )
 
 // rig is a keeper that runs on a kernel in memory.
@@ -55,21 +61,24 @@ func (b *buffer) String() string {
 
 func run(t *testing.T, f func(t *testing.T, r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{kernel: newFake(), log: &buffer{}}
-		r.kernel.AddLink("eth0", "192.0.2.1/24")
+		r := &rig{kernel: &fakeKernel{}, log: &buffer{}, stop: func() {}}
+		r.kernel.SetAddrs("192.0.2.1")
 		r.Keeper = syncd.New(slog.New(slog.NewTextHandler(r.log, nil)), r.kernel, func() { r.changes.Add(1) })
-		ctx, cancel := context.WithCancel(context.Background())
-		done := make(chan error, 1)
-		go func() { done <- r.Run(ctx) }()
-		r.stop = sync.OnceFunc(func() {
-			cancel()
-			if err := <-done; err != nil {
-				t.Errorf("Run: %v", err)
-			}
-		})
-		defer r.stop()
+		defer func() { r.stop() }()
 		f(t, r)
 	})
+}
+
+// start begins a Run, after the end of the last one.
+func (r *rig) start(w syncd.Want) {
+	r.stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { r.Run(ctx, w) })
+	r.stop = func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // took checks the steps since the last time.
@@ -100,18 +109,9 @@ func (r *rig) foreign(t *testing.T, steps ...syncd.Step) {
 	r.kernel.Took()
 }
 
-func TestContract(t *testing.T) { syncdtest.Contract(t, newFake()) }
-
-func TestNothingBeforeSet(t *testing.T) {
+func TestStart(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
-		time.Sleep(time.Hour)
-		if n := r.kernel.Reads(); n > 0 {
-			t.Errorf("read %d times", n)
-		}
-		r.Set(syncd.Want{}) // whose daemons there may be is unknown
-		time.Sleep(time.Hour)
-		r.took(t)
-		r.Set(want)
+		r.start(want)
 		r.took(t, startB, startM)
 		r.problems(t)
 		if n := len(r.Snapshot().Running); n != 2 {
@@ -138,7 +138,7 @@ func TestAdoption(t *testing.T) {
 		for _, role := range []syncd.Role{syncd.Master, syncd.Backup} {
 			r.foreign(t, syncd.Step{Op: syncd.Start, Daemon: want.Daemon(role)})
 		}
-		r.Set(want)
+		r.start(want)
 		r.took(t)
 		r.problems(t)
 	})
@@ -146,7 +146,7 @@ func TestAdoption(t *testing.T) {
 
 func TestForeignHandIsRepaired(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
-		r.Set(want)
+		r.start(want)
 		r.took(t, startB, startM)
 		other := want
 		other.SyncID = 7
@@ -163,86 +163,39 @@ func TestForeignHandIsRepaired(t *testing.T) {
 				t.Errorf("no warning of %s:\n%s", repair, r.log)
 			}
 		}
-		if !strings.Contains(r.log.String(), `reason="runs as master --mcast-interface eth0 --syncid 7, not as master --mcast-interface eth0 --syncid 1"`) {
+		if !strings.Contains(r.log.String(), `reason="runs as `+other.Daemon(syncd.Master).String()+", not as "+master) {
 			t.Errorf("the log doesn't say why:\n%s", r.log)
 		}
-		if !strings.Contains(r.log.String(), `before="master --mcast-interface eth0 --syncid 7`) {
+		if !strings.Contains(r.log.String(), `before="master --mcast-interface lo --syncid 7`) {
 			t.Errorf("the log doesn't name what was replaced:\n%s", r.log)
 		}
 	})
 }
 
-func TestInterfaceMadeAnew(t *testing.T) {
-	for _, blind := range []bool{false, true} {
-		t.Run(fmt.Sprintf("blind=%v", blind), func(t *testing.T) {
-			run(t, func(t *testing.T, r *rig) {
-				if blind {
-					r.kernel.Blind()
-				}
-				r.Set(want)
-				r.took(t, startB, startM)
-				time.Sleep(time.Minute)
-				r.kernel.DelLink("eth0")
-				time.Sleep(time.Second)
-				r.problems(t, "there is no interface eth0")
-				r.took(t)
-				r.kernel.AddLink("eth0", "192.0.2.1/24")
-				time.Sleep(time.Second)
-				r.took(t, stopB, startB, stopM, startM)
-				r.problems(t)
-				if !strings.Contains(r.log.String(), `reason="interface eth0 was recreated"`) {
-					t.Errorf("the log doesn't say why:\n%s", r.log)
-				}
-				// So fast that nobody saw it missing.
-				r.kernel.DelLink("eth0")
-				r.kernel.AddLink("eth0", "192.0.2.1/24")
-				time.Sleep(time.Second)
-				r.took(t, stopB, startB, stopM, startM)
-				time.Sleep(time.Hour)
-				r.took(t)
-			})
-		})
-	}
-}
-
 func TestAddresses(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
-		const none = "interface eth0 has no IPv4 address: the kernel can't send connections from it, and reports no error"
-		r.kernel.AddLink("eth0")
-		r.Set(want)
-		r.problems(t, none)
-		r.took(t)
-		r.kernel.AddLink("eth0", "192.0.2.1/24")
-		time.Sleep(time.Second)
+		r.start(want)
 		r.took(t, startB, startM)
-		// A lease that ends and comes back is no reason to restart.
-		r.kernel.AddLink("eth0")
-		time.Sleep(time.Minute)
-		r.problems(t, none)
-		r.kernel.AddLink("eth0", "192.0.2.1/24")
+		r.kernel.SetAddrs("192.0.2.2", "192.0.2.1")
 		time.Sleep(time.Second)
 		r.took(t)
-		r.problems(t)
-		r.kernel.AddLink("eth0", "192.0.2.2/24", "192.0.2.1/24")
-		time.Sleep(time.Second)
-		r.took(t)
-		r.kernel.AddLink("eth0", "192.0.2.2/24")
+		r.kernel.SetAddrs("192.0.2.2")
 		time.Sleep(time.Second)
 		r.took(t, stopM, startM)
-		r.kernel.SetDown("eth0")
+		r.kernel.SetDown()
 		time.Sleep(time.Second)
-		r.problems(t, "interface eth0 is down")
+		r.problems(t, "interface lo is down")
 	})
 }
 
 // Events come in heaps: hundreds of addresses move at once.
 func TestEventsAreLookedAtTogether(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
-		r.Set(want)
+		r.start(want)
 		synctest.Wait()
 		reads := r.kernel.Reads()
 		for range 1000 {
-			r.kernel.AddLink("eth1", "198.51.100.1/24")
+			r.kernel.SetAddrs("192.0.2.1", "198.51.100.1")
 			time.Sleep(time.Millisecond)
 		}
 		if n := r.kernel.Reads() - reads; n > 5 {
@@ -255,14 +208,14 @@ func TestBackupOnly(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.kernel.SetBackupOnly(true)
 		const set0 = "sysctl -w net.ipv4.vs.backup_only=0"
-		r.Set(want)
+		r.start(want)
 		r.took(t, set0, startB, startM)
 		r.kernel.SetBackupOnly(true)
 		time.Sleep(10 * time.Second)
 		r.took(t, set0)
 		careful := want
 		careful.ManageSysctl = false
-		r.Set(careful)
+		r.start(careful)
 		r.took(t)
 		r.kernel.SetBackupOnly(true)
 		time.Sleep(10 * time.Second)
@@ -291,7 +244,7 @@ func TestFailures(t *testing.T) {
 					}
 					return nil
 				}, nil)
-				r.Set(want)
+				r.start(want)
 				synctest.Wait()
 				s := r.Snapshot()
 				if len(s.Problems) != 1 || !strings.HasSuffix(s.Problems[0], ": out of memory") {
@@ -316,7 +269,7 @@ func TestFailures(t *testing.T) {
 func TestBackoff(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		r.kernel.Fail(nil, errors.New("the kernel has no IPVS"))
-		r.Set(want)
+		r.start(want)
 		time.Sleep(65 * time.Second)
 		if n := r.kernel.Reads(); n < 8 || n > 10 {
 			t.Errorf("read %d times", n)
@@ -329,42 +282,9 @@ func TestBackoff(t *testing.T) {
 	})
 }
 
-func TestNoLongerWanted(t *testing.T) {
-	run(t, func(t *testing.T, r *rig) {
-		r.Set(want)
-		r.took(t, startB, startM)
-		r.Set(syncd.Want{})
-		r.took(t, stopB, stopM)
-		// What another program starts now is left alone.
-		r.foreign(t, syncd.Step{Op: syncd.Start, Daemon: want.Daemon(syncd.Master)})
-		time.Sleep(time.Hour)
-		r.took(t)
-		r.Set(want)
-		r.took(t, startB)
-	})
-}
-
-// Whatever fails at the stop of the daemons is tried again.
-func TestStopFails(t *testing.T) {
-	run(t, func(t *testing.T, r *rig) {
-		r.Set(want)
-		r.took(t, startB, startM)
-		r.kernel.Fail(func(syncd.Step) error { return errors.New("busy") }, nil)
-		r.Set(syncd.Want{})
-		r.problems(t, "--stop-daemon backup: busy\n--stop-daemon master: busy")
-		r.kernel.Fail(nil, nil)
-		time.Sleep(time.Second)
-		r.took(t, stopB, stopM)
-		time.Sleep(time.Hour)
-		r.took(t)
-		if s := r.Snapshot(); len(s.Running)+len(s.Problems) > 0 {
-			t.Errorf("snapshot after the stop: %+v", s)
-		}
-	})
-}
-
 func TestPing(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
+		r.start(want)
 		synctest.Wait()
 		if err := r.Ping(t.Context()); err != nil {
 			t.Error(err)
@@ -378,7 +298,7 @@ func TestPing(t *testing.T) {
 
 func TestSnapshotIsACopy(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
-		r.Set(want)
+		r.start(want)
 		synctest.Wait()
 		slices.Reverse(r.Snapshot().Running)
 		if got := r.Snapshot().Running[0].Role; got != syncd.Master {

@@ -12,7 +12,6 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/udpsockets"
 	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -41,36 +40,34 @@ const (
 
 const backupOnly host.Sysctl = "net/ipv4/vs/backup_only"
 
-// The kernel binds the socket of a master to the address of its interface, and looks for
-// that address only in the default VRF (bind_mcastif_addr). nonlocalBind skips the test.
-const nonlocalBind host.Sysctl = "net/ipv4/ip_nonlocal_bind"
-
-var errInVRF = errors.New("the kernel starts a master sync daemon on an interface in a VRF only while net.ipv4.ip_nonlocal_bind is 1")
-
 // Linux is the real kernel. Each request uses its own socket, because requests
 // are rare, and looks up the netlink family again, so that it also works after
 // the module was reloaded.
 type Linux struct{}
 
-// Read returns the daemons and the interface that want names. The error may be
-// table.ErrNoIPVS or table.ErrPermission.
-func (Linux) Read(want Want) (have Have, err error) {
+// Running returns the daemons, including those of other programs. The error may be table.ErrNoIPVS or table.ErrPermission.
+func Running() (running []Daemon, _ error) {
 	msgs, err := request(cmdGetDaemon, unix.NLM_F_DUMP, nil)
 	if err != nil {
-		return Have{}, fmt.Errorf("read sync daemons: %w", err)
+		return nil, fmt.Errorf("read sync daemons: %w", err)
 	}
 	for _, m := range msgs {
 		d, err := decode(m)
 		if err != nil {
-			return Have{}, fmt.Errorf("read sync daemons: %w", err)
+			return nil, fmt.Errorf("read sync daemons: %w", err)
 		}
-		have.Running = append(have.Running, Running{Daemon: d})
+		running = append(running, d)
 	}
-	inspectSockets(have.Running)
-	if want.Interface != "" {
-		if have.Link, err = readLink(want.Interface); err != nil {
-			return Have{}, fmt.Errorf("read interface %s: %w", want.Interface, err)
-		}
+	return running, nil
+}
+
+// Read returns all of Have but Source.
+func (Linux) Read() (have Have, err error) {
+	if have.Running, err = Running(); err != nil {
+		return Have{}, err
+	}
+	if err := have.readLoopback(); err != nil {
+		return Have{}, fmt.Errorf("read interface %s: %w", loopback, err)
 	}
 	v, err := backupOnly.Get(host.ProcSys)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -82,29 +79,20 @@ func (Linux) Read(want Want) (have Have, err error) {
 }
 
 // Do performs one step.
-func (Linux) Do(s Step) (err error) {
+func (Linux) Do(s Step) error {
 	cmd := uint8(cmdNewDaemon)
 	switch s.Op {
 	case ClearBackupOnly:
 		return backupOnly.Set(host.ProcSys, "0")
 	case Stop:
 		cmd = cmdDelDaemon
-	case startInVRF:
-		if err := nonlocalBind.Set(host.ProcSys, "1"); err != nil {
-			return fmt.Errorf("%v: %w", errInVRF, err)
-		}
-		defer func() { err = errors.Join(err, nonlocalBind.Set(host.ProcSys, "0")) }() // errInVRF showed that it was 0
 	}
-	_, err = request(cmd, unix.NLM_F_ACK, encode(s.Daemon))
+	_, err := request(cmd, unix.NLM_F_ACK, encode(s.Daemon))
 	switch {
 	case errors.Is(err, unix.ESRCH) && s.Op == Stop:
 		return ErrNotRunning
 	case errors.Is(err, unix.EEXIST):
 		return ErrExist
-	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return errInVRF
-	case errors.Is(err, unix.ENODEV):
-		return fmt.Errorf("there is no interface %s", s.Daemon.Interface)
 	case errors.Is(err, unix.EINVAL):
 		return fmt.Errorf("%w for the kernel (%v); connection sync can't run while a virtual service has real servers "+
 			"of the other IP version", table.ErrInvalid, err)
@@ -156,8 +144,7 @@ func executeStop(req *nl.NetlinkRequest) error {
 	return err
 }
 
-// encode returns the netlink attribute for a daemon. Without a size, a backup's buffer
-// follows the MTU of its interface. To stop a daemon, the kernel uses only the role.
+// encode returns the netlink attribute for a daemon. To stop a daemon, the kernel uses only the role.
 func encode(d Daemon) *nl.RtAttr {
 	a := nl.NewRtAttr(attrDaemon|unix.NLA_F_NESTED, nil)
 	a.AddRtAttr(daemonState, nl.Uint32Attr(uint32(d.Role)))
@@ -167,9 +154,7 @@ func encode(d Daemon) *nl.RtAttr {
 		a.AddRtAttr(daemonGroup, d.Group.AsSlice())
 		a.AddRtAttr(daemonPort, nl.Uint16Attr(d.Port))
 	}
-	if d.Role == Master || d.MaxLen > defaultMaxLen {
-		a.AddRtAttr(daemonMaxLen, nl.Uint16Attr(d.MaxLen))
-	}
+	a.AddRtAttr(daemonMaxLen, nl.Uint16Attr(d.MaxLen))
 	return a
 }
 
@@ -211,46 +196,17 @@ func (d *Daemon) decode(b []byte) {
 	}
 }
 
-// inspectSockets adds what the kernel doesn't report about a daemon: whether it
-// works. sock_diag(7) also lists the kernel's own UDP sockets, with the interface
-// to which a backup is bound and the address from which a master sends. This also
-// works for daemons that an earlier process started. Values that it can't determine
-// stay unknown, because the daemons also work on a kernel without sock_diag for UDP.
-func inspectSockets(running []Running) {
-	sockets, _ := udpsockets.Multicast()
-	for i := range running {
-		r := &running[i]
-		group := netip.AddrPortFrom(r.Group, r.Port)
-		for _, s := range sockets {
-			switch {
-			case r.Role == Master && s.Remote == group:
-				r.Source = s.Local.Addr()
-			case r.Role == Backup && s.Local == group:
-				r.Index = int(s.Interface)
-			}
-		}
-	}
-}
-
-func readLink(name string) (Link, error) {
-	l, err := netlink.LinkByName(name)
-	if _, missing := errors.AsType[netlink.LinkNotFoundError](err); missing {
-		return Link{}, nil
-	}
+func (h *Have) readLoopback() error {
+	l, err := netlink.LinkByName(loopback)
 	if err != nil {
-		return Link{}, err
+		return err
 	}
-	link := Link{Index: l.Attrs().Index, Up: l.Attrs().RawFlags&unix.IFF_UP != 0}
-	loopback := l.Attrs().RawFlags&unix.IFF_LOOPBACK != 0 // it can send from every address of the machine
-	link.Usable = loopback
+	h.Down = l.Attrs().RawFlags&unix.IFF_UP == 0
 	addrs, err := host.ReadAddrs()
 	for _, a := range addrs {
-		if (a.LinkIndex == link.Index || loopback) && a.Addr().Is4() {
-			link.Addrs = append(link.Addrs, a.Addr())
-			link.Usable = link.Usable || a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE
-		}
+		h.Addrs = append(h.Addrs, a.Addr())
 	}
-	return link, err
+	return err
 }
 
 // Watch implements Kernel.

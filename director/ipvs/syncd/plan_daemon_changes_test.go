@@ -2,31 +2,34 @@ package syncd
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/vishvananda/netlink/nl"
 )
 
-var (
-	want = Want{Interface: "eth0", SyncID: 1, ManageSysctl: true}
-	link = Link{Index: 2, Up: true, Usable: true, Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+var want = Want{
+	SyncID: 1, ManageSysctl: true, MaxLen: 4000,
+	Master: netip.MustParseAddrPort("239.255.81.1:1001"), Backup: netip.MustParseAddrPort("239.255.81.2:1002"),
+}
+
+const (
+	master = "master --mcast-interface lo --syncid 1 --sync-maxlen 4000 --mcast-group 239.255.81.1 --mcast-port 1001 --mcast-ttl 1"
+	backup = "backup --mcast-interface lo --syncid 1 --sync-maxlen 65507 --mcast-group 239.255.81.2 --mcast-port 1002 --mcast-ttl 1"
+
+	startM, stopM = "--start-daemon " + master, "--stop-daemon master"
+	startB, stopB = "--start-daemon " + backup, "--stop-daemon backup"
 )
 
 // fine is what the kernel holds when all is as wanted.
 func fine() Have {
-	m, b := want.Daemon(Master), want.Daemon(Backup)
-	b.MaxLen = 8972
-	return Have{Link: link, Running: []Running{{Daemon: m, Source: link.Addrs[0]}, {Daemon: b, Index: 2}}}
+	source := netip.MustParseAddr("192.0.2.1")
+	return Have{Running: []Daemon{want.Daemon(Master), want.Daemon(Backup)}, Source: source, Addrs: []netip.Addr{source}}
 }
 
 func TestPlan(t *testing.T) {
-	const (
-		startM, stopM = "--start-daemon master --mcast-interface eth0 --syncid 1", "--stop-daemon master"
-		startB, stopB = "--start-daemon backup --mcast-interface eth0 --syncid 1", "--stop-daemon backup"
-		clearSysctl   = "sysctl -w net.ipv4.vs.backup_only=0"
-	)
-	all := []string{stopB, startB, stopM, startM}
+	const clearSysctl = "sysctl -w net.ipv4.vs.backup_only=0"
 	for _, tc := range []struct {
 		name     string
 		change   func(*Have, *Want)
@@ -37,21 +40,13 @@ func TestPlan(t *testing.T) {
 		{"in order", func(*Have, *Want) {}, nil, "", nil},
 		{"none runs", func(h *Have, _ *Want) { h.Running = nil }, []string{startB, startM}, "not running", nil},
 		{"the master is missing", func(h *Have, _ *Want) { h.Running = h.Running[1:] }, []string{startM}, "not running", nil},
-		{"another sync id", func(h *Have, _ *Want) { h.Running[1].SyncID = 7 }, []string{stopB, startB}, "runs as backup --mcast-interface eth0 --syncid 7 --sync-maxlen 8972 --mcast-group 224.0.0.81 --mcast-port 8848 --mcast-ttl 1, not as backup --mcast-interface eth0 --syncid 1", nil},
-		{"another interface", func(h *Have, _ *Want) { h.Running[0].Interface = "eth1" }, []string{stopM, startM}, "runs as master --mcast-interface eth1 --syncid 1, not as master --mcast-interface eth0 --syncid 1", nil},
-		{"another group", func(h *Have, _ *Want) { h.Running[0].Group = netip.MustParseAddr("239.0.0.1") }, []string{stopM, startM}, "runs as master --mcast-interface eth0 --syncid 1 --sync-maxlen 1472 --mcast-group 239.0.0.1 --mcast-port 8848 --mcast-ttl 1, not as master --mcast-interface eth0 --syncid 1", nil},
-		{"another port", func(h *Have, _ *Want) { h.Running[0].Port = 1 }, []string{stopM, startM}, "runs as master --mcast-interface eth0 --syncid 1 --sync-maxlen 1472 --mcast-group 224.0.0.81 --mcast-port 1 --mcast-ttl 1, not as master --mcast-interface eth0 --syncid 1", nil},
-		{"another TTL", func(h *Have, _ *Want) { h.Running[0].TTL = 9 }, []string{stopM, startM}, "runs as master --mcast-interface eth0 --syncid 1 --sync-maxlen 1472 --mcast-group 224.0.0.81 --mcast-port 8848 --mcast-ttl 9, not as master --mcast-interface eth0 --syncid 1", nil},
-		{"a longer message", func(h *Have, _ *Want) { h.Running[0].MaxLen = 4000 }, []string{stopM, startM}, "runs as master --mcast-interface eth0 --syncid 1 --sync-maxlen 4000 --mcast-group 224.0.0.81 --mcast-port 8848 --mcast-ttl 1, not as master --mcast-interface eth0 --syncid 1", nil},
-		{"a shorter buffer", func(h *Have, _ *Want) { h.Running[1].MaxLen = 1024 }, []string{stopB, startB}, "runs as backup --mcast-interface eth0 --syncid 1 --sync-maxlen 1024 --mcast-group 224.0.0.81 --mcast-port 8848 --mcast-ttl 1, not as backup --mcast-interface eth0 --syncid 1", nil},
-		{"created again", func(h *Have, _ *Want) { h.Link.Index = 9 }, all, "interface eth0 was recreated", nil},
-		{"number unknown", func(h *Have, _ *Want) { h.Running[1].Index = 0 }, nil, "", nil},
-		{"the source went", func(h *Have, _ *Want) { h.Link.Addrs = []netip.Addr{netip.MustParseAddr("192.0.2.2")} }, []string{stopM, startM}, "sends from 192.0.2.1, which interface eth0 doesn't have", nil},
-		{"no address", func(h *Have, _ *Want) { h.Link.Addrs, h.Link.Usable, h.Running = nil, false, nil }, nil, "", []string{
-			"interface eth0 has no IPv4 address: the kernel can't send connections from it, and reports no error",
-		}},
-		{"no interface", func(h *Have, _ *Want) { h.Link = Link{} }, nil, "", []string{"there is no interface eth0"}},
-		{"down", func(h *Have, _ *Want) { h.Link.Up = false }, nil, "", []string{"interface eth0 is down"}},
+		{"another sync id", func(h *Have, _ *Want) { h.Running[1].SyncID = 7 }, []string{stopB, startB}, "runs as " + strings.Replace(backup, "syncid 1", "syncid 7", 1) + ", not as " + backup, nil},
+		{"another program's", func(h *Have, _ *Want) {
+			h.Running[0] = Daemon{Role: Master, Interface: "eth1", SyncID: 1}.withDefaults()
+		}, []string{stopM, startM}, "runs as master --mcast-interface eth1 --syncid 1, not as " + master, nil},
+		{"the source went", func(h *Have, _ *Want) { h.Addrs = nil }, []string{stopM, startM}, "sends from 192.0.2.1, which interface lo doesn't have", nil},
+		{"no address", func(h *Have, _ *Want) { h.Source, h.Addrs = netip.Addr{}, nil }, nil, "", nil},
+		{"down", func(h *Have, _ *Want) { h.Down = true }, nil, "", []string{"interface lo is down"}},
 		{"backup_only", func(h *Have, _ *Want) { h.BackupOnly, h.Running = true, nil }, []string{clearSysctl, startB, startM}, "otherwise a backup sync daemon keeps this director from forwarding", nil},
 		{"backup_only, untouchable", func(h *Have, w *Want) { h.BackupOnly, w.ManageSysctl = true, false }, []string{stopB}, "backup_only is 1, so a backup sync daemon keeps this director from forwarding", []string{
 			"net.ipv4.vs.backup_only is 1, so this director receives no synced connections " +
@@ -79,17 +74,20 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestTeardown(t *testing.T) {
-	have := fine()
-	if s := Teardown(have, want); len(s) != 2 || s[0].Daemon.Role != Backup || s[1].Daemon.Role != Master {
-		t.Errorf("got %v", s)
-	}
-	have.Running[1].SyncID = 9 // somebody else's
-	if s := Teardown(have, want); len(s) != 1 || s[0].Daemon.Role != Master {
-		t.Errorf("got %v", s)
-	}
-	if s := Teardown(have, Want{}); len(s) > 0 {
-		t.Errorf("got %v", s)
+func TestHasDefaults(t *testing.T) {
+	group := netip.MustParseAddr("224.0.0.81")
+	for d, defaults := range map[Daemon]bool{
+		{Master, "eth0", 1, 1472, group, 8848, 1}:        true,
+		{Backup, "eth0", 1, 8972, group, 8848, 1}:        true,
+		{Master, "eth0", 1, 8972, group, 8848, 1}:        false,
+		{Backup, "eth0", 1, 1024, group, 8848, 1}:        false,
+		{Master, "eth0", 1, 1472, group.Next(), 8848, 1}: false,
+		{Master, "eth0", 1, 1472, group, 8849, 1}:        false,
+		{Master, "eth0", 1, 1472, group, 8848, 2}:        false,
+	} {
+		if d.HasDefaults() != defaults {
+			t.Errorf("%s: got %t", d, !defaults)
+		}
 	}
 }
 

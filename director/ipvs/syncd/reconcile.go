@@ -13,9 +13,7 @@ import (
 // loop is the state of the goroutine that owns the daemons.
 type loop struct {
 	want     Want
-	ours     Want // the last want that wasn't zero, until its daemons have stopped
 	settled  bool // the daemons have run as wanted at least once
-	index    int  // of the interface when the daemons last ran as wanted; 0: unknown
 	looked   time.Time
 	due      time.Time
 	backoff  time.Duration
@@ -35,22 +33,7 @@ func (k *Keeper) turn(now time.Time) {
 		return
 	}
 	l.looked, l.due = now, now.Add(resyncInterval)
-	k.mu.Lock()
-	want := k.want
-	k.mu.Unlock()
-	if want.Interface != l.want.Interface {
-		l.index = 0
-	}
-	if want != l.want {
-		l.want, l.settled = want, false
-	}
-	var s Status
-	var err error
-	if want == (Want{}) {
-		s.Running, err = k.stop()
-	} else {
-		s.Running, s.Problems, err = k.reconcile()
-	}
+	s, err := k.reconcile()
 	if err == nil {
 		l.backoff = 0
 	} else {
@@ -63,20 +46,18 @@ func (k *Keeper) turn(now time.Time) {
 
 // reconcile reads the kernel, plans and applies the steps, and reads the kernel
 // again.
-func (k *Keeper) reconcile() ([]Running, []string, error) {
+func (k *Keeper) reconcile() (Status, error) {
 	l := &k.loop
-	l.ours = l.want
-	have, err := k.read()
+	have, err := k.sys.Read()
 	if err != nil {
-		return nil, nil, err
+		return Status{}, err
 	}
 	if have.pressure != conns.Normal {
 		l.by(l.looked.Add(eventDelay)) // it may be full soon
 	}
 	if steps := Plan(have, l.want); len(steps) > 0 {
 		if err = k.apply(steps); err == nil {
-			l.index = have.Link.Index // from now on, the daemons are bound to it
-			have, err = k.read()
+			have, err = k.sys.Read()
 		}
 		if again := Plan(have, l.want); err == nil && len(again) > 0 {
 			err = fmt.Errorf("%s: the kernel accepted it, but it had no effect: %s", again[0], again[0].Reason)
@@ -84,21 +65,9 @@ func (k *Keeper) reconcile() ([]Running, []string, error) {
 	}
 	problems := Problems(have, l.want)
 	if err == nil && len(problems) == 0 {
-		l.settled, l.index = true, have.Link.Index
+		l.settled = true
 	}
-	return have.Running, problems, err
-}
-
-// read reads the kernel. Where the kernel doesn't show to which interface a daemon
-// is bound, it is the one that existed when the daemon last ran as wanted.
-func (k *Keeper) read() (Have, error) {
-	have, err := k.sys.Read(k.loop.want)
-	for i := range have.Running {
-		if r := &have.Running[i]; r.Index == 0 {
-			r.Index = k.loop.index
-		}
-	}
-	return have, err
+	return Status{have.Running, problems}, err
 }
 
 // apply performs the steps. After a failed step it skips only steps of the same
@@ -111,9 +80,6 @@ func (k *Keeper) apply(steps []Step) error {
 			continue
 		}
 		err := k.sys.Do(s)
-		if errors.Is(err, errInVRF) && k.loop.want.ManageSysctl {
-			err = k.sys.Do(Step{startInVRF, s.Daemon, s.Reason})
-		}
 		if s.Op == Stop && errors.Is(err, ErrNotRunning) {
 			err = nil // the daemon has already stopped
 		}
@@ -130,7 +96,7 @@ func (k *Keeper) apply(steps []Step) error {
 // has changed.
 func (k *Keeper) logStep(s Step) {
 	log := k.log.Info
-	if s.Op == Stop && k.loop.want != (Want{}) || s.Op != Stop && k.loop.settled {
+	if s.Op == Stop || k.loop.settled {
 		log = k.log.Warn
 	}
 	args := []any{"step", s.String(), "reason", s.Reason}
@@ -138,23 +104,6 @@ func (k *Keeper) logStep(s Step) {
 		args = append(args, "before", s.Daemon.String())
 	}
 	log("sync daemon changed", args...)
-}
-
-// stop stops the daemons that this process wanted.
-func (k *Keeper) stop() ([]Running, error) {
-	l := &k.loop
-	if l.ours == (Want{}) {
-		return nil, nil
-	}
-	have, err := k.sys.Read(l.ours)
-	if err == nil {
-		err = k.apply(Teardown(have, l.ours))
-	}
-	if err != nil {
-		return have.Running, err
-	}
-	l.ours = Want{} // daemons that start from now on belong to another program
-	return nil, nil
 }
 
 // publish updates the snapshot and logs new and resolved problems.
@@ -168,7 +117,7 @@ func (k *Keeper) publish(s Status) {
 	if len(s.Problems) == 0 && len(l.problems) > 0 {
 		k.log.Info("connections are synchronized again")
 	}
-	s.Want, l.problems = l.want, s.Problems
+	l.problems = s.Problems
 	k.mu.Lock()
 	same := reflect.DeepEqual(k.snapshot, s)
 	k.snapshot = s

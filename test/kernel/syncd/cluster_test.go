@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -54,16 +52,13 @@ func newPair(t *testing.T, scheduler string) pair {
 	return p
 }
 
-// sync starts a director's keeper on each.
-func (p pair) sync(t *testing.T, wants ...syncd.Want) (procs []*lab.Proc) {
-	t.Helper()
-	for i, w := range wants {
-		procs = append(procs, start(t, p.dirs[i], w))
+// sync lets the kernels send their connections to each other.
+func (p pair) sync(id int) {
+	for _, d := range p.dirs {
+		for _, role := range []string{"backup", "master"} {
+			d.Run("ipvsadm", "--start-daemon", role, "--mcast-interface", "eth0", "--syncid", fmt.Sprint(id))
+		}
 	}
-	for i, w := range wants {
-		mustRun(t, p.dirs[i], procs[i], w, 5*time.Second)
-	}
-	return procs
 }
 
 // move gives the VIP to the second director.
@@ -94,79 +89,11 @@ func (p pair) known(t *testing.T, timeout time.Duration) (time.Duration, bool) {
 	return timeout, false
 }
 
-func onEth0(id uint8) syncd.Want {
-	return syncd.Want{Interface: "eth0", SyncID: id, ManageSysctl: true}
-}
-
-// TestFailover: connections older than Delay outlive it, whichever real server
-// they are on, and back again.
-func TestFailover(t *testing.T) {
-	p := newPair(t, "rr")
-	p.dirs[1].SetSysctl("net.ipv4.vs.backup_only", "1")
-	procs := p.sync(t, onEth0(5), onEth0(5))
-	if got := p.dirs[1].Sysctl("net.ipv4.vs.backup_only"); got != "0" {
-		t.Errorf("backup_only is %s", got)
-	}
-	var held []*lab.Hold
-	for range 4 {
-		held = append(held, p.client.Hold("tcp", echo))
-	}
-	begun := time.Now()
-	took, ok := p.known(t, 2*syncd.Delay)
-	if !ok {
-		t.Fatalf("not synchronised:\n%v\n%v", established(t, p.dirs[0]), established(t, p.dirs[1]))
-	}
-	t.Logf("4 connections known to the standby after %v", took)
-	// What the table tells, by which Warm judges.
-	for _, d := range p.dirs {
-		t.Logf("%s:\n%s", d.Name, d.Run("ipvsadm", "-Ln"))
-	}
-	time.Sleep(syncd.Delay - time.Since(begun))
-	for _, to := range []int{1, 0} {
-		if to == 1 {
-			p.move()
-		} else {
-			p.dirs[1].DelAddr("eth0", vip+"/32")
-			p.dirs[0].AddAddr("eth0", vip+"/32")
-			p.dirs[0].Announce(p.dirs[0].Addrs("eth0")[1].Addr())
-		}
-		time.Sleep(2 * time.Second)
-		for _, h := range held {
-			if r := h.Report(); r.Broken != nil || r.Silence > time.Second {
-				t.Errorf("to director%d: %v", to+1, r)
-			}
-		}
-	}
-	for _, h := range held {
-		t.Log(h.Stop())
-	}
-	// The daemons outlive the director, and the next one finds them in order.
-	procs[0].Signal(syscall.SIGTERM)
-	if err := procs[0].Wait(5 * time.Second); err != nil {
-		t.Error(err)
-	}
-	if !runs(t, p.dirs[0], onEth0(5))() {
-		t.Errorf("after the end of Run: %v", daemons(t, p.dirs[0]))
-	}
-	again := start(t, p.dirs[0], onEth0(5))
-	time.Sleep(time.Second)
-	if out := again.Output(); strings.Contains(out, "changed") {
-		t.Errorf("a restart changed something:\n%s", out)
-	}
-	again.Signal(syscall.SIGINT)
-	if err := again.Wait(5 * time.Second); err != nil {
-		t.Error(err)
-	}
-	if ds := daemons(t, p.dirs[0]); len(ds) > 0 {
-		t.Errorf("after the stop: %v", ds)
-	}
-}
-
 // TestDelay measures how long a connection takes to be known to the standby, at
 // any phase of the kernel's one-second clock, with nothing else to fill a message.
 func TestDelay(t *testing.T) {
 	p := newPair(t, "rr")
-	p.sync(t, onEth0(5), onEth0(5))
+	p.sync(5)
 	var all []time.Duration
 	for i := range 5 {
 		time.Sleep(time.Duration(i) * 190 * time.Millisecond)
@@ -196,7 +123,7 @@ func TestYoung(t *testing.T) {
 			for _, d := range p.dirs {
 				d.SetSysctl("net.ipv4.vs.sloppy_tcp", sloppy)
 			}
-			p.sync(t, onEth0(6), onEth0(6))
+			p.sync(6)
 			var held []*lab.Hold
 			for range 4 {
 				held = append(held, p.client.Hold("tcp", echo))
@@ -210,25 +137,6 @@ func TestYoung(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestOtherSyncID(t *testing.T) {
-	p := newPair(t, "rr")
-	procs := p.sync(t, onEth0(1), onEth0(2))
-	hold := p.client.Hold("tcp", echo)
-	if took, ok := p.known(t, 2*syncd.Delay); ok {
-		t.Errorf("a connection of cluster 1 came to cluster 2 after %v", took)
-	}
-	procs[1].Kill()
-	procs[1] = start(t, p.dirs[1], onEth0(1))
-	mustRun(t, p.dirs[1], procs[1], onEth0(1), 5*time.Second)
-	if out := procs[1].Output(); !strings.Contains(out, "level=WARN") || !strings.Contains(out, "--syncid 2, not as") {
-		t.Errorf("it isn't told that other daemons were replaced:\n%s", out)
-	}
-	if _, ok := p.known(t, 15*time.Second); !ok {
-		t.Errorf("still unknown with the same id:\n%s", procs[1].Output())
-	}
-	t.Log(hold.Stop())
 }
 
 // slow opens a connection and says something on it each period.
@@ -269,8 +177,7 @@ func TestSlow(t *testing.T) {
 			d.SetSysctl("net.ipv4.vs.sync_threshold", threshold)
 			d.Run("ipvsadm", "--set", "15", "10", "10")
 		}
-		id := uint8(i + 1)
-		p.sync(t, onEth0(id), onEth0(id))
+		p.sync(i + 1)
 		slow(t, p, 4*time.Second)
 		pairs = append(pairs, p)
 	}

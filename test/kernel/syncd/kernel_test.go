@@ -1,10 +1,11 @@
 package syncd
 
 import (
-	"context"
 	"errors"
+	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,92 +13,74 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd/syncdtest"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// real is the lab's kernel on one host.
-type real struct {
-	h *lab.Host
-	k syncd.Linux
+func do(h *lab.Host, s syncd.Step) error {
+	return h.Do(func() error { return syncd.Linux{}.Do(s) })
 }
 
-func (r real) Read(w syncd.Want) (have syncd.Have, err error) {
-	err = r.h.Do(func() (err error) { have, err = r.k.Read(w); return err })
-	return have, err
-}
-
-func (r real) Do(s syncd.Step) error { return r.h.Do(func() error { return r.k.Do(s) }) }
-
-func (r real) Watch(ctx context.Context, wake func()) error { return r.k.Watch(ctx, wake) }
-
-func (r real) AddLink(name string, addrs ...string) {
-	if _, err := r.h.Try("ip", "link", "show", name); err != nil {
-		r.h.Run("ip", "link", "add", name, "type", "dummy")
-		r.h.Run("ip", "link", "set", name, "up")
+// TestReadAndDo shows the behavior on which the keeper relies.
+func TestReadAndDo(t *testing.T) {
+	h := lab.New(t).Host("director", "192.0.2.11/24")
+	want := onLoopback(7)
+	want.ManageSysctl = true
+	master, backup := want.Daemon(syncd.Master), want.Daemon(syncd.Backup)
+	if err := do(h, syncd.Step{Op: syncd.Stop, Daemon: master}); !errors.Is(err, syncd.ErrNotRunning) {
+		t.Errorf("stop without a daemon: %v", err)
 	}
-	r.h.Run("ip", "-4", "addr", "flush", "dev", name)
-	for _, a := range addrs {
-		r.h.AddAddr(name, a)
+	h.SetSysctl("net.ipv4.vs.backup_only", "1")
+	for _, s := range syncd.Plan(read(t, h), want) {
+		if err := do(h, s); err != nil {
+			t.Errorf("%s: %v", s, err)
+		}
 	}
-}
-
-func (r real) DelLink(name string) { r.h.Run("ip", "link", "del", name) }
-
-func (r real) SetBackupOnly(on bool) {
-	r.h.SetSysctl("net.ipv4.vs.backup_only", map[bool]string{true: "1", false: "0"}[on])
-}
-
-func TestContract(t *testing.T) {
-	syncdtest.Contract(t, real{h: lab.New(t).Bare("director")})
+	have := read(t, h)
+	if have.BackupOnly || have.Down || !slices.Equal(have.Running, []syncd.Daemon{master, backup}) {
+		t.Errorf("after the plan: %+v", have)
+	}
+	if !slices.Contains(have.Addrs, netip.MustParseAddr("192.0.2.11")) {
+		t.Errorf("the addresses are %v", have.Addrs)
+	}
+	if err := do(h, syncd.Step{Op: syncd.Start, Daemon: master}); !errors.Is(err, syncd.ErrExist) {
+		t.Errorf("second start: %v", err)
+	}
+	h.Run("ip", "link", "set", "lo", "down")
+	if !read(t, h).Down {
+		t.Error("lo counts as up")
+	}
 }
 
 // TestAsIpvsadm has ipvsadm carry out the printed steps: the kernel then holds
 // what our own message makes it hold.
 func TestAsIpvsadm(t *testing.T) {
-	h := lab.New(t).Bare("director")
-	k := real{h: h}
-	k.AddLink("sync0", "192.0.2.1/24")
-	h.Run("ip", "link", "set", "sync0", "mtu", "9000")
-	for _, w := range []syncd.Want{{Interface: "sync0", SyncID: 1}, {Interface: "sync0", SyncID: 255}} {
-		for _, role := range []syncd.Role{syncd.Master, syncd.Backup} {
-			s := syncd.Step{Op: syncd.Start, Daemon: w.Daemon(role)}
-			stop := syncd.Step{Op: syncd.Stop, Daemon: w.Daemon(role)}
-			if err := k.Do(s); err != nil {
-				t.Fatal(err)
-			}
-			ours := daemons(t, h)
-			h.Run(append([]string{"ipvsadm"}, strings.Fields(stop.String())...)...)
-			h.Run(append([]string{"ipvsadm"}, strings.Fields(s.String())...)...)
-			theirs := daemons(t, h)
-			if len(ours) != 1 || len(theirs) != 1 || ours[0] != theirs[0] {
-				t.Errorf("%s: ours %+v, ipvsadm's %+v", s, ours, theirs)
-			}
-			t.Logf("%s: %+v", s, ours)
-			have, err := k.Read(w)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Logf("%+v", have)
-			for _, p := range syncd.Plan(have, w) {
-				if p.Daemon.Role == role {
-					t.Errorf("%s leaves to do: %s (%s)", s, p, p.Reason)
-				}
-			}
-			if err := k.Do(stop); err != nil {
-				t.Error(err)
-			}
+	h := lab.New(t).Host("director", "192.0.2.11/24")
+	for _, role := range []syncd.Role{syncd.Master, syncd.Backup} {
+		d := onLoopback(255).Daemon(role)
+		h.Run(strings.Fields("ipvsadm " + syncd.Step{Op: syncd.Start, Daemon: d}.String())...)
+		if got := daemons(t, h); !slices.Equal(got, []syncd.Daemon{d}) {
+			t.Errorf("got %v, want %v", got, d)
 		}
+		h.Run(strings.Fields("ipvsadm " + syncd.Step{Op: syncd.Stop, Daemon: d}.String())...)
+	}
+}
+
+func TestDefaultsOfTheKernel(t *testing.T) {
+	h := lab.New(t).Host("director", "192.0.2.11/24")
+	for _, role := range []string{"master", "backup"} {
+		h.Run("ipvsadm", "--start-daemon", role, "--mcast-interface", "lo") // which has a large MTU
+	}
+	if got := daemons(t, h); len(got) != 2 || !got[0].HasDefaults() || !got[1].HasDefaults() {
+		t.Errorf("got %v", got)
 	}
 }
 
 // TestStopAtOnce stops daemons whose threads have not run yet, because the test keeps the only processor.
 func TestStopAtOnce(t *testing.T) {
-	h := lab.New(t).Bare("director")
-	real{h: h}.AddLink("sync0", "192.0.2.1/24")
+	h := lab.New(t).Host("director", "192.0.2.11/24")
 	for _, role := range []syncd.Role{syncd.Master, syncd.Backup} {
-		d := syncd.Want{Interface: "sync0", SyncID: 1}.Daemon(role)
+		d := onLoopback(1).Daemon(role)
 		began := time.Now()
 		err := h.Do(func() error {
 			return errors.Join(
@@ -119,13 +102,11 @@ func TestStopAtOnce(t *testing.T) {
 // TestMixedFamilies: the kernel says EINVAL, the error says why.
 func TestMixedFamilies(t *testing.T) {
 	h := lab.New(t).Bare("director")
-	k := real{h: h}
-	k.AddLink("sync0", "192.0.2.1/24")
 	h.Run("ip", "link", "set", "lo", "up")
 	h.Run("ipvsadm", "-A", "-t", "192.0.2.100:80", "-s", "rr")
 	h.Run("ipvsadm", "-a", "-t", "192.0.2.100:80", "-r", "[2001:db8::9]:80", "-i")
-	d := syncd.Want{Interface: "sync0", SyncID: 1}.Daemon(syncd.Master)
-	err := k.Do(syncd.Step{Op: syncd.Start, Daemon: d})
+	d := onLoopback(1).Daemon(syncd.Master)
+	err := do(h, syncd.Step{Op: syncd.Start, Daemon: d})
 	if !errors.Is(err, table.ErrInvalid) || !strings.Contains(err.Error(), "other IP version") {
 		t.Errorf("got error %v", err)
 	}
@@ -142,12 +123,12 @@ func TestPermission(t *testing.T) {
 		if err = errors.Join(err, unix.Capset(&head, &caps[0])); err != nil {
 			t.Error(err)
 		}
-		_, err = syncd.Linux{}.Read(syncd.Want{})
+		_, err = syncd.Linux{}.Read()
 		if err == nil || !strings.Contains(err.Error(), "CAP_NET_ADMIN") {
 			t.Errorf("read: got error %v, want the cure", err)
 		}
 		for _, op := range []syncd.Op{syncd.Start, syncd.Stop} {
-			d := syncd.Want{Interface: "lo", SyncID: 1}.Daemon(syncd.Master)
+			d := onLoopback(1).Daemon(syncd.Master)
 			if err := (syncd.Linux{}).Do(syncd.Step{Op: op, Daemon: d}); !errors.Is(err, table.ErrPermission) {
 				t.Errorf("operation %d: got error %v, want %v", op, err, table.ErrPermission)
 			}
@@ -175,7 +156,7 @@ func TestZNoIPVS(t *testing.T) {
 		}
 	})
 	unload(t)
-	if _, err := (syncd.Linux{}).Read(syncd.Want{}); !errors.Is(err, table.ErrNoIPVS) || !strings.Contains(err.Error(), "modprobe ip_vs") {
+	if _, err := syncd.Running(); !errors.Is(err, table.ErrNoIPVS) || !strings.Contains(err.Error(), "modprobe ip_vs") {
 		t.Errorf("got error %v, want %v", err, table.ErrNoIPVS)
 	}
 }

@@ -6,10 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,48 +22,34 @@ const envWant = "SYNCDLAB_WANT"
 
 func TestMain(m *testing.M) {
 	if s := os.Getenv(envWant); s != "" {
-		if err := keep(s); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
+		fmt.Fprintln(os.Stderr, keep(s))
+		os.Exit(1)
 	}
-	lab.Suite{Sample: []string{"TestContract", "TestAsIpvsadm"}, Rest: "make test-units"}.Main(m)
+	lab.Suite{Sample: []string{"TestReadAndDo", "TestAsIpvsadm"}, Rest: "make test-units"}.Main(m)
 }
 
-// keep is the director: SIGTERM leaves the daemons, SIGINT stops them.
+func onLoopback(id uint8) syncd.Want {
+	return syncd.Want{
+		SyncID: id, MaxLen: 4000,
+		Master: netip.MustParseAddrPort("239.255.81.1:1001"), Backup: netip.MustParseAddrPort("239.255.81.2:1002"),
+	}
+}
+
+// keep is the director. It runs until it is killed.
 func keep(s string) error {
 	var want syncd.Want
 	if err := json.Unmarshal([]byte(s), &want); err != nil {
 		return err
 	}
 	k := syncd.New(slog.New(slog.NewTextHandler(os.Stdout, nil)), syncd.Linux{}, func() {})
-	k.Set(want)
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	ctx, cancel := context.WithCancel(context.Background())
-	run := make(chan error, 1)
-	go func() { run <- k.Run(ctx) }()
-	tick := time.NewTicker(100 * time.Millisecond)
-	for last := ""; ; {
-		select {
-		case <-tick.C:
-			s := k.Snapshot()
-			line := fmt.Sprintf("status running=%v problems=%q", s.Running, s.Problems)
-			if line != last {
-				fmt.Println(line)
-			}
-			last = line
-		case sig := <-signals:
-			if sig == syscall.SIGINT {
-				k.Set(syncd.Want{})
-				for len(k.Snapshot().Running) > 0 {
-					time.Sleep(10 * time.Millisecond)
-				}
-			}
-			cancel()
-			return <-run
+	go k.Run(context.Background(), want)
+	for last := ""; ; time.Sleep(100 * time.Millisecond) {
+		s := k.Snapshot()
+		line := fmt.Sprintf("status running=%v problems=%q", s.Running, s.Problems)
+		if line != last {
+			fmt.Println(line)
 		}
+		last = line
 	}
 }
 
@@ -83,24 +68,25 @@ func start(t *testing.T, h *lab.Host, want syncd.Want) *lab.Proc {
 // daemons are those that run on h, sorted by role.
 func daemons(t *testing.T, h *lab.Host) (ds []syncd.Daemon) {
 	t.Helper()
-	var have syncd.Have
-	if err := h.Do(func() (err error) { have, err = syncd.Linux{}.Read(syncd.Want{}); return err }); err != nil {
+	if err := h.Do(func() (err error) { ds, err = syncd.Running(); return err }); err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range have.Running {
-		ds = append(ds, r.Daemon)
-	}
 	return ds
+}
+
+func read(t *testing.T, h *lab.Host) (have syncd.Have) {
+	t.Helper()
+	if err := h.Do(func() (err error) { have, err = syncd.Linux{}.Read(); return err }); err != nil {
+		t.Fatal(err)
+	}
+	return have
 }
 
 // runs tells whether exactly the two daemons of want run on h and do work.
 func runs(t *testing.T, h *lab.Host, want syncd.Want) func() bool {
 	return func() bool {
 		t.Helper()
-		var have syncd.Have
-		if err := h.Do(func() (err error) { have, err = syncd.Linux{}.Read(want); return err }); err != nil {
-			t.Fatal(err)
-		}
+		have := read(t, h)
 		return len(have.Running) == 2 && len(syncd.Plan(have, want)) == 0
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"regexp"
 	"slices"
 	"sync"
@@ -86,11 +85,9 @@ func (r *Relay) run(ctx context.Context, s Settings) error {
 		return err
 	}
 	r.sockets.Store(so)
-	r.keeper.Set(syncd.Want{
-		Interface: "lo", SyncID: s.SyncID, ManageSysctl: s.ManageSysctl, Master: so.master, Backup: so.backup, MaxLen: messageSize,
-	})
+	want := syncd.Want{SyncID: s.SyncID, ManageSysctl: s.ManageSysctl, Master: so.master, Backup: so.backup, MaxLen: messageSize}
 	var tasks sync.WaitGroup
-	tasks.Go(func() { _ = r.keeper.Run(ctx) })
+	tasks.Go(func() { r.keeper.Run(ctx, want) })
 	tasks.Go(func() { r.read(ctx, so) })
 	tasks.Go(func() { r.push(ctx, so, s.Family) })
 	nat := &natWatch{log: r.log, lost: r.Lost, probe: probeSources, setNotrack: setNotrack}
@@ -317,16 +314,14 @@ type daemons struct {
 	relay *Relay
 }
 
-func (d daemons) Read(want syncd.Want) (syncd.Have, error) {
+func (d daemons) Read() (syncd.Have, error) {
 	d.relay.note(&d.relay.unguarded, guard())
 	d.relay.note(&d.relay.omits, checkSysctls())
-	have, err := d.Linux.Read(want)
+	have, err := d.Linux.Read()
 	if so := d.relay.sockets.Load(); so != nil {
 		seen, _ := so.inspect() // check reports the error
-		for i, r := range have.Running {
-			if have.Running[i].Source = (netip.Addr{}); r.Role == syncd.Master && !seen.source.Addr().IsUnspecified() {
-				have.Running[i].Source = seen.source.Addr()
-			}
+		if source := seen.source.Addr(); !source.IsUnspecified() {
+			have.Source = source
 		}
 	}
 	return have, err
@@ -347,10 +342,7 @@ func (d daemons) Do(s syncd.Step) error {
 // Clean removes what a relay has left in the kernel, and returns the steps that stopped daemons. It also stops those
 // that an earlier release has run on the network with this sync ID.
 func Clean(syncID uint8) ([]syncd.Step, error) {
-	return clean(func(d syncd.Daemon) bool {
-		earlier := syncd.Want{Interface: d.Interface, SyncID: syncID}
-		return isOurs(d) || len(syncd.Teardown(syncd.Have{Running: []syncd.Running{{Daemon: d}}}, earlier)) > 0
-	})
+	return clean(func(d syncd.Daemon) bool { return isOurs(d) || d.SyncID == syncID && d.HasDefaults() })
 }
 
 func isOurs(d syncd.Daemon) bool { return d.Group == masterGroup || d.Group == backupGroup }
@@ -365,15 +357,15 @@ func clean(which func(syncd.Daemon) bool) ([]syncd.Step, error) {
 }
 
 func stopDaemons(which func(syncd.Daemon) bool) (steps []syncd.Step, err error) {
-	have, err := syncd.Linux{}.Read(syncd.Want{})
+	running, err := syncd.Running()
 	if errors.Is(err, table.ErrNoIPVS) {
 		return nil, nil
 	}
-	for _, r := range slices.Backward(have.Running) {
-		if !which(r.Daemon) {
+	for _, d := range slices.Backward(running) {
+		if !which(d) {
 			continue
 		}
-		step := syncd.Step{Op: syncd.Stop, Daemon: r.Daemon}
+		step := syncd.Step{Op: syncd.Stop, Daemon: d}
 		if err := (syncd.Linux{}).Do(step); err != nil {
 			return steps, fmt.Errorf("%s: %w", step, err)
 		}

@@ -20,7 +20,6 @@ import (
 // Socket is a UDP socket of IPv4.
 type Socket struct {
 	Local, Remote netip.AddrPort
-	Interface     uint32 // to which it is bound; 0: none, or unknown
 	UID, Inode    uint32
 	Queued        uint32 // bytes that it has not read
 	Drops         uint32
@@ -51,9 +50,9 @@ func askKernel() (list []Socket, err error) {
 	number := binary.NativeEndian.Uint32
 	for _, m := range messages { // struct inet_diag_msg
 		s := Socket{
-			Local:     netip.AddrPortFrom(netip.AddrFrom4([4]byte(m[8:])), binary.BigEndian.Uint16(m[4:])),
-			Remote:    netip.AddrPortFrom(netip.AddrFrom4([4]byte(m[24:])), binary.BigEndian.Uint16(m[6:])),
-			Interface: number(m[40:]), Queued: number(m[56:]), UID: number(m[64:]), Inode: number(m[68:]),
+			Local:  netip.AddrPortFrom(netip.AddrFrom4([4]byte(m[8:])), binary.BigEndian.Uint16(m[4:])),
+			Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte(m[24:])), binary.BigEndian.Uint16(m[6:])),
+			Queued: number(m[56:]), UID: number(m[64:]), Inode: number(m[68:]),
 		}
 		for kind, value := range host.Attributes(m[messageSize:]) {
 			if kind == attrMemory {
