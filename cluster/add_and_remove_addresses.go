@@ -40,6 +40,8 @@ type lease struct {
 
 	defenses int                // how often the core wants each claimed VIP to be announced
 	defended map[netip.Addr]int // how often that was done since claimedAt
+
+	contested map[netip.Addr]bool // the VIPs that were claimed since the last core.AfterStranger
 }
 
 // addrs returns the VIPs of a group that is held.
@@ -158,7 +160,7 @@ func (h *heldGroups) addAddresses(actions []core.Action) {
 		}
 		le := h.leases[hold.Group]
 		if le == nil {
-			le = &lease{renewedAt: time.Now()}
+			le = &lease{renewedAt: time.Now(), contested: map[netip.Addr]bool{}}
 			h.leases[hold.Group] = le
 			delete(h.leftovers, hold.Group)
 		}

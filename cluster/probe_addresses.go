@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
@@ -131,6 +133,9 @@ func (h *heldGroups) announce(a core.Announce) {
 		le.defenses, le.defended = 1, make(map[netip.Addr]int)
 	case le != nil && a.Kind == core.DefendTwice:
 		le.defenses, le.defended = 2, make(map[netip.Addr]int)
+	case le != nil && a.Kind == core.AfterStranger:
+		h.host.AnnounceThese(slices.Collect(maps.Keys(le.contested)), false)
+		clear(le.contested)
 	default:
 		h.host.AnnounceThese(h.addrs(a.Group), true)
 	}
@@ -138,7 +143,12 @@ func (h *heldGroups) announce(a core.Announce) {
 
 // defend announces a VIP that another machine claims, if the core wants that.
 func (h *heldGroups) defend(group string, a netip.Addr) {
-	if le := h.leases[group]; le != nil && le.defended[a] < le.defenses {
+	le := h.leases[group]
+	if le == nil {
+		return
+	}
+	le.contested[a] = true
+	if le.defended[a] < le.defenses {
 		le.defended[a]++
 		h.host.AnnounceThese([]netip.Addr{a}, false)
 	}

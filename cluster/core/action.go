@@ -28,6 +28,7 @@ const (
 	AfterConflict AnnounceKind = iota + 1 // now and several times in the next seconds: another director held the group, too
 	Defend                                // now: another machine answered for a VIP
 	DefendTwice                           // now, and after the next frame: a director sends two, and a defense can come between them
+	AfterStranger                         // once, within the ARP budget: a machine that claimed VIPs has fallen silent
 )
 
 // Announce announces the VIPs of a group to the neighbors again.

@@ -307,6 +307,7 @@ func (g *group) claim(term uint32, why Reason) {
 	g.highestTerm, g.holderTerm, g.term = max(g.highestTerm, term), max(g.holderTerm, term), term
 	g.up, g.rival, g.force, g.adopt = false, "", false, false
 	g.overlapped, g.overlapEnd = false, 0
+	g.strangerEnd = 0
 	g.gaveWay = false
 	g.claimed, g.claimSeq = c.now, c.seq+1
 	g.renewed, g.lifetime = c.now, c.lifetime()
