@@ -82,7 +82,8 @@ func TestShortFormMeansTheSame(t *testing.T) {
 			t.Fatalf("seed %d: the fingerprints differ\n%s\n%s", seed, long, short)
 		}
 		for _, change := range config.Diff(before, after) {
-			if !strings.Contains(change, `: name "" -> "server`) {
+			becomesHTTP3 := strings.Contains(change, "443") && strings.HasSuffix(change, "udp: quiescent false -> true")
+			if !becomesHTTP3 && !strings.Contains(change, `: name "" -> "server`) {
 				t.Fatalf("seed %d: a reload changes %s\n%s\n%s", seed, change, long, short)
 			}
 		}

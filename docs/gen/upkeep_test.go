@@ -20,7 +20,7 @@ func readText(t *testing.T, name string) string {
 
 // TestManualLength counts the words of README, changelog and manual, except for the generated parts.
 func TestManualLength(t *testing.T) {
-	const limit = 72_000
+	const limit = 62_000
 	generated := regexp.MustCompile(`(?ms)^<!-- begin .*?^<!-- end .*?$`)
 	words := 0
 	count := func(_, text string) { words += len(strings.Fields(generated.ReplaceAllString(text, ""))) }
