@@ -61,7 +61,10 @@ func TestShadowTrialWithoutIPVS(t *testing.T) {
 		}
 
 		explained := l.output("for about in --since=1h 192.168.0.102 192.0.2.77; do bin/ipvsd explain --socket trial.sock $about; done")
-		scenario.Says(t, explained, "added to the shadow's table", "not in the shadow's table", "a shadow has no clients")
+		scenario.Says(t, explained, "the shadow's table", "a shadow has no clients")
+		if file == "ldirectord.cf" { // only this file removes a server that is down
+			scenario.Says(t, explained, "added to the shadow's table", "not in the shadow's table")
+		}
 		events := l.output("curl -s 127.0.0.1:9117/api/v1/journal")
 		scenario.Says(t, events, "steps in memory")
 		for _, line := range falseClaim.FindAllString(shown+explained+events, -1) {
