@@ -20,7 +20,6 @@
 //   - address_changes.go: how long the kernel may take for that, and when the loop waits for it
 //   - balancing_directors.go: which directors may balance packets, if directors are also real servers
 //   - watch_interfaces.go: how often interfaces and routes are read; lost_network.go: which own ones are missing
-//   - async_log.go: how many log lines wait in memory while the disk is slow
 //   - status.go: the directors and groups in `ipvsd status`, and when one is "silent"; options.go
 //   - ecmp_decision.go: when a director gives up the addresses that all have (holders = "all") or announces them again,
 //     the pauses before that, and how often the directors report to each other

@@ -20,16 +20,15 @@ import (
 
 // Node is one director of the cluster. Create it with New.
 type Node struct {
-	log      *slog.Logger
-	asyncLog *asyncLog
-	gossip   *gossip.Gossip
-	host     host
-	holders  *vip.HolderSocket // nil if a test replaces the host
-	boot     uint64
-	wake     worker.Signal // there are new commands
-	changed  worker.Signal
-	view     atomic.Pointer[view]
-	kernel   atomic.Pointer[vip.KernelState]
+	log     *slog.Logger
+	gossip  *gossip.Gossip
+	host    host
+	holders *vip.HolderSocket // nil if a test replaces the host
+	boot    uint64
+	wake    worker.Signal // there are new commands
+	changed worker.Signal
+	view    atomic.Pointer[view]
+	kernel  atomic.Pointer[vip.KernelState]
 
 	mu       sync.Mutex
 	opts     Options       // of the last New or Reload
@@ -41,13 +40,12 @@ type Node struct {
 // New checks the options and returns a Node. It starts nothing; call Run.
 func New(o Options) (*Node, error) {
 	n := &Node{
-		boot:     max(rand.Uint64(), 1),
-		asyncLog: newAsyncLog(o.Log.Handler()),
-		wake:     worker.NewSignal(),
-		changed:  worker.NewSignal(),
-		host:     o.host,
+		boot:    max(rand.Uint64(), 1),
+		log:     o.Log,
+		wake:    worker.NewSignal(),
+		changed: worker.NewSignal(),
+		host:    o.host,
 	}
-	n.log = slog.New(asyncHandler{o.Log.Handler(), n.asyncLog})
 	o.Core.Boot = n.boot
 	if err := o.check(); err != nil {
 		return nil, err
@@ -79,14 +77,7 @@ func New(o Options) (*Node, error) {
 func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The log goroutine ends last, so that it writes how the other goroutines
-	// ended.
-	logging, quiet := context.WithCancel(context.WithoutCancel(ctx))
-	var log, tasks sync.WaitGroup
-	log.Go(func() { n.asyncLog.run(logging) })
-	defer log.Wait()
-	defer quiet()
-
+	var tasks sync.WaitGroup
 	var failed error
 	tasks.Go(func() {
 		defer cancel()

@@ -24,7 +24,7 @@ type Options struct {
 	Shared    []SharedGroup  // each is held by every director that can serve it
 	Gossip    gossip.Options // Node sets Name, BootID and Log
 	Witnesses []netip.Addr   // default: the gateways on the interfaces with VIPs
-	Log       *slog.Logger   // required
+	Log       *slog.Logger   // required; it must never wait, or it delays a failover
 	// OnRoleChange is called at once when a group becomes active, standby or
 	// faulty on this director. It must not block.
 	OnRoleChange func(RoleChange)

@@ -63,7 +63,9 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	if isLdirectordFile(o.file) {
 		p.Format = ldcommand.NewFormat(o.file, log, e.ldirectordOptions())
 	}
-	if err := p.Load(stop, e.report); p.Config == nil {
+	inOrder := *e
+	inOrder.stderr = stderr
+	if err := p.Load(stop, inOrder.report); p.Config == nil {
 		return err
 	}
 	loaded()

@@ -9,9 +9,10 @@ import (
 )
 
 // maxUnwrittenLog is the number of bytes that wait for a log that hangs. Further lines are dropped.
-const maxUnwrittenLog = 1 << 20
+const maxUnwrittenLog = 8 << 20
 
 // logWriter lets the daemon go on while its log hangs, as journald does when its disk hangs.
+// It never waits, because a slow log would delay a failover.
 type logWriter struct {
 	to      io.Writer
 	dropped func(lines int) // called when the log accepts lines again
@@ -30,7 +31,7 @@ func (w *logWriter) Write(line []byte) (int, error) {
 		w.lost++
 	}
 	w.mu.Unlock()
-	return len(line), w.task.Do(worker.DiskWait, w.flush)
+	return len(line), w.task.Do(0, w.flush)
 }
 
 func (w *logWriter) flush() error {
