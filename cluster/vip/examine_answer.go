@@ -2,14 +2,13 @@ package vip
 
 import (
 	"context"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/cluster/icmp"
 )
 
 // An examination has three parts. Each sends examineRounds of requests, examinePause apart,
@@ -20,6 +19,7 @@ const (
 	examineFirst  = 3 // of each kind, before these rounds: they find a machine with few packets, if none is lost
 	examinePause  = 15 * time.Millisecond
 	examineWait   = 50 * time.Millisecond
+	examineEcho   = 0x7669 // the identifier of its echo requests
 )
 
 // Examine finds out whether an answer for addr from mac is that of a machine with this
@@ -115,28 +115,22 @@ func (b *listenSocket) countAnswers(l Link, to, from [6]byte, rounds, probes int
 // answersPing reports whether addr answers an ICMP echo request on l. Without a way to
 // send one, it doesn't.
 func answersPing(ctx context.Context, l Link, addr netip.Addr) bool {
-	network, request, reply := "ip4:icmp", []byte{8, 0, 0x81, 0x94, 0x76, 0x69, 0, 2}, byte(0) // type, code, checksum, identifier, sequence
-	if addr.Is6() {
-		network, request, reply = "ip6:ipv6-icmp", []byte{128, 0, 0, 0, 0x76, 0x69, 0, 2}, 129 // the kernel adds the checksum
-	}
-	// Bound to the interface, the request leaves this machine even if it has addr on lo, as a real server does.
-	d := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) (err error) {
-		if failed := raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), l.Name) }); failed != nil {
-			return failed
-		}
-		return os.NewSyscallError("setsockopt", err)
-	}}
-	conn, err := d.DialContext(ctx, network, addr.String())
+	types := icmp.TypesOf(addr.Is6())
+	conn, err := icmp.Open(addr.Is6(), types.EchoReply)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	buf := make([]byte, 256)
+	// Bound to the interface, the request leaves this machine even if it has addr on lo, as a real server does.
+	if ctx.Err() != nil || conn.BindToDevice(l.Name) != nil || conn.Connect(addr) != nil {
+		return false
+	}
+	request, buf := icmp.Request(types.EchoRequest, examineEcho, 2, nil), make([]byte, 256)
 	for range examineRounds {
 		_ = conn.SetDeadline(time.Now().Add(examinePause + examineWait/examineRounds))
-		for _, err = conn.Write(request); err == nil; {
-			var n int
-			if n, _, err = conn.(*net.IPConn).ReadFromIP(buf); n >= len(request) && buf[0] == reply {
+		for err = conn.Send(netip.Addr{}, addr, request); err == nil; {
+			var from netip.Addr
+			if _, from, err = conn.Receive(buf); from == addr { // others may have come before Connect
 				return true
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // The ARP operations of RFC 826.
@@ -96,7 +98,7 @@ func solicitedNode(addr netip.Addr) [16]byte {
 // icmpv6 builds an IPv6 packet with a neighbor discovery message and sets its
 // checksum.
 func icmpv6(src, dst [16]byte, msg []byte) []byte {
-	binary.BigEndian.PutUint16(msg[2:], icmpv6Checksum(src, dst, msg))
+	binary.BigEndian.PutUint16(msg[2:], packet.TransportChecksum(protoICMPv6, netip.AddrFrom16(src), netip.AddrFrom16(dst), msg))
 	return slices.Concat([]byte{0x60, 0, 0, 0, 0, byte(len(msg)), protoICMPv6, hopLimit}, src[:], dst[:], msg)
 }
 
@@ -117,19 +119,4 @@ func claimNA(b []byte, from [6]byte) (c Announcement, ok bool) {
 		}
 	}
 	return c, true
-}
-
-// icmpv6Checksum returns the Internet checksum of the pseudo-header (RFC 8200
-// section 8.1) and the message, whose length must be even.
-func icmpv6Checksum(src, dst [16]byte, msg []byte) uint16 {
-	sum := uint32(len(msg)) + protoICMPv6
-	for _, part := range [][]byte{src[:], dst[:], msg} {
-		for i := 0; i < len(part); i += 2 {
-			sum += uint32(binary.BigEndian.Uint16(part[i:]))
-		}
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }

@@ -17,7 +17,7 @@ func TestBuildAndParse(t *testing.T) {
 			if !ok || h.From != from || h.To != to || h.Protocol != protocol || h.Opens() != (protocol == unix.IPPROTO_TCP) {
 				t.Errorf("%s, protocol %d: %+v", text, protocol, h)
 			}
-			if transportChecksum(protocol, from.Addr(), to.Addr(), payload) != 0 || from.Addr().Is4() && Checksum(b[:20]) != 0 {
+			if TransportChecksum(protocol, from.Addr(), to.Addr(), payload) != 0 || from.Addr().Is4() && Checksum(b[:20]) != 0 {
 				t.Errorf("%s, protocol %d: a checksum is wrong", text, protocol)
 			}
 		}
