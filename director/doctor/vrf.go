@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
@@ -33,12 +32,12 @@ func (f *Facts) readIPVSRoutes() {
 	f.ipvsRoutes = map[netip.Addr]ipvsRoute{}
 	for _, v := range f.config().Virtuals {
 		for _, r := range v.Reals {
-			list, err := netlink.RouteGet(r.Addr.Addr().AsSlice())
-			if err != nil || len(list) == 0 {
+			hop, found, _ := host.NextHop(r.Addr.Addr(), nil)
+			if !hop.IsValid() {
 				continue
 			}
-			route := ipvsRoute{gateway: list[0].Gw != nil, local: list[0].Type == unix.RTN_LOCAL}
-			if i := slices.IndexFunc(f.Net.Links, func(l vip.Link) bool { return l.Index == list[0].LinkIndex }); i >= 0 {
+			route := ipvsRoute{gateway: hop != r.Addr.Addr(), local: found.Type == unix.RTN_LOCAL}
+			if i := slices.IndexFunc(f.Net.Links, func(l vip.Link) bool { return l.Index == found.LinkIndex }); i >= 0 {
 				route.link = f.Net.Links[i]
 			}
 			f.ipvsRoutes[r.Addr.Addr()] = route

@@ -1,12 +1,14 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
 	"math"
+	"net/netip"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -23,6 +25,19 @@ func Dump[T any](read func() (T, error)) (v T, err error) {
 		}
 	}
 	return v, err
+}
+
+// NextHop returns the router to an address, or else the address itself, and the route. options may be nil.
+func NextHop(to netip.Addr, options *netlink.RouteGetOptions) (netip.Addr, netlink.Route, error) {
+	routes, err := netlink.RouteGetWithOptions(to.AsSlice(), options)
+	if err != nil || len(routes) == 0 {
+		return netip.Addr{}, netlink.Route{}, err
+	}
+	router, _ := netip.AddrFromSlice(routes[0].Gw)
+	if via, ok := routes[0].Via.(*netlink.Via); ok { // a router of the other IP version
+		router, _ = netip.AddrFromSlice(via.Addr)
+	}
+	return cmp.Or(router.Unmap(), to), routes[0], nil
 }
 
 // WatchNetwork calls wake once it is subscribed to these groups of route netlink

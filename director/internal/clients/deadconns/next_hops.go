@@ -15,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 const (
@@ -58,25 +59,10 @@ func groupByNextHop(list []records.Conn) [][]records.Conn {
 		p := path{c.Virtual.Addr(), c.Client.Addr()}
 		hop, ok := known[p]
 		if !ok {
-			hop = nextHop(c)
+			hop, _, _ = host.NextHop(p.to, &netlink.RouteGetOptions{SrcAddr: p.from.AsSlice()}) // sending reports an error
 			known[p] = hop
 		}
 		groups[hop] = append(groups[hop], c)
 	}
 	return slices.SortedFunc(maps.Values(groups), func(a, b []records.Conn) int { return cmp.Compare(len(b), len(a)) })
-}
-
-// nextHop returns the router to a client, or the client itself if it is a neighbor.
-func nextHop(c records.Conn) netip.Addr {
-	fromVIP := &netlink.RouteGetOptions{SrcAddr: c.Virtual.Addr().AsSlice()}
-	routes, err := netlink.RouteGetWithOptions(c.Client.Addr().AsSlice(), fromVIP)
-	if err != nil || len(routes) == 0 {
-		return netip.Addr{} // sending reports it
-	}
-	gateway := routes[0].Gw
-	if via, ok := routes[0].Via.(*netlink.Via); ok { // a router of the other IP version
-		gateway = via.Addr
-	}
-	router, _ := netip.AddrFromSlice(gateway)
-	return cmp.Or(router, c.Client.Addr())
 }

@@ -1,15 +1,13 @@
 package liveness
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/netip"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // A switch with ARP inspection disables a port that sends more than 15 ARP packets in a second.
@@ -38,11 +36,8 @@ func (s *solicitations) allow(hop netip.Addr, now time.Duration) bool {
 }
 
 func (*kernelTraffic) nextHop(to netip.Addr) netip.Addr {
-	var gateway netip.Addr
-	if routes, _ := netlink.RouteGet(to.AsSlice()); len(routes) > 0 {
-		gateway, _ = netip.AddrFromSlice(routes[0].Gw)
-	}
-	return cmp.Or(gateway.Unmap(), to)
+	hop, _, _ := host.NextHop(to, nil) // without a route, solicit sends nothing
+	return hop
 }
 
 // solicit asks once for the MAC address of the next hop to an address.
