@@ -1,7 +1,6 @@
 package realserver
 
 import (
-	"cmp"
 	_ "embed" // the unit
 	"errors"
 	"fmt"
@@ -75,7 +74,7 @@ func (n *Node) persistence(have State, rec Record) persistence {
 // Detect returns which software configures the network of the node with the given root
 // folder, and the reason for this result.
 func Detect(root string) (scheme, why string, err error) {
-	networks := configFiles(root, ".network", "/etc/systemd/network", "/run/systemd/network")
+	networks := host.ConfigFiles(root, ".network", "/etc/systemd/network", "/run/systemd/network")
 	networks = slices.DeleteFunc(networks, func(name string) bool { return name == networkFile })
 	switch {
 	case len(networks) > 0 && runsNetworkd(root):
@@ -213,47 +212,19 @@ func readFile(root, name string) (*File, error) {
 	return &File{Path: name, Content: string(data)}, err
 }
 
-// overridden finds files that override a persisted value at boot. The files in sysctl.d
-// folders are read in the order of their names, regardless of the folder.
-func overridden(root string, sysctls map[host.Sysctl]string) []Finding {
-	var found []Finding
-	for _, name := range configFiles(root, ".conf", "/etc/sysctl.d", "/run/sysctl.d", "/usr/lib/sysctl.d") {
-		data, err := os.ReadFile(filepath.Join(root, name))
-		if err != nil || path.Base(name) <= path.Base(sysctlFile) {
-			continue
-		}
-		for line := range strings.Lines(string(data)) {
-			key, value, ok := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "-"), "=")
-			key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-			for s, want := range sysctls {
-				if ok && (key == s.String() || key == string(s)) && value != want {
-					found = append(found, Finding{
-						What: fmt.Sprintf("%s sets %s to %s", name, s, value),
-						Why:  "it is read after " + sysctlFile + ", so the value is wrong after the next reboot",
-						Cure: fmt.Sprintf("remove %s from %s", s, name),
-					})
-				}
-			}
+// overridden finds files that override a persisted value at boot.
+func overridden(root string, sysctls map[host.Sysctl]string) (found []Finding) {
+	values, files := host.SysctlsAtBoot(root)
+	for _, s := range slices.Sorted(maps.Keys(sysctls)) {
+		if values[s] != sysctls[s] && path.Base(files[s]) > path.Base(sysctlFile) {
+			found = append(found, Finding{
+				What: fmt.Sprintf("%s sets %s to %s", files[s], s, values[s]),
+				Why:  "it is read after " + sysctlFile + ", so the value is wrong after the next reboot",
+				Cure: fmt.Sprintf("remove %s from %s", s, files[s]),
+			})
 		}
 	}
 	return found
-}
-
-// configFiles lists the files in folders that systemd reads together, sorted by their names
-// without the folder. A file hides those with the same name in later folders.
-func configFiles(root, ending string, folders ...string) []string {
-	var names []string
-	for _, folder := range folders {
-		found, _ := filepath.Glob(filepath.Join(root, folder, "*"+ending))
-		for _, name := range found {
-			base := filepath.Base(name)
-			if !slices.ContainsFunc(names, func(n string) bool { return path.Base(n) == base }) {
-				names = append(names, path.Join(folder, base))
-			}
-		}
-	}
-	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(path.Base(a), path.Base(b)) })
-	return names
 }
 
 // packagedText is the unit of the Debian package. It runs `ipvsd realserver setup` at

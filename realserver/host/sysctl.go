@@ -3,8 +3,11 @@ package host
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -105,4 +108,34 @@ func Sysctls(procSys string, patterns ...string) (map[Sysctl]string, error) {
 		}
 	}
 	return values, errors.Join(errs...)
+}
+
+// SysctlsAtBoot returns the values that the sysctl.d folders below root leave after a boot, and the files that set them.
+func SysctlsAtBoot(root string) (values, files map[Sysctl]string) {
+	values, files = map[Sysctl]string{}, map[Sysctl]string{}
+	setting := regexp.MustCompile(`(?m)^[ \t]*-?(\w+([./])[^\s=]+)[ \t]*=(.*)`)                              // the key, its first separator, and the value
+	for _, file := range ConfigFiles(root, ".conf", "/etc/sysctl.d", "/run/sysctl.d", "/usr/lib/sysctl.d") { // Debian links sysctl.conf there
+		data, _ := os.ReadFile(filepath.Join(root, file))
+		for _, line := range setting.FindAllStringSubmatch(string(data), -1) {
+			key := Sysctl(line[1])
+			if line[2] == "." {
+				key = Sysctl(key.String()) // swaps them back
+			}
+			values[key], files[key] = strings.TrimSpace(line[3]), file
+		}
+	}
+	return values, files
+}
+
+// ConfigFiles lists the files in folders that systemd reads together, sorted by their names
+// without the folder. A file hides those with the same name in later folders.
+func ConfigFiles(root, ending string, folders ...string) []string {
+	byName := map[string]string{}
+	for _, folder := range slices.Backward(folders) {
+		found, _ := filepath.Glob(filepath.Join(root, folder, "*"+ending))
+		for _, name := range found {
+			byName[filepath.Base(name)] = filepath.Join(folder, filepath.Base(name))
+		}
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b string) int { return strings.Compare(filepath.Base(a), filepath.Base(b)) })
 }

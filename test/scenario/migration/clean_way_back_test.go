@@ -47,7 +47,8 @@ func TestCleanKeepsConnections(t *testing.T) {
 func TestCleanKeepsOperatorsSysctl(t *testing.T) {
 	f, _ := farm.NewDR(t, 1)
 	f.Host.Run("mount", "-t", "tmpfs", "tmpfs", "/etc/sysctl.d")
-	for line, want := range map[string]string{expireNodest + " = 1": "1", "# " + expireNodest + " = 1": "0"} {
+	const on, off = expireNodest + " = 1", expireNodest + " = 0"
+	for line, want := range map[string]string{on: "1", "# " + on: "0", on + "\n" + off: "0"} {
 		f.Host.Run("sh", "-c", `echo "$0" >/etc/sysctl.d/ipvs.conf`, line)
 		f.StartReady(farm.WebFile("", farm.Real1))
 		f.AwaitTable(cfWeb1)
