@@ -125,11 +125,11 @@ func (k *Keeper) startProbes(ctx context.Context, tasks *sync.WaitGroup) {
 // applyProbeResult records the result of probes. For addresses that are no longer
 // wanted it has no effect.
 func (k *Keeper) applyProbeResult(v probeResult, now time.Time) {
+	claims := FromStrangers(v.claims, k.loop.links, nil)
 	for _, p := range v.probes {
 		var holders []string
-		for _, c := range v.claims {
-			own := func(l Link) bool { return l.MAC == c.MAC }
-			if c.Addr == p.addr && !slices.ContainsFunc(k.loop.links, own) {
+		for _, c := range claims {
+			if c.Addr == p.addr {
 				holders = append(holders, net.HardwareAddr(c.MAC[:]).String())
 			}
 		}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -30,7 +29,7 @@ func (g *Gate) askSegment(ctx context.Context, v *Verdict, machine vip.KernelSta
 	}
 	for _, name := range slices.Sorted(maps.Keys(added)) {
 		link, _ := machine.Link(name)
-		answers, err := cluster.Strangers(ctx, machine, link, added[name])
+		answers, err := vip.FindStrangers(ctx, machine, link, added[name])
 		if err != nil && slices.ContainsFunc(texts(added[name]), g.needs) {
 			g.refuseAddresses(v, added[name], 0, "another machine may still have %s: %v", err)
 		} else if err != nil {

@@ -37,19 +37,11 @@ type conflict struct {
 // conflicts decides from a series of rounds for which addresses other machines answer.
 type conflicts map[netip.Addr]conflict
 
-// update adds the answers of a round to the questions asked. A machine that also answers for one of this machine's own
-// addresses is a proxy or a cloud's network, which answers for everything.
-func (c conflicts) update(asked []netip.Addr, answers []vip.Announcement, own []netip.Addr, links []vip.Link) {
-	ignored := map[[6]byte]bool{}
-	for _, l := range links {
-		ignored[l.MAC] = true // a second interface in the same network, or a switch that answers for this machine
-	}
-	for _, a := range answers {
-		ignored[a.MAC] = ignored[a.MAC] || slices.Contains(own, a.Addr)
-	}
+// update adds the answers of a round to the questions asked.
+func (c conflicts) update(asked []netip.Addr, answers []vip.Announcement, own []vip.Held, links []vip.Link) {
 	macs := map[netip.Addr][][6]byte{}
-	for _, a := range answers {
-		if list := macs[a.Addr]; !ignored[a.MAC] && len(list) < maxMachines && !slices.Contains(list, a.MAC) {
+	for _, a := range vip.FromStrangers(answers, links, own) {
+		if list := macs[a.Addr]; len(list) < maxMachines && !slices.Contains(list, a.MAC) {
 			macs[a.Addr] = append(list, a.MAC)
 		}
 	}
@@ -112,7 +104,7 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end t
 	n.held = held
 	kernel := n.kernel
 	all := slices.SortedFunc(maps.Keys(held), netip.Addr.Compare)
-	var asked, own []netip.Addr
+	var asked []netip.Addr
 	for i, addr := range all {
 		if _, again := n.conflicts[addr]; again || (i+len(all)-n.turn%len(all))%len(all) < maxQuestions {
 			asked = append(asked, addr)
@@ -121,6 +113,7 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end t
 	n.turn += maxQuestions
 
 	var watched []vip.WatchedInterface
+	var own []vip.Held
 	var questions []func() error
 	for _, l := range kernel.Links {
 		addrs := slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return held[a] != l.Name })
@@ -128,7 +121,10 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end t
 			continue
 		}
 		controls, linkLocal := ownAddresses(kernel, l, held)
-		watched, own = append(watched, vip.WatchedInterface{Link: l, Addrs: append(addrs, controls...)}), append(own, controls...)
+		watched = append(watched, vip.WatchedInterface{Link: l, Addrs: append(addrs, controls...)})
+		for _, addr := range controls {
+			own = append(own, vip.Held{Interface: l.Name, Addr: netip.PrefixFrom(addr, addr.BitLen())})
+		}
 		for _, addr := range slices.Concat(controls, asked) {
 			var from netip.Addr // IPv4: none, so that no neighbor cache changes
 			if addr.Is6() {

@@ -27,7 +27,7 @@ func TestConflicts(t *testing.T) {
 	} {
 		c, got := conflicts{}, new(strings.Builder)
 		for _, round := range tt.rounds {
-			c.update([]netip.Addr{addr}, answers[round], []netip.Addr{own}, links)
+			c.update([]netip.Addr{addr}, answers[round], []vip.Held{{Addr: netip.PrefixFrom(own, 24)}}, links)
 			got.WriteString(map[bool]string{true: "!", false: "-"}[c[addr].answers >= answersToReport])
 		}
 		if got.String() != tt.want {
