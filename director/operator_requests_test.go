@@ -13,6 +13,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/state"
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -279,7 +280,7 @@ func TestStateNotStored(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "state")
 		cfg.Director.StateDir = dir
 		b := drained(t, ipvstest.New(), cfg)
-		if err := os.Mkdir(filepath.Join(dir, override.FileName), 0o700); err != nil {
+		if err := os.Mkdir(filepath.Join(dir, string(state.Overrides)), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		a := b.ask(override.Disable, real1, 0)
@@ -287,7 +288,7 @@ func TestStateNotStored(t *testing.T) {
 		if len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "not saved to disk, so a restart would lose it") {
 			t.Errorf("warnings: %q", a.Warnings)
 		}
-		if err := os.Remove(filepath.Join(dir, override.FileName)); err != nil {
+		if err := os.Remove(filepath.Join(dir, string(state.Overrides))); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(3 * time.Second)

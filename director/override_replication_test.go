@@ -18,6 +18,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/internal/state"
 	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -166,7 +167,7 @@ func TestDirectorsAgree(t *testing.T) {
 		two.ask(override.Disable, real2, 0)
 		synctest.Wait()
 		_ = one.stop()
-		if err := os.Remove(filepath.Join(dirs["lb1"], override.FileName)); err != nil {
+		if err := os.Remove(filepath.Join(dirs["lb1"], string(state.Overrides))); err != nil {
 			t.Fatal(err)
 		}
 		one = directors(t, net, cfg, "lb1")["lb1"]

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/internal/state"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -29,7 +30,7 @@ func TestFileOfFirstVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, FileName), text, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, string(state.Overrides)), text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	want := fullBook()
@@ -50,7 +51,7 @@ func TestFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	info, err := os.Stat(filepath.Join(dir, FileName))
+	info, err := os.Stat(filepath.Join(dir, string(state.Overrides)))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v; want 0600", info.Mode(), err)
 	}
@@ -68,7 +69,7 @@ func TestFile(t *testing.T) {
 func TestBrokenFile(t *testing.T) {
 	for _, text := range []string{"", "{", "\x00\x00\x00", `{"version": 0}`, `{"version":1,"records":{}}`} {
 		dir := t.TempDir()
-		path := filepath.Join(dir, FileName)
+		path := filepath.Join(dir, string(state.Overrides))
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +77,7 @@ func TestBrokenFile(t *testing.T) {
 			t.Errorf("%q: Peek finds nothing wrong", text)
 		}
 		b, err := Read(dir)
-		if err == nil || !strings.Contains(err.Error(), FileName+".broken-") || b.Len() != 0 {
+		if err == nil || !strings.Contains(err.Error(), string(state.Overrides)+".broken-") || b.Len() != 0 {
 			t.Errorf("%q: %v", text, err)
 		}
 		aside, _ := filepath.Glob(path + ".broken-*")
@@ -104,7 +105,7 @@ func TestFileOfLaterVersion(t *testing.T) {
 		"a higher version":   strings.Replace(string(text), `"version": 1,`, `"version": 2, "more": true,`, 1),
 	} {
 		dir := t.TempDir()
-		path := filepath.Join(dir, FileName)
+		path := filepath.Join(dir, string(state.Overrides))
 		if err := os.WriteFile(path, []byte(later), 0o600); err != nil {
 			t.Fatal(err)
 		}
