@@ -9,7 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // maxSecret is the maximum length of a secret in bytes.
@@ -20,11 +21,11 @@ const maxPEM = 16 << 20
 
 // readText reads a file that a person has saved.
 func readText(file string, limit int64) (string, error) {
-	f, err := host.ReadFile(file, host.ReadOptions{Limit: limit})
+	f, err := safefile.ReadFile(file, safefile.ReadOptions{Limit: limit})
 	if err != nil {
 		return "", err
 	}
-	text, err := host.Text(f.Data)
+	text, err := escape.Text(f.Data)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
@@ -35,7 +36,7 @@ func readText(file string, limit int64) (string, error) {
 // without blank lines. Errors never contain the secret.
 func ReadSecret(file string) (string, error) {
 	all, err := readText(file, 4*maxSecret) // UTF-16 needs twice the bytes
-	if err != nil && !errors.Is(err, host.ErrTooLarge) {
+	if err != nil && !errors.Is(err, safefile.ErrTooLarge) {
 		return "", err
 	}
 	lines := slices.DeleteFunc(strings.Split(all, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })

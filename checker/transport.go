@@ -1,12 +1,9 @@
-// Package authorities lets HTTP clients trust the certificate authorities that the system has now, as health checks do.
-package authorities
+package checker
 
 import (
 	"crypto/tls"
 	"net/http"
 	"sync"
-
-	"github.com/ipvsd/ipvsd/checker"
 )
 
 // Transport is an http.RoundTripper that follows the system's certificate authorities. When they change, it uses new
@@ -43,7 +40,7 @@ func (t *Transport) usesTLS(q *http.Request) bool {
 }
 
 func (t *Transport) current() (*http.Transport, error) {
-	roots, err := checker.SystemAuthorities()
+	roots, err := SystemAuthorities()
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package authorities
+package checker
 
 import (
 	"encoding/pem"

@@ -13,8 +13,8 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director"
-	"github.com/ipvsd/ipvsd/director/internal/round/decide"
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/round/decide"
 )
 
 // TestWeightsFollowTheRole runs a director that is also the real server web1.

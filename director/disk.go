@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 )
 
 // saveTimeout is how long an operator's request, or the stop, waits for the disk.

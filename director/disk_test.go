@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/clients/locate"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/clients/locate"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/status"
-	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/round/decide"
-	"github.com/ipvsd/ipvsd/director/internal/round/facts"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/round/decide"
+	"github.com/ipvsd/ipvsd/director/round/facts"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )

@@ -8,7 +8,6 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/trackweight"
 )
 
 // lightTrackNotes returns advice for each track whose weight is too small to move a group away from this director.
@@ -23,7 +22,7 @@ func lightTrackNotes(cfg *config.Config, members []cluster.Member, peers []core.
 			continue
 		}
 		for _, t := range cfg.Cluster.Tracks {
-			needed := trackweight.Successor(g.Priority, t.Weight, cfg.Cluster.Preempt)
+			needed := core.Successor(g.Priority, t.Weight, cfg.Cluster.Preempt)
 			if t.Weight <= 0 || t.Weight >= core.Decisive || best >= needed {
 				continue
 			}

@@ -9,9 +9,9 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/round/report"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/notify"
+	"github.com/ipvsd/ipvsd/director/round/report"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
 )

@@ -14,8 +14,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
-	"github.com/ipvsd/ipvsd/director/snat"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/kernel/snat"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -2,7 +2,7 @@ package director
 
 import (
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director/internal/ability"
+	"github.com/ipvsd/ipvsd/director/member/ability"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Record is the state that teardown restores. It is written before the first change, so
@@ -86,7 +87,7 @@ func with[T comparable](list []T, item T) []T {
 // record, but without the package, the director's user may own its directory. Therefore the file must
 // belong to root or to the current user, and may contain only what setup writes.
 func loadRecord(path string) (Record, error) {
-	data, err := host.ReadOwned(path, 0, os.Geteuid())
+	data, err := safefile.ReadOwned(path, 0, os.Geteuid())
 	if errors.Is(err, fs.ErrNotExist) {
 		return Record{}, nil
 	}
@@ -109,7 +110,7 @@ func loadRecord(path string) (Record, error) {
 func saveRecord(path string, r Record) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
-		err = host.WriteFile(path, append(data, '\n'), 0o644)
+		err = safefile.WriteFile(path, append(data, '\n'), 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("write the setup record: %w", err)

@@ -16,7 +16,7 @@ except = $$($(GO) list $(1) | grep -vxF "$$($(GO) list $(2))")
 
 PROGRAM := ./checker/... ./cluster/... ./cmd/... ./director/... ./docs/... ./realserver/...
 # Their unit tests need the lab.
-IN_THE_LAB := ./director/ipvs ./director/internal/connsync/udpsockets
+IN_THE_LAB := ./director/kernel/ipvs ./director/connsync/udpsockets
 
 # The unit tests of the program, and in the lab some scenarios of the main job and the cluster.
 test: deps-test
@@ -29,7 +29,7 @@ check: lint
 	$(TOOK)
 
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
-NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/internal/round/decide ./director/pool ./docs) $(IN_THE_LAB)
+NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/round/decide ./director/round/pool ./docs) $(IN_THE_LAB)
 # With several CPUs, the race detector crashes when two timers of synctest fire at once (golang/go#78156).
 # Some unit tests need namespaces. With REQUIRE_KERNEL, they fail instead of being skipped.
 test-race: export REQUIRE_KERNEL ?= $(if $(filter 0,$(shell id -u)),1)
@@ -43,7 +43,7 @@ SUITES := $(addprefix ./test/scenario/,$(SUBJECTS)) ./test/ordinary ./test/score
 # The packages that no other part runs in full length, and the importer beside ldirectord's own parser.
 test-units: deps-programs test-demo
 	$(GOTEST) -run . $(SHORTENED) $(call except,./...,$(PROGRAM) $(SUITES))
-	LDIRECTORD_FILES=15 SEED=$${SEED:-1} $(GOTEST) -tags oracle -run '^TestOracle$$' ./director/config/convert/ldirectord
+	LDIRECTORD_FILES=15 SEED=$${SEED:-1} $(GOTEST) -tags oracle -run '^TestOracle$$' ./director/convert/ldirectord
 	$(TOOK)
 
 # ipvsd demo as a user starts it, also with a planted fault.

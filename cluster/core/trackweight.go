@@ -1,8 +1,7 @@
-// Package trackweight predicts whether a failed track moves the VIPs. It is only for advice; cluster/core decides.
-package trackweight
+package core
 
 // Successor returns the lowest priority with which a healthy director takes over, when a track with a weight above 0
-// fails on a director with this priority.
+// fails on a director with this priority. It is only for advice; outrankedBy decides.
 func Successor(priority, weight int, preempt bool) int {
 	lead := 10
 	if preempt {

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // keyFile is the content of a key file. It also records an unfinished rotation,
@@ -75,9 +76,9 @@ func readKeyFile(path string) (kf keyFile, warnings []string, err error) {
 }
 
 func readSmall(path, cure string) (string, os.FileMode, error) {
-	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxKeyFile})
+	f, err := safefile.ReadFile(path, safefile.ReadOptions{Limit: maxKeyFile})
 	switch {
-	case errors.Is(err, host.ErrNotRegular), errors.Is(err, host.ErrTooLarge):
+	case errors.Is(err, safefile.ErrNotRegular), errors.Is(err, safefile.ErrTooLarge):
 		return "", 0, fmt.Errorf("%s: not a file, or too long for a key file; %s", path, cure)
 	case errors.Is(err, os.ErrNotExist):
 		return "", 0, fmt.Errorf("%s: no such key file; %s", path, cure)
@@ -86,7 +87,7 @@ func readSmall(path, cure string) (string, os.FileMode, error) {
 	case err != nil:
 		return "", 0, fmt.Errorf("key file: %v", err)
 	}
-	text, err := host.Text(f.Data)
+	text, err := escape.Text(f.Data)
 	if err != nil {
 		return "", 0, fmt.Errorf("%s: %w", path, err)
 	}
@@ -126,5 +127,5 @@ func (f keyFile) write(path string) (err error) {
 	for _, k := range f.keys {
 		lines = append(lines, k.line())
 	}
-	return host.Rewrite(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+	return safefile.Rewrite(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }

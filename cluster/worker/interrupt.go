@@ -1,5 +1,4 @@
-// Package interrupt ends a command that doesn't react to SIGINT or SIGTERM.
-package interrupt
+package worker
 
 import (
 	"context"

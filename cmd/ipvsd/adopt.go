@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/adopt"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/adopt"
 	"github.com/ipvsd/ipvsd/director/config"
 )
 

@@ -9,15 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/advice"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/advice"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/ldlog"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 func newConfigCommand(e *env) *cobra.Command {
@@ -105,8 +105,8 @@ func readConfig(path string) configFile {
 	return readConfigWith(path, path != config.DefaultFile, nil)
 }
 
-func readConfigWith(path string, pipe bool, namedBy host.Writers) configFile {
-	text, author, err := rights.ReadAsAuthor(path, host.ReadOptions{Limit: config.MaxFile, Pipe: pipe}, namedBy...)
+func readConfigWith(path string, pipe bool, namedBy safefile.Writers) configFile {
+	text, author, err := rights.ReadAsAuthor(path, safefile.ReadOptions{Limit: config.MaxFile, Pipe: pipe}, namedBy...)
 	if errors.Is(err, fs.ErrNotExist) {
 		author = nil // of nothing
 	}
@@ -169,7 +169,7 @@ func (f configFile) fitsOtherMachine() bool {
 
 // isLdirectordFile reports whether a director must read its file as ldirectord's.
 func isLdirectordFile(path string) bool {
-	f, _ := host.ReadFile(path, host.ReadOptions{Limit: 1 << 20, Head: true}) // the loader reports errors
+	f, _ := safefile.ReadFile(path, safefile.ReadOptions{Limit: 1 << 20, Head: true}) // the loader reports errors
 	return ldirectord.IsFile(path, f.Data)
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 )
 
 // TestRunAs: root's own files are closed for another user, only within f.

@@ -10,10 +10,12 @@ import (
 	"github.com/coreos/go-systemd/v22/journal"
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/daemon"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/interrupt"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldcommand"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/daemon"
+	"github.com/ipvsd/ipvsd/director/status"
 )
 
 func newDirectorCommand(e *env) *cobra.Command {
@@ -57,7 +59,7 @@ func (e *env) runDirector(stop context.Context, o daemonOptions) error {
 	}
 	stderr.dropped = func(lines int) { log.Warn("log lines dropped, because writing to the log was blocked", "lines", lines) }
 	daemon.PrepareStart(o.file, log)
-	loaded := interrupt.ExitAfterSignal(stop) // the file may be a pipe
+	loaded := worker.ExitAfterSignal(stop) // the file may be a pipe
 	defer loaded()
 	p := &daemon.Process{Log: log, File: o.file, Socket: o.socket, Format: daemon.OwnFormat{Log: log}, Version: version, LogProblems: true}
 	if isLdirectordFile(o.file) {
@@ -79,7 +81,8 @@ func (e *env) runShadow(stop context.Context, o daemonOptions) error {
 	}
 	file := &shadowFile{path: o.file}
 	return daemon.Shadow{
-		Log: log, Socket: o.socket, Version: version, Stdout: e.stdout,
+		Log: log, Socket: o.socket, Version: version,
+		Print: func(s status.Shadow) error { return render.Shadow(e.stdout, s) },
 		Load: func(ctx context.Context) (*config.Config, error) {
 			cfg, err := e.report(file.load(ctx))
 			e.noteRights(file.note)

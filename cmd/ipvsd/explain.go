@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/explain"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/pair"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/explain"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/pair"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"

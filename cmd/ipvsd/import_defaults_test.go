@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 func importedConfig(t *testing.T, from convert.Format, text string, opts convert.Options) *config.Config {
@@ -86,7 +86,7 @@ func TestImportSync(t *testing.T) {
 		"DAEMON=$ROLE\n":                                  false,
 		"DAEMON=both\n[ -e /etc/alone ] && DAEMON=none\n": false,
 	} {
-		read := func(path string, _ host.ReadOptions) ([]byte, error) {
+		read := func(path string, _ safefile.ReadOptions) ([]byte, error) {
 			if path != "/etc/default/ipvsadm" || defaults == "" {
 				return nil, fs.ErrNotExist
 			}

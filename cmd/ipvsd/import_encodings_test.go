@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 	"github.com/ipvsd/ipvsd/test/seed"
 )
 
@@ -53,7 +53,7 @@ func TestImportQuotesLittle(t *testing.T) {
 	for format, sample := range samples {
 		for _, more := range []string{"\u009b2J\u202ea\x1b[0m", strings.Repeat("x", 50_000), strings.Repeat("x y", 20_000)} {
 			stdout, stderr, _ := importing(t, map[string]string{"x": fmt.Sprintf(sample, more)}, "--from", format, "x")
-			if strings.ContainsFunc(stdout+stderr, func(c rune) bool { return c != '\n' && host.IsControl(c) }) || len(stderr) > 5000 {
+			if strings.ContainsFunc(stdout+stderr, func(c rune) bool { return c != '\n' && escape.IsControl(c) }) || len(stderr) > 5000 {
 				t.Errorf("%s: %.300q\n%d bytes: %.600q", format, stdout, len(stderr), stderr)
 			}
 		}

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/initfile"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/initfile"
 	"github.com/ipvsd/ipvsd/director/config"
 )
 

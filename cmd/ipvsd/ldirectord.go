@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldcommand"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
 )
 
 func newLdirectordCommand(e *env) *cobra.Command {

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldcommand"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 )
 
 // newDaemonsCommand returns the hidden commands by which the scripts of the packages find and end daemons of ldirectord.

@@ -11,38 +11,38 @@ import (
 )
 
 // loaders matches all that reads a file that a user may name, or opens the files that a configuration names.
-var loaders = regexp.MustCompile(`^(config\.(Load|Reload|ParseFile|ParseText)|.*\.LoadText|ldirectord\.Loader|shadow\.LoadLdirectord|host\.ReadFile)$`)
+var loaders = regexp.MustCompile(`^(config\.(Load|Reload|ParseFile|ParseText)|.*\.LoadText|ldirectord\.Loader|shadow\.LoadLdirectord|safefile\.ReadFile)$`)
 
 // mayLoad are the functions that may use one of loaders, each with the reason. A command uses readConfig and configFile.load.
 var mayLoad = map[string]string{
 	"config.go parse":      "configFile.loadWith has given up root's rights",
 	"shadow_file.go parse": "configFile.loadWith has given up root's rights",
 
-	"internal/initfile/init.go writeFarm": "the text is its own",
-	"import.go writeSecrets":              "it compares a file with the text that it would write",
+	"initfile/init.go writeFarm": "the text is its own",
+	"import.go writeSecrets":     "it compares a file with the text that it would write",
 
-	"internal/ldcommand/conversion.go addOverrides": "rights.ImportReader has read the text, and OtherMachine opens no file that it names",
+	"ldcommand/conversion.go addOverrides": "rights.ImportReader has read the text, and OtherMachine opens no file that it names",
 
-	"internal/pair/pair.go parse": "it runs with the rights of the file's author",
+	"pair/pair.go parse": "it runs with the rights of the file's author",
 
 	// A daemon that root starts stays root, see docs/security.md.
-	"internal/daemon/format.go LoadAtStart":           "daemon",
-	"config.go isLdirectordFile":                      "daemon",
-	"internal/daemon/late_address.go awaitOwnAddress": "daemon",
-	"internal/ldcommand/file.go read":                 "daemon",
-	"internal/ldcommand/file.go readSmallFile":        "daemon",
-	"internal/daemon/process.go noteOtherFile":        "daemon",
-	"internal/ldcommand/command.go checkSyntax":       "the file of a daemon",
-	"internal/ldcommand/command.go load":              "the file of a daemon",
+	"../../director/daemon/format.go LoadAtStart":           "daemon",
+	"config.go isLdirectordFile":                            "daemon",
+	"../../director/daemon/late_address.go awaitOwnAddress": "daemon",
+	"ldcommand/file.go read":                                "daemon",
+	"ldcommand/file.go readSmallFile":                       "daemon",
+	"../../director/daemon/process.go noteOtherFile":        "daemon",
+	"ldcommand/command.go checkSyntax":                      "the file of a daemon",
+	"ldcommand/command.go load":                             "the file of a daemon",
 }
 
 // commandSources reads the Go files of the commands and of the packages that carry them out, by path.
 func commandSources(t *testing.T) map[string]string {
 	t.Helper()
 	all := sources(t, ".")
-	for _, pkg := range []string{"control", "daemon", "explain", "initfile", "interrupt", "ldcommand", "pair", "probe", "render"} {
-		for name, source := range sources(t, "internal/"+pkg) {
-			all[filepath.Join("internal", pkg, name)] = source
+	for _, pkg := range []string{"explain", "initfile", "ldcommand", "pair", "render", "../../director/daemon", "../../director/daemon/probe"} {
+		for name, source := range sources(t, pkg) {
+			all[filepath.Join(pkg, name)] = source
 		}
 	}
 	return all

@@ -35,13 +35,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/advice"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/interrupt"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldcommand"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/toolchain"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/advice"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/toolchain"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -78,7 +78,7 @@ func run(e *env, args []string) int {
 	root.SetArgs(args)
 	c, _, _ := root.Find(args)
 	if !slices.Contains(orderlyStop, c.Name()) {
-		defer interrupt.ExitAfterSignal(ctx)()
+		defer worker.ExitAfterSignal(ctx)()
 	}
 	e.foldOutput(c)
 	err := unknownCommand(root, args)

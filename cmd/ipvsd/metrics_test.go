@@ -16,7 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/doctor"
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/statustest"
 )

@@ -150,7 +150,7 @@ func TestPagesHaveWorld(t *testing.T) {
 func TestPagesHaveVariables(t *testing.T) {
 	pages := mustReadPage(t, "notices.md") + mustReadPage(t, "checks.md")
 	found := 0
-	for _, dir := range []string{"../../checker", "../../director/internal/round/report", "../../director/member", "../../director/notify"} {
+	for _, dir := range []string{"../../checker", "../../director/round/report", "../../director/member", "../../director/notify"} {
 		for name, source := range sources(t, dir) {
 			for _, m := range regexp.MustCompile(`"(IPVSD_[A-Z_]+)=`).FindAllStringSubmatch(source, -1) {
 				found++

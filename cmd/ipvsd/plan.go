@@ -12,16 +12,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/daemon"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/daemon"
 	"github.com/ipvsd/ipvsd/director/discovery"
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/retry"
+	"github.com/ipvsd/ipvsd/director/kernel/snat"
 	"github.com/ipvsd/ipvsd/director/override"
-	"github.com/ipvsd/ipvsd/director/retry"
-	"github.com/ipvsd/ipvsd/director/snat"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )

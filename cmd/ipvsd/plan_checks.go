@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"

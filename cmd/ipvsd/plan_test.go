@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/snat"
+	"github.com/ipvsd/ipvsd/director/kernel/snat"
 )
 
 func TestPlanWithoutFacts(t *testing.T) {

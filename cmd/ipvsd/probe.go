@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/probe"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/daemon/probe"
 )
 
 func newProbeCommand(e *env) *cobra.Command {

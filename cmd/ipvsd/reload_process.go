@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/control"
 	"github.com/ipvsd/ipvsd/director/api"
 )
 
@@ -30,7 +29,7 @@ func newReloadProcessCommand() *cobra.Command {
 				return err
 			}
 			socket := socketOf(strings.Split(string(line), "\x00"))
-			return control.ReloadBySignal(cmd.Context(), socket, func(s syscall.Signal) error { return syscall.Kill(pid, s) })
+			return api.ReloadBySignal(cmd.Context(), socket, func(s syscall.Signal) error { return syscall.Kill(pid, s) })
 		},
 	}
 }

@@ -10,20 +10,21 @@ import (
 	"os/user"
 	"slices"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/shadow"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/shadow"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // shadowFile is the file of a shadow: one of ipvsd, ldirectord or keepalived. At the start, root gives up its rights for
 // all who can decide what the checks run or read. A reload refuses a file that adds another one.
 type shadowFile struct {
 	path    string
-	asRoot  bool         // the shadow was started by root
-	writers host.Writers // at the start
+	asRoot  bool             // the shadow was started by root
+	writers safefile.Writers // at the start
 	runner  rights.Runner
 	note    string // whose rights root has taken
 }
@@ -57,7 +58,7 @@ func (s *shadowFile) reload(ctx context.Context) (*config.Config, []config.Warni
 	if errors.Is(f.err, fs.ErrPermission) && s.note != "" {
 		return nil, nil, fmt.Errorf("%s: the shadow runs as the user %d, who can't read it; restart the shadow", s.path, os.Geteuid())
 	}
-	if err := s.refuseOthers(host.WritersOf(s.path)); err != nil && f.author != nil { // the load would give up root's rights
+	if err := s.refuseOthers(safefile.WritersOf(s.path)); err != nil && f.author != nil { // the load would give up root's rights
 		return nil, nil, err
 	}
 	return f.loadWith(func() (*config.Config, []config.Warning, error) {
@@ -69,7 +70,7 @@ func (s *shadowFile) reload(ctx context.Context) (*config.Config, []config.Warni
 	})
 }
 
-func (s *shadowFile) refuseOthers(writers host.Writers) error {
+func (s *shadowFile) refuseOthers(writers safefile.Writers) error {
 	if others := writers.Except(s.writers); s.asRoot && len(others) > 0 {
 		return fmt.Errorf("%s, which was not so at the start; restart the shadow, so that it drops its privileges", others[0])
 	}
@@ -78,7 +79,7 @@ func (s *shadowFile) refuseOthers(writers host.Writers) error {
 
 // parse also returns who can decide what the checks run or read.
 func (s *shadowFile) parse(ctx context.Context, text []byte) (
-	cfg *config.Config, writers host.Writers, warnings []config.Warning, err error,
+	cfg *config.Config, writers safefile.Writers, warnings []config.Warning, err error,
 ) {
 	s.runner.Foreign = true
 	switch file := (convert.File{Name: s.path, Data: text}); {
@@ -97,18 +98,18 @@ func (s *shadowFile) parse(ctx context.Context, text []byte) (
 	if cfg, err = shadow.Harmless(cfg); err != nil {
 		return nil, nil, warnings, fmt.Errorf("%s: %w", s.path, err)
 	}
-	return cfg, slices.Concat(host.WritersOf(s.path), writers, rights.ChecksOf(cfg.Virtuals...).Writers()), warnings, nil
+	return cfg, slices.Concat(safefile.WritersOf(s.path), writers, rights.ChecksOf(cfg.Virtuals...).Writers()), warnings, nil
 }
 
 // parseKeepalived imports a file in memory. What the import drops becomes a warning. The writers are those of included
 // files, and the users as whom keepalived runs checks.
-func (s *shadowFile) parseKeepalived(ctx context.Context, file convert.File) (*config.Config, host.Writers, []config.Warning, error) {
-	var writers host.Writers
+func (s *shadowFile) parseKeepalived(ctx context.Context, file convert.File) (*config.Config, safefile.Writers, []config.Warning, error) {
+	var writers safefile.Writers
 	opts := convert.Lookups(ctx)
 	opts.Read = func(path string) ([]byte, error) {
 		f := readConfigWith(path, false, writers)
 		if f.err == nil {
-			writers = append(writers, host.WritersOf(path)...)
+			writers = append(writers, safefile.WritersOf(path)...)
 		}
 		return f.text, f.err
 	}
@@ -116,17 +117,17 @@ func (s *shadowFile) parseKeepalived(ctx context.Context, file convert.File) (*c
 	var warnings []config.Warning
 	for _, n := range result.Notes {
 		if n.Dropped && n.Text != convert.NeedsRoot { // which is about a real director
-			warnings = append(warnings, config.Warning{File: n.File, Line: n.Line, Text: host.Message(n.Text)})
+			warnings = append(warnings, config.Warning{File: n.File, Line: n.Line, Text: escape.Message(n.Text)})
 		}
 	}
 	for _, name := range result.CheckUsers {
 		u, err := user.Lookup(cmp.Or(name, "keepalived_script"))
 		if err != nil && name != "" && s.asRoot { // other users run all checks as themselves
 			return nil, nil, warnings, fmt.Errorf("%s: a MISC_CHECK runs as the user %q, who doesn't exist on this machine",
-				s.path, host.Excerpt(name))
+				s.path, escape.Excerpt(name))
 		}
 		if err == nil && u.Uid != "0" {
-			writers = append(writers, host.Writer{Kind: host.User, ID: rights.AccountOf(u).UID, Path: "a MISC_CHECK of " + s.path})
+			writers = append(writers, safefile.Writer{Kind: safefile.User, ID: rights.AccountOf(u).UID, Path: "a MISC_CHECK of " + s.path})
 		}
 	}
 	cfg, _, err := config.Parse(file.Name, result.TOML())

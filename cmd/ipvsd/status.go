@@ -7,9 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/advice"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/control"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/advice"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/status"
 )
@@ -65,7 +64,7 @@ are affected, or no director is running), 3 UNKNOWN.`,
 			if nagios {
 				return &exitError{code: render.Nagios(cmd.Context(), e.stdout, list)}
 			}
-			if !cmd.Flags().Changed("socket") && list[0] == api.DefaultSocket && control.IsClosed(list[0]) {
+			if !cmd.Flags().Changed("socket") && list[0] == api.DefaultSocket && api.IsClosed(list[0]) {
 				if err := advice.WithoutFile("/"); err != nil {
 					return err
 				}

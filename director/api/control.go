@@ -1,5 +1,4 @@
-// Package control selects running directors by their control sockets, and waits for the result of a reload.
-package control
+package api
 
 import (
 	"context"
@@ -11,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/status"
 )
@@ -29,7 +27,7 @@ func IsClosed(socket string) bool {
 // reports them.
 func Having(ctx context.Context, list []string, test func(*status.Status) bool) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(socket string) bool {
-		client := api.NewClient(socket)
+		client := NewClient(socket)
 		st, err := client.Status(ctx)
 		return err == nil && !test(&st)
 	})
@@ -38,7 +36,7 @@ func Having(ctx context.Context, list []string, test func(*status.Status) bool) 
 // ReloadBySignal sends SIGHUP to the director with this control socket, and returns nil when the kernel's table is that of
 // the new file. The status counts a reload only after that.
 func ReloadBySignal(ctx context.Context, socket string, signal func(syscall.Signal) error) error {
-	client := api.NewClient(socket)
+	client := NewClient(socket)
 	before, err := client.Status(ctx)
 	if err := signal(syscall.SIGHUP); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/reload"
-	"github.com/ipvsd/ipvsd/director/rollout"
+	"github.com/ipvsd/ipvsd/director/reload/rollout"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 

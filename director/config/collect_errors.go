@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // Problem is one error in a file. Text says what is wrong and what would be
@@ -163,7 +163,7 @@ func (r *diagnostics) sorted(list []Problem) []Problem {
 	for i := range list {
 		list[i].Text = withoutURLs(list[i], r.urls)
 		list[i].File, list[i].Line = r.place(list[i].Line)
-		list[i].Text = host.Message(list[i].Text)
+		list[i].Text = escape.Message(list[i].Text)
 	}
 	return unique(list)
 }

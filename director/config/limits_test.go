@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 func TestTooManyRealServers(t *testing.T) {
@@ -32,7 +32,7 @@ func TestMessagesAreShortAndPlain(t *testing.T) {
 		"controls": "include = [\"\\u001b[2J\\u009b\\u202e[\"]\n[check]\n\"\\u001b\" = \u202e\u009b\n",
 	} {
 		_, _, err := ParseText("f", []byte(text))
-		if err == nil || len(err.Error()) > 10_000 || strings.ContainsFunc(strings.ReplaceAll(err.Error(), "\n", ""), host.IsControl) {
+		if err == nil || len(err.Error()) > 10_000 || strings.ContainsFunc(strings.ReplaceAll(err.Error(), "\n", ""), escape.IsControl) {
 			t.Errorf("%s: got %.300q", name, fmt.Sprint(err))
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/round/pool"
 )
 
 // Defaults of fail_open and damping if they are used, and limits.

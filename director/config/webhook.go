@@ -10,7 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Webhook is the section [webhook]. Whoever knows the URL of a chat's webhook can write to that chat, so no message
@@ -29,11 +30,11 @@ func (w Webhook) Address() (string, error) {
 	if w.URLFile == "" {
 		return string(w.URL), nil
 	}
-	f, err := host.ReadFile(w.URLFile, host.ReadOptions{Limit: 16 << 10})
+	f, err := safefile.ReadFile(w.URLFile, safefile.ReadOptions{Limit: 16 << 10})
 	if err != nil {
 		return "", err
 	}
-	text, err := host.Text(f.Data)
+	text, err := escape.Text(f.Data)
 	address := trim(string(text))
 	if err == nil {
 		err = checkURL(address)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // Endpoints formats the addresses of directors for join.

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // ipvsadmDefaults is the shell file that tells Debian's init script for ipvsadm which sync daemons to start.
@@ -17,7 +17,7 @@ func (o Options) DefaultSync(cluster *emit.Table, directive string, notes *Notes
 	if o.ReadProgram == nil {
 		return
 	}
-	text, err := o.ReadProgram(ipvsadmDefaults, host.ReadOptions{Limit: config.MaxFile})
+	text, err := o.ReadProgram(ipvsadmDefaults, safefile.ReadOptions{Limit: config.MaxFile})
 	if err != nil || !startsSyncDaemon(string(text)) { // most machines don't have the file
 		return
 	}

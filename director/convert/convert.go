@@ -30,8 +30,9 @@ import (
 	"sync"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // File is one file to import.
@@ -56,7 +57,7 @@ type Note struct {
 // String returns the note as the operator sees it: "FILE:LINE: TEXT", with
 // "note: " before the text if nothing is missing in the output.
 func (n Note) String() string {
-	text := host.Message(n.Text)
+	text := escape.Message(n.Text)
 	if !n.Dropped {
 		text = "note: " + text
 	}
@@ -243,7 +244,7 @@ type Options struct {
 	Read func(path string) ([]byte, error)
 	Glob func(pattern string) ([]string, error)
 	// ReadProgram reads a script that an imported file runs. If it is nil, scripts are not examined.
-	ReadProgram func(path string, o host.ReadOptions) ([]byte, error)
+	ReadProgram func(path string, o safefile.ReadOptions) ([]byte, error)
 }
 
 // SecretPath returns the path of a file for a secret.

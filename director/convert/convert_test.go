@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 func TestDetect(t *testing.T) {

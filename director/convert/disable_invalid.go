@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // DisableInvalid makes a document valid. It turns tables that director/config

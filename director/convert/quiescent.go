@@ -2,7 +2,7 @@ package convert
 
 import (
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // RemoveWhereNeeded writes quiescent = false for the virtual services that lack the key and need it.

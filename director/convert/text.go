@@ -5,17 +5,17 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // Text returns the contents as UTF-8 with Unix line ends, and with spaces for control characters.
 func (f File) Text() string {
-	data, err := host.Text(f.Data)
+	data, err := escape.Text(f.Data)
 	if err != nil { // the reader of the file reports it
 		data = f.Data
 	}
 	return PlainSpaces(strings.Map(func(r rune) rune {
-		if r != '\n' && host.IsControl(r) {
+		if r != '\n' && escape.IsControl(r) {
 			return ' '
 		}
 		return r

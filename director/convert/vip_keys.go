@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // AddToVIP sets the label of a [[vip]], or adds an entry to its routes or rules. If

@@ -1,5 +1,4 @@
-// Package memory tunes Go's runtime to the size of the farm and to the memory limit of the daemon.
-package memory
+package daemon
 
 import (
 	"context"

@@ -14,17 +14,17 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/probe"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/shadow"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/daemon/probe"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/event"
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/reload"
+	"github.com/ipvsd/ipvsd/director/shadow"
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -32,7 +32,7 @@ import (
 type Shadow struct {
 	Log             *slog.Logger
 	Socket, Version string
-	Stdout          io.Writer // for the summary
+	Print           func(status.Shadow) error // shows the summary at the end
 
 	Load   func(context.Context) (*config.Config, error) // at the start; may give up root's rights
 	Reload func(context.Context) (*config.Config, []config.Warning, error)
@@ -105,7 +105,7 @@ func (s Shadow) Run(stop context.Context) error {
 	}
 	err = d.Compare(ctx) // in a program that was built with cgo, only this goroutine has kept its capabilities
 	running.Wait()
-	return errors.Join(append(errs, err, render.Shadow(s.Stdout, d.Report()))...)
+	return errors.Join(append(errs, err, s.Print(d.Report()))...)
 }
 
 func refuseCheckPath(context.Context, checker.Spec) error {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // details is what an answer of a source has besides its real servers.
@@ -37,7 +37,7 @@ func (d *details) note(format string, args ...any) {
 
 // appendMessage never changes the array of messages, which a source and a published List may share.
 func appendMessage(messages []string, text string) []string {
-	switch text = host.Excerpt(text); {
+	switch text = escape.Excerpt(text); {
 	case len(messages) > maxMessages || slices.Contains(messages, text):
 		return messages
 	case len(messages) == maxMessages:

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // fileInterval is the time between two looks at a file. Polling also works for
@@ -82,11 +82,11 @@ func (s *fileSource) read() (fs.FileInfo, []byte, error) {
 	if isYAML(s.path) {
 		limit = yamlBytes(s.most)
 	}
-	f, err := host.ReadFile(s.path, host.ReadOptions{Limit: int64(limit)})
+	f, err := safefile.ReadFile(s.path, safefile.ReadOptions{Limit: int64(limit)})
 	switch {
-	case errors.Is(err, host.ErrTooLarge):
+	case errors.Is(err, safefile.ErrTooLarge):
 		err = tooLarge(limit, s.most)
-	case errors.Is(err, host.ErrNotRegular):
+	case errors.Is(err, safefile.ErrNotRegular):
 		err = errors.New("not a regular file")
 	}
 	return f.Info, f.Data, plain(err)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/authorities"
+	"github.com/ipvsd/ipvsd/checker"
 )
 
 const (
@@ -32,7 +32,7 @@ func newHTTPClient() *http.Client {
 	transport.MaxResponseHeaderBytes = 64 << 10
 	// A request that times out doesn't close its HTTP/2 connection. Without pings, a dead one would be used again.
 	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: httpInterval + time.Second, PingTimeout: findTimeout / 2}
-	trusting := &authorities.Transport{Base: transport}
+	trusting := &checker.Transport{Base: transport}
 	return &http.Client{Transport: trusting, CheckRedirect: func(next *http.Request, before []*http.Request) error {
 		if host := next.URL.Hostname(); !strings.EqualFold(host, before[0].URL.Hostname()) {
 			return fmt.Errorf("the answer redirects to another host, %q; if that is right, write its URL", host)

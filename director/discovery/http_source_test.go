@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/authorities"
+	"github.com/ipvsd/ipvsd/checker"
 )
 
 // pipes is a listener in memory. The connections that it has lose all data after silence.
@@ -65,7 +65,7 @@ func TestDeadHTTP2Connection(t *testing.T) {
 		go func() { _ = server.Serve(network) }()
 		defer server.Close()
 		s := &httpSource{url: "http://list.test/", most: 1, client: newHTTPClient()}
-		transport := s.client.Transport.(*authorities.Transport).Base
+		transport := s.client.Transport.(*checker.Transport).Base
 		transport.Protocols, transport.DialContext, transport.Proxy = &onlyHTTP2, network.dial, nil
 		for i := range 3 {
 			_, next, err := s.Find(t.Context())

@@ -20,7 +20,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 )
 
 const usualMax = 1000

@@ -2,8 +2,8 @@ package discovery
 
 import (
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/state"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/state"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 type storedList struct {
@@ -16,7 +16,7 @@ func Stored(dir string) (Lists, error) {
 	lists := Lists{}
 	stored, err := state.Load[[]storedList](state.Discovered, dir)
 	for _, s := range stored {
-		s.Error = host.Excerpt(s.Error) // earlier releases stored it whole
+		s.Error = escape.Excerpt(s.Error) // earlier releases stored it whole
 		lists[s.Source] = s.List
 	}
 	return lists, err

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 )
 
 // answers is a source that returns one answer after another, and the last one

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/internal/clients/watch"
+	"github.com/ipvsd/ipvsd/director/clients/watch"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

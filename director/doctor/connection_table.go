@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/counters"
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/counters"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -3,7 +3,7 @@ package doctor
 import (
 	"fmt"
 
-	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/kernel/firewall"
 )
 
 var (

@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
-	"github.com/ipvsd/ipvsd/director/sysctl"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/realserver"
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Op is what an action changes.
@@ -48,7 +50,7 @@ func (a Action) String() string {
 	case keepModule:
 		return fmt.Sprintf("modprobe %s\necho %[1]s > %s/%[1]s.conf", a.Name, bootModules)
 	case SetMode:
-		return fmt.Sprintf("chmod %s %s", a.New, host.ShellWord(a.Name))
+		return fmt.Sprintf("chmod %s %s", a.New, escape.ShellWord(a.Name))
 	}
 	return "ipvsd realserver setup"
 }
@@ -121,7 +123,7 @@ func loadAtBoot(name string) error {
 // file: it runs as root, and the director's user may be able to change the file name
 // in the configuration or to replace the file with a link.
 func restrictMode(file string) error {
-	f, err := host.OpenRegular(file)
+	f, err := safefile.OpenRegular(file)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/kernel/firewall"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/keepalived"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/keepalived"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // keepalivedFacts say whether keepalived writes the IPVS table. Without a virtual_server, it only moves addresses.
@@ -57,7 +57,7 @@ func (s Sources) hasVirtualServer(pid int, file string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if user, _ := host.Owner(process); user != 0 && user != os.Geteuid() { // any user can give a process this name
+	if user, _ := safefile.Owner(process); user != 0 && user != os.Geteuid() { // any user can give a process this name
 		return false, fmt.Errorf("it runs as user ID %d, whose files the doctor doesn't read", user)
 	}
 	if !filepath.IsAbs(file) {
@@ -85,10 +85,10 @@ type processFiles struct {
 	err  error
 }
 
-// read can't use host.ReadFile, which would resolve the link to the root in this process's mount namespace.
+// read can't use safefile.ReadFile, which would resolve the link to the root in this process's mount namespace.
 func (p *processFiles) read(name string) (data []byte, err error) {
 	if info, statErr := os.Stat(p.root + name); statErr == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s %w", name, host.ErrNotRegular)
+		err = fmt.Errorf("%s %w", name, safefile.ErrNotRegular)
 	} else {
 		data, err = os.ReadFile(p.root + name)
 	}

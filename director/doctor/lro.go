@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // mergingCards notes large receive offload (LRO). The kernel turns it off with forwarding, which dr and tun don't need.
@@ -20,7 +21,7 @@ func mergingCards(f *Facts) (out []Finding) {
 			Object: name,
 			Reason: "large receive offload (LRO) is on. With some drivers, such as Hyper-V's, IPVS drops the merged packets, " +
 				"and uploads are very slow while all checks pass. Add the command to the network configuration, too",
-			Fix: "ethtool -K " + host.ShellWord(name) + " lro off",
+			Fix: "ethtool -K " + escape.ShellWord(name) + " lro off",
 		})
 	}
 	return out

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conntrack"
+	"github.com/ipvsd/ipvsd/director/kernel/conntrack"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 

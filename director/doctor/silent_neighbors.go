@@ -13,7 +13,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
-	"github.com/ipvsd/ipvsd/director/internal/ability"
+	"github.com/ipvsd/ipvsd/director/member/ability"
 )
 
 // askSegments finds out whether this director is on the segment of its VIPs. A standby asks for one VIP of each interface.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/stopscript"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert/stopscript"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // StopScripts reads the tracked scripts, hooks and check programs of a cluster, and returns a finding for each line that
@@ -16,8 +16,8 @@ func StopScripts(cfg *config.Config) (out []Finding) {
 	if cfg.Cluster == nil {
 		return nil
 	}
-	finder := stopscript.NewFinder(func(path string, o host.ReadOptions) ([]byte, error) {
-		f, err := host.ReadFile(path, o)
+	finder := stopscript.NewFinder(func(path string, o safefile.ReadOptions) ([]byte, error) {
+		f, err := safefile.ReadFile(path, o)
 		return f.Data, err
 	})
 	reported := map[string]bool{}

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // The files of the ring, in the state directory.
@@ -117,7 +117,7 @@ func (d *disk) flush() error {
 func Read(dir string) (list []Event, skipped int, err error) {
 	for _, name := range []string{olderFile, newerFile} {
 		// Root reads it, too, and must not wait at a named pipe of the director's user.
-		f, readErr := host.ReadFile(filepath.Join(dir, name), host.ReadOptions{Limit: 1 << 30})
+		f, readErr := safefile.ReadFile(filepath.Join(dir, name), safefile.ReadOptions{Limit: 1 << 30})
 		if readErr != nil {
 			if !errors.Is(readErr, fs.ErrNotExist) {
 				err = errors.Join(err, fmt.Errorf("read the event journal: %w", readErr))

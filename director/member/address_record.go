@@ -12,8 +12,8 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/connsync/relay"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/connsync/relay"
+	"github.com/ipvsd/ipvsd/director/state"
 )
 
 // addressRecord is the file in the state directory that lists the addresses that a director manages. With it, the next process

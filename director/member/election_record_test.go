@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/core"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 )
 
 func TestElectionRecordEndsWithReboot(t *testing.T) {

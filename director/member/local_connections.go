@@ -12,8 +12,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/firewall"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/kernel/firewall"
+	"github.com/ipvsd/ipvsd/director/peers"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"

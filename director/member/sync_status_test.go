@@ -11,7 +11,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/connsync/stream"
+	"github.com/ipvsd/ipvsd/director/connsync/stream"
 )
 
 // syncingMember returns a member that doesn't run, with connection sync on.

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/authorities"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -37,7 +37,7 @@ type webhookSettings struct {
 func NewWebhook(log *slog.Logger, decide func(table.ServiceKey) bool) *Webhook {
 	base := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}
 	w := &Webhook{client: &http.Client{
-		Transport:     &authorities.Transport{Base: base},
+		Transport:     &checker.Transport{Base: base},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	// Slack accepts one message a second.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/gate"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
 )
 
 // Farm says what a file does to clients.

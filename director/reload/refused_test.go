@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/gate"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 

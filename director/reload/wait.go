@@ -7,7 +7,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/gate"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
 )
 
 // A refused file that may become good is tried again, less and less often.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
 )
 
 // LoadLdirectord reads an ldirectord.cf. Errors with which ldirectord starts are only warnings, because they are usual

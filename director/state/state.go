@@ -18,7 +18,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // File is the name of a state file.
@@ -39,7 +39,7 @@ const (
 var files = []File{Overrides, Services, Writers, Addresses, Discovered, Sysctls, FailedMoves, Timeouts}
 
 // readOptions has the size limit of each file, and whether it must not be a symbolic link.
-var readOptions = map[File]host.ReadOptions{
+var readOptions = map[File]safefile.ReadOptions{
 	Overrides:   {Limit: 256 << 20},
 	Services:    {Limit: 256 << 20, NoLink: true},
 	Writers:     {Limit: config.MaxFile},
@@ -72,7 +72,7 @@ func (f File) Read(dir string) ([]byte, error) {
 	if dir == "" {
 		return nil, nil
 	}
-	file, err := host.ReadFile(f.Path(dir), readOptions[f])
+	file, err := safefile.ReadFile(f.Path(dir), readOptions[f])
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -102,7 +102,7 @@ func (f File) Write(dir string, content Content) error {
 	if old, _ := f.Read(dir); bytes.Equal(old, text) { // a file that can't be read is replaced
 		return nil
 	}
-	return host.WriteFile(f.Path(dir), text, 0o600)
+	return safefile.WriteFile(f.Path(dir), text, 0o600)
 }
 
 // save is a call of Save.

@@ -8,7 +8,7 @@ import (
 // Kernel reads and changes the kernel's IPVS table. All methods are safe for
 // concurrent use; reads do not wait for a long Do.
 //
-// Package director/ipvs has the real implementation and director/ipvs/ipvstest one
+// Package director/kernel/ipvs has the real implementation and director/kernel/ipvs/ipvstest one
 // in memory. Both pass ipvstest.Contract.
 type Kernel interface {
 	// Read returns the named virtual services with their real servers and

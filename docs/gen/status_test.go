@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 // TestObjectsUndescribed: a field without a name in JSON or without a comment is
@@ -15,7 +15,7 @@ func TestObjectsUndescribed(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "Note.File: no name in JSON") {
 		t.Error(err)
 	}
-	s, err := readSource("../../director/config/convert")
+	s, err := readSource("../../director/convert")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+// Package host reads and changes settings of Linux, for directors and real servers: sysctls, kernel modules (modprobe)
+// and network interfaces. network.go also decides which changes wake a director.
 package host
 
 import (

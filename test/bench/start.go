@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/test/lab"
 )

@@ -10,9 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/control"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/pair"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/pair"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/realserver"
@@ -23,7 +22,7 @@ import (
 func WithoutDirector(err error, command, socket string, hasOwnFile bool) error {
 	named := socket != ""
 	standby := pair.MayBeStandby("/")
-	running := slices.DeleteFunc(instance.Sockets(), control.IsClosed)
+	running := slices.DeleteFunc(instance.Sockets(), api.IsClosed)
 	switch {
 	case named && standby:
 		return fmt.Errorf("%s: %w", socket, pair.ErrStandby)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )

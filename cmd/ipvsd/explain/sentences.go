@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/render"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 )
 

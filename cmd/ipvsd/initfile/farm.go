@@ -11,7 +11,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // farm is what `ipvsd init` knows. Its set methods take the answers, in their order, and compare them with the machine.
@@ -34,11 +34,11 @@ func splitList(text string) []string {
 // parseHost parses the address of one machine. The port is 0 if there is none.
 func (f *farm) parseHost(text string) (netip.AddrPort, error) {
 	if isNumber(text) {
-		return netip.AddrPort{}, fmt.Errorf("%s is a number, not an address; write the whole address", host.Excerpt(text))
+		return netip.AddrPort{}, fmt.Errorf("%s is a number, not an address; write the whole address", escape.Excerpt(text))
 	}
 	a, err := config.ParseAddress(text)
 	if err != nil {
-		return a, errors.New(host.Excerpt(err.Error()))
+		return a, errors.New(escape.Excerpt(err.Error()))
 	}
 	if a.Addr().IsLinkLocalUnicast() {
 		return a, fmt.Errorf("%s is link-local, so it is valid on one link only; write a different address", a.Addr())

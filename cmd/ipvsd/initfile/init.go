@@ -18,11 +18,12 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/vip"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Options are the flags and streams of `ipvsd init`.
@@ -84,7 +85,7 @@ func choosePaths(output, service string) (farmPaths, error) {
 	}
 	switch {
 	case output == "" || output == "-" || strings.HasSuffix(output, "/") || info != nil && info.IsDir(),
-		filepath.Base(file) == filepath.Base(p.key), ldirectord.IsFile(file, nil), strings.ContainsFunc(file, host.IsControl):
+		filepath.Base(file) == filepath.Base(p.key), ldirectord.IsFile(file, nil), strings.ContainsFunc(file, escape.IsControl):
 		return p, fmt.Errorf("-o %q can't be the configuration file; name a new file, such as ipvsd.toml", output)
 	case info != nil:
 		return p, existsError(file)
@@ -160,7 +161,7 @@ func (o Options) prompt(ctx context.Context, answers *bufio.Scanner, echoed bool
 		}
 	}
 	if err != nil || !echoed {
-		fmt.Fprintln(o.Stderr, host.Excerpt(terminal.Clean(strings.TrimSpace(line))))
+		fmt.Fprintln(o.Stderr, escape.Excerpt(terminal.Clean(strings.TrimSpace(line))))
 	}
 	return line, err
 }
@@ -202,7 +203,7 @@ func (o Options) writeFarm(f *farm) (cfg *config.Config, err error) {
 	if os.Geteuid() != 0 {
 		mode = 0o600 // all users may share this user's group
 	}
-	if err = host.CreateFileAs(f.paths.file, text, mode, uid, gid); errors.Is(err, fs.ErrExist) {
+	if err = safefile.CreateFileAs(f.paths.file, text, mode, uid, gid); errors.Is(err, fs.ErrExist) {
 		return nil, existsError(f.paths.file)
 	} else if err != nil {
 		return nil, err

@@ -158,8 +158,8 @@ func TestExamplesHaveTheCheckOfInit(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := checkOf("init", f.text())
-	files, _ := filepath.Glob("../../../../deploy/examples/*.toml")
-	for _, file := range append(files, "../../../../deploy/ansible/ipvsd.toml.j2") {
+	files, _ := filepath.Glob("../../../deploy/examples/*.toml")
+	for _, file := range append(files, "../../../deploy/ansible/ipvsd.toml.j2") {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -15,17 +15,19 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/control"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/interrupt"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
+	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/ldlog"
+	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/status"
-	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // The exit statuses of ldirectord besides 0.
@@ -100,7 +102,7 @@ func parseLdirectordArgs(args []string) (a ldirectordArgs, err error) {
 		}
 		for _, name := range names {
 			if options[name] == nil {
-				return a, fmt.Errorf("Unknown option: %s", host.Excerpt(name)) //lint:ignore ST1005 it is ldirectord's text
+				return a, fmt.Errorf("Unknown option: %s", escape.Excerpt(name)) //lint:ignore ST1005 it is ldirectord's text
 			}
 			*options[name] = true
 		}
@@ -147,7 +149,7 @@ func (c *ldirectordCall) run(ctx context.Context) int {
 	if starter := takeStarter(); starter != nil {
 		return c.runDetached(ctx, starter)
 	}
-	keepRunning := interrupt.ExitAfterSignal(ctx)
+	keepRunning := worker.ExitAfterSignal(ctx)
 	defer keepRunning()
 	daemon, stale := c.Find()
 	if c.action == "start" && daemon.IsOriginal() && daemon.AwaitEnd(originalStopLimit) {
@@ -222,7 +224,7 @@ func (c *ldirectordCall) checkSyntax(resolve bool) (settings *config.Ldirectord,
 		fmt.Fprintf(c.Stderr, "Config file %s not found\n", c.File)
 		return new(config.Ldirectord), exitFailed
 	}
-	f, err := host.ReadFile(c.Path, host.ReadOptions{Limit: config.MaxFile})
+	f, err := safefile.ReadFile(c.Path, safefile.ReadOptions{Limit: config.MaxFile})
 	if err != nil {
 		return new(config.Ldirectord), c.exit(config.Errors{{Text: "can not open file: " + err.Error()}})
 	}
@@ -274,7 +276,7 @@ func (c *ldirectordCall) prepareFor(ctx context.Context, daemon instance.Process
 	case reload && daemon.IsOriginal(): // which can run more kinds of checks
 		return c.exit(daemon.Signal(syscall.SIGHUP))
 	case reload && err == nil:
-		return c.exit(control.ReloadBySignal(ctx, socketOfDaemon(ctx, c.Socket(), daemon.PID), daemon.Signal))
+		return c.exit(api.ReloadBySignal(ctx, socketOfDaemon(ctx, c.Socket(), daemon.PID), daemon.Signal))
 	case err != nil:
 		return c.exit(err)
 	case daemon.PID == 0:
@@ -381,9 +383,9 @@ func EndDaemons(pids []string, o Options) (err error) {
 // socketOfDaemon returns the control socket of an ldirectord daemon. It is not the expected one if the daemon was started
 // with another path to its file.
 func socketOfDaemon(ctx context.Context, expected string, pid int) string {
-	if !control.IsClosed(expected) {
+	if !api.IsClosed(expected) {
 		return expected
 	}
-	open := slices.DeleteFunc(instance.Sockets(), control.IsClosed)
-	return append(control.Having(ctx, open, func(st *status.Status) bool { return st.PID == pid }), expected)[0]
+	open := slices.DeleteFunc(instance.Sockets(), api.IsClosed)
+	return append(api.Having(ctx, open, func(st *status.Status) bool { return st.PID == pid }), expected)[0]
 }

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // CompleteImport adds to an import what the command ldirectord keeps outside of its files. The settings of FILE.toml go into
@@ -91,7 +91,7 @@ func (c *conversion) addOverrides(f convert.File, stateDir string) error {
 			for _, o := range holds {
 				command := overrideCommand(o, v, r)
 				if len(holds) > 1 && o.By != "" { // anybody can end a single hold
-					command += " --by " + host.ShellWord(o.By)
+					command += " --by " + escape.ShellWord(o.By)
 				}
 				c.commands = append(c.commands, command)
 			}
@@ -132,7 +132,7 @@ func overrideCommand(o override.Override, v config.Virtual, r config.Real) strin
 		command += " --deadline " + left.String()
 	}
 	if o.Reason != "" {
-		command += " --reason " + host.ShellWord(host.Printable(o.Reason, ' '))
+		command += " --reason " + escape.ShellWord(escape.Printable(o.Reason, ' '))
 	}
 	return command
 }
@@ -143,5 +143,5 @@ func arguments(v config.Virtual, r config.Real) (virtual, real string) {
 	if v.Service.FWMark != 0 && r.Forward != table.NAT {
 		real = r.Addr.Addr().String()
 	}
-	return host.ShellWord(v.Service.ServiceKey.String()), host.ShellWord(real)
+	return escape.ShellWord(v.Service.ServiceKey.String()), escape.ShellWord(real)
 }

@@ -20,10 +20,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/daemon"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/instance"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/memory"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/ldlog"
+	"github.com/ipvsd/ipvsd/director/daemon"
 )
 
 // detachedVar tells a process that it is the daemon. Its value is the action of the command that waits for it.
@@ -168,7 +167,7 @@ func (c *ldirectordCall) runDaemon(ctx context.Context, s *starter) int {
 	if c.debug {
 		own = log.Logger(slog.LevelInfo)
 	}
-	memory.TuneProcess()
+	daemon.TuneProcess()
 	cf := &cfDirector{
 		file: c.Abs, stateDir: c.StateDir(), log: log, own: own, needsFiles: !c.debug,
 		greeting: greeting, action: c.action, version: c.Version,

@@ -19,14 +19,15 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/daemon"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/ldlog"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/ldlog"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/daemon"
 	"github.com/ipvsd/ipvsd/director/reload"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // firstChecksLimit is how long a start waits for the first checks. A real server that doesn't answer must not delay
@@ -95,7 +96,7 @@ func (cf *cfDirector) read(path string, starting bool) (*config.Config, []config
 }
 
 func readSmallFile(path string) ([]byte, error) {
-	f, err := host.ReadFile(path, host.ReadOptions{Limit: 64 << 10})
+	f, err := safefile.ReadFile(path, safefile.ReadOptions{Limit: 64 << 10})
 	return f.Data, err
 }
 
@@ -107,7 +108,7 @@ func readBesideFile(path string, read func(string) ([]byte, error)) (file beside
 	} else if err != nil {
 		return file, err
 	}
-	text, err := host.Text(data)
+	text, err := escape.Text(data)
 	if err != nil {
 		return file, err
 	}
@@ -117,7 +118,7 @@ func readBesideFile(path string, read func(string) ([]byte, error)) (file beside
 	}
 	if unknown := keys.Undecoded(); len(unknown) > 0 {
 		return file, fmt.Errorf("%s: only listen in [http] and watch_between_checks in [director] can be set here",
-			host.Excerpt(unknown[0].String()))
+			escape.Excerpt(unknown[0].String()))
 	}
 	if file.HTTP.Listen == "" {
 		return file, nil

@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/rights"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/realserver"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // ErrStandby replaces the advice to start ipvsd.service on a machine for which [MayBeStandby] is true.
@@ -49,7 +49,7 @@ func ActsAlone(st *status.Status) bool {
 		return st.Addresses[0].Unmanaged
 	}
 	// With firewall marks, the status has no address.
-	head, _, _ := rights.ReadAsAuthor(st.Config.File, host.ReadOptions{Limit: 1 << 20, Head: true}) // without the text, the name decides
+	head, _, _ := rights.ReadAsAuthor(st.Config.File, safefile.ReadOptions{Limit: 1 << 20, Head: true}) // without the text, the name decides
 	return ldirectord.IsFile(st.Config.File, head) || leavesAddresses(parse(st.Config.File))
 }
 
@@ -65,7 +65,7 @@ func leavesAddresses(cfg *config.Config) bool {
 
 // parse reads a configuration with the rights of its author. It returns nil if the file is unreadable or has errors.
 func parse(path string) (cfg *config.Config) {
-	text, author, err := rights.ReadAsAuthor(path, host.ReadOptions{Limit: config.MaxFile})
+	text, author, err := rights.ReadAsAuthor(path, safefile.ReadOptions{Limit: config.MaxFile})
 	if err != nil {
 		return nil
 	}

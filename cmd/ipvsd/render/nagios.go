@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/pair"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/pair"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/status"

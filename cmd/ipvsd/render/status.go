@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/internal/pair"
+	"github.com/ipvsd/ipvsd/cmd/ipvsd/pair"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"

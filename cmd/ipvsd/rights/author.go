@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // DirectorUser is the user in ipvsd.service.
@@ -52,24 +52,24 @@ func AccountOf(u *user.User) Account {
 // Author has the rights that all who can change a file have in common.
 type Author struct {
 	Account
-	Writers host.Writers
+	Writers safefile.Writers
 	Network bool // the process needs the director's capabilities, whoever the author is
 
 	running *identity // of the director, if it runs as this user
 }
 
 // authorOf returns the only writer, or else nobody with the groups that all writers are in.
-func authorOf(writers host.Writers) *Author {
+func authorOf(writers safefile.Writers) *Author {
 	var common Account
 	for i, w := range writers {
 		a := Account{Name: "nobody", UID: nobody, GID: nobody}
 		switch w.Kind {
-		case host.User:
+		case safefile.User:
 			a.Name, a.UID = strconv.Itoa(w.ID), w.ID
 			if u, err := user.LookupId(a.Name); err == nil {
 				a = AccountOf(u)
 			}
-		case host.Group:
+		case safefile.Group:
 			a.groups = []int{w.ID}
 			if u := onlyMember(w.ID); u != nil {
 				a = AccountOf(u)
@@ -124,23 +124,23 @@ func (a *Author) String() string {
 
 // ReadAsAuthor reads a file. If root reads one that others can change, it does so with their rights, so that a link
 // of theirs leads to none of root's secrets, and returns them as the author. namedBy are those who chose the path.
-func ReadAsAuthor(path string, o host.ReadOptions, namedBy ...host.Writer) ([]byte, *Author, error) {
-	writers := slices.Concat(namedBy, host.WritersOf(path))
+func ReadAsAuthor(path string, o safefile.ReadOptions, namedBy ...safefile.Writer) ([]byte, *Author, error) {
+	writers := slices.Concat(namedBy, safefile.WritersOf(path))
 	if os.Geteuid() == 0 {
 		o.Trusted = &writers
 	}
 	if os.Geteuid() != 0 || len(writers) == 0 {
-		f, err := host.ReadFile(path, o)
+		f, err := safefile.ReadFile(path, o)
 		return f.Data, nil, err
 	}
 	a := authorOf(writers)
-	var f host.File
+	var f safefile.File
 	var err error
-	if failed := RunAs(a.Account, func() { f, err = host.ReadFile(path, o) }); failed != nil {
+	if failed := RunAs(a.Account, func() { f, err = safefile.ReadFile(path, o) }); failed != nil {
 		return nil, a, failed
 	}
 	if info, missing := os.Stat(path); errors.Is(err, fs.ErrPermission) && missing == nil && a.mayKnow(info) {
-		if own, failed := host.ReadFile(path, o); failed == nil && a.mayKnow(own.Info) { // in a closed directory, such as /root
+		if own, failed := safefile.ReadFile(path, o); failed == nil && a.mayKnow(own.Info) { // in a closed directory, such as /root
 			f, err = own, nil
 		}
 	}
@@ -149,7 +149,7 @@ func ReadAsAuthor(path string, o host.ReadOptions, namedBy ...host.Writer) ([]by
 
 // mayKnow reports whether a file is the author's own, or readable for all and not root's alone.
 func (a *Author) mayKnow(info fs.FileInfo) bool {
-	uid, _ := host.Owner(info)
+	uid, _ := safefile.Owner(info)
 	return uid == a.UID || info.Mode()&0o004 != 0 && (uid != 0 || info.Mode()&0o022 != 0)
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Checks is a set of checks, with only the fields about programs and secrets.
@@ -57,35 +57,35 @@ func filesOf(s checker.Spec) checker.Spec {
 }
 
 // Writers returns who can change a program of the checks, or put a link in the place of a secret.
-func (specs Checks) Writers() (writers host.Writers) {
+func (specs Checks) Writers() (writers safefile.Writers) {
 	for s := range specs {
 		writers = append(writers, writersOfCommand(s.Command)...)
 		for _, secret := range []string{s.PasswordFile, s.SecretFile, s.ClientKey} {
 			// Write access to a secret file is harmless. Write access to its directory is not: the file could become a link
 			// to another secret.
 			file, _ := filepath.EvalSymlinks(secret)
-			fixed := len(host.WritersOf(filepath.Dir(file))) == 0
-			writers = append(writers, slices.DeleteFunc(host.WritersOf(secret), func(w host.Writer) bool { return fixed && w.Path == file })...)
+			fixed := len(safefile.WritersOf(filepath.Dir(file))) == 0
+			writers = append(writers, slices.DeleteFunc(safefile.WritersOf(secret), func(w safefile.Writer) bool { return fixed && w.Path == file })...)
 		}
 	}
 	return writers
 }
 
 // writersOfCommand returns who can change the program, or a path in its arguments: it may be a shell or an interpreter.
-func writersOfCommand(command string) host.Writers {
+func writersOfCommand(command string) safefile.Writers {
 	program, args, _ := strings.Cut(command, "\x00")
 	if path, err := exec.LookPath(program); err == nil {
 		program = path
 	}
-	writers := host.WritersOf(program)
+	writers := safefile.WritersOf(program)
 	words := strings.FieldsFunc(args, func(r rune) bool { return strings.ContainsRune("\x00 \t\n\"'`;&|()", r) })
 	for _, path := range slices.Concat(strings.Split(args, "\x00"), words) {
 		if !filepath.IsAbs(path) {
 			continue
 		}
-		found := host.WritersOf(path)
+		found := safefile.WritersOf(path)
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // such as a flag in /tmp, which is no script
-			found = found.Except(host.Writers{{Kind: host.Anyone}})
+			found = found.Except(safefile.Writers{{Kind: safefile.Anyone}})
 		}
 		writers = append(writers, found...)
 	}

@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // ImportReader reads the files of an import. Root reads each with the rights of those who can change it or an
@@ -15,12 +16,12 @@ import (
 type ImportReader struct {
 	Named []string // the files on the command line
 
-	writers host.Writers
+	writers safefile.Writers
 }
 
 // Config reads one of the named files, or a file that they include.
 func (r *ImportReader) Config(path string) ([]byte, error) {
-	o, namedBy := host.ReadOptions{Limit: config.MaxFile}, r.writers
+	o, namedBy := safefile.ReadOptions{Limit: config.MaxFile}, r.writers
 	if slices.Contains(r.Named, path) {
 		o.Pipe, namedBy = true, nil
 	}
@@ -33,14 +34,14 @@ func (r *ImportReader) Config(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = host.Text(text); err != nil {
+	if text, err = escape.Text(text); err != nil {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
 	}
 	return text, nil
 }
 
 // Program reads a script that the files run.
-func (r *ImportReader) Program(path string, o host.ReadOptions) ([]byte, error) {
+func (r *ImportReader) Program(path string, o safefile.ReadOptions) ([]byte, error) {
 	text, _, err := ReadAsAuthor(path, o, r.writers...)
 	return text, err
 }

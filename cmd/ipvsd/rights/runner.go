@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Runner decides with whose rights a command runs the checks of a file. The zero value knows no running director.
@@ -39,8 +39,8 @@ func (r *Runner) setAuthor(a *Author) {
 
 // Options are for a command that does more than run checks.
 type Options struct {
-	Writers host.Writers // others who decide what the checks are
-	Network bool         // see Author.Network
+	Writers safefile.Writers // others who decide what the checks are
+	Network bool             // see Author.Network
 }
 
 // Become gives up root's rights for the first of these:

@@ -5,7 +5,7 @@ import (
 	"os"
 	"os/user"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // CreateSecret writes a line to a new file. If it runs as root, the file belongs to the user
@@ -15,7 +15,7 @@ func CreateSecret(path, text string) error {
 		return fs.ErrExist
 	}
 	uid, gid := DirectorOwner()
-	return host.CreateFileAs(path, []byte(text+"\n"), 0o600, uid, gid)
+	return safefile.CreateFileAs(path, []byte(text+"\n"), 0o600, uid, gid)
 }
 
 // DirectorOwner returns the IDs of the package's user, or -1 if there is none or this process can't give it a file.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // Style is the parameter of an ANSI escape sequence (ECMA-48 SGR).
@@ -55,7 +55,7 @@ func Size(f *os.File) (width, height int) {
 
 // Clean removes control characters that a terminal would interpret. Reasons can quote responses
 // of real servers.
-func Clean(text string) string { return strings.TrimSpace(host.Printable(text, '?')) }
+func Clean(text string) string { return strings.TrimSpace(escape.Printable(text, '?')) }
 
 // Cut shortens text to width columns, but not below 12. A negative width means no limit.
 func Cut(text string, width int) string {

@@ -30,7 +30,7 @@ func TestWarning(t *testing.T) {
 // An older Go, such as Debian's, downloads the toolchain that the module names.
 func TestModulesNameThePatchedGo(t *testing.T) {
 	for _, file := range []string{"go.mod", "test/tools/go.mod", "test/servers/grpcserver/go.mod", "deploy/container/oci/go.mod"} {
-		text, err := os.ReadFile("../../../../" + file)
+		text, err := os.ReadFile("../../../" + file)
 		if err != nil || !strings.Contains(string(text), "\ntoolchain "+patched[0]+"\n") {
 			t.Errorf("%s lacks the line \"toolchain %s\": %v", file, patched[0], err)
 		}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

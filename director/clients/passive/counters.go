@@ -1,4 +1,4 @@
-package liveness
+package passive
 
 // counts are the numbers of a real server's connections. The kernel counts one as active from the client's SYN on, and as
 // inactive after its end. It forgets inactive ones later, many at a time.

@@ -1,4 +1,4 @@
-// Package liveness notices between two health checks that a TCP real server has died, or answers again.
+// Package passive notices between two health checks that a TCP real server has died, or answers again.
 //
 //	connections that don't end (counters.go) ─┐
 //	resets of real servers (resets.go)       ─┴─▶ suspicion ─▶ budget (budget.go) ─▶ SYN (probes.go) ─▶ Failure
@@ -6,7 +6,7 @@
 // Clients can cause a suspicion, but only the director's own SYN decides. Its handshake is never completed, so the program
 // on the real server doesn't see it. Its firewall does, so each server gets only a few. The package makes no verdicts and
 // changes no weights. Its cost has a limit: with more real servers, it takes longer.
-package liveness
+package passive
 
 import (
 	"context"

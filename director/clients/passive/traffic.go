@@ -1,4 +1,4 @@
-package liveness
+package passive
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/counters"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/sockopt"
+	"github.com/ipvsd/ipvsd/director/kernel/counters"
+	"github.com/ipvsd/ipvsd/director/kernel/sockopt"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -18,8 +18,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/counters"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/counters"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/event"
-	"github.com/ipvsd/ipvsd/director/internal/clients/served"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 

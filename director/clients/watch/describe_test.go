@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/internal/clients/served"
+	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

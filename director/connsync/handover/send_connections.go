@@ -1,12 +1,12 @@
-package transfer
+package handover
 
 import (
 	"context"
 	"errors"
 	"os"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

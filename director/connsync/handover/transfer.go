@@ -1,4 +1,4 @@
-// Package transfer sends the connections that the kernel's sync daemon doesn't: those in their handshake when an address
+// Package handover sends the connections that the kernel's sync daemon doesn't: those in their handshake when an address
 // moves as planned.
 //
 // Before a move, the old director reads the half-open connections from the kernel's list. From then on it watches the
@@ -14,7 +14,7 @@
 //   - block_resets.go: the filters (tc), and on which interfaces
 //
 // Sources: net/netfilter/ipvs/ip_vs_conn.c and ip_vs_proto_tcp.c of the kernel (6.1); tc-u32(8).
-package transfer
+package handover
 
 import (
 	"context"
@@ -27,9 +27,9 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/connsync/syncd"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 

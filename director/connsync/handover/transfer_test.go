@@ -1,4 +1,4 @@
-package transfer
+package handover
 
 import (
 	"bytes"
@@ -16,8 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/connsync/syncd"
 )
 
 // fake is a machine that writes down what it was asked for.

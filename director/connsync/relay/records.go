@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
 )
 
 // The layout of version 1: a header, and records that each begin at a multiple of 4.

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/records"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/counters"
-	"github.com/ipvsd/ipvsd/director/sysctl"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/kernel/counters"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 )
 
 func connection(n byte) []byte {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/internal/connsync/udpsockets"
+	"github.com/ipvsd/ipvsd/director/connsync/udpsockets"
 )
 
 var (

@@ -1,6 +1,6 @@
 // Package syncd keeps the kernel's connection synchronization running, so that established connections survive a
 // failover. The master daemon sends the connections of this director. The backup daemon receives those of the
-// other directors. Both run on lo, and the director carries their messages itself: see director/internal/connsync/relay.
+// other directors. Both run on lo, and the director carries their messages itself: see director/connsync/relay.
 //
 // Both daemons always run on every director, with one sync ID for the cluster. This way nothing has to be done when
 // an address moves: switching daemons at that moment costs time and loses what the master has not sent yet.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/connsync/syncd"
 )
 
 // fakeKernel is an in-memory syncd.Kernel. All methods may be called from any

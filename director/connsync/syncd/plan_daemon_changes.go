@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 )
 
 // Have is the part of the kernel's state that is relevant for a Want.

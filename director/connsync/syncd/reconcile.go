@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 )
 
 // loop is the state of the goroutine that owns the daemons.

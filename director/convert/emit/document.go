@@ -22,7 +22,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // Document is a configuration file. The zero value is an empty file.
@@ -341,7 +341,7 @@ func (w *writer) comment(indent, text string) {
 
 // clean removes characters that TOML does not allow in comments, or that would control a terminal.
 func clean(s string) string {
-	return strings.TrimRight(host.Printable(strings.ReplaceAll(s, "\t", "    "), ' '), " ")
+	return strings.TrimRight(escape.Printable(strings.ReplaceAll(s, "\t", "    "), ' '), " ")
 }
 
 func text(value any) string {
@@ -394,7 +394,7 @@ func formatDuration(d time.Duration) string {
 // need a backslash, as regular expressions often do.
 func quote(s string) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
-	if strings.ContainsAny(s, `\"`) && !strings.ContainsFunc(s, func(r rune) bool { return host.IsControl(r) || r == '\'' }) {
+	if strings.ContainsAny(s, `\"`) && !strings.ContainsFunc(s, func(r rune) bool { return escape.IsControl(r) || r == '\'' }) {
 		return "'" + s + "'"
 	}
 	var b strings.Builder
@@ -405,7 +405,7 @@ func quote(s string) string {
 	}
 	var out strings.Builder
 	for _, r := range strings.TrimSuffix(b.String(), "\n") {
-		if host.IsControl(r) {
+		if escape.IsControl(r) {
 			fmt.Fprintf(&out, `\u%04X`, r)
 		} else {
 			out.WriteRune(r)

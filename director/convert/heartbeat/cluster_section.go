@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // Priorities of the node that haresources prefers, and of the others.

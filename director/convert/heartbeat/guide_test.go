@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 	"github.com/ipvsd/ipvsd/docs/gen"
 )
 
-const guide = "../../../../docs/migrating-from-heartbeat.md"
+const guide = "../../../docs/migrating-from-heartbeat.md"
 
 // TestMigrationGuide holds docs/migrating-from-heartbeat.md to the importer, as
 // that of keepalived: "make docs" writes what nothing is made of, and what comes

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // serviceKey identifies a virtual service.

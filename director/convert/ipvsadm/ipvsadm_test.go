@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 func imported(t *testing.T, rules string) (toml, lost string) {

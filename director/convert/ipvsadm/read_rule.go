@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // rule is one line: the arguments of one call of ipvsadm.

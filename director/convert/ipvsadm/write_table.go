@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // defaultPersistence is that of ipvsadm's -p without a number, in seconds.

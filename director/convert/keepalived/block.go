@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // node is a statement and the block below it.

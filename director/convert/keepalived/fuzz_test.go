@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 // FuzzConvert gives anything. Whatever comes of it is valid to director/config:

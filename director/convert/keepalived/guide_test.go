@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 	"github.com/ipvsd/ipvsd/docs/gen"
 )
 
-const guide = "../../../../docs/migrating-from-keepalived.md"
+const guide = "../../../docs/migrating-from-keepalived.md"
 
 // TestMigrationGuide holds docs/migrating-from-keepalived.md to the importer:
 // each keyword that something is made of has a row in

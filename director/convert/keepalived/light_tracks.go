@@ -1,6 +1,6 @@
 package keepalived
 
-import "github.com/ipvsd/ipvsd/director/internal/trackweight"
+import "github.com/ipvsd/ipvsd/cluster/core"
 
 // usualPriority is keepalived's default, which most standbys have.
 const usualPriority = 100
@@ -14,7 +14,7 @@ func (c *cluster) noteLightTracks(tracks []track) {
 		priority = max(priority, int(u.priority))
 	}
 	for _, t := range tracks {
-		needed := trackweight.Successor(priority, int(t.weight), preempt)
+		needed := core.Successor(priority, int(t.weight), preempt)
 		if t.weight > 0 && needed > min(priority, usualPriority) {
 			c.note(t.n, "with a weight of %d, a failure of this condition alone causes a failover only if another director's "+
 				"keepalived.conf has "+

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 	"github.com/ipvsd/ipvsd/test/seed"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 // pages reads HTTP_GET and SSL_GET. It returns a check for each URL.

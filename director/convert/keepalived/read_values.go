@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 )
 
 // notes collects the notes of an import. Its methods read the values of

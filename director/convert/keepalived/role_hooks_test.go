@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 // TestRoleHooks runs the imported commands: each program runs for its own addresses only, whatever another one returns.

@@ -3,8 +3,8 @@ package keepalived
 import (
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/internal/stopscript"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/stopscript"
 )
 
 // program is a command that the output runs, with the statement that names it.

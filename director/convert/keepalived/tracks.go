@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 type track struct {

@@ -1,6 +1,6 @@
 package keepalived
 
-import "github.com/ipvsd/ipvsd/director/config/convert"
+import "github.com/ipvsd/ipvsd/director/convert"
 
 // HasVirtualServer reports whether a file, or one that it includes, has a virtual_server.
 func HasVirtualServer(file convert.File, opts convert.Options) bool {

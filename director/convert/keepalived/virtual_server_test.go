@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 // keyword is a test of one keyword: what must be in the output, what must not,

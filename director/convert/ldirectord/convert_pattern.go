@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 var (
@@ -15,14 +15,14 @@ var (
 	multiline = convert.Pattern(`\(\?[a-z]*m`)
 )
 
-// escape matches what begins with a backslash; its group has the digits of a byte that isn't ASCII.
-var escape = convert.Pattern(`(?s)\\(?:x([89a-fA-F][0-9a-fA-F])|.)`)
+// perlEscape matches what begins with a backslash; its group has the digits of a byte that isn't ASCII.
+var perlEscape = convert.Pattern(`(?s)\\(?:x([89a-fA-F][0-9a-fA-F])|.)`)
 
 // asUTF8 converts a pattern of bytes, which ldirectord compares, to one of characters. Bytes that are no UTF-8
 // count as Latin-1, as they do for the checker in an answer.
 func asUTF8(bytes string) string {
-	bytes = escape().ReplaceAllStringFunc(bytes, func(part string) string {
-		if n, err := strconv.ParseUint(escape().FindStringSubmatch(part)[1], 16, 8); err == nil {
+	bytes = perlEscape().ReplaceAllStringFunc(bytes, func(part string) string {
+		if n, err := strconv.ParseUint(perlEscape().FindStringSubmatch(part)[1], 16, 8); err == nil {
 			return string([]byte{byte(n)})
 		}
 		return part

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord/ldirectordtest"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord/ldirectordtest"
 	"github.com/ipvsd/ipvsd/test/seed"
 )
 

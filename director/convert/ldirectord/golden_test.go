@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
+	"github.com/ipvsd/ipvsd/director/convert"
 )
 
 // TestGolden imports files that are written as people write them, with the
@@ -45,7 +45,7 @@ func TestTwoFiles(t *testing.T) {
 // TestMigrationGuide holds docs/migrating-from-ldirectord.md to the directives:
 // each that may stand in a place has a row in that place's table.
 func TestMigrationGuide(t *testing.T) {
-	data, err := os.ReadFile("../../../../docs/migrating-from-ldirectord.md")
+	data, err := os.ReadFile("../../../docs/migrating-from-ldirectord.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord/ldirectordtest"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord/ldirectordtest"
 )
 
 // grammar builds files for ldirectord's parser and adds random errors.

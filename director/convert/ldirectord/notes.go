@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // The format of a note has up to three parts, "FACT|IMPORT|LOAD". An import prints the fact and the second part, which
@@ -49,7 +49,7 @@ func (p *parsed) note(list *[]config.Problem, line int, format string, args []an
 	const divider = "\xff" // no text of a file has this byte
 	fact, rest, _ := strings.Cut(fmt.Sprintf(strings.ReplaceAll(format, "|", divider), args...), divider)
 	imported, loaded, _ := strings.Cut(rest, divider)
-	if text := host.Message(fact + loaded); text != "" {
+	if text := escape.Message(fact + loaded); text != "" {
 		*list = append(*list, config.Problem{File: p.name, Line: line, Text: text})
 	}
 	return fact + imported

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 	"github.com/ipvsd/ipvsd/test/seed"
 )
 
@@ -52,7 +52,7 @@ func TestOracle(t *testing.T) {
 		wg.Go(func() {
 			for n := range work {
 				data := generated(rand.New(rand.NewPCG(seed, uint64(n))), []float64{0, 0.01, 0.05}[n%3])
-				data, _ = host.Text(data) // unlike ldirectord, ipvsd reads every kind of line end
+				data, _ = escape.Text(data) // unlike ldirectord, ipvsd reads every kind of line end
 				name := filepath.Join(dir, strconv.Itoa(n)+".cf")
 				if err := os.WriteFile(name, data, 0o600); err != nil {
 					t.Error(err)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 var (
@@ -49,7 +49,7 @@ func parse(f convert.File, opts convert.Options, loading bool) *parsed {
 
 // decode converts the file to UTF-8 text with Unix line ends. Old files have comments in Latin-1.
 func (r *reader) decode(data []byte) string {
-	data, err := host.Text(data)
+	data, err := escape.Text(data)
 	if err != nil {
 		r.refuseDropped(1, "ldirectord rejects this encoding: %v", err)
 	}

@@ -9,10 +9,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ipvsd/ipvsd/director/config/convert"
-	"github.com/ipvsd/ipvsd/director/config/convert/emit"
+	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/director/convert/emit"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // virtualWriter writes one virtual service and the tables below it.
@@ -182,7 +182,7 @@ func (w *virtualWriter) comment() {
 	text := strings.TrimSpace(unquote(i.text))
 	switch {
 	case text == "":
-	case utf8.RuneCountInString(text) > most || strings.ContainsFunc(text, host.IsControl):
+	case utf8.RuneCountInString(text) > most || strings.ContainsFunc(text, escape.IsControl):
 		w.noteDropped(i.line, "comment: it is too long, or has unprintable characters|; it was left out")
 	default:
 		put(w.t, "comment", text, i)

@@ -10,7 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // Page is the part of the manual about such scripts.
@@ -69,7 +70,7 @@ type Result struct {
 }
 
 // Reader reads a file within the limits of the options.
-type Reader func(path string, o host.ReadOptions) ([]byte, error)
+type Reader func(path string, o safefile.ReadOptions) ([]byte, error)
 
 // Finder reads and parses each file once, and remembers its results, because many real servers have the same program.
 type Finder struct {
@@ -197,7 +198,7 @@ func (s *search) add(at scope, command string) {
 // lookPath returns the file of a program in systemd's PATH, or the name if there is none.
 func (read Reader) lookPath(name string) string {
 	for _, dir := range []string{"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/"} {
-		if _, err := read(dir+name, host.ReadOptions{Head: true}); err == nil {
+		if _, err := read(dir+name, safefile.ReadOptions{Head: true}); err == nil {
 			return dir + name
 		}
 	}
@@ -267,14 +268,14 @@ func (read Reader) source(file string) source {
 	if !path.IsAbs(file) {
 		return source{}
 	}
-	if magic, _ := read(file, host.ReadOptions{Limit: 4, Head: true}); string(magic) == "\x7fELF" {
+	if magic, _ := read(file, safefile.ReadOptions{Limit: 4, Head: true}); string(magic) == "\x7fELF" {
 		ofSystem := slices.Contains([]string{"/bin", "/sbin", "/usr/bin", "/usr/sbin"}, path.Dir(file))
 		return source{complete: ofSystem}
 	}
-	data, err := read(file, host.ReadOptions{Limit: maxScript, Head: true})
+	data, err := read(file, safefile.ReadOptions{Limit: maxScript, Head: true})
 	if err != nil {
 		return source{}
 	}
-	plain, err := host.Text(data)
+	plain, err := escape.Text(data)
 	return source{string(plain), err == nil && len(data) < maxScript}
 }

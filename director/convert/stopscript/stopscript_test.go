@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 type files map[string]string
 
-func (f files) read(path string, o host.ReadOptions) ([]byte, error) {
+func (f files) read(path string, o safefile.ReadOptions) ([]byte, error) {
 	text, ok := f[path]
 	if !ok {
 		return nil, fs.ErrNotExist
@@ -231,7 +231,7 @@ func TestNesting(t *testing.T) {
 func TestFilesAreReadOnce(t *testing.T) {
 	machine := files{"/usr/bin/check": ". /lib.sh\n/p $1\nsystemctl stop $1", "/lib.sh": "a=1", "/p": "#!/usr/bin/perl\nexit"}
 	reads := 0
-	finder := NewFinder(func(path string, o host.ReadOptions) ([]byte, error) {
+	finder := NewFinder(func(path string, o safefile.ReadOptions) ([]byte, error) {
 		reads++
 		return machine.read(path, o)
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -17,8 +17,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/authorities"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 const (
@@ -64,7 +65,7 @@ func (o *Lister) get(ctx context.Context, path, query string, answer any) error 
 	}
 	if err != nil {
 		sent := "/" + strings.TrimPrefix(u.Path, "/")
-		return fmt.Errorf("GET %s from %s: %s", host.Excerpt(sent), server, host.Excerpt(err.Error()))
+		return fmt.Errorf("GET %s from %s: %s", escape.Excerpt(sent), server, escape.Excerpt(err.Error()))
 	}
 	return nil
 }
@@ -88,17 +89,17 @@ func (o *Lister) transport(u *url.URL) (_ http.RoundTripper, server string, err 
 		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(text)) {
 			return nil, "", fmt.Errorf("ca: %s has no certificate in PEM format", o.ca)
 		}
-		return t, host.Excerpt(server), nil
+		return t, escape.Excerpt(server), nil
 	}
-	return &authorities.Transport{Base: t}, host.Excerpt(server), nil
+	return &checker.Transport{Base: t}, escape.Excerpt(server), nil
 }
 
 func readText(path string) (string, error) {
-	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxFile})
+	f, err := safefile.ReadFile(path, safefile.ReadOptions{Limit: maxFile})
 	if err != nil {
 		return "", err
 	}
-	text, err := host.Text(f.Data)
+	text, err := escape.Text(f.Data)
 	return strings.TrimSpace(string(text)), err
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 const awsTimeout = time.Minute
@@ -101,7 +101,7 @@ func (o *Lister) runAWS(ctx context.Context, answer any, command ...string) erro
 		err = errors.New(strings.TrimSpace(stderr.String()))
 	}
 	if err != nil {
-		return fmt.Errorf("aws %s %s: %s", command[0], command[1], host.Excerpt(err.Error()))
+		return fmt.Errorf("aws %s %s: %s", command[0], command[1], escape.Excerpt(err.Error()))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 const excludeLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
@@ -57,7 +57,7 @@ func (o *Lister) kubernetes(ctx context.Context, l *list) error {
 	ports := slices.DeleteFunc(service.Spec.Ports, func(p kubePort) bool { return p.Port != o.port || p.NodePort == 0 })
 	if ports = withProtocol(ports, o.protocol, func(p kubePort) string { return p.Protocol }); len(ports) == 0 {
 		return fmt.Errorf("the service %s has no NodePort for port %d; it needs that port, and the type NodePort or LoadBalancer",
-			host.Excerpt(o.service), o.port)
+			escape.Excerpt(o.service), o.port)
 	}
 	var answer struct{ Items entries[kubeNode] }
 	if err := o.get(ctx, "/api/v1/nodes", "", &answer); err != nil {

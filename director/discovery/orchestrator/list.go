@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // maxMessages limits the skipped entries that are named, and the warnings.
@@ -30,7 +30,7 @@ type server struct {
 }
 
 func appendMessage(messages []string, text string) []string {
-	switch text = host.Excerpt(text); {
+	switch text = escape.Excerpt(text); {
 	case len(messages) > maxMessages || slices.Contains(messages, text):
 		return messages
 	case len(messages) == maxMessages:

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // A source adds the real servers of one kind of orchestrator to a list.
@@ -69,7 +69,7 @@ func (o *Lister) Follow(ctx context.Context, file string) {
 			return
 		}
 		if err == nil {
-			err = host.WriteFile(file, data, 0o644)
+			err = safefile.WriteFile(file, data, 0o644)
 		}
 		if err != nil {
 			if stays := os.Remove(file); stays != nil && !errors.Is(stays, fs.ErrNotExist) {

@@ -14,7 +14,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // maxFile limits the settings, a token and the certificates of ca.
@@ -34,11 +35,11 @@ type settings struct {
 }
 
 func readSettings(path string, warn func(text string)) (settings, error) {
-	f, err := host.ReadFile(path, host.ReadOptions{Limit: maxFile, Trusted: &host.Writers{{Kind: host.User, ID: os.Geteuid()}}})
+	f, err := safefile.ReadFile(path, safefile.ReadOptions{Limit: maxFile, Trusted: &safefile.Writers{{Kind: safefile.User, ID: os.Geteuid()}}})
 	if err != nil {
 		return settings{}, err
 	}
-	text, err := host.Text(f.Data)
+	text, err := escape.Text(f.Data)
 	if err != nil {
 		return settings{}, fmt.Errorf("%s: %w", path, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/firewall"
+	"github.com/ipvsd/ipvsd/director/kernel/firewall"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 

@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/kernel/nft"
+	"github.com/ipvsd/ipvsd/director/kernel/nft"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/nft"
+	"github.com/ipvsd/ipvsd/director/kernel/nft"
 )
 
 // set is a set or a map of nftables. The kernel looks up each key, so the size of a blocklist doesn't matter.

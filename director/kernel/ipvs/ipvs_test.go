@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -3,8 +3,8 @@ package sysctl
 import (
 	"errors"
 
-	"github.com/ipvsd/ipvsd/director/internal/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/state"
 	"github.com/ipvsd/ipvsd/realserver/host"
 )
 

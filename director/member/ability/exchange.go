@@ -14,7 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/peers"
 )
 
 // A request with the topic peers.Abilities has a question, in JSON. The answer is: digest 8 bytes | size of

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 )
 
 // failedMoves has, by group, how clients failed when it last moved to this director. A restart mends nothing, so they are stored.

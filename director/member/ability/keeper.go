@@ -16,8 +16,8 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/firewall"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/kernel/firewall"
+	"github.com/ipvsd/ipvsd/director/peers"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
+	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/clients/served"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

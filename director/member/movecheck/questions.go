@@ -8,7 +8,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/peers"
 )
 
 // question asks the successor for its clients or, without destinations, the former holder for its result.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/peers"
 )
 
 var errMovedOn = errors.New("the VIPs have moved meanwhile")

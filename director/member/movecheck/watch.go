@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
-	"github.com/ipvsd/ipvsd/director/internal/clients/served"
+	"github.com/ipvsd/ipvsd/director/clients/served"
 )
 
 const (

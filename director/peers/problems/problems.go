@@ -15,7 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
+	"github.com/ipvsd/ipvsd/director/peers"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
-	"github.com/ipvsd/ipvsd/director/internal/clients/served"
-	"github.com/ipvsd/ipvsd/director/internal/clients/watch"
+	"github.com/ipvsd/ipvsd/director/clients/served"
+	"github.com/ipvsd/ipvsd/director/clients/watch"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/peers"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/peers"
 )
 
 // A request with the topic peers.Writers is a list of claims. The answer has the other director's for the same virtual services.

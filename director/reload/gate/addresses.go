@@ -15,8 +15,8 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/ability"
 	"github.com/ipvsd/ipvsd/director/member"
+	"github.com/ipvsd/ipvsd/director/member/ability"
 )
 
 // Addresses is the state of the VIPs, and of what decides who holds them.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/gossip"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/peers"
 	"github.com/ipvsd/ipvsd/director/reload"
 )
 

@@ -29,10 +29,10 @@ import (
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/peers"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/peers"
 	"github.com/ipvsd/ipvsd/director/reload"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 const (
@@ -117,7 +117,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	a := reload.Result{File: r.o.File}
 	// Members of the group ipvsd can send requests, too, but a file can name programs
 	// that the directors run.
-	if !host.IsOwner(r.o.File, q.UID) {
+	if !safefile.IsOwner(r.o.File, q.UID) {
 		a.Error = fmt.Sprintf("apply --all: only root and the owner of %s can change the configuration of all directors", r.o.File)
 		return a, nil
 	}
@@ -128,7 +128,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	defer r.busy.Unlock()
 	text := []byte(q.Text)
 	if q.Text == "" {
-		file, err := host.ReadFile(r.o.File, host.ReadOptions{Limit: config.MaxFile})
+		file, err := safefile.ReadFile(r.o.File, safefile.ReadOptions{Limit: config.MaxFile})
 		if err != nil {
 			a.Error = err.Error()
 			return a, nil
@@ -174,7 +174,7 @@ func (r *Rollout) Apply(ctx context.Context, q Request) (reload.Result, error) {
 	if a.Directors = c.all(ctx, reload.Switch, switchTrial, switchTimeout); failed(a.Directors) {
 		c.all(ctx, reload.Restore, 0, endTimeout)
 		a.Changes, a.Error = nil, fmt.Sprintf("apply --all: all directors roll back to the previous configuration within %v; "+
-			"the new one is kept as %s.rejected", switchTrial, host.SidePath(r.o.File))
+			"the new one is kept as %s.rejected", switchTrial, safefile.SidePath(r.o.File))
 		return a, nil
 	}
 	c.addReports(&a)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -51,7 +51,7 @@ func newFarm(t *testing.T, settings, reals string) *farm {
 	f.have.Reals = map[table.Pair]table.Counters{}
 	f.Facts = &Facts{
 		Verdicts: map[checker.ID]checker.State{}, Percents: map[checker.ID]uint16{}, Adopted: map[table.Pair]uint32{},
-		Refusing: map[table.Pair]bool{}, Unresponsive: map[table.Pair]liveness.Failure{}, DownHere: map[table.Pair]DownHere{},
+		Refusing: map[table.Pair]bool{}, Unresponsive: map[table.Pair]passive.Failure{}, DownHere: map[table.Pair]DownHere{},
 		Overrides: map[table.Pair]Override{}, ManualChanges: map[table.Pair]ManualChange{}, RejectsDirector: map[table.Pair]bool{},
 		Own: map[netip.Addr]bool{}, Ours: map[table.ServiceKey]bool{web: true}, Writers: map[table.ServiceKey]netip.AddrPort{},
 		Returning: map[table.Pair]Return{},
@@ -162,7 +162,7 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 	case "only-here", "only-here-for-long":
 		f.DownHere[pair] = DownHere{UpOn: []string{"lb2"}, Until: start.Add(time.Second), Settled: word != "only-here"}
 	case "silent", "resets", "outdated":
-		f.Unresponsive[pair] = liveness.Failure{Reason: word, Refused: word == "resets", Outdated: word == "outdated"}
+		f.Unresponsive[pair] = passive.Failure{Reason: word, Refused: word == "resets", Outdated: word == "outdated"}
 	case "admits", "rejects":
 		f.Verdicts[config.CheckID(pair)] = checker.Up
 		f.RejectsDirector[pair] = word == "rejects"

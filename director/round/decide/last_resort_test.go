@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 )
 
 // The first server is readmitted.
@@ -27,7 +27,7 @@ func TestLastResort(t *testing.T) {
 		t.Run(c.settings+" "+c.reals, func(t *testing.T) {
 			f := newFarm(t, c.settings, c.reals)
 			f.v.Reals[0].Check.Target = netip.AddrPortFrom(netip.Addr{}, c.checkPort)
-			f.Unresponsive[server(1)] = liveness.Failure{Refused: true, Outdated: true, Readmitted: true}
+			f.Unresponsive[server(1)] = passive.Failure{Refused: true, Outdated: true, Readmitted: true}
 			f.expect(t, c.want)
 		})
 	}

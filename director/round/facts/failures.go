@@ -3,7 +3,7 @@ package facts
 import (
 	"maps"
 
-	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -25,7 +25,7 @@ func (f *Collector) countFailure(p table.Pair) {
 }
 
 // suspends reports whether the passive check holds that a real server accepts no connections.
-func suspends(unresponsive map[table.Pair]liveness.Failure, p table.Pair) bool {
+func suspends(unresponsive map[table.Pair]passive.Failure, p table.Pair) bool {
 	failure, found := unresponsive[p]
 	return found && !failure.Readmitted
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
-	"github.com/ipvsd/ipvsd/director/internal/round/decide"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/round/decide"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -25,12 +25,12 @@ func TestFailures(t *testing.T) {
 	verdict := func(s checker.State) step {
 		return func(f *Collector) { f.UpdateVerdicts(map[checker.ID]checker.State{id: s}) }
 	}
-	passive := func(failure liveness.Failure) step {
-		return func(f *Collector) { f.UpdateUnresponsive(run, map[table.Pair]liveness.Failure{pair: failure}) }
+	suspend := func(failure passive.Failure) step {
+		return func(f *Collector) { f.UpdateUnresponsive(run, map[table.Pair]passive.Failure{pair: failure}) }
 	}
 	up, down := verdict(checker.Up), verdict(checker.Down)
-	silent, refuses := passive(liveness.Failure{Reason: "no answer"}), passive(liveness.Failure{Refused: true})
-	readmitted := passive(liveness.Failure{Outdated: true, Readmitted: true})
+	silent, refuses := suspend(passive.Failure{Reason: "no answer"}), suspend(passive.Failure{Refused: true})
+	readmitted := suspend(passive.Failure{Outdated: true, Readmitted: true})
 	accepts := func(f *Collector) { f.UpdateUnresponsive(run, nil) }
 	drain := func(f *Collector) { f.Overrides = map[table.Pair]decide.Override{pair: {Effect: override.Quiesce}} }
 	agentDrains := func(f *Collector) { f.Percents = map[checker.ID]uint16{id: 0} }

@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/event"
-	"github.com/ipvsd/ipvsd/director/internal/clients/liveness"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // UpdateUnresponsive stores which real servers accept no connections. It returns those that have changed.
-func (f *Collector) UpdateUnresponsive(run Running, now map[table.Pair]liveness.Failure) (changed []table.Pair, events []event.Event) {
+func (f *Collector) UpdateUnresponsive(run Running, now map[table.Pair]passive.Failure) (changed []table.Pair, events []event.Event) {
 	before := f.Unresponsive
 	f.Unresponsive = now
 	for _, pair := range slices.SortedFunc(maps.Keys(now), table.Pair.Compare) {

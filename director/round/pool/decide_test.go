@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/round/pool"
 )
 
 func addr(i int) netip.AddrPort {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/round/pool"
 )
 
 func TestWhichPoliciesRemember(t *testing.T) {

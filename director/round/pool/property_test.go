@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director/pool"
+	"github.com/ipvsd/ipvsd/director/round/pool"
 	"github.com/ipvsd/ipvsd/test/seed"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/state"
+	"github.com/ipvsd/ipvsd/director/state"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 

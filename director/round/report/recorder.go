@@ -15,9 +15,9 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
-	"github.com/ipvsd/ipvsd/director/internal/round/decide"
-	"github.com/ipvsd/ipvsd/director/internal/round/facts"
-	"github.com/ipvsd/ipvsd/director/internal/round/reconcile"
+	"github.com/ipvsd/ipvsd/director/round/decide"
+	"github.com/ipvsd/ipvsd/director/round/facts"
+	"github.com/ipvsd/ipvsd/director/round/reconcile"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )

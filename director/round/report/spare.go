@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/internal/round/decide"
+	"github.com/ipvsd/ipvsd/director/round/decide"
 )
 
 // firstTier returns the tier that serves while all is well.

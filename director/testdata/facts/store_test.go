@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/internal/gate"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
 )
 
 // TestStoreFacts writes $FACTS.gob and $FACTS.txt. The script store runs it in the tree of a release.

@@ -1,4 +1,5 @@
-package host
+// Package escape keeps users' text harmless in messages and in shell commands, and decodes their files.
+package escape
 
 import (
 	"bytes"

@@ -1,8 +1,7 @@
-// Package host reads and changes settings of Linux, for directors and real servers: sysctls, kernel modules (modprobe)
-// and network interfaces. network.go also decides which changes wake a director; socket.go is for single packets.
-// file.go replaces files so that a crash leaves the old or the new one; read_file.go reads files that others name
-// or can replace, and writers.go finds out who those are.
-package host
+// Package safefile reads and writes files with care. file.go replaces files so that a crash leaves the old or the new one, and
+// rewrite.go changes those that can't be replaced. read_file.go reads files that others name or can replace, and writers.go
+// finds out who those are.
+package safefile
 
 import (
 	"errors"

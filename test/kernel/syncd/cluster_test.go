@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
-	"github.com/ipvsd/ipvsd/director/sysctl"
+	"github.com/ipvsd/ipvsd/director/connsync/syncd"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 

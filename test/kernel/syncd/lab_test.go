@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/syncd"
+	"github.com/ipvsd/ipvsd/director/connsync/syncd"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 

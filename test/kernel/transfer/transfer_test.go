@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/transfer"
+	"github.com/ipvsd/ipvsd/director/connsync/handover"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
@@ -70,7 +70,7 @@ func TestSilence(t *testing.T) {
 	for _, silent := range []bool{true, false} {
 		t.Run(fmt.Sprintf("silent=%v", silent), func(t *testing.T) {
 			p := newPair(t)
-			sys := &transfer.Linux{}
+			sys := &handover.Linux{}
 			silence := func(addrs ...netip.Addr) {
 				t.Helper()
 				if err := p.dirs[1].Do(func() error { return sys.BlockResets(addrs) }); err != nil {

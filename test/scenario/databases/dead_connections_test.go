@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/status"
-	"github.com/ipvsd/ipvsd/director/sysctl"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ipvsd/ipvsd/director/config/convert/ldirectord/ldirectordtest"
+	"github.com/ipvsd/ipvsd/director/convert/ldirectord/ldirectordtest"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/lab"
 	"github.com/ipvsd/ipvsd/test/seed"

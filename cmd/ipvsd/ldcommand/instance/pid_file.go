@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
 
 // ErrRunning means that another process has the lock of the instance.
@@ -23,7 +23,7 @@ func (i Instance) PIDFile() string { return pidFile(i.Name) }
 
 // readPID returns the number in a pid file, or 0. An empty file counts as a missing one.
 func readPID(path string) (pid int, exists bool) {
-	f, _ := host.ReadFile(path, host.ReadOptions{Limit: 4096}) // an unreadable file names no process
+	f, _ := safefile.ReadFile(path, safefile.ReadOptions{Limit: 4096}) // an unreadable file names no process
 	return parsePID(string(f.Data)), len(f.Data) > 0
 }
 
@@ -63,7 +63,7 @@ func (i Instance) WritePIDFiles(pid int) error {
 		if other == pid || name != i.Name && readProcess(other).isDaemon() {
 			continue
 		}
-		if err := host.WriteFile(pidFile(name), fmt.Appendf(nil, "%d\n", pid), 0o644); err != nil {
+		if err := safefile.WriteFile(pidFile(name), fmt.Appendf(nil, "%d\n", pid), 0o644); err != nil {
 			return fmt.Errorf("can't write %s: %w", pidFile(name), err)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/realserver/host"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // Version is how ldirectord names itself.
@@ -137,7 +137,7 @@ func Review(cfg *config.Config, otherMachine bool) (warnings []config.Warning, e
 		if _, known := f.priority(); !known {
 			warnings = append(warnings, config.Warning{File: cfg.File, Line: cf.LogLine, Text: fmt.Sprintf(
 				`logfile: "%s" is neither an absolute path nor a syslog facility, so the log goes to syslog as user; `+
-					`write one such as "%s" or "local0"`, host.Excerpt(cf.LogFile), defaultFile)})
+					`write one such as "%s" or "local0"`, escape.Excerpt(cf.LogFile), defaultFile)})
 		}
 	}
 	if otherMachine {
@@ -153,7 +153,7 @@ func (f file) findPlace() error {
 	}
 	dir := filepath.Dir(string(f))
 	if _, err := os.Stat(dir + "/."); err != nil && !errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("there is no directory %s; create it", host.Excerpt(dir))
+		return fmt.Errorf("there is no directory %s; create it", escape.Excerpt(dir))
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func tryFiles(cfg *config.Config, try func(file) error) error {
 		if cause := errors.Unwrap(err); cause != nil {
 			err = cause
 		}
-		return config.Errors{{File: cfg.File, Line: line, Text: fmt.Sprintf("unable to open %s %s: %v", what, host.Excerpt(name), err)}}
+		return config.Errors{{File: cfg.File, Line: line, Text: fmt.Sprintf("unable to open %s %s: %v", what, escape.Excerpt(name), err)}}
 	}
 	cf := cfg.Ldirectord
 	if strings.HasPrefix(cf.LogFile, "/") && !cf.Supervised {
@@ -219,7 +219,7 @@ func (l *Log) Printf(format string, args ...any) {
 	l.add(to, text)
 }
 
-func oneLine(s string) string { return host.Printable(strings.TrimSuffix(s, "\n"), ' ') }
+func oneLine(s string) string { return escape.Printable(strings.TrimSuffix(s, "\n"), ' ') }
 
 func (l *Log) add(to destination, line string) {
 	l.mu.Lock()

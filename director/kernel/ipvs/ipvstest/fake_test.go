@@ -3,7 +3,7 @@ package ipvstest_test
 import (
 	"testing"
 
-	"github.com/ipvsd/ipvsd/director/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
