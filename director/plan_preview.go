@@ -18,9 +18,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Planned is one step that the director would carry out now.
-type Planned = gate.Planned
-
 // Verdicts are the checker's verdicts by real server. A real server without an entry has no verdict yet.
 type Verdicts map[table.Pair]checker.State
 
@@ -36,7 +33,7 @@ func (v Verdicts) byID() map[checker.ID]checker.State {
 // or reloaded with cfg while the kernel has the table have. verdicts are those
 // of the running director, or nil if none runs. owned are the virtual services
 // that ipvsd created.
-func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides override.Effects, owned map[table.ServiceKey]bool) []Planned {
+func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides override.Effects, owned map[table.ServiceKey]bool) []gate.Planned {
 	now := gate.Now{Facts: decide.Facts{Verdicts: verdicts.byID(), Ours: owned}}
 	now.Override(overrides)
 	if verdicts != nil { // the running director has set the last weights
@@ -46,7 +43,7 @@ func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides o
 	return steps
 }
 
-// Facts returns what the director knows now, for PreviewReload and NewRehearsal.
+// Facts returns what the director knows now, for PreviewReload and DecodeFacts.
 func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 	now, err := d.now(ctx)
 	if err != nil {
@@ -57,7 +54,8 @@ func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 	return encoded.Bytes(), err
 }
 
-func decodeFacts(encoded []byte) (*gate.Now, error) {
+// DecodeFacts reads the result of [Director.Facts] in another process.
+func DecodeFacts(encoded []byte) (*gate.Now, error) {
 	now := &gate.Now{Facts: decide.Facts{Verdicts: map[checker.ID]checker.State{}}} // gob leaves out empty maps
 	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(now); err != nil {
 		return nil, fmt.Errorf("read the running director's state: %v", err)
@@ -72,8 +70,8 @@ func decodeFacts(encoded []byte) (*gate.Now, error) {
 // PreviewReload returns the steps that the director with these facts would carry out if it reloaded with cfg. overrides
 // are those that apply to cfg, if the caller can read them. standby reports that the director is a standby that sends all
 // packets to its own real server.
-func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides override.Effects) (_ []Planned, standby bool, _ error) {
-	now, err := decodeFacts(facts)
+func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides override.Effects) (_ []gate.Planned, standby bool, _ error) {
+	now, err := DecodeFacts(facts)
 	if err != nil {
 		return nil, false, err
 	}
@@ -133,15 +131,8 @@ func ExplainSteps(steps []table.Step) (notes []string) {
 	return notes
 }
 
-// ReadOwned returns the virtual services that a director with this state
-// directory created.
-func ReadOwned(dir string) (map[table.ServiceKey]bool, error) {
-	owned, _, err := reconcile.ReadOwned(dir)
-	return owned, err
-}
-
 // PreviewTimeouts returns the timeouts that a director with this configuration would give a kernel with these timeouts
-// and this table. owned is the result of ReadOwned.
+// and this table. owned is the result of reconcile.ReadOwned.
 func PreviewTimeouts(cfg *config.Config, have table.Timeouts, kernel table.State, owned map[table.ServiceKey]bool) table.Timeouts {
 	foreign := maps.Clone(kernel)
 	maps.DeleteFunc(foreign, func(key table.ServiceKey, _ table.Entry) bool { return owned[key] })

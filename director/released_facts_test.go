@@ -27,7 +27,7 @@ func TestReleasedFacts(t *testing.T) {
 }
 
 func expectFactsArrive(t *testing.T, version string) {
-	now, err := decodeFacts(readStoredFacts(t, version, ".gob"))
+	now, err := DecodeFacts(readStoredFacts(t, version, ".gob"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
 )
 
 // newDaemonsCommand returns the hidden commands by which the scripts of the packages find and end daemons of ldirectord.
@@ -72,7 +72,7 @@ func (e *env) rehearseTakeOver(ctx context.Context, f configFile, running bool) 
 		return err
 	}
 	defer kernel.Close()
-	_, err = e.report(cfg, nil, director.RehearseTakeOver(ctx, cfg, kernel, running))
+	_, err = e.report(cfg, nil, gate.TakeOver(ctx, cfg, kernel, running))
 	return err
 }
 

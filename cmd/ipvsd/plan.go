@@ -22,6 +22,8 @@ import (
 	"github.com/ipvsd/ipvsd/director/kernel/retry"
 	"github.com/ipvsd/ipvsd/director/kernel/snat"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
+	"github.com/ipvsd/ipvsd/director/round/reconcile"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -158,7 +160,7 @@ type storedState struct {
 func readStoredState(dir string) (s storedState) {
 	var listsErr, ownedErr, overridesErr error
 	s.lists, listsErr = discovery.Stored(dir)
-	s.owned, ownedErr = director.ReadOwned(dir)
+	s.owned, _, ownedErr = reconcile.ReadOwned(dir)
 	s.overrides, overridesErr = override.ReadOnly(dir)
 	s.err = cmp.Or(listsErr, ownedErr, overridesErr)
 	return s
@@ -245,7 +247,7 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 		return plan{}, fmt.Errorf("read the director's state: %v", err)
 	}
 	p := plan{Steps: []planStep{}, cfg: cfg, holds: holds, changed: cfg != file, Warning: now.warning, Warnings: ending}
-	var steps []director.Planned
+	var steps []gate.Planned
 	switch {
 	case now.facts != nil:
 		if steps, p.standby, err = director.PreviewReload(cfg, now.have, now.facts, holds); err != nil {

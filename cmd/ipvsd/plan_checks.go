@@ -12,6 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/reload/gate"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -27,11 +28,14 @@ type planCheck struct {
 
 // rehearse adds the changed checks to a plan, and what the director would say about the file.
 func (e *env) rehearse(ctx context.Context, runner *rights.Runner, p *plan, facts []byte, kernel table.Kernel) error {
-	r, err := director.NewRehearsal(p.cfg, facts, p.holds)
+	now, err := director.DecodeFacts(facts)
 	if err != nil {
 		return err
 	}
-	changed := r.Checks
+	now.Override(p.holds)
+	g := gate.New(now, p.cfg, gate.Question{Show: true})
+	g.Path, g.Network = director.CheckPath(kernel), true
+	changed := g.Checks
 	all := rights.Checks{}
 	for _, c := range changed {
 		all.Add(c.Spec)
@@ -43,26 +47,27 @@ func (e *env) rehearse(ctx context.Context, runner *rights.Runner, p *plan, fact
 		}
 		e.noteRights(note)
 	}
-	r.Checks = nil
-	var untried []director.TriedCheck
+	g.Checks = nil
+	var untried []*gate.Check
 	tried := rights.Checks{}
 	for _, c := range changed {
 		if why := runner.Undecidable(c.Spec); why != nil {
 			c.Result = checker.Result{Void: true, Reason: "not tried: " + why.Error()}
 			untried = append(untried, c)
 		} else {
-			r.Checks = append(r.Checks, c)
+			g.Checks = append(g.Checks, c)
 			tried.Add(c.Spec)
 		}
 	}
-	if refusal := r.Run(ctx, kernel); refusal != nil {
+	verdict := g.Judge(ctx)
+	if refusal := verdict.Err(); refusal != nil {
 		p.Refused = refusal.Error()
 	}
 	if err := tried.Usable(); err != nil {
 		p.Refused = "with the director's rights: " + err.Error()
 	}
-	p.untried, p.Warnings = len(untried) > 0, append(r.Warnings, p.Warnings...)
-	for _, c := range slices.Concat(r.Checks, untried) {
+	p.untried, p.Warnings = len(untried) > 0, append(verdict.Warnings, p.Warnings...)
+	for _, c := range slices.Concat(g.Checks, untried) {
 		if !c.Pair.Real.IsValid() {
 			continue // a track; a refusal or a warning has its result
 		}

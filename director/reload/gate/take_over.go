@@ -12,7 +12,9 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// TakeOver judges a file beside the program that keeps the kernel's table; see director.RehearseTakeOver.
+// TakeOver runs the checks of cfg, while another program keeps the kernel's table. It returns an error if a
+// director in its place would take out a real server that has weight, or send clients to other ones. running says that
+// the other program uses this file. Otherwise the virtual services that the kernel has are those of another file.
 func TakeOver(ctx context.Context, cfg *config.Config, kernel table.Kernel, running bool) error {
 	have, err := kernel.Read(ctx)
 	if err != nil {
