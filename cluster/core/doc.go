@@ -33,6 +33,8 @@
 //     and withdrawn directors
 //   - better_director.go: moves to a director with higher priority (preempt) or fewer faults, and the wait before that
 //     (how much higher: config.go)
+//   - trackweight.go, would_hold.go: answers for advice, and for the test of a new file; they decide no election
+//   - prepare_handover.go: what a planned move waits for before it begins
 //   - handover.go: the steps of a planned move, their time limits, and for how long both directors have the addresses
 //   - operator_failover.go: `ipvsd failover`, its time limit, why a director can't take over
 //   - choice.go: for how long a group stays where an operator has moved it; shared_faults.go: if all directors had a fault then

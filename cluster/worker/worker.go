@@ -1,5 +1,7 @@
 // Package worker has what all background tasks share: Retry repeats a task after an error, with a pause; others wake
-// the goroutine that owns some state, call functions on it, and check that it still runs.
+// the goroutine that owns some state, call functions on it, and check that it still runs. It is not only for the cluster.
+//   - task.go: functions that may hang; side_job.go: work whose panic must not end the process
+//   - duty.go: work whose failure the status shows; interrupt.go: ends a command that hangs after a signal
 package worker
 
 import (

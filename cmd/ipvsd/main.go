@@ -1,17 +1,18 @@
 // Command ipvsd is a director for IPVS, the load balancer in the Linux kernel. See README.md.
 //
 // The files are named after the commands and have their flags, help and exit statuses. The director carries most commands
-// out (packages api and director). Packages in internal have the daemon (daemon), the status text (render), and the
-// commands explain, init (initfile), probe and ldirectord (ldcommand). director.go also formats the daemon's log,
+// out (packages api and director). The daemon is in director/daemon, and probe in director/daemon/probe. The packages below
+// this one have the status text (render), and the commands adopt, clean, explain, init (initfile) and ldirectord (ldcommand).
 // real.go changes real servers at run time, and realserver.go prepares a web server. The others:
+//   - director.go: also the format of the daemon's log; log_writer.go: what happens while that log hangs
 //   - main.go: the list of commands, and errors about wrong arguments; help.go: its groups, and the layout of each help text
 //   - apply.go: also confirm and rollback; withdraw.go: also announce
 //   - config.go: config check and reference, and how errors of the file are printed
 //   - drain.go: also disable and enable, the progress of a drain with --wait, and names that the Tab key completes
 //   - import.go: which importer reads a file
-//   - clean.go: removes what a stopped director left in the kernel
+//   - plan_checks.go: the changed checks that `ipvsd plan` tries; reload_process.go: ExecReload of ipvsd.service
 //   - config_check_rights.go: `ipvsd config check` reads files with the rights that systemd gives the director
-//   - internal/rights: with whose rights a command reads a file and runs its checks; shadow_file.go: that for --shadow
+//   - shadow_file.go: with whose rights --shadow reads a file and runs its checks (other commands: package rights)
 //   - ldirectord_package.go: what the scripts of the packages need
 //   - find_directors.go: which director a command means if instances of ldirectord run
 package main

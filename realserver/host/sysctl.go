@@ -1,5 +1,8 @@
 // Package host reads and changes settings of Linux, for directors and real servers: sysctls, kernel modules (modprobe)
-// and network interfaces. network.go also decides which changes wake a director.
+// and network interfaces, with their routes (iproute.go) and VRFs (vrf.go). network.go also decides which changes wake a
+// director. Package director/kernel/sysctl decides which sysctls a director needs, and package realserver those of a real server.
+//
+// The packages below this one are shared, too: files (safefile), users' text (escape), IP packets (packet) and filters (tc).
 package host
 
 import (

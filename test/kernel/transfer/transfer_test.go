@@ -1,4 +1,4 @@
-// Package transfer tests in the lab kernel that package transfer suppresses TCP resets.
+// Package transfer tests in the lab kernel that package handover suppresses TCP resets.
 package transfer
 
 import (
