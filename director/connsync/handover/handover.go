@@ -8,7 +8,7 @@
 // no filter here can block.
 //
 // The goroutine of Keeper.Run owns the filters, and two others send the handshakes.
-//   - transfer.go: at which moments of a move handshakes are sent, how long resets stay blocked, and when sloppy_tcp is off
+//   - handover.go: at which moments of a move handshakes are sent, how long resets stay blocked, and when sloppy_tcp is off
 //   - send_connections.go: reads the kernel's list; package records selects and encodes its entries
 //   - send_handshakes.go: with which real server, state and timeout a watched connection is sent
 //   - block_resets.go: the filters (tc), and on which interfaces

@@ -72,7 +72,7 @@ func TestParseConn(t *testing.T) {
 	}
 }
 
-// TestRecord pins the layout; test/kernel/transfer tests that the kernel accepts it.
+// TestRecord pins the layout; test/kernel/handover tests that the kernel accepts it.
 func TestRecord(t *testing.T) {
 	four, _ := parseConn("TCP C0A80001 D431 C0A80069 0050 C0A80065 1F90 FIN_WAIT 110")
 	six, _ := parseConn("TCP fd00::1 D431 fd00::105 0050 fd00::101 0050 ESTABLISHED 897")

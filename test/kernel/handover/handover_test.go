@@ -1,5 +1,5 @@
-// Package transfer tests in the lab kernel that package handover suppresses TCP resets.
-package transfer
+// Package handover tests in the lab kernel that package handover suppresses TCP resets.
+package handover
 
 import (
 	"fmt"
