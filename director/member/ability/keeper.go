@@ -182,6 +182,9 @@ func (k *Keeper) update() (next time.Duration) {
 			next = at
 		}
 		a.Degraded, a.Penalty = k.failedTracks()
+		if i := slices.IndexFunc(in.Config.Groups, func(g config.Group) bool { return g.Name == name }); i >= 0 && a.Degraded {
+			a.Priority = in.Config.Groups[i].Priority
+		}
 		a.Faults, _ = k.weights.Load().(map[string]int)
 		all := k.directors(name)
 		all[k.Name] = a
