@@ -47,6 +47,7 @@ func (b *bench) holders() string {
 func TestHolds(t *testing.T) {
 	for _, tt := range []struct{ commands, want, says string }{
 		{"anna drain web1; anna disable web1; anna enable web1", "up, up", ""},
+		{"anna drain web1:80 --keep; anna drain web1:443; anna enable web1", "up, up", ""},
 		{"anna disable web1; anna drain web1", "disabled anna, disabled anna", ""},
 		{"anna disable web1; ben enable web1", "up, up", ""},
 		{"anna disable web1; anna enable web1:80", "up, disabled anna", ""},
