@@ -74,13 +74,12 @@ func (f *Facts) askUDPServers(ctx context.Context) {
 	}
 	neighbors, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // the health checks keep them there
 	wrong, errs := make([]bool, len(servers)), make([]error, len(servers))
-	vips := f.config().DirectVIPs()
 	var asking sync.WaitGroup
 	for i, s := range servers {
 		s.check.Timeout = udpTimeout
 		asking.Go(func() {
 			defer worker.SideJob("doctor").Recover()
-			wrong[i] = checker.AnswersFromTarget(ctx, vips.WithSource(ctx, s.check), func(from netip.AddrPort, request []byte) error {
+			wrong[i] = checker.AnswersFromTarget(ctx, s.check, func(from netip.AddrPort, request []byte) error {
 				errs[i] = s.send(packet.IP(unix.IPPROTO_UDP, from.Addr(), s.vip.Addr(), packet.UDP(from, s.vip, request)), neighbors)
 				return errs[i]
 			})

@@ -66,7 +66,12 @@ func checksOf(r config.Real, title string, vips checker.VIPs, path checker.PathC
 			title += c.Spec.Name(i) + "\n"
 		}
 		run := func(ctx context.Context, w io.Writer) bool {
-			return checker.Once(ctx, vips.WithSource(ctx, c.Spec), path, w).OK
+			return vips.Try(c.Spec, func(spec checker.Spec) checker.Result {
+				if spec.Source != c.Spec.Source {
+					fmt.Fprintf(w, "the source was a VIP; again from %s\n", spec.Source)
+				}
+				return checker.Once(ctx, spec, path, w)
+			}).OK
 		}
 		list, title = append(list, &check{title: title, run: run, queued: c.Spec.Queue != ""}), ""
 	}

@@ -67,19 +67,21 @@ func TestChecksAvoidTheVIP(t *testing.T) {
 	}
 }
 
-// TestChecksWithAnAddressInAnotherSubnet has a director whose only address in the real server's subnet is the VIP.
-func TestChecksWithAnAddressInAnotherSubnet(t *testing.T) {
-	for name, server := range map[string]string{
-		"it answers only the other address": "ip addr add 192.168.0.105/32 dev lo; ip route add 10.1.0.0/24 dev eth0",
-		"it answers only the VIP":           "iptables-legacy -t nat -A PREROUTING -d 192.168.0.105 -p tcp -j REDIRECT",
+// TestChecksFindTheSource has a director whose first address is the VIP.
+func TestChecksFindTheSource(t *testing.T) {
+	const redirect = "iptables-legacy -t nat -A PREROUTING -d 192.168.0.105 -p tcp -j REDIRECT; sysctl -qw net.ipv4.icmp_echo_ignore_all=1"
+	for _, c := range []struct{ name, other, server string }{
+		{"it answers only the other address", "10.1.0.1", "ip addr add 192.168.0.105/32 dev lo; ip route add 10.1.0.0/24 dev eth0"},
+		{"it has no route to the other address", "10.1.0.1", redirect},
+		{"its firewall drops the other address", "192.168.0.50", redirect + "; iptables-legacy -A INPUT -s 192.168.0.50 -j DROP"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			f := farm.New(t, 1)
 			f.StartWebs()
-			f.Nodes[0].Run("sh", "-ec", server)
-			f.Host.Run("sh", "-ec", "ip -4 addr flush eth0; ip addr add 192.168.0.105/24 dev eth0; ip addr add 10.1.0.1/24 dev eth0")
+			f.Nodes[0].Run("sh", "-ec", c.server)
+			f.Host.Run("sh", "-ec", "ip -4 addr flush eth0; ip addr add 192.168.0.105/24 dev eth0; ip addr add "+c.other+"/24 dev eth0")
 			f.DirectorKeys = scenario.LeaveAddresses
-			f.StartReady("[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n" + scenario.WebByDR)
+			f.StartReady("[check]\ninterval = \"1s\"\n" + scenario.WebByDR)
 			wantNoFailedCheck(f, "after the start")
 			f.WantExit(0, "probe", "web")
 		})
