@@ -61,6 +61,7 @@ func Listeners(proc string) (list []Listener, failed error) {
 			}
 		}
 	}
+	//lint:ignore SA1019 netlink, which procfs advises, would load a kernel module
 	for _, read := range []func() (procfs.NetTCP, error){thread.NetTCP, thread.NetTCP6} {
 		table, err := read()
 		add("tcp", listening, procfs.NetIPSocket(table), err)

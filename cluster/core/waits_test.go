@@ -19,7 +19,6 @@ var (
 	waitDead      = wait{"until a silent director counts as dead", 280, 90, 3000}
 	waitVote      = wait{"the same with `majority`; a vote binds for as long, also over a restart", 340, 260, 3000}
 	waitProbes    = wait{"for ARP to show that no machine has the VIPs; it can begin before a director counts as dead", 65, 26, 650}
-	waitRank      = wait{"for each better standby to take over; four times as long if no previously active director is known", 50, 30, 250}
 	waitRetry     = wait{"after a vote has failed, at most; four times as long beside another candidate", 158, 120, 1438}
 	waitSuccessor = wait{"for a successor to accept, while the active director still serves", 700, 550, 1500}
 	waitUnhealthy = wait{"the same if the active director has a hard fault", 150, 150, 150}

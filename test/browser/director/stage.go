@@ -151,11 +151,11 @@ func (s *stage) drain(virtual, address, minutes string) (event.Event, error) {
 		return event.Event{}, err
 	}
 	return event.Event{
-			Kind: event.Operator, Virtual: virtual, Real: address, Before: status.StateUp, After: status.StateDraining,
-			Text: fmt.Sprintf("anna drains %s of %s, for %d min at most.", address, virtual, n),
-		}, s.change(virtual, address, func(_ *status.Virtual, r *status.Real) {
-			hold(r, status.StateDraining, n, time.Now())
-		})
+		Kind: event.Operator, Virtual: virtual, Real: address, Before: status.StateUp, After: status.StateDraining,
+		Text: fmt.Sprintf("anna drains %s of %s, for %d min at most.", address, virtual, n),
+	}, s.change(virtual, address, func(_ *status.Virtual, r *status.Real) {
+		hold(r, status.StateDraining, n, time.Now())
+	})
 }
 
 func (s *stage) unread(reason string) {
