@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/md5"
 	"encoding/binary"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -190,7 +191,10 @@ func TestRADIUSLateAnswer(t *testing.T) {
 	}
 	base := Spec{Type: Radius, Login: "probe", PasswordFile: secretFile(t, "open sesame"), SecretFile: secretFile(t, "s3cret")}
 	base.UnsignedFirst = true
-	tryAllDatagrams(t, base, []datagramTrial{{name: "late", serve: serve, ok: true, reason: "Access-Accept"}})
+	base.Target, base.Timeout = datagramStandIn(t, "127.0.0.1:0", serve), 10*time.Second
+	if r := Once(t.Context(), base, nil, io.Discard); !r.OK || r.Reason != "Access-Accept" {
+		t.Errorf("got %+v, want Access-Accept", r)
+	}
 }
 
 // TestRADIUSTells: neither password nor secret, nor what they could be guessed

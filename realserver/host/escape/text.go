@@ -17,7 +17,10 @@ import (
 // decodes UTF-16 that has one, and turns CRLF and CR into LF. All other bytes stay, even if they are not UTF-8.
 func Text(data []byte) ([]byte, error) {
 	const mark, invalid = "\ufeff", "\ufffd"
-	text, _, err := transform.Bytes(encoding.BOMOverride(transform.Nop), data)
+	text, err := data, error(nil)
+	if !utf8.Valid(data) { // a large file is not copied without need
+		text, _, err = transform.Bytes(encoding.BOMOverride(transform.Nop), data)
+	}
 	if bytes.Contains(text[:min(len(text), 2)], []byte{0}) {
 		return nil, errors.New("the file begins with NUL, like UTF-32 or UTF-16 without a byte order mark; save it in UTF-8")
 	}
