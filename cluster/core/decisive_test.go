@@ -21,6 +21,7 @@ func TestDecisiveTracksOnBothDirectors(t *testing.T) {
 		{"it outweighs a second track", failing(150, "command", "command"), failing(100, "process"), false},
 		{"equal priorities", failing(100, "process"), failing(100, "command"), false},
 		{"equal priorities and a second track", failing(100, "process", "command"), failing(100, "command"), true},
+		{"a minor track fails on both", failing(100, "command"), failing(150, "process", "command"), false},
 		{"the same track", failing(100, "process"), failing(150, "process"), false},
 	} {
 		if got := c.holder.Compare(c.other); got.Impaired != c.impaired || got.Impaired && got.Degraded {
