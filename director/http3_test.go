@@ -25,6 +25,7 @@ real = ["10.0.0.1:80", "10.0.0.2:80"]
 				want   string
 			}{
 				{checker.Result{HasPage: true, Reason: "status 503"}, "0 1 -"},
+				{checker.Result{Void: true, Reason: "too many open files"}, "0 1 -"},
 				{closed, whenDead},
 				{passes, "1 1 -"},
 				{checker.Result{NoAnswer: true, Reason: "timeout"}, whenDead},
