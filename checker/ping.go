@@ -56,14 +56,13 @@ func (p *pingProbe) check(ctx context.Context, t *transcript) Result {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.spec.Timeout)
 	defer cancel()
-	from := p.env.sources.of(p.spec.Source, addr)
 	e := socket.expect()
 	defer socket.forget(e)
 	again := time.NewTicker(p.every)
 	defer again.Stop()
 	for sent := 1; ; sent++ {
 		t.done("echo request %d", sent)
-		if err := socket.send(from, addr, e); err != nil && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.ENOBUFS) {
+		if err := socket.send(p.spec.Source, addr, e); err != nil && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.ENOBUFS) {
 			return failed(err, connecting, p.spec.Timeout)
 		}
 		select {

@@ -87,3 +87,26 @@ func TestChecksFindTheSource(t *testing.T) {
 		})
 	}
 }
+
+// TestSourceFollowsTheServer has a server that answers the VIP until it gets that address. Its other ports are closed or silent.
+func TestSourceFollowsTheServer(t *testing.T) {
+	f := farm.New(t, 1)
+	f.StartWebs()
+	f.Nodes[0].Run("iptables-legacy", "-A", "INPUT", "-p", "tcp", "--dport", "82", "-j", "DROP")
+	f.Host.Run("ip", "addr", "add", "192.168.0.105/25", "dev", "eth0")
+	f.DirectorKeys = scenario.LeaveAddresses
+	var file string
+	for port := 80; port <= 82; port++ {
+		file += fmt.Sprintf("[[virtual]]\naddress = \"192.168.0.105:%d\"\nreal = [\"192.168.0.101\"]\n", port)
+	}
+	f.StartReady(file)
+	wantNoFailedCheck(f, "while it answers the VIP")
+
+	f.Nodes[0].Run("ip", "addr", "add", "192.168.0.105/32", "dev", "lo")
+	time.Sleep(30 * time.Second)
+	before := f.Status().Virtuals[0].Reals[0].Check.Bad
+	time.Sleep(time.Minute)
+	if r := f.Status().Virtuals[0].Reals[0]; r.State != status.StateUp || r.Check.Bad > before {
+		t.Errorf("with the VIP on lo: got %s after %d more failed checks: %s", r.State, r.Check.Bad-before, r.Reason)
+	}
+}
