@@ -114,15 +114,16 @@ func (k *Keeper) SetWeights(faults []core.Fault, unchecked []string) {
 	k.wake.Set()
 }
 
-func (k *Keeper) failedTracks() (some bool, weight int) {
+func (k *Keeper) failedTracks() (some bool, weight int, tracks uint64) {
 	faults, _ := k.faults.Load().([]core.Fault)
 	for _, f := range faults {
 		if !f.Relative {
 			some = true
 			weight += f.Weight
+			tracks |= f.Track
 		}
 	}
-	return some, weight
+	return some, weight, tracks
 }
 
 // ElectionChanged must be called when the result of Cluster.Election may have changed. It never blocks.
@@ -181,7 +182,7 @@ func (k *Keeper) update() (next time.Duration) {
 		if at := a.Settle(before[name], time.Since(k.began)); at > 0 && (next == 0 || at < next) {
 			next = at
 		}
-		a.Degraded, a.Penalty = k.failedTracks()
+		a.Degraded, a.Penalty, a.Tracks = k.failedTracks()
 		if i := slices.IndexFunc(in.Config.Groups, func(g config.Group) bool { return g.Name == name }); i >= 0 && a.Degraded {
 			a.Priority = in.Config.Groups[i].Priority
 		}
