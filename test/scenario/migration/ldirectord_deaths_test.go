@@ -346,7 +346,12 @@ func TestLdirectordKeepsClientsOfWorkingServer(t *testing.T) {
 			f.browse(10 * time.Second)
 			scenario.PassChecks(f.web[0])
 		}},
-		{name: "graceful stop", echoCheck: "\tchecktype=connect\n", mayMove: "web1", story: func(f *deathFarm) { f.refuse(0, deathTime) }},
+		{name: "graceful stop", echoCheck: "\tchecktype=connect\n", mayMove: "web1", story: func(f *deathFarm) {
+			f.refuse(0, deathTime)
+			lab.Eventually(f.T, "the log says that web1 is back", func() bool {
+				return strings.Count(f.read(defaultLdLog), "Added real server: 192.168.0.101:7 ") == 2
+			})
+		}},
 		{name: "maintenance beside a death", echoCheck: "\tchecktype=connect\n", mayMove: "web3", story: func(f *deathFarm) {
 			killThird(f)
 			wantSysctls(f.T, f.Host, "before the maintenance", "2 2")
@@ -376,7 +381,7 @@ func TestLdirectordKeepsClientsOfWorkingServer(t *testing.T) {
 				holds = append(holds, f.Client.Hold("tcp", f.vip(7), time.Second))
 			}
 			tt.story(f)
-			f.browse(deathTime)
+			f.browse(2 * deathTime) // after a pause of deathTime, TCP waits almost as long again for its next retransmission
 			for i, server := range f.visit() {
 				if before[i] != tt.mayMove && server != before[i] {
 					t.Errorf("the user of %s is on %q", before[i], server)

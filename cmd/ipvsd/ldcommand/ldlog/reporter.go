@@ -181,6 +181,10 @@ func (r *Reporter) realChanged(step table.Step) {
 	case real == nil: // it will be deleted next
 	case deleted:
 		r.outOfService(real, false)
+	case real.suspended && step.Op == table.AddReal: // it has passed a check, and gets its weight when the suspension ends
+		step.Real.Weight = real.weight
+		r.inService(real, step)
+		real.unlogged = true
 	case real.suspended || real.unlogged:
 		real.unlogged = real.suspended
 	case weight > 0 || real.weight == 0:
