@@ -3,6 +3,7 @@ package farm
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -83,14 +84,17 @@ func (c *Cluster) StartWith(file func(i int) string) {
 			return alive == len(c.Directors)
 		})
 	}
-	// Any director can win the first election, depending on when it started.
-	holder := ""
-	lab.Eventually(c.T, "a director is active", func() bool {
-		holder = c.Directors[0].Status().Cluster.Groups[0].Holder
-		return holder != ""
+	// Any director can win the first election of a group, depending on when it started.
+	var holders []string
+	lab.Eventually(c.T, "each group has an active director", func() bool {
+		holders = nil
+		for _, g := range c.Directors[0].Status().Cluster.Groups {
+			holders = append(holders, g.Holder)
+		}
+		return !slices.Contains(holders, "")
 	})
 	first := c.Directors[0].Name
-	if holder != first {
+	if slices.ContainsFunc(holders, func(name string) bool { return name != first }) {
 		c.Directors[0].Must("failover", "--to", first)
 	}
 	c.AwaitHolder(first)
