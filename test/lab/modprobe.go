@@ -57,12 +57,13 @@ func (m modules) load(names ...string) error {
 }
 
 // loadedModules spares the kernel from linking a module only to find that it has it.
+// A module that another process is still loading doesn't count: the attempt to load it again waits until it works.
 func loadedModules() map[string]bool {
 	loaded := map[string]bool{}
 	b, _ := os.ReadFile("/proc/modules") // none before /proc is there
 	for line := range strings.Lines(string(b)) {
 		name, _, _ := strings.Cut(line, " ")
-		loaded[name] = true
+		loaded[name] = strings.Contains(line, " Live ")
 	}
 	return loaded
 }
