@@ -68,6 +68,10 @@ systemctl start ipvsd`)
 	awaitServers("web1", "web2")
 
 	w.must("lb1", recipe("ci-user")+sshForDeploy)
+	lab.Eventually(t, "sshd listens", func() bool {
+		_, err := w.hosts["lb1"].Try("test", "-s", "/run/sshd.pid")
+		return err == nil
+	})
 	t.Cleanup(func() { w.hosts["lb1"].Run("sh", "-c", "kill $(cat /run/sshd.pid)") })
 	farm.WriteFile(t, w.dir+"/deploy", "#!/bin/sh\nfor i in 1 2 3 4; do curl -s "+url+"; done >during\n", 0o755)
 	w.must("client", `ssh() { command ssh -F none -i key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null "$@"; }`+"\n"+recipe("ci"))
