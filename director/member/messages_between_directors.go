@@ -33,9 +33,7 @@ func (r *requests) Peers() []override.Peer {
 	var out []override.Peer
 	for _, p := range r.Snapshot().Members {
 		if !p.Self {
-			out = append(out, override.Peer{
-				Name: cmp.Or(p.Name, p.Address), Alive: p.Name != "" && (p.State == gossip.Alive.String() || p.State == gossip.Suspect.String()),
-			})
+			out = append(out, override.Peer{Name: cmp.Or(p.Name, p.Address), Alive: p.Name != "" && p.State == gossip.Alive.String()})
 		}
 	}
 	return out

@@ -21,7 +21,7 @@ func TestClusterProblems(t *testing.T) {
 		{"dead", func(c *cluster.Status) { c.Members[1].State = "dead" }, "director loadb2 is dead"},
 		{"silent", func(c *cluster.Status) { c.Members[1].State, c.Members[1].Error = "silent", "why" }, "director loadb2 is silent: why"},
 		{"absent", func(c *cluster.Status) { c.Members[1].State, c.Members[1].Name = "absent", "" }, "director 192.168.0.104:7946 is absent"},
-		{"suspect", func(c *cluster.Status) { c.Members[1].State = "suspect" }, ""},
+		{"suspect", func(c *cluster.Status) { c.Members[1].State = "suspect" }, "director loadb2 is suspect"},
 		{"left", func(c *cluster.Status) { c.Members[1].State = "left" }, ""},
 		{"skew", func(c *cluster.Status) { c.Members[1].Skew = true }, "director loadb2: its configuration differs"},
 		{"nobody", func(c *cluster.Status) { c.Groups[0].Holder, c.Groups[0].Reason = "", "" }, "group web: no director holds it"},

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,5 +27,30 @@ func TestConflictWithAbsentDirector(t *testing.T) {
 		}
 		other.DelAddr("eth0", farm.VIP4+"/32")
 		one.Await("the end of the conflict", func(s status.Status) bool { return s.Addresses[0].Conflict == "" })
+	}
+}
+
+// A director that has died is silent, then suspect, and then dead. It is lost for all of that time.
+func TestSuspectDirectorIsLost(t *testing.T) {
+	c := farm.NewCluster(t, 3)
+	c.StartAll("")
+	lost := c.Directors[2]
+	lost.PowerOff()
+
+	var observer *farm.Director // only one of the two has to pass through that state
+	var seen status.Status
+	lab.Eventually(t, "a director suspects the lost one", func() bool {
+		return slices.ContainsFunc(c.Directors[:2], func(d *farm.Director) bool {
+			observer, seen = d, d.Status()
+			return seen.Cluster.Members[2].State == "suspect"
+		})
+	})
+	if !slices.ContainsFunc(seen.Problems, func(p status.Problem) bool { return p.Code == "director_lost" && p.Kind == "suspect" }) {
+		t.Errorf("the problems lack the suspect director: %+v", seen.Problems)
+	}
+	file := c.File(slices.Index(c.Directors, observer), "")
+	observer.Write(strings.Replace(file, seen.Cluster.Members[2].Address, "192.168.0.119:7946", 1))
+	if out := observer.Must("apply", "--all"); !strings.Contains(out, "removes "+lost.Name+" from join") {
+		t.Errorf("apply --all doesn't name the replaced director:\n%s", out)
 	}
 }
