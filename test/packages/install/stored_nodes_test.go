@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/internal/stored"
+	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // nodeArchive names the files that setup --persist of a release, such as "0.5", wrote beside a network software.
@@ -22,8 +23,13 @@ func (n *rebootingNode) setUpRelease(release, software string) {
 		n.setUp(release, "dr")
 		return
 	}
-	version := builds.Versions("0.1")[slices.Index(releases, release)]
-	n.restore(nodeArchive(version, software))
+	index := slices.Index(releases, release)
+	n.restore(nodeArchive(builds.Versions("0.1")[index], software))
+	if index <= slices.Index(releases, ownEntries) {
+		// With these files, networkd may add the VIPs after the web server has failed to bind to them.
+		lab.Within(n.t, patience, "lo has the VIPs", func() bool { return n.onLoopback(nodeVIPs[0]) && n.onLoopback(nodeVIPs[1]) })
+		n.run("systemctl", "restart", "web")
+	}
 }
 
 // restore boots the node with this tree's binary and the files of an archive.
