@@ -57,3 +57,16 @@ func TestPersistRetry(t *testing.T) {
 		})
 	}
 }
+
+// TestPersistBeforeMonitor: the unit also restores what got lost after its ExecStartPost, but before its monitors listened.
+func TestPersistBeforeMonitor(t *testing.T) {
+	const dropIn = "/etc/systemd/system.control/ipvsd-realserver-vips.service.d/too-early.conf"
+	n := bootNode(t, networkd, map[string]string{dropIn: "[Service]\nExecStartPost=\n"})
+	n.setUp(newer, "dr")
+	n.run("ipvsd", "realserver", "setup", "--retry", "81")
+	n.change(`systemctl stop ipvsd-realserver-vips
+		ip address del ` + vip + `/32 dev lo
+		tc qdisc del dev eth0 clsact
+		systemctl start ipvsd-realserver-vips`)
+	n.expectRetry("after a start without ExecStartPost", true)
+}
