@@ -43,4 +43,11 @@ func TestDisableUnlisted(t *testing.T) {
 	time.Sleep(time.Minute)
 	list(both)
 	wantServers(2)
+
+	t.Log("an enable ends the hold while the server is not listed")
+	list(`"192.168.0.201:80", "192.168.0.202:80"`)
+	c.Directors[1].Must("disable", "192.168.0.102")
+	c.Directors[1].Must("enable", "192.168.0.102")
+	list(both)
+	wantServers(2)
 }
