@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -74,7 +75,7 @@ func TestSeveralChecks(t *testing.T) {
 		wantState(t, c, "a", Up) // the first result of an added check does not decide
 		time.Sleep(time.Minute)
 		wantState(t, c, "a", Down)
-		if s, _ := c.Status("a"); s.Last.Reason != "check 2 (http 80): broken" || len(s.Checks) != 2 {
+		if s, _ := c.Status("a"); s.Last.Reason != "check 2 (http 80 /two): broken" || len(s.Checks) != 2 {
 			t.Errorf("%d checks, reason %q", len(s.Checks), s.Last.Reason)
 		}
 
@@ -82,4 +83,20 @@ func TestSeveralChecks(t *testing.T) {
 		time.Sleep(time.Second)
 		wantState(t, c, "a", Up)
 	})
+}
+
+func TestNameOfCheck(t *testing.T) {
+	target := netip.MustParseAddrPort("192.0.2.11:8080")
+	for want, spec := range map[string]Spec{
+		"check 2 (http 8080 /)":                  {Type: HTTP, Target: target},
+		"check 2 (http 8080 /health)":            {Type: HTTP, Target: target, Request: "/health?token=secret"},
+		"check 2 (https 8080 a.example/graphs/)": {Type: HTTPS, Target: target, Request: "/graphs/", VirtualHost: "a.example"},
+		"check 2 (http_proxy 8080 a.example/)":   {Type: HTTPProxy, Target: target, Request: "http://me:secret@a.example/"},
+		"check 2 (redis 8080)":                   {Type: Redis, Target: target, Request: "key"},
+		"check 2 (ping)":                         {Type: Ping},
+	} {
+		if got := spec.Name(1); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

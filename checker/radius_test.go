@@ -154,8 +154,13 @@ func TestRADIUSUnsignedFirst(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			count := 0
+			count, identifiers := 0, map[string]byte{}
 			serve := func(q []byte) [][]byte {
+				authenticator := string(q[4:radiusHead])
+				if id, used := identifiers[authenticator]; used && id != q[1] {
+					t.Error("two requests have the same authenticator")
+				}
+				identifiers[authenticator] = q[1]
 				if count++; count <= tt.lost {
 					return nil
 				}

@@ -14,9 +14,9 @@ import (
 
 // Problem is one error in a Spec.
 type Problem struct {
-	Field string // configuration key with the error: "type", "receive", …
-	Text  string // description of the error and how to fix it
-	File  bool   // the error is in a file that the Spec names
+	Field string    // configuration key with the error: "type", "receive", …
+	Text  string    // description of the error and how to fix it
+	File  NamedFile // the file with the error; zero: the error is in the Spec
 }
 
 func (p Problem) String() string { return p.Field + ": " + p.Text }
@@ -226,29 +226,41 @@ func (s Spec) ValidateFiles() []Problem {
 		s.PasswordFile, s.SecretFile = "", ""
 	}
 	program, _, _ := strings.Cut(s.Command, "\x00")
-	for _, f := range []struct {
-		key, path string
-		read      func(path string) error
-	}{
-		{"ca_file", s.CAFile, func(path string) error { _, err := readCA(path); return err }},
-		{"client_cert", s.ClientCert, func(path string) error {
-			if !filepath.IsAbs(s.ClientKey) {
-				return nil
-			}
-			_, err := readPair(path, s.ClientKey)
-			return err
-		}},
-		{"password_file", s.PasswordFile, func(path string) error { _, err := ReadSecret(path); return err }},
-		{"secret_file", s.SecretFile, func(path string) error { _, err := ReadSecret(path); return err }},
-		{"command", program, executable},
+	for _, f := range []NamedFile{
+		{Key: "ca_file", Path: s.CAFile},
+		{Key: "client_cert", Path: s.ClientCert, ClientKey: s.ClientKey},
+		{Key: "password_file", Path: s.PasswordFile},
+		{Key: "secret_file", Path: s.SecretFile},
+		{Key: "command", Path: program},
 	} {
-		if filepath.IsAbs(f.path) {
-			if err := f.read(f.path); err != nil {
-				v = append(v, Problem{f.key, err.Error(), true})
-			}
+		if err := f.Validate(); err != nil {
+			v = append(v, Problem{f.Key, err.Error(), f})
 		}
 	}
 	return v
+}
+
+// NamedFile is a file that a Spec names. Each run uses its current content, so it may appear after the start.
+type NamedFile struct {
+	Key       string // in the configuration
+	Path      string
+	ClientKey string // the path of the key for a client_cert
+}
+
+// Validate returns why the file can't be used now. It leaves relative paths to Spec.Validate.
+func (f NamedFile) Validate() (err error) {
+	switch {
+	case !filepath.IsAbs(f.Path):
+	case f.Key == "ca_file":
+		_, err = readCA(f.Path)
+	case f.Key == "client_cert" && filepath.IsAbs(f.ClientKey):
+		_, err = readPair(f.Path, f.ClientKey)
+	case f.Key == "password_file", f.Key == "secret_file":
+		_, err = ReadSecret(f.Path)
+	case f.Key == "command":
+		err = executable(f.Path)
+	}
+	return err
 }
 
 // executable returns why a file cannot be executed, or nil if it can.

@@ -29,7 +29,7 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 	if s.Table, err = d.opts.Kernel.ReadState(ctx); err != nil {
 		return status.Client{}, err
 	}
-	s.ExpireQuiesced = d.opts.sessionsMove() || sysctl.IsBorrowed(d.opts.SysctlRoot, sysctl.ExpireSessions)
+	s.ExpireQuiesced = sysctl.IsOn(d.opts.SysctlRoot, sysctl.ExpireSessions)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return s.Run(conns.List(ctx)), nil

@@ -2,6 +2,7 @@ package realserver
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -46,6 +47,21 @@ func (d *diagnosis) checkCards(reveals func(card string) bool, isFiltered func()
 		f.Why = "that matters only if such an interface is connected to the VIP's network; " + d.arpTest()
 		d.doubt(f)
 	}
+}
+
+// mayHaveStaleNeighbors reports whether the checks so far show that the node has revealed an IPv4 VIP that it must hide.
+func (d *diagnosis) mayHaveStaleNeighbors() bool {
+	return d.wasRevealed && d.vip.Addr.Is4() && !hasAddr(d.have.Held, d.vip.Addr)
+}
+
+// staleNeighbors returns the warning and the cure for VIPs that the node has revealed.
+func staleNeighbors(vips ...netip.Addr) (what, cure string) {
+	what = fmt.Sprintf("neighbors may keep this machine's MAC address for %s, and bypass the director", vips[0])
+	cure = fmt.Sprintf("run `arping -U -c 3 -I INTERFACE %s` on the active director", vips[0])
+	if len(vips) > 1 {
+		cure += "; repeat that for " + strings.Trim(fmt.Sprint(vips[1:]), "[]")
+	}
+	return what, cure
 }
 
 // facingCards returns the cards in the VIP's subnet, or else those that replies use, or else all.

@@ -19,5 +19,5 @@ func ExamplePlan() {
 	// Output:
 	// sysctl -w net.ipv4.conf.all.arp_ignore=1: net.ipv4.conf.all.arp_ignore: 0 -> 1
 	// sysctl -w net.ipv4.conf.all.arp_announce=2: net.ipv4.conf.all.arp_announce: 0 -> 2
-	// ip addr add 192.168.0.105/32 dev lo label lo:0: added 192.168.0.105/32 to lo (label lo:0)
+	// ip addr add 192.168.0.105/32 dev lo label lo:0 scope host: added 192.168.0.105/32 to lo (label lo:0)
 }

@@ -63,3 +63,28 @@ func TestHiddenAddresses(t *testing.T) {
 		})
 	}
 }
+
+func TestSetupNamesStaleNeighbors(t *testing.T) {
+	for _, c := range []struct {
+		name                   string
+		hadVIP                 bool
+		arpIgnore, arpAnnounce string
+		want                   bool
+	}{
+		{"a new VIP", false, "0", "0", false},
+		{"it has answered", true, "0", "2", true},
+		{"it has sent the VIP in its requests", true, "1", "0", true},
+		{"it was silent", true, "1", "2", false},
+	} {
+		h := newHost(t)
+		h.kernel.state.Sysctls[conf4("all", "arp_ignore")] = c.arpIgnore
+		h.kernel.state.Sysctls[conf4("all", "arp_announce")] = c.arpAnnounce
+		if c.hadVIP {
+			h.kernel.state.Addrs = append(h.kernel.state.Addrs, lo(firstVIP+"/32", ""))
+		}
+		out := h.mustSetUp(t, vips(firstVIP))
+		if got := strings.Contains(out, "arping -U -c 3 -I INTERFACE "+firstVIP); got != c.want {
+			t.Errorf("%s: setup advises arping: %t, want %t\n%s", c.name, got, c.want, out)
+		}
+	}
+}

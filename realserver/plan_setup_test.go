@@ -19,7 +19,7 @@ func TestPlan(t *testing.T) {
 			nil,
 			`sysctl -w net.ipv4.conf.all.arp_ignore=1
 sysctl -w net.ipv4.conf.all.arp_announce=2
-ip addr add 192.168.0.105/32 dev lo label lo:0`,
+ip addr add 192.168.0.105/32 dev lo label lo:0 scope host`,
 		},
 		{
 			"dr, IPv6 needs no sysctl",
@@ -35,8 +35,8 @@ ip addr add 192.168.0.105/32 dev lo label lo:0`,
 			},
 			`sysctl -w net.ipv4.conf.all.arp_ignore=1
 sysctl -w net.ipv4.conf.all.arp_announce=2
-ip addr add 192.168.0.105/32 dev lo label lo:1
-ip addr add 192.168.0.106/32 dev lo label lo:3`,
+ip addr add 192.168.0.105/32 dev lo label lo:1 scope host
+ip addr add 192.168.0.106/32 dev lo label lo:3 scope host`,
 		},
 		{
 			"an address set up by hand is done",
@@ -55,7 +55,7 @@ ip addr add 192.168.0.106/32 dev lo label lo:3`,
 			`sysctl -w net.ipv4.conf.all.arp_ignore=1
 sysctl -w net.ipv4.conf.eth0.arp_ignore=1
 sysctl -w net.ipv4.conf.all.arp_announce=2
-ip addr add 192.168.0.105/32 dev lo label lo:0`,
+ip addr add 192.168.0.105/32 dev lo label lo:0 scope host`,
 		},
 		{
 			"an interface's 8 is silent enough, and its smaller value doesn't count",
@@ -66,7 +66,7 @@ ip addr add 192.168.0.105/32 dev lo label lo:0`,
 				f.state.Sysctls[conf4("all", "arp_ignore")] = "1"
 				f.state.Sysctls[conf4("all", "arp_announce")] = "2"
 			},
-			`ip addr add 192.168.0.105/32 dev lo label lo:0`,
+			`ip addr add 192.168.0.105/32 dev lo label lo:0 scope host`,
 		},
 		{
 			"tun",

@@ -96,3 +96,32 @@ func TestStatusWithScriptOf07(t *testing.T) {
 		})
 	}
 }
+
+// TestStatusWithUnscopedScript: releases up to 0.12 wrote the VIPs without a scope.
+func TestStatusWithUnscopedScript(t *testing.T) {
+	for _, name := range []string{"restore-0.6.sh", "restore-0.7.sh", "../restore.sh"} {
+		earlier, err := os.ReadFile(filepath.Join("testdata", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		h, current := newHost(t, ifupdownNode...), scriptText
+		scriptText = string(earlier)
+		h.mustSetUp(t, many)
+		scriptText = current
+		path := filepath.Join(h.Root, scriptFile)
+		script, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(strings.ReplaceAll(string(script), " scope host", "")), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		r, err := h.Status(Goal{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !r.OK() {
+			t.Errorf("%s: got the problems %v, want none", name, r.Missing)
+		}
+	}
+}

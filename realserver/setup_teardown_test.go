@@ -262,6 +262,8 @@ wrote /etc/sysctl.d/90-ipvsd-realserver.conf
 wrote /etc/systemd/system/ipvsd-realserver.service
 wrote /etc/systemd/system/multi-user.target.wants/ipvsd-realserver.service
 note: 192.168.0.104/32 was on lo before setup; teardown will leave it there
+note: neighbors may keep this machine's MAC address for 192.168.0.104, and bypass the director; ` +
+		"run `arping -U -c 3 -I INTERFACE 192.168.0.104` on the active director; repeat that for 192.168.0.105 192.168.0.106" + `
 restored after a reboot by a systemd unit: neither systemd-networkd nor ifupdown manages this machine's network
 `
 	if err != nil || out != want {
@@ -449,7 +451,7 @@ missing: net.ipv4.conf.all.arp_announce is 0
   fix: sysctl -w net.ipv4.conf.all.arp_announce=2
 missing: 192.168.0.105/32 is not on lo
   why:  this machine must accept the VIP's packets, and its present address for that is wrong
-  fix: ip addr add 192.168.0.105/32 dev lo label lo:0
+  fix: ip addr add 192.168.0.105/32 dev lo label lo:0 scope host
 missing: 192.168.0.105 is on eth0 as 192.168.0.105/32
   why:  on that interface, this machine answers ARP or neighbor solicitations for the VIP; only the active director may do that, so skip the fix there
   fix: ip addr del 192.168.0.105/32 dev eth0

@@ -47,7 +47,7 @@ func arpAnnounce(have State) Setting {
 
 // suppressesReplies reports whether this effective arp_ignore keeps an interface from
 // answering for addresses of another interface (arp_ignore() in net/ipv4/arp.c). 3 does
-// not: it suppresses replies only for scope host, and the VIPs have scope global. 4 to 7
+// not: it suppresses replies only for scope host, which not every VIP has. 4 to 7
 // are reserved and act like 0.
 func suppressesReplies(value int) bool { return value == 1 || value == 2 || value == 8 }
 

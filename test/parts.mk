@@ -107,10 +107,10 @@ test-nftables: deps-nftables
 	GUEST_SHARED=1 test/lab/debian-kernel 'TestDebian(Firewalld|FTP.*|Sync.*)|TestSNAT TestDebianHashTableSize TestDebian.*'
 	$(TOOK)
 
-# Two scenarios of make test-kernels, in one machine. Its limit includes the time that it waits for the parts beside it.
+# Three scenarios of make test-kernels, in one machine. Its limit includes the time that it waits for the parts beside it.
 test-new-kernel: deps-nftables
 	GUEST_SUITE=trixie-backports GUEST_CPUS=2 GUEST_MINUTES=20 GUEST_SHARED=1 \
-		test/lab/debian-kernel 'TestHashReorder|TestLdirectordBorrowsSysctls'
+		test/lab/debian-kernel 'TestHashReorder|TestLdirectordBorrowsSysctls|TestShieldKeepsSessions'
 	$(TOOK)
 
 # Every check against Debian's own servers: healthy, wrong, stopped, gone.

@@ -3,6 +3,7 @@ package vip
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 )
@@ -53,4 +54,17 @@ func isProxy(a Announcement, answers []Announcement, own []Held) (proxy bool) {
 		}
 	}
 	return proxy
+}
+
+// FromServer reports whether an answer comes from a real server. servers has the MAC addresses of the real servers.
+// A cloud or a switch may answer for any address, so the sender must answer for one server, and not for another one.
+func FromServer(a Announcement, servers []Announcement) bool {
+	answersFor := map[netip.Addr]bool{}
+	for _, s := range servers {
+		if s.Interface == a.Interface && s.Addr.Is4() == a.Addr.Is4() {
+			answersFor[s.Addr] = answersFor[s.Addr] || s.MAC == a.MAC
+		}
+	}
+	results := slices.Collect(maps.Values(answersFor))
+	return slices.Contains(results, true) && slices.Contains(results, false)
 }

@@ -35,3 +35,28 @@ func TestFromStrangers(t *testing.T) {
 		}
 	}
 }
+
+func TestFromServer(t *testing.T) {
+	answer := func(link, addr string, mac byte) Announcement {
+		return Announcement{Interface: link, Addr: netip.MustParseAddr(addr), MAC: [6]byte{mac}}
+	}
+	web1, web2 := answer("eth0", "192.0.2.11", 1), answer("eth0", "192.0.2.12", 2)
+	gatewayForWeb2 := answer("eth0", "192.0.2.12", 1)
+	for _, tt := range []struct {
+		name    string
+		servers []Announcement
+		want    bool
+	}{
+		{"one of two servers", []Announcement{web1, web2}, true},
+		{"a switch that answers only for the VIP", []Announcement{web2}, false},
+		{"a gateway that answers for all", []Announcement{web1, gatewayForWeb2}, false},
+		{"a gateway that answers beside the servers", []Announcement{web1, gatewayForWeb2, web2}, false},
+		{"the only server", []Announcement{web1}, false},
+		{"a gateway, and a server in another network", []Announcement{web1, answer("eth1", "198.51.100.12", 2)}, false},
+		{"a gateway for each IP version", []Announcement{web1, answer("eth0", "2001:db8::12", 2)}, false},
+	} {
+		if got := FromServer(answer("eth0", "192.0.2.10", 1), tt.servers); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}

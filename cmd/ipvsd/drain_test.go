@@ -221,6 +221,7 @@ func TestJoinDrains(t *testing.T) {
 		{override.Request{Virtual: "web", Reason: "fan"}, "[web 10.0.0.1:80 1m0s fan]"},
 		{override.Request{Virtual: "web", Deadline: time.Hour}, "[web 10.0.0.1:80 1h0m0s new disk]"},
 		{override.Request{Deadline: time.Hour, Reason: "fan"}, "[ 10.0.0.1 1h0m0s fan]"},
+		{override.Request{Virtual: "web", MoveSessions: true}, "[web 10.0.0.1:80 1m0s new disk] move"},
 		{override.Request{By: "ben"}, "[web 10.0.0.1:80 1m0s ] [mail 10.0.0.1:25 0s ]"},
 		{override.Request{By: "ben", Deadline: time.Hour}, "[ 10.0.0.1 1h0m0s ]"},
 	} {
@@ -232,6 +233,9 @@ func TestJoinDrains(t *testing.T) {
 		var got []string
 		for _, r := range requests {
 			got = append(got, fmt.Sprint([]any{r.Virtual, r.Real, r.Deadline, r.Reason}))
+			if r.MoveSessions {
+				got = append(got, "move")
+			}
 		}
 		for _, r := range running {
 			got = append(got, "watch "+r.Virtual)

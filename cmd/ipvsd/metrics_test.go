@@ -64,6 +64,7 @@ func fullStatus() status.Status {
 	st.Virtuals[0].Reals[1].UpOn = []string{"loadb2"}
 	st.Virtuals[0].Reals[1].AgentDrains = true
 	st.Virtuals[0].Reals[1].Spare = true
+	st.Virtuals[0].Reals[1].Sticky = true
 	st.Virtuals[0].Reals[0].Name = "web1"
 	st.Shadow = &status.Shadow{}
 	st.Virtuals[0].Exclusive = true

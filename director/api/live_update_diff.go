@@ -69,6 +69,9 @@ func sameExceptCounters(a, b status.Real) bool {
 	}
 	for _, r := range []*status.Real{&a, &b} {
 		r.Active, r.Inactive, r.Counters = 0, 0, status.Traffic{}
+		if r.SessionsUntil == nil { // the dashboard shows only those of a drain
+			r.Sessions = 0
+		}
 		r.Check = withoutResults(r.Check)
 		r.Checks = slices.Clone(r.Checks)
 		for i := range r.Checks {

@@ -275,6 +275,11 @@ var kernelFamilies = []family[status.Real]{
 		func(r *status.Real) uint64 { return uint64(r.Inactive) },
 	},
 	{
+		"ipvsd_real_server_sticky_sessions", gauge,
+		"Sticky sessions of the real server, including those that have moved but not expired. No value without persistence.",
+		func(_ *status.Status, r *status.Real) bool { return r.Sticky }, func(r *status.Real) uint64 { return uint64(r.Sessions) },
+	},
+	{
 		"ipvsd_real_server_connections_total", counter,
 		"Connections that the kernel scheduled to the real server since it was added to the IPVS table.", inKernel,
 		func(r *status.Real) uint64 { return r.Counters.Connections },

@@ -173,6 +173,8 @@ func checkBatch(action override.Action, b override.Batch) error {
 		return badRequest("requests: the list is empty")
 	case slices.ContainsFunc(b.Requests, wrongDeadline):
 		return badRequest("deadline: it must be in the future, and is only possible for a drain")
+	case action != override.Drain && slices.ContainsFunc(b.Requests, func(q override.Request) bool { return q.MoveSessions }):
+		return badRequest("move_sessions: it is only possible for a drain")
 	case action == override.Enable && (b.Keeps() || b.Running != nil):
 		return badRequest("keep: it is only possible for a drain or disable")
 	}

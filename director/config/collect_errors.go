@@ -22,6 +22,8 @@ type Problem struct {
 	Denied bool   // this user may not read the file
 
 	Undeliverable bool // a warning about an address to which the kernel delivers no client from the network
+
+	Unusable checker.NamedFile `json:"-"` // the file of a check or hook whose repair ends the error; may be zero
 }
 
 // TextFor returns the text for a reader who gave the value of a key in another way, such as a flag. It doesn't begin with that key.
@@ -56,6 +58,11 @@ func (e Errors) Error() string {
 		lines = append(lines, fmt.Sprintf("%s: %d more are not shown", e[maxLines].File, len(e)-maxLines))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// Remaining returns the errors without those about a file that can be used by now.
+func (e Errors) Remaining() Errors {
+	return slices.DeleteFunc(slices.Clone(e), func(p Problem) bool { return p.Unusable.Path != "" && p.Unusable.Validate() == nil })
 }
 
 // Warning is a setting that is legal but probably not intended.
@@ -114,6 +121,12 @@ func (r *diagnostics) keyErrorf(t tableInFile, key, format string, args ...any) 
 	r.invalid[keyPlace{at, key}] = true
 	r.errorf(at.lineOf(key), "%s%s: %s", r.prefixes[at], key, fmt.Sprintf(format, args...))
 	r.problems[len(r.problems)-1].Key = r.prefixes[at] + key
+}
+
+// markUnusable says that the last problem is about a file that no director needs to start.
+func (r *diagnostics) markUnusable(file checker.NamedFile) {
+	r.unusable++
+	r.problems[len(r.problems)-1].Unusable = file
 }
 
 // refuses reports whether the file has an error with which no director starts.

@@ -108,3 +108,17 @@ func TestIdleConnections(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleConnectionsBesideThreshold(t *testing.T) {
+	for keys, want := range map[string]bool{
+		"address = '192.0.2.10:1883'":                  false,
+		"address = '192.0.2.10:1883'\nforward = 'nat'": true,
+		"address = '192.0.2.10:5432'":                  true,
+		"address = '192.0.2.10:1883,5432'":             true,
+	} {
+		cfg, _ := mustParse(t, "[[virtual]]\nreal = [{ address = '192.0.2.11', upper_threshold = 10 }]\n"+keys)
+		if got := cfg.OnlyIdleClients(); got != want || strings.Contains(fmt.Sprint(cfg.Note), "tcp_timeout") {
+			t.Errorf("%q: the long timeout: %t, want %t; note: %v", keys, got, want, cfg.Note)
+		}
+	}
+}

@@ -267,9 +267,9 @@ real = [{ address = "192.0.2.11", request = "/own" }, { address = "192.0.2.12" }
 		}
 	}
 	want := []string{
-		`192.0.2.11:80 check 1 (http 80) "/own" every 3s, fall 2`,
+		`192.0.2.11:80 check 1 (http 80 /own) "/own" every 3s, fall 2`,
 		`192.0.2.11:443 check 2 (connect 443) "" every 7s, fall 1`,
-		`192.0.2.12:80 check 1 (http 80) "/" every 3s, fall 2`,
+		`192.0.2.12:80 check 1 (http 80 /) "/" every 3s, fall 2`,
 		`192.0.2.12:443 check 2 (connect 443) "" every 7s, fall 1`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -98,8 +98,8 @@ func (r *diagnostics) program(path, key string, v any, into *string, at *positio
 	*into = spec.Command
 	if r.here != nil {
 		for _, p := range r.here.filesOf(spec) {
-			r.unusable++
 			r.errorf(at.line, "%s: %s", key, strings.ReplaceAll(p.Text, "command =", key+" ="))
+			r.markUnusable(p.File)
 		}
 	}
 	var texts []string
@@ -222,7 +222,7 @@ func checkEmail(r *diagnostics, t *position, e *Email) {
 	case r.here != nil && !r.here.closed(e.PasswordFile, unix.R_OK):
 		if _, err := checker.ReadSecret(e.PasswordFile); err != nil {
 			r.keyErrorf(t, "password_file", "%v", err)
-			r.unusable++
+			r.markUnusable(checker.NamedFile{Key: "password_file", Path: e.PasswordFile})
 		}
 	}
 	if e.Login != "" && e.StartTLS == NeverTLS && port != SMTPSPort && !IsLoopback(host) {

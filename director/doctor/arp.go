@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,12 +14,26 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/director/clients/watch"
+	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func (m MAC) String() string { return net.HardwareAddr(m[:]).String() }
 
 const arpCheck = "arp-answer"
+
+// placesToProbe returns VIPs with their interfaces. Of another program's VIPs, it returns those that this machine has.
+func (f *Facts) placesToProbe() map[netip.Addr]string {
+	if !f.config().Director.LeaveAddresses {
+		return f.places
+	}
+	places := map[netip.Addr]string{}
+	marked, _ := member.MarkedAddresses(f.Config) // Gather has reported that it can't read the interfaces
+	maps.Copy(places, marked)
+	maps.Copy(places, f.places)
+	maps.DeleteFunc(places, func(addr netip.Addr, _ string) bool { return !f.holds(addr) })
+	return places
+}
 
 // arpAnswers reports wrong answers to the ARP requests (or neighbor solicitations)
 // for each virtual address. If this machine holds the address, no other machine may

@@ -22,6 +22,7 @@ func (f *Facts) readFirewall() {
 	}
 	f.Firewall, f.Host.FirewallNeedsConntrack = report.Problems, report.NeedsConntrack
 	f.tracked = report.NeedlessTracking
+	f.masquerades = report.MayMasquerade || err != nil && f.Host.Conntrack
 }
 
 func firewallProblems(kind firewall.Kind) func(*Facts) []Finding {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 )
 
 // gatewayOfReals notes real servers with dr or tun in a network behind a director that forwards packets. The director
@@ -19,7 +20,7 @@ func gatewayOfReals(f *Facts) (out []Finding) {
 		if noted[p.link] || !f.isBehind(p) {
 			continue
 		}
-		commands := f.localCommands(localPath{service: p.service, link: p.link}) // only the sysctls; IPv6 needs none
+		commands := f.replySysctls(p)
 		if len(commands) == 0 {
 			continue
 		}
@@ -32,6 +33,20 @@ func gatewayOfReals(f *Facts) (out []Finding) {
 		})
 	}
 	return out
+}
+
+// replySysctls returns the commands that this machine still needs to accept replies from its own VIP. IPv6 needs none.
+func (f *Facts) replySysctls(p localPath) (commands []string) {
+	if !p.service.Addr().Is4() {
+		return nil
+	}
+	strict := f.rpFilter(p.link) == 1 && f.places[p.service.Addr()] != p.link
+	for _, s := range (sysctl.ReplyInterface{Interface: p.link, Strict: strict}).Settings() {
+		if f.Sysctls[s.Key] != s.Value && (s.Key != conf(p.link, "accept_local") || f.number(conf("all", "accept_local")) == 0) {
+			commands = append(commands, s.String())
+		}
+	}
+	return commands
 }
 
 // isBehind reports whether the real server is a neighbor on an interface that has neither the VIP nor a known router.

@@ -112,6 +112,12 @@ func (f *Facts) withSums(reals, possibleCPUs int) {
 
 const acceptLocal = "sysctl -w net.ipv4.conf.eth1.accept_local=1"
 
+const localNote = "local-clients 192.0.2.105:80: if they must, set local_clients = true in [director]"
+
+func (f *Facts) withLocalPath(routed bool) {
+	f.localPaths = []localPath{{service: netip.AddrPortFrom(vip4, 80), link: "eth0", routed: routed}}
+}
+
 // asGateway puts a real server with dr behind eth1.
 func (f *Facts) asGateway() {
 	f.set("net/ipv4/ip_forward", "1")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -139,6 +140,7 @@ func TestFix(t *testing.T) {
 	f.withCluster()
 	f.Config.Cluster.KeyFile, f.KeyMode = key, 0o644
 	f.withReal(drReal, table.NAT, Route{"eth0", 1500})
+	f.Host.Shared = []sysctl.SharedInterface{{Name: "eth0", Family: table.IPv4}}
 	f.Far[vip4] = Route{"eth1", 1500}
 	f.set("net/ipv4/conf/all/rp_filter", "1", "net/ipv4/vs/sync_threshold", "3 50")
 	for path, value := range f.Sysctls {

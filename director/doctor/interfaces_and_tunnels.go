@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strconv"
 
+	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -113,44 +114,31 @@ func reversePath(f *Facts) (out []Finding) {
 	return out
 }
 
-// sendRedirects checks for ICMP redirects that bypass the director. With nat, the
-// director routes the replies of real servers. If a reply leaves through the interface
-// on which it arrived, the kernel sends the real server a redirect to the shorter route
-// (ip_rt_send_redirect, before IPVS rewrites the packet). Redirects are sent if either
-// conf.all or the interface's value is set (IN_DEV_ORCONF). IPv6 has no such setting.
-func sendRedirects(f *Facts) (out []Finding) {
-	told := map[string]bool{}
-	for _, v := range f.config().Virtuals {
-		if v.SNAT.Enabled {
-			continue // real servers answer the director itself
-		}
-		place := f.places[v.Service.Addr.Addr()]
-		for _, r := range v.Reals {
-			addr := r.Addr.Addr()
-			if r.Forward != table.NAT || !addr.Is4() || place == "" || told[place] || f.Routes[addr].Interface != place {
-				continue
-			}
-			if f.behindRouter[addr] {
-				continue // a server accepts redirects only from its own gateway
-			}
-			told[place] = true
-			var actions []Action
-			for _, key := range []host.Sysctl{conf("all", "send_redirects"), conf(place, "send_redirects")} {
-				if f.number(key) != 0 {
-					actions = append(actions, Action{SetSysctl, string(key), f.Sysctls[key], "0"})
-				}
-			}
-			if len(actions) > 0 {
-				out = append(out, Finding{
-					Object: place,
-					Reason: fmt.Sprintf("send_redirects is on, and %s (nat) is behind the interface of %s: an ICMP redirect makes it reply "+
-						"directly to the client, which rejects replies that don't come from the VIP", addr, v.Service.Addr.Addr()),
-					Actions: actions,
-				})
-			}
+// ipv6Redirects notes the interfaces on which the director sends redirects to real servers with nat. No sysctl stops them,
+// and the director can't see whether the servers ignore them.
+func ipv6Redirects(f *Facts) (out []Finding) {
+	for _, s := range f.Host.Shared {
+		if s.Family == table.IPv6 {
+			out = append(out, Finding{
+				Object: s.Name,
+				Reason: "both clients and IPv6 real servers with nat are behind this interface, so the director sends ICMPv6 " +
+					"redirects; a server that accepts them replies past the director, and its clients fail",
+				Fix: fmt.Sprintf("on each of these real servers: `ipvsd realserver setup --method nat --vip %s && "+
+					"ip -6 route flush cache`", f.natVIP6()),
+			})
 		}
 	}
 	return out
+}
+
+// natVIP6 returns an IPv6 VIP with nat, or a placeholder for that of a firewall mark. Without one, the setup covers only IPv4.
+func (f *Facts) natVIP6() string {
+	for _, v := range f.config().Virtuals {
+		if addr := v.Service.Addr.Addr(); addr.Is6() && len(sysctl.RoutedServers(v)) > 0 {
+			return addr.String()
+		}
+	}
+	return "VIP"
 }
 
 // overhead returns the number of bytes that a tunnel adds to a packet: the outer IP
@@ -181,9 +169,9 @@ func overhead(addr netip.Addr, t table.Tunnel) int {
 // those of IPv6 clients (ensure_mtu_is_adequate in ip_vs_xmit.c).
 func tunnelMTU(f *Facts) (out []Finding) {
 	type way struct {
-		in, out string
-		need    int
-		ipv6    bool
+		in, out   string
+		need, mtu int
+		ipv6      bool
 	}
 	told := map[way]bool{}
 	for _, v := range f.config().Virtuals {
@@ -191,20 +179,24 @@ func tunnelMTU(f *Facts) (out []Finding) {
 		if !ipv6 && f.Sysctls["net/ipv4/vs/pmtu_disc"] == "0" {
 			continue
 		}
-		in := f.places[v.Service.Addr.Addr()]
 		for _, r := range v.Reals {
 			addr := r.Addr.Addr()
 			route := f.Routes[addr]
+			in := cmp.Or(f.places[v.Service.Addr.Addr()], route.Interface) // a firewall mark has no interface
 			need := f.MTU[in] + overhead(addr, r.Tunnel)
-			w := way{in, route.Interface, need, ipv6}
+			w := way{in, route.Interface, need, route.MTU, ipv6}
 			if r.Forward != table.Tun || f.MTU[in] == 0 || route.MTU == 0 || need <= route.MTU || told[w] {
 				continue
 			}
 			told[w] = true
+			effect := "the director rejects it and notifies the client by ICMP, which some firewalls drop"
+			if addr.Is6() && f.behindRouter[addr] && route.MTU < f.MTU[route.Interface] {
+				effect = "uploads hang, because the kernel ignores a router's \"packet too big\" for an IPv6 tunnel"
+			}
 			out = append(out, Finding{
 				Object: route.Interface,
-				Reason: fmt.Sprintf("a client's packet of %d bytes (%s) has %d bytes in the tunnel to %s, where the MTU is %d: "+
-					"the director rejects it and notifies the client by ICMP, which some firewalls drop", f.MTU[in], in, need, addr, route.MTU),
+				Reason: fmt.Sprintf("a client's packet of %d bytes (%s) has %d bytes in the tunnel to %s, where the MTU is %d: %s",
+					f.MTU[in], in, need, addr, route.MTU, effect),
 				Fix: tunnelCure(ipv6, route.MTU-overhead(addr, r.Tunnel), need),
 			})
 		}

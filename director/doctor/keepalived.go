@@ -53,23 +53,9 @@ func keepalivedOptions(args []string) (file string, onlyVRRP bool) {
 
 // hasVirtualServer searches the files of a process. The error is that of the first one that it can't read.
 func (s Sources) hasVirtualServer(pid int, file string) (bool, error) {
-	process, err := os.Stat(s.of(pid, "."))
+	files, file, err := s.filesOf(pid, file)
 	if err != nil {
 		return false, err
-	}
-	if user, _ := safefile.Owner(process); user != 0 && user != os.Geteuid() { // any user can give a process this name
-		return false, fmt.Errorf("it runs as user ID %d, whose files the doctor doesn't read", user)
-	}
-	if !filepath.IsAbs(file) {
-		dir, err := os.Readlink(s.of(pid, "cwd"))
-		if err != nil {
-			return false, err
-		}
-		file = filepath.Join(dir, file)
-	}
-	files := processFiles{root: s.of(pid, "root")}
-	if _, err := os.Stat(files.root); err != nil { // only root may look into a container
-		files.root = ""
 	}
 	data, err := files.read(file)
 	if err != nil {
@@ -77,6 +63,29 @@ func (s Sources) hasVirtualServer(pid int, file string) (bool, error) {
 	}
 	found := keepalived.HasVirtualServer(convert.File{Name: file, Data: data}, convert.Options{Read: files.read, Glob: files.glob})
 	return found, files.err
+}
+
+// filesOf returns the files of a process, and the absolute path of one that it names.
+func (s Sources) filesOf(pid int, file string) (*processFiles, string, error) {
+	process, err := os.Stat(s.of(pid, "."))
+	if err != nil {
+		return nil, "", err
+	}
+	if user, _ := safefile.Owner(process); user != 0 && user != os.Geteuid() { // any user can give a process this name
+		return nil, "", fmt.Errorf("it runs as user ID %d, whose files the doctor doesn't read", user)
+	}
+	if !filepath.IsAbs(file) {
+		dir, err := os.Readlink(s.of(pid, "cwd"))
+		if err != nil {
+			return nil, "", err
+		}
+		file = filepath.Join(dir, file)
+	}
+	files := &processFiles{root: s.of(pid, "root")}
+	if _, err := os.Stat(files.root); err != nil { // only root may look into a container
+		files.root = ""
+	}
+	return files, file, nil
 }
 
 // processFiles reads files as another process sees them, and keeps the first error.

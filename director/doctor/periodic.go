@@ -35,6 +35,7 @@ type PeriodicCheck struct {
 	status atomic.Pointer[status.Doctor]
 	wake   worker.Signal
 	asked  chan chan struct{} // Run closes each after a round
+	byRole atomic.Bool        // the last round would have had another result in another role
 
 	tracking conntrack.Drops
 	woken    time.Time // by ExcuseSilence
@@ -52,6 +53,7 @@ var networkChecks = []string{arpCheck, skewCheck}
 // after a failover, and the status has no other line that says so.
 var outageChecks = []string{
 	"forwarding", "snat", "firewall", "backup-only", "subnet-route", "client-route", "ftp", "memory", udpSourceCheck,
+	gatewayCheck,
 }
 
 // findingKey identifies a finding across rounds.
@@ -75,6 +77,16 @@ func (r *PeriodicCheck) Status() *status.Doctor { return r.status.Load() }
 
 // Wake makes Run check the host again at once. It never blocks.
 func (r *PeriodicCheck) Wake() { r.wake.Set() }
+
+// NotifyRole makes Run check the host again if a finding depends on this director's role. It leaves hooks and other programs
+// some time to follow the change, and never blocks.
+func (r *PeriodicCheck) NotifyRole() {
+	time.AfterFunc(firstRound, func() {
+		if r.byRole.Load() {
+			r.Wake()
+		}
+	})
+}
 
 // Recheck checks the host again and waits for the result. It probes the network only if the last probe found something.
 func (r *PeriodicCheck) Recheck(ctx context.Context) error {
@@ -130,6 +142,7 @@ func (r *PeriodicCheck) Run(ctx context.Context, programmed <-chan struct{}) err
 func (r *PeriodicCheck) round(ctx context.Context, wire bool) {
 	facts := r.gather(ctx, wire)
 	findings := Diagnose(facts)
+	r.byRole.Store(len(facts.fixedGateways()) > 0)
 	if wire {
 		r.networkFindings = slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !slices.Contains(networkChecks, f.Check) })
 		r.skipped = slices.DeleteFunc(slices.Clone(facts.Blind), func(check string) bool { return !slices.Contains(networkChecks, check) })

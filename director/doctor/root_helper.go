@@ -25,6 +25,7 @@ type answer struct {
 	Processes      []Process
 	DropIn         bool
 	Keepalived     keepalivedFacts
+	KubeProxy      kubeProxyFacts
 	Listeners      []Listener
 	Routing        *RoutingDaemon
 	Node           *realserver.Report
@@ -109,7 +110,7 @@ func (s Sources) answer(ctx context.Context, q question) answer {
 	}
 	s.node(&f)
 	return answer{
-		Processes: f.Processes, DropIn: f.dropIn, Keepalived: s.keepalived(f.Processes),
+		Processes: f.Processes, DropIn: f.dropIn, Keepalived: s.keepalived(f.Processes), KubeProxy: s.kubeProxy(f.Processes),
 		Listeners: listeners, Routing: f.Routing, Node: f.Node, Unknown: f.Unknown, Blind: f.Blind,
 	}
 }
@@ -126,6 +127,6 @@ func (s Sources) rootsFacts(ctx context.Context, f *Facts) {
 		f.unknown("other programs and the real server setup", err, "owner", "owner-note", "address-owner", routingCheck, "node", "node-note")
 	}
 	f.Processes, f.Listeners, f.Routing, f.Node = a.Processes, a.Listeners, a.Routing, a.Node
-	f.dropIn, f.keepalived = a.DropIn, a.Keepalived
+	f.dropIn, f.keepalived, f.kubeProxy = a.DropIn, a.Keepalived, a.KubeProxy
 	f.Unknown, f.Blind = append(f.Unknown, a.Unknown...), append(f.Blind, a.Blind...)
 }

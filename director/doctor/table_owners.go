@@ -15,6 +15,8 @@ var tablePrograms = []string{"keepalived", "ldirectord", "seesaw_ncc", "surealiv
 // ownersPage stands in place of a command, because a program that stops removes its virtual services and VIPs.
 const ownersPage = `see "Another load balancer on the director" in docs/doctor.md`
 
+const excludeAdvice = "give kube-proxy all VIPs in --ipvs-exclude-cidrs; " + ownersPage
+
 // directs reports whether ipvsd changes the kernel of this machine now.
 func (f *Facts) directs() bool { return f.dropIn || (f.PID != 0 && !f.shadow) }
 
@@ -36,23 +38,24 @@ func (f *Facts) tableWriters() (out []Finding) {
 	for name, list := range pids {
 		out = append(out, Finding{Object: name, Reason: "runs here (pid " + strings.Join(list, ", ") + ") and manages the kernel's IPVS table"})
 	}
-	if _, kube := f.Net.Link(kubeLink); kube && pids["kube-proxy"] == nil && pids["kube-router"] == nil {
-		out = append(out, Finding{Object: kubeLink, Reason: "this interface belongs to kube-proxy, which manages the kernel's IPVS table"})
-	}
 	return out
 }
 
 func (f *Facts) writesTable(p Process) bool {
 	switch p.Name {
 	case "kube-proxy":
-		_, ipvsMode := f.Net.Link(kubeLink)
-		return ipvsMode
+		return f.kubeProxyUsesIPVS() && f.kubeProxy.Unread == "" && !f.kubeProxy.spares(f.config())
 	case "kube-router":
 		return !slices.Contains(p.Args, "--run-service-proxy=false")
 	case "keepalived":
 		return slices.Contains(f.keepalived.Balancing, p.PID)
 	}
 	return slices.Contains(tablePrograms, p.Name)
+}
+
+func (f *Facts) kubeProxyUsesIPVS() bool {
+	_, found := f.Net.Link(kubeLink)
+	return found
 }
 
 func tableConflicts(f *Facts) (out []Finding) {
@@ -62,6 +65,9 @@ func tableConflicts(f *Facts) (out []Finding) {
 	for _, x := range f.tableWriters() {
 		x.Reason += "; so does the director, and each can undo the changes of the other"
 		x.Fix = "leave the table to one of them; " + ownersPage
+		if x.Object == "kube-proxy" {
+			x.Fix = excludeAdvice
+		}
 		out = append(out, x)
 	}
 	return out
@@ -74,6 +80,14 @@ func possibleConflicts(f *Facts) (out []Finding) {
 			Object: "keepalived",
 			Reason: "runs here, and the doctor can't see whether it manages the kernel's IPVS table: " + f.keepalived.Unread,
 			Fix:    "if its configuration has a virtual_server, " + ownersPage,
+		})
+	}
+	if f.kubeProxyUsesIPVS() && f.kubeProxy.Unread != "" && !f.onlyAddresses() {
+		out = append(out, Finding{
+			Object: kubeLink,
+			Reason: "this interface belongs to kube-proxy, and the doctor can't see whether it deletes the director's " +
+				"virtual services: " + f.kubeProxy.Unread,
+			Fix: excludeAdvice,
 		})
 	}
 	if f.directs() {

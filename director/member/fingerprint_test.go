@@ -88,3 +88,18 @@ func TestFingerprintOfHTTP3(t *testing.T) {
 		t.Errorf("fingerprint %#x, want %#x", got, want)
 	}
 }
+
+// Release 0.12 has wlc there.
+func TestFingerprintOfOnePacket(t *testing.T) {
+	of := func(keys string) uint64 {
+		const service = "[[virtual]]\naddress = '192.0.2.10:514'\nreal = ['192.0.2.21']\nprotocol = 'udp'\none_packet = true\n"
+		cfg, _, err := config.Parse("ipvsd.toml", []byte(service+keys))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fingerprint(cfg)
+	}
+	if of("") != of("scheduler = 'wlc'") || of("") == of("scheduler = 'wrr'") {
+		t.Error("the default scheduler doesn't count as wlc")
+	}
+}

@@ -57,6 +57,7 @@ func (h hold) status() status.Override {
 	out := status.Override{
 		Wish: string(m.Wish), By: strings.TrimSpace(user), Keep: keep, Director: m.Version.Director, Reason: m.Reason, Since: m.Version.At(),
 	}
+	out.MoveSessions = m.MoveSessions
 	if !m.Deadline.IsZero() {
 		out.Deadline = new(m.Deadline)
 	}

@@ -20,6 +20,8 @@ type Request struct {
 	By       string        `json:"by,omitempty"`
 	Reason   string        `json:"reason,omitempty"`
 	All      bool          `json:"all,omitempty"` // an enable ends the holds of all users
+
+	MoveSessions bool `json:"move_sessions,omitempty"` // a drain moves sticky sessions at once
 }
 
 func (r Request) override(key Key, version Version, now time.Time) Override {
@@ -27,7 +29,9 @@ func (r Request) override(key Key, version Version, now time.Time) Override {
 	if r.Deadline > 0 {
 		deadline = now.Add(r.Deadline)
 	}
-	return NewOverride(key, version, r.Wish, deadline, r.By, r.Reason)
+	m := NewOverride(key, version, r.Wish, deadline, r.By, r.Reason)
+	m.MoveSessions = r.MoveSessions && r.Wish == Drain
+	return m
 }
 
 // Batch has several requests for the same action. Either all are carried out, or none.
@@ -156,6 +160,8 @@ func Results(s *status.Status, pairs []table.Pair) (results []Result) {
 // restOfDrain says what a drain waits for. The kernel counts UDP flows as inactive, however busy they are.
 func restOfDrain(r *status.Real, service table.ServiceKey) string {
 	switch {
+	case r.SessionsUntil != nil:
+		return SessionsText(int(r.Sessions), *r.SessionsUntil) + "; the drain ends after them and their connections"
 	case r.Active > 0:
 		return table.Count(int(r.Active), "connection") + " left; the drain ends when they have closed"
 	case r.Inactive == 0 || service.Protocol == table.TCP:

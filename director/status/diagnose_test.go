@@ -53,6 +53,9 @@ func TestDiagnose(t *testing.T) {
 		{"tracks", func(s *Status) {
 			s.Cluster.Members = []cluster.Member{{Name: "lb1", Faults: "both fail", FailedTracks: []string{"file", "ping"}}}
 		}, []string{"director_degraded|file,ping|lb1|director lb1: both fail|" + kindOf("director_degraded").Cure}},
+		{"a gateway that stays", func(s *Status) {
+			s.Doctor = &Doctor{Findings: 1, Outages: []Outage{{GatewayCheck, "10.0.0.0/24", "10.0.0.0/24: no VIP", "add one"}}}
+		}, []string{"gateway_stays||10.0.0.0/24|doctor: 10.0.0.0/24: no VIP|add one"}},
 		{"doctor", func(s *Status) {
 			outages := []Outage{{"firewall", "web", "web: closed", "open\nit"}, {"ftp", "files", "files: no helper", "load it"}}
 			s.Doctor = &Doctor{Findings: 3, Error: "web: closed", Outages: outages}

@@ -150,7 +150,7 @@ func (p *phases) reals(k ServiceKey, have, want Entry) {
 		case !ok:
 			p.add(Step{Op: AddReal, Service: s, Real: w})
 		case h.Normal() != w:
-			p.add(Step{Op: EditReal, Service: s, Real: w})
+			p.add(Step{Op: EditReal, Service: s, Real: w, OnlyShield: onlyShieldDiffers(h, w)})
 		}
 	}
 	for _, a := range have.Addrs() {

@@ -109,6 +109,11 @@ var problemDescriptions = map[string]problemDescription{
 			"The finding has the fix.",
 		reason: "{net.ipv4.ip_forward}: is {0}, but should be {1}; otherwise the director drops the replies of real servers with nat",
 	},
+	"gateway_stays": {
+		meaning: "The cluster has real servers with `nat`, but moves [no gateway address](forwarding.md#nat) for them.",
+		reason: "{10.0.0.0/24}: the real servers with nat in this subnet have no VIP as their gateway; " +
+			"after a failover, their replies still go to this director, and all clients fail",
+	},
 	"address_conflict": {
 		meaning: "Another machine answers ARP or neighbor solicitations for a VIP that this director has.",
 		args:    []any{"192.0.2.10/32"},

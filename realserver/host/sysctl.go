@@ -118,8 +118,9 @@ func Sysctls(procSys string, patterns ...string) (map[Sysctl]string, error) {
 // SysctlsAtBoot returns the values that the sysctl.d folders below root leave after a boot, and the files that set them.
 func SysctlsAtBoot(root string) (values, files map[Sysctl]string) {
 	values, files = map[Sysctl]string{}, map[Sysctl]string{}
-	setting := regexp.MustCompile(`(?m)^[ \t]*-?(\w+([./])[^\s=]+)[ \t]*=(.*)`)                              // the key, its first separator, and the value
-	for _, file := range ConfigFiles(root, ".conf", "/etc/sysctl.d", "/run/sysctl.d", "/usr/lib/sysctl.d") { // Debian links sysctl.conf there
+	setting := regexp.MustCompile(`(?m)^[ \t]*-?(\w+([./])[^\s=]+)[ \t]*=(.*)`)                           // the key, its first separator, and the value
+	folders := []string{"/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d"} // Debian links sysctl.conf there
+	for _, file := range ConfigFiles(root, ".conf", folders...) {
 		data, _ := os.ReadFile(filepath.Join(root, file))
 		for _, line := range setting.FindAllStringSubmatch(string(data), -1) {
 			key := Sysctl(line[1])

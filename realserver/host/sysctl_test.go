@@ -66,11 +66,13 @@ func TestIsWritableProcfs(t *testing.T) {
 func TestSysctlsAtBoot(t *testing.T) {
 	root := t.TempDir()
 	for name, text := range map[string]string{
-		"/usr/lib/sysctl.d/10-package.conf": "net.a = 1\n-net.b=1\n",
-		"/etc/sysctl.d/20-own.conf":         "net.b = 2\n net.c = 2\n# net.a = 2\n; net.a = 2\n",
-		"/usr/lib/sysctl.d/20-own.conf":     "net.hidden = 1\n",
-		"/run/sysctl.d/30-late.conf":        "net/c = 3\r\nnet.eth0/7.d = 3 50\nnet/eth0.7/e = 3",
-		"/etc/sysctl.d/40-old.conf.bak":     "net.a = 4\n",
+		"/usr/lib/sysctl.d/10-package.conf":     "net.a = 1\n-net.b=1\n",
+		"/etc/sysctl.d/20-own.conf":             "net.b = 2\n net.c = 2\n# net.a = 2\n; net.a = 2\n",
+		"/usr/lib/sysctl.d/20-own.conf":         "net.hidden = 1\n",
+		"/run/sysctl.d/30-late.conf":            "net/c = 3\r\nnet.eth0/7.d = 3 50\nnet/eth0.7/e = 3",
+		"/usr/local/lib/sysctl.d/35-local.conf": "net.f = 5\n",
+		"/usr/lib/sysctl.d/35-local.conf":       "net.f = 6\n",
+		"/etc/sysctl.d/40-old.conf.bak":         "net.a = 4\n",
 	} {
 		if err := os.MkdirAll(filepath.Dir(root+name), 0o700); err != nil {
 			t.Fatal(err)
@@ -80,7 +82,7 @@ func TestSysctlsAtBoot(t *testing.T) {
 		}
 	}
 	values, files := SysctlsAtBoot(root)
-	want := map[Sysctl]string{"net/a": "1", "net/b": "2", "net/c": "3", "net/eth0.7/d": "3 50", "net/eth0.7/e": "3"}
+	want := map[Sysctl]string{"net/a": "1", "net/b": "2", "net/c": "3", "net/f": "5", "net/eth0.7/d": "3 50", "net/eth0.7/e": "3"}
 	if !maps.Equal(values, want) || files["net/c"] != "/run/sysctl.d/30-late.conf" {
 		t.Errorf("got %v from %v, want %v", values, files, want)
 	}

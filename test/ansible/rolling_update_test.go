@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// rollingFile has the service "mail" only on web1, and an operator drains it there.
+// rollingFile has sticky sessions on port 80. It has the service "mail" only on web1, and an operator drains it there.
 const rollingFile = `
 [cluster]
 join = ["192.168.0.103", "192.168.0.104"]
@@ -20,6 +20,7 @@ timeout = "1s"
 
 [[virtual]]
 address = "192.168.0.105:80"
+persistence = "6s"
 real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 ` + shop + `
 [[virtual]]

@@ -73,7 +73,7 @@ test("a drain is shown with what is left of it", async (t) => {
   const { page, director } = await look(t, "pair");
   director.say("drain web 10.0.0.102:80 10");
   await page.locator("#drain-list > li").waitFor();
-  assert.match(await text(page, "#drain-list"), /10\.0\.0\.102:80 of web[^]*77 connections left, will be cut in \d+ (s|min)[^]*by anna on loadb1 “new kernel”/);
+  assert.match(await text(page, "#drain-list"), /10\.0\.0\.102:80 of web[^]*77 connections left, 17 sticky sessions for \d+ (s|min)[^,]*, will be cut in \d+ (s|min)[^]*by anna on loadb1 “new kernel”/);
   await page.getByRole("progressbar", { name: "drain of 10.0.0.102:80 of web" }).waitFor();
 });
 

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// holdPatience is the silence after which a held connection counts as broken.
+// holdPatience is how long an answer may be overdue before a held connection counts as broken.
 const holdPatience = 30 * time.Second
 
 // Hold is a client that keeps one connection to an [Echo], sends a line every 100 ms and checks the answers.
@@ -96,7 +96,7 @@ func (k *Hold) write() {
 func (k *Hold) read(first chan struct{}) {
 	in := bufio.NewReader(k.conn)
 	for n := 0; ; n++ {
-		_ = k.conn.SetReadDeadline(time.Now().Add(holdPatience))
+		_ = k.conn.SetReadDeadline(time.Now().Add(k.every + holdPatience))
 		line, err := in.ReadString('\n')
 		if err != nil {
 			k.broke(err)

@@ -87,6 +87,11 @@ func (s *explainer) realNow(virtual, addr string) {
 		text += fmt.Sprintf(", with weight %d (configured: %d) and %s", r.Weight, r.Configured, table.Count(int(r.Active), "active connection"))
 	}
 	s.say("%s.", text)
+	if sessions := table.Count(int(r.Sessions), "sticky session"); r.SessionsUntil != nil {
+		s.say("Its drain keeps %s until %s; `ipvsd drain --move-sessions` moves them at once.", sessions, s.when(*r.SessionsUntil))
+	} else if r.Sessions > 0 && r.Weight > 0 {
+		s.say("It has %s.", sessions)
+	}
 	if strings.HasPrefix(r.Source, "ipvsd ") {
 		s.say("An operator added or changed it by a command at %s: %s.", s.when(r.Added), open(r.Source))
 	} else if r.Source != "" {

@@ -22,10 +22,9 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
-	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
+	"github.com/ipvsd/ipvsd/director/round/expire"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
 	"github.com/ipvsd/ipvsd/realserver/host/escape"
 	"github.com/ipvsd/ipvsd/realserver/host/safefile"
 )
@@ -300,8 +299,15 @@ func (c *ldirectordCall) cleanUpAfterKill() {
 			instance.KillWorkers(instance.Process{}, serviceIDs(cfg))
 		}
 	}
-	sysctl.ReturnAll(host.ProcSys)
+	c.undoExpiry()
 	c.RemoveStalePIDFiles()
+}
+
+// undoExpiry removes the shields of a killed daemon, and returns its sysctls. It has neither beside another program's services.
+func (c *ldirectordCall) undoExpiry() {
+	if err := expire.CleanUp(context.Background(), func(table.ServiceKey) bool { return true }); err != nil {
+		fmt.Fprintf(c.Stderr, "ldirectord %s: cannot remove the shields of a killed daemon: %v\n", c.action, err)
+	}
 }
 
 // endForRestart ends a daemon so that its table stays. The original is killed, with its workers and those for services.
@@ -329,7 +335,7 @@ func (c *ldirectordCall) end(daemon instance.Process, sig syscall.Signal) (kille
 		if daemon.Signal(syscall.SIGKILL) != nil || !daemon.AwaitEnd(500*time.Millisecond) {
 			return true, fmt.Errorf("pid %d can't be killed", daemon.PID)
 		}
-		sysctl.ReturnAll(host.ProcSys)
+		c.undoExpiry()
 	}
 	instance.RemovePIDFiles(daemon.PID)
 	return killed, nil
@@ -376,7 +382,7 @@ func EndDaemons(pids []string, o Options) (err error) {
 			err = errors.Join(err, c.endForRestart(d.Process, nil))
 		}
 	}
-	sysctl.ReturnAll(host.ProcSys) // a daemon may have been killed earlier
+	c.undoExpiry() // a daemon may have been killed earlier
 	return err
 }
 

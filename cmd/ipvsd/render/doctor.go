@@ -25,12 +25,8 @@ type DoctorReport struct {
 	Clocks map[string]float64 `json:"clocks,omitempty"`
 }
 
-// localClientsNote replaces a long note that nearly every healthy director has.
-const localClientsNote = `programs on the active director itself, such as curl, can't connect to the VIP; test from another machine. ` +
-	`If they must, see "ipvsd doctor -v"`
-
 // DoctorFlags are the flags of `ipvsd doctor` that change its text.
-type DoctorFlags struct{ Fix, Verbose bool }
+type DoctorFlags struct{ Fix bool }
 
 // Doctor writes the text of `ipvsd doctor`.
 func Doctor(w io.Writer, x DoctorReport, flags DoctorFlags) error {
@@ -61,9 +57,6 @@ func (r *renderer) examination(x DoctorReport, o DoctorFlags) {
 			r.out.WriteString(strings.Repeat(" ", min(i, 1)*labelWidth))
 			r.write(terminal.Bold, line)
 			r.newline()
-		}
-		if f.Check == "local-clients" && !o.Verbose {
-			f.Reason, f.Fix = localClientsNote, ""
 		}
 		if f.Reason != "" {
 			r.labelled("", terminal.Plain, f.Reason)

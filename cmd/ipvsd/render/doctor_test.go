@@ -53,20 +53,6 @@ What was fixed lasts until the next boot. To keep it:
 	}
 }
 
-// Nearly every director with direct routing has this note, and few need its commands.
-func TestDoctorShortensLocalClients(t *testing.T) {
-	healthy := DoctorReport{Machine: "a director", Findings: []doctor.Finding{
-		{Check: "local-clients", Severity: doctor.Note, Object: "192.0.2.10:80", Reason: "run these commands", Fix: "ip rule add"},
-	}}
-	for _, verbose := range []bool{false, true} {
-		r := &renderer{opts: Options{Width: 80}}
-		r.examination(healthy, DoctorFlags{Verbose: verbose})
-		if got := r.out.String(); strings.Contains(got, "ip rule add") != verbose || strings.Count(got, "\n") > 8 {
-			t.Errorf("verbose %v:\n%s", verbose, got)
-		}
-	}
-}
-
 func TestDoctorFits(t *testing.T) {
 	long := strings.Repeat("192.168.0.105:80, ", 8)
 	r := &renderer{opts: Options{Width: 80}}

@@ -47,7 +47,9 @@ class Drain {
     setAttr(this.bar, "value", (this.most ? 1 - n / this.most : 1).toFixed(3));
     const deadline = Date.parse(r.hold?.deadline);
     const end = known(deadline) ? deadline > now() ? ", will be cut in " + span(deadline - now()) : ", deadline reached" : ", no deadline";
-    setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + (r.state === "leaving" ? "; removed from the configuration" : end));
+    const until = Date.parse(r.sticky_sessions_until);
+    const sessions = known(until) ? ", " + count(r.sticky_sessions, "sticky session") + " for " + span(Math.max(until - now(), 0)) : "";
+    setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + sessions + (r.state === "leaving" ? "; removed from the configuration" : end));
     showHolds(this.holds, r.holds ?? []);
   }
 }

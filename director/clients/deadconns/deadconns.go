@@ -1,5 +1,5 @@
 // Package deadconns ends the connections whose real server is gone. The Cutter completes what the director has cut, and the
-// Finder makes the kernel stop counting those that died with a real server.
+// Finder makes the kernel stop counting those that died with a real server. ResetOn ends those on a VIP that has left.
 //
 // With dr and tun, the server's resets bypass the director. The kernel then counts a dead connection until tcp_timeout,
 // and a scheduler such as wlc gives the server too few new ones. Only the clients know which connections still live.

@@ -26,6 +26,7 @@ const (
 
 // askByNextHop asks the clients of one next hop after the other, because the first packet for each can make the kernel
 // send ARP requests. That may take minutes, so wanted returns the connections that may still be asked, or nil.
+// Without wanted, all are asked.
 func askByNextHop(ctx context.Context, list []records.Conn, betweenRounds time.Duration, wanted func() *records.Filter) error {
 	hops := groupByNextHop(list)
 	errs := make([]error, len(hops))
@@ -38,11 +39,16 @@ func askByNextHop(ctx context.Context, list []records.Conn, betweenRounds time.D
 		for range kernelRequests {
 			vip.AwaitTurn(ctx)
 		}
-		pick := wanted()
-		if pick == nil || ctx.Err() != nil {
+		if ctx.Err() != nil {
 			break
 		}
-		hop = slices.DeleteFunc(hop, func(c records.Conn) bool { return !pick.Selects(c) })
+		if wanted != nil {
+			pick := wanted()
+			if pick == nil {
+				break
+			}
+			hop = slices.DeleteFunc(hop, func(c records.Conn) bool { return !pick.Selects(c) })
+		}
 		asking.Go(func() { errs[i] = ask(ctx, hop, betweenRounds) })
 		worker.Sleep(ctx, betweenHops)
 	}
@@ -59,7 +65,10 @@ func groupByNextHop(list []records.Conn) [][]records.Conn {
 		p := path{c.Virtual.Addr(), c.Client.Addr()}
 		hop, ok := known[p]
 		if !ok {
-			hop, _, _ = host.NextHop(p.to, &netlink.RouteGetOptions{SrcAddr: p.from.AsSlice()}) // sending reports an error
+			hop, _, _ = host.NextHop(p.to, &netlink.RouteGetOptions{SrcAddr: p.from.AsSlice()})
+			if !hop.IsValid() { // the VIP may have left this machine
+				hop, _, _ = host.NextHop(p.to, nil) // sending reports an error
+			}
 			known[p] = hop
 		}
 		groups[hop] = append(groups[hop], c)

@@ -61,9 +61,13 @@ func (c conflicts) update(asked []netip.Addr, answers []vip.Announcement, own []
 }
 
 // WatchAddresses asks the network whether other machines answer for the addresses of this one, until ctx ends. held
-// returns the addresses with their interfaces. After each round, report gets the other machines for each such address.
-func WatchAddresses(ctx context.Context, log *slog.Logger, held func() map[netip.Addr]string, report func(map[netip.Addr][]string)) {
-	n := neighbors{watcher: vip.NewNeighborWatcher(log), conflicts: conflicts{}}
+// returns the addresses with their interfaces, and credible those answers of a round that count. After each round, report
+// gets the other machines for each such address.
+func WatchAddresses(
+	ctx context.Context, log *slog.Logger, held func() map[netip.Addr]string,
+	credible func([]vip.Announcement) []vip.Announcement, report func(map[netip.Addr][]string),
+) {
+	n := neighbors{watcher: vip.NewNeighborWatcher(log), credible: credible, conflicts: conflicts{}}
 	var running sync.WaitGroup
 	defer running.Wait()
 	// The watcher closes the socket for questions when it ends, so it ends after the last round.
@@ -80,6 +84,7 @@ func WatchAddresses(ctx context.Context, log *slog.Logger, held func() map[netip
 
 type neighbors struct {
 	watcher   *vip.NeighborWatcher
+	credible  func([]vip.Announcement) []vip.Announcement
 	conflicts conflicts
 	turn      int // of the address that is asked for next
 
@@ -158,7 +163,7 @@ func (n *neighbors) round(ctx context.Context, held map[netip.Addr]string, end t
 		case <-wait.Done():
 		}
 	}
-	n.conflicts.update(asked, answers, own, kernel.Links)
+	n.conflicts.update(asked, n.credible(answers), own, kernel.Links)
 }
 
 // ownAddresses returns one of the machine's own addresses on an interface for each family that has a VIP there, and its

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -19,16 +20,13 @@ type addressConflicts map[netip.Addr][]string
 
 // RunAddresses publishes and records the VIPs for which another machine answers, until ctx ends.
 func (w *Watch) RunAddresses(ctx context.Context) {
+	var vips heldVIPs
 	held := func() map[netip.Addr]string {
-		out := map[netip.Addr]string{}
-		for _, a := range w.Addresses() {
-			if isHere(a) && !a.Unmanaged {
-				out[AddrOf(a)] = a.Interface
-			}
-		}
-		return out
+		vips = readHeldVIPs(w.Config(), w.Addresses())
+		return vips.interfaces
 	}
-	served.WatchAddresses(ctx, w.Log, held, func(now map[netip.Addr][]string) {
+	credible := func(answers []vip.Announcement) []vip.Announcement { return vips.credible(w.Config(), answers) }
+	served.WatchAddresses(ctx, w.Log, held, credible, func(now map[netip.Addr][]string) {
 		before := *cmp.Or(w.addressConflicts.Swap((*addressConflicts)(&now)), &addressConflicts{})
 		for _, addr := range slices.SortedFunc(maps.Keys(now), netip.Addr.Compare) {
 			if who := strings.Join(now[addr], " and "); before[addr] == nil {
@@ -49,16 +47,21 @@ func (w *Watch) RunAddresses(ctx context.Context) {
 	})
 }
 
-// WithConflicts returns a copy of list that names the other machines.
+// WithConflicts returns a copy of list that names the other machines. It lists the VIP of a firewall mark only then.
 func (w *Watch) WithConflicts(list []status.Address) []status.Address {
 	conflicts := *cmp.Or(w.addressConflicts.Load(), &addressConflicts{})
 	if len(conflicts) == 0 {
 		return list
 	}
 	list = slices.Clone(list)
-	for i, a := range list {
-		if isHere(a) {
-			list[i].Conflict = strings.Join(conflicts[AddrOf(a)], " and ")
+	for _, addr := range slices.SortedFunc(maps.Keys(conflicts), netip.Addr.Compare) {
+		who := strings.Join(conflicts[addr], " and ")
+		switch i := slices.IndexFunc(list, func(a status.Address) bool { return AddrOf(a) == addr }); {
+		case i >= 0 && isHere(list[i]):
+			list[i].Conflict = who
+		case i < 0 && bool(w.Config().Director.LeaveAddresses):
+			address := netip.PrefixFrom(addr, addr.BitLen()).String()
+			list = append(list, status.Address{Address: address, State: status.AddressOwn, Unmanaged: true, Conflict: who})
 		}
 	}
 	return list

@@ -1,11 +1,13 @@
 package watch
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/clients/served"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -82,6 +84,27 @@ func TestCauseOfNATWithoutReplies(t *testing.T) {
 		}
 		if got := Describe(table.ServiceKey{}, f, nil).Cure; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q in it", reals, got, want)
+		}
+	}
+}
+
+func TestUncheckedPort(t *testing.T) {
+	for _, tt := range []struct{ forward, real, check, want string }{
+		{"dr", "192.0.2.11:80", "{ port = 8000 }", "tests port 8000, but clients use port 80 there, because dr can't change the port"},
+		{"nat", "192.0.2.11:8080", "{ port = 8000 }", "tests port 8000, but clients use port 8080 there"},
+		{"nat", "192.0.2.11:8080", "{}", ""},
+		{"dr", "192.0.2.11:80", "[{ port = 8000 }, { port = 80 }]", ""},
+		{"dr", "192.0.2.11:80", "{ type = 'ping' }", ""},
+	} {
+		const file = "[[virtual]]\naddress = '192.0.2.10:80'\nforward = %q\nreal = [%q]\ncheck = %s"
+		cfg, _, err := config.ParseText("ipvsd.toml", fmt.Appendf(nil, file, tt.forward, tt.real, tt.check))
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := &cfg.Virtuals[0]
+		f := served.Failure{Forward: v.Reals[0].Forward, To: v.Service.Addr, Reals: []netip.AddrPort{v.Reals[0].Addr}}
+		if got := strings.TrimPrefix(uncheckedPort(v, f), "; the health check "); got != tt.want {
+			t.Errorf("%s with %s: got %q, want %q", tt.forward, tt.check, got, tt.want)
 		}
 	}
 }

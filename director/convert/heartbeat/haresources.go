@@ -31,7 +31,12 @@ const leaveAddresses = "write manage_addresses = false in [director], and remove
 
 // resources reads haresources.
 func (im *importer) resources(f convert.File) {
-	for _, l := range lines(f) {
+	list := lines(f)
+	if len(list) == 0 {
+		im.Dropped(convert.Position{File: f.Name}, "this file has no resources, so the cluster would have no VIP; "+
+			"import the haresources that heartbeat uses")
+	}
+	for _, l := range list {
 		im.begin(&l)
 		m := resourceGroup{l: l, node: l.words[0]}
 		if len(l.words) == 1 || strings.ContainsAny(m.node, ":/") || isAddr(m.node) {

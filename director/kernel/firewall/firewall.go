@@ -128,6 +128,9 @@ func (s service) invalid(helped bool) state {
 	return stateInvalid
 }
 
+// untracksICMP reports whether our table makes the service's invalid ICMP messages for the path MTU untracked.
+func (s service) untracksICMP() bool { return s.untrack || s.request.protocol == table.UDP }
+
 // laterStates returns the states of a client's ACK and FIN if the real server answers
 // directly, or if IPVS keeps no tracking entries. Without an entry, the kernel takes an
 // ACK for a new connection. After an unanswered SYN, it takes it for invalid.

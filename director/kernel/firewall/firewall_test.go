@@ -83,6 +83,9 @@ ufw route allow proto tcp from 2001:db8:1::1 port 8443
 		Nftables: `insert rule inet filter input ip daddr 192.0.2.10 tcp dport 80 accept
 insert rule inet filter input ip6 daddr 2001:db8::10 tcp dport 443 accept
 insert rule inet filter input ip daddr 192.0.2.11 meta l4proto tcp accept
+insert rule inet filter input ip daddr 192.0.2.10 icmp type 3 icmp code 4 accept
+insert rule inet filter input ip6 daddr 2001:db8::10 icmpv6 type 2 accept
+insert rule inet filter input ip daddr 192.0.2.11 icmp type 3 icmp code 4 accept
 insert rule inet filter input ip daddr 192.0.2.2 tcp dport 7946 accept
 insert rule inet filter input ip daddr 192.0.2.2 udp dport 7946 accept
 insert rule inet filter input iifname "eth1" ip daddr 224.0.0.81 udp dport 8848 accept
@@ -110,7 +113,7 @@ insert rule inet filter forward ip6 saddr 2001:db8:1::1 tcp sport 8443 accept
 // drop what these rules of input don't decide.
 func stateful(rules ...rule) *ruleset {
 	t := &filterTable{family: unix.NFPROTO_INET, name: "filter"}
-	established := []rule{when(stateEstablished, accepted)}
+	established := []rule{when(stateEstablished|stateRelated, accepted)}
 	return &ruleset{tracks: true, chains: []*chain{
 		{table: t, name: "input", hook: unix.NF_INET_LOCAL_IN, policy: dropped, rules: append(established, rules...)},
 		{table: t, name: "forward", hook: unix.NF_INET_FORWARD, policy: dropped, rules: established},
@@ -162,10 +165,53 @@ func TestInspect(t *testing.T) {
 		report := inspect(mustParse(t, tt.file), tt.rules, &network{}, false)
 		var got []string
 		for _, p := range report.Problems {
-			got = append(got, []string{"closed ", "closes ", "limited "}[p.Kind]+p.Object)
+			if !strings.HasPrefix(p.Object, "ICMP") { // see TestPathMTU
+				got = append(got, []string{"closed ", "closes ", "limited "}[p.Kind]+p.Object)
+			}
 		}
 		if !cmp.Equal(tt.want, got) || report.NeedsConntrack != tt.conntrack {
 			t.Errorf("%s: %q, conntrack %t; want %q, %t", tt.name, got, report.NeedsConntrack, tt.want, tt.conntrack)
+		}
+	}
+}
+
+func TestPathMTU(t *testing.T) {
+	accept := decide(verdict{outcome: accepted})
+	tcp := rule{func(t *trial) truth { return truthOf(t.protocol == table.TCP) }, accept}
+	icmp := func(kind, firstCode, lastCode, invert byte) rule {
+		return rule{(&ruleset{}).match("icmp", 0, []byte{kind, firstCode, lastCode, invert}), accept}
+	}
+	stateless := stateful(tcp)
+	stateless.tracks = false
+	const open4 = "nft 'insert rule inet filter input ip daddr 192.0.2.10 icmp type 3 icmp code 4 accept'"
+	for _, tt := range []struct {
+		name, file string
+		rules      *ruleset
+		want       string
+	}{
+		{"no ICMP", direct, stateful(tcp), open4},
+		{"one rule for a VIP", direct + strings.NewReplacer(":80", ":81", `"dr"`, `"other"`).Replace(direct), stateful(tcp), open4},
+		{"only pings", direct, stateful(tcp, icmp(8, 0, 255, 0)), open4},
+		{"another code", direct, stateful(tcp, icmp(3, 3, 3, 0)), open4},
+		{"a mark", mark, stateful(tcp), "nft 'insert rule inet filter input icmp type 3 icmp code 4 accept'"},
+		{"nat without tracking", nat, stateless, "nft 'insert rule inet filter input ip6 daddr 2001:db8::10 icmpv6 type 2 accept'"},
+		{"that code", direct, stateful(tcp, icmp(3, 4, 4, 0)), ""},
+		{"all but pings", direct, stateful(tcp, icmp(8, 0, 255, 1)), ""},
+		{"any type", direct, stateful(tcp, icmp(255, 0, 255, 0)), ""},
+		{"untracked by our table", direct, stateful(when(stateInvalid, dropped), tcp, icmp(3, 0, 255, 0)), ""},
+		{"the same for a mark", mark, stateful(when(stateInvalid, dropped), tcp, icmp(3, 0, 255, 0)), ""},
+		{"related to a tracked connection", nat, stateful(tcp), ""},
+		{"the port is closed", direct, stateful(), ""},
+	} {
+		tt.rules.helped = true
+		got := ""
+		for _, p := range inspect(mustParse(t, tt.file), tt.rules, &network{}, false).Problems {
+			if p.Kind == Limited {
+				got += p.Fix
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

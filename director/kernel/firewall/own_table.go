@@ -35,12 +35,17 @@ func tableFor(family table.Family, services []service, conntrack bool) nft.Table
 	}
 	untrack, leave := []*nl.RtAttr{nft.Expression("notrack")}, []*nl.RtAttr{nft.Return()}
 
+	const anyVIP = "" // a firewall mark names none
 	seen := map[string]bool{}
 	for _, s := range services {
 		key := s.Service.ServiceKey
 		if key.Protocol == 0 {
 			if s.untrack {
 				add(&input, key.String()+": untrack if invalid", matchService(key), matchStart(table.TCP, differs), untrack)
+			}
+			if !seen[anyVIP] && s.untracksICMP() {
+				seen[anyVIP] = true
+				add(&input, "firewall marks: untrack ICMP for the path MTU", matchTooBig(family), untrack)
 			}
 			continue
 		}
@@ -51,7 +56,7 @@ func tableFor(family table.Family, services []service, conntrack bool) nft.Table
 		if s.untrack {
 			add(&early, key.String()+": untrack", matchService(key), matchStart(key.Protocol, differs), untrack)
 		}
-		if vip := key.Addr.Addr().String(); !seen[vip] && (s.untrack || key.Protocol == table.UDP) {
+		if vip := key.Addr.Addr().String(); !seen[vip] && s.untracksICMP() {
 			seen[vip] = true
 			add(&early, vip+": untrack ICMP for the path MTU", matchAddress(key), matchTooBig(family), untrack)
 		}
@@ -136,11 +141,8 @@ func matchStart(p table.Protocol, op uint32) []*nl.RtAttr {
 // matchTooBig matches the ICMP type that says that a real server's packet was too big.
 // IPVS passes it on to that server.
 func matchTooBig(family table.Family) []*nl.RtAttr {
-	protocol, kind := byte(unix.IPPROTO_ICMP), byte(3) // destination unreachable
-	if family == table.IPv6 {
-		protocol, kind = unix.IPPROTO_ICMPV6, 2
-	}
-	return append(matchProtocol(protocol), nft.Payload(unix.NFT_PAYLOAD_TRANSPORT_HEADER, 0, 1), nft.Compare(equal, kind))
+	return append(matchProtocol(byte(icmpProtocols[family])),
+		nft.Payload(unix.NFT_PAYLOAD_TRANSPORT_HEADER, 0, 1), nft.Compare(equal, tooBig[family].typ))
 }
 
 const forgetName = "forget"

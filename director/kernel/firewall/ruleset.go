@@ -24,6 +24,8 @@ type ruleset struct {
 	tracks bool     // a rule uses connection tracking, so the kernel tracks all packets
 	helped bool     // the kernel also has our own table
 
+	sourceNAT bool // a rule replaces the source address of some packets
+
 	// quick is for the daemon. Named sets of addresses count as unknown, because lists of
 	// blocked clients are large and change often, and only a few real servers are tried.
 	quick bool
@@ -106,6 +108,7 @@ type state uint32
 const (
 	stateInvalid     state = 1
 	stateEstablished state = 2
+	stateRelated     state = 4
 	stateNew         state = 8
 	stateUntracked   state = 64
 )
@@ -136,6 +139,14 @@ func (p packet) with(flags byte, s state) packet {
 	p.flags, p.state = flags, s
 	return p
 }
+
+// asICMP returns an ICMP message on the packet's path. Its type and its code are where TCP has the source port.
+func (p packet) asICMP(kind icmpKind, s state) packet {
+	p.protocol, p.srcPort, p.dstPort = icmpProtocols[p.family], uint16(kind.typ)<<8|uint16(kind.code), 0
+	return p.with(0, s)
+}
+
+var icmpProtocols = map[table.Family]table.Protocol{table.IPv4: unix.IPPROTO_ICMP, table.IPv6: unix.IPPROTO_ICMPV6}
 
 func (p packet) hook() uint32 {
 	if p.forward {

@@ -204,6 +204,9 @@ func (r *reader) realsOf(ctx context.Context, have table.Have, k table.ServiceKe
 		return fmt.Errorf("real servers of %s: %w", k, err)
 	}
 	e, last := have.State[k], r.last[k]
+	for i := range r.pieces {
+		r.pieces[i].real = r.pieces[i].real.FromKernel(e.Service)
+	}
 	e.Reals = realsByAddress(r.pieces, last.Reals)
 	if e.Service.Hashes() {
 		e.Hashed = hashed(r.pieces, last.Hashed)
@@ -230,7 +233,7 @@ func (r *reader) listCheaply(k table.ServiceKey) bool {
 		if list[i].Forward == table.Tun {
 			return false
 		}
-		r.pieces = append(r.pieces, realCounters{real: list[i].Normal()})
+		r.pieces = append(r.pieces, realCounters{real: list[i].Real})
 	}
 	return err == nil && len(list) == count
 }

@@ -24,6 +24,7 @@ type Service struct {
 	Waiting  bool   // no configured real server serves, and one has no verdict yet or is still to be discovered
 	Why      string // why no real server takes new clients; "": one does
 	FailOpen string // see pool.Decision
+	Standby  bool   // this director is a real server, and must pass no client on to another one
 
 	Writer netip.AddrPort // with exclusive = true: the real server that gets the clients
 	Cuts   bool           // Entry removes the former writer, and the next decision gives Writer its weight; that counts as serving

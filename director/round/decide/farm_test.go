@@ -90,6 +90,8 @@ func (f *farm) setting(t *testing.T, word string) {
 		f.v.Service.Flags |= table.Sched2
 	case "persistent":
 		f.v.Service.Timeout = 300
+	case "keeps-sessions":
+		f.KeepsSessions = true
 	case "not-quiescent":
 		f.v.Quiescent = false
 	case "exclusive":
@@ -154,9 +156,11 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 	case "busy":
 		f.have.Reals[pair] = table.Counters{Active: 1}
 	case "drained":
-		f.Overrides[pair] = Override{override.Quiesce, "drained by root"}
+		f.Overrides[pair] = Override{Effect: override.Quiesce, Why: "drained by root"}
+	case "sticky-drain":
+		f.Overrides[pair] = Override{Effect: override.Quiesce, Why: "drained by root", SessionsUntil: start.Add(time.Minute)}
 	case "disabled":
-		f.Overrides[pair] = Override{override.Remove, "disabled by root"}
+		f.Overrides[pair] = Override{Effect: override.Remove, Why: "disabled by root"}
 	case "back":
 		f.Returning[pair] = Return{Since: f.now}
 	case "only-here", "only-here-for-long":

@@ -75,6 +75,10 @@ func (rec *Recorder) stepReason(f *facts.Collector, a reconcile.Applied, s table
 	switch {
 	case !pair.Real.IsValid():
 		return f.Last.Of(pair.Service).WhyEntry
+	case s.OnlyShield && s.Real.Shielded:
+		return "its sticky sessions stay while those of another real server leave"
+	case s.OnlyShield:
+		return "its sticky sessions need no shield any more"
 	case moved && rec.run.Checks[pair] != "":
 		return "all directors need the same hash table"
 	case r.Rule > decide.Pooled:

@@ -155,6 +155,7 @@ func (s *stage) drain(virtual, address, minutes string) (event.Event, error) {
 		Text: fmt.Sprintf("anna drains %s of %s, for %d min at most.", address, virtual, n),
 	}, s.change(virtual, address, func(_ *status.Virtual, r *status.Real) {
 		hold(r, status.StateDraining, n, time.Now())
+		r.Sessions, r.SessionsUntil = 17, new(time.Now().Add(time.Duration(n)*time.Minute/2))
 	})
 }
 

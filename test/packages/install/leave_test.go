@@ -42,19 +42,19 @@ func bootLeavingNode(t *testing.T, n *lab.Net, name string) *machine {
 	return m
 }
 
-// TestNodeLeaves: with the example unit and default checks, no request fails, and nobody is paged.
-func TestNodeLeaves(t *testing.T) {
-	n, client := farm(t)
-	node := bootLeavingNode(t, n, "leaver")
-	lb := boot(t, n.Host("leaver-lb", "192.168.0.104/24"))
+// bootLeavingDirector boots a director for that node and 192.168.0.101, with more keys for their virtual service.
+func bootLeavingDirector(t *testing.T, n *lab.Net, name, keys string) *machine {
+	t.Helper()
+	lb := boot(t, n.Host(name, "192.168.0.104/24"))
 	lb.run("ln", "-sf", unpacked(newer), "/usr/bin/ipvsd")
 	lb.run("mkdir", "-p", "/etc/ipvsd")
 	lb.write("/etc/ipvsd/ipvsd.toml", fmt.Sprintf(`hooks = { real_down = ["/bin/touch", "/run/paged"] }
 		[[virtual]]
 		address = "%s:80"
 		scheduler = "rr"
+		%s
 		check = { type = "http", request = "/health", drain_status = 410 }
-		real = [{ address = "192.168.0.101", request = "/" }, { address = "192.168.0.103" }]`, vip))
+		real = [{ address = "192.168.0.101", request = "/" }, { address = "192.168.0.103" }]`, vip, keys))
 	lb.AddAddr("eth0", vip+"/32")
 	director := lb.Start(lb.Enter("ipvsd", "director")...)
 	t.Cleanup(func() {
@@ -62,7 +62,35 @@ func TestNodeLeaves(t *testing.T) {
 			t.Log(director.Output())
 		}
 	})
+	return lb
+}
 
+// TestStickyNodeLeaves: the user of a node that asks for a drain moves before the application stops.
+func TestStickyNodeLeaves(t *testing.T) {
+	n, client := farm(t)
+	node := bootLeavingNode(t, n, "sticky-leaver")
+	lb := bootLeavingDirector(t, n, "sticky-lb", `persistence = "30m"`)
+	lab.Within(t, patience, "both nodes have weight", func() bool {
+		s := lb.status()
+		return s.Ready && s.Virtuals[0].Reals[0].Weight > 0 && s.Virtuals[0].Reals[1].Weight > 0
+	})
+	lb.run("ipvsd", "drain", "192.168.0.101")
+	if got, err := client.Get("http://"+vip+"/", 5*time.Second); got != "app" {
+		t.Fatalf("the user reaches %q, want the node's application; error: %v", got, err)
+	}
+	lb.run("ipvsd", "enable", "192.168.0.101", "--wait")
+	load := client.Load("http://"+vip+"/", lab.Every(200*time.Millisecond), lab.Deadline(5*time.Second))
+	node.run("systemctl", "restart", "app")
+	if r := load.Stop(); len(r.Failed) > 0 || len(r.Servers) != 2 {
+		t.Errorf("want no failed request, and answers of both nodes: %v", r)
+	}
+}
+
+// TestNodeLeaves: with the example unit and default checks, no request fails, and nobody is paged.
+func TestNodeLeaves(t *testing.T) {
+	n, client := farm(t)
+	node := bootLeavingNode(t, n, "leaver")
+	lb := bootLeavingDirector(t, n, "leaver-lb", "")
 	await := func(when string, weight uint32) {
 		t.Helper()
 		lab.Within(t, patience, fmt.Sprintf("%s: the node has weight %d", when, weight), func() bool {

@@ -122,7 +122,7 @@ func TestPersistRoutesAndStanzas(t *testing.T) {
 		preUp  = alias + " pre-up ip addr add $4/32 dev lo\n pre-up ip addr add FD00:0::105/128 dev lo nodad\n"
 		server = " pre-up nginx -t -c /etc/systemd/system/nginx.conf\n" // it binds to the VIPs
 		// As at a boot in which udev finds the card before networking.service starts.
-		hotplug = "ifdown eth0; ip address flush dev lo scope global; ifup --allow=hotplug eth0"
+		hotplug = "ifdown eth0; ip address flush dev lo scope global; ip address flush dev lo label lo:0; ifup --allow=hotplug eth0"
 	)
 	for _, row := range []struct{ name, text, then string }{
 		{"alias-below", routedStanzas + aliasStanzas, "ifdown lo:0; ifup lo:0"},

@@ -29,12 +29,13 @@ func wantAddresses(f *farm.Farm, when string, addrs ...string) {
 	}
 }
 
-// TestAnotherProgramOwnsAddresses: with the key, the director serves wherever the VIP is put, and sends nothing about it.
+// TestAnotherProgramOwnsAddresses: with the key, the director serves wherever the VIP is put, and never announces it.
 func TestAnotherProgramOwnsAddresses(t *testing.T) {
 	f, _ := farm.NewDR(t, 2)
 	mac, target := f.Host.MAC(), netip.MustParseAddr(farm.VIP4).AsSlice()
-	probes := f.Client.Capture(func(frame []byte) bool { // ARP requests of the director for the VIP
-		return len(frame) >= 42 && frame[12] == 8 && frame[13] == 6 && slices.Equal(frame[6:12], mac) && slices.Equal(frame[38:42], target)
+	announcements := f.Client.Capture(func(frame []byte) bool {
+		isGratuitous := scenario.IsARP(frame) && slices.Equal(frame[28:32], target) && slices.Equal(frame[38:42], target)
+		return isGratuitous && slices.Equal(frame[6:12], mac)
 	})
 	body := farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2)
 	f.DirectorKeys = scenario.LeaveAddresses
@@ -58,15 +59,15 @@ func TestAnotherProgramOwnsAddresses(t *testing.T) {
 	f.WantExit(0, "doctor", "-c", f.Config())
 	f.Host.DelAddr("eth0", farm.VIP4+"/24")
 	wantAddresses(f, "after the move", "!"+farm.VIP4)
-	if n := probes.Count(); n > 0 {
-		t.Errorf("%d probes or announcements", n)
+	if n := announcements.Count(); n > 0 {
+		t.Errorf("%d announcements", n)
 	}
 
 	f.DirectorKeys = ""
 	f.Reload(body)
 	wantAddresses(f, "without the key", farm.VIP4)
-	if probes.Count() == 0 {
-		t.Error("the capture sees no probes")
+	if announcements.Count() == 0 {
+		t.Error("the capture sees no announcements")
 	}
 	f.DirectorKeys = scenario.LeaveAddresses
 	f.Reload(body)

@@ -49,7 +49,7 @@ real = [{ address = "192.168.0.101" }, { address = "192.168.0.102" }]
 	if r.Reason != reason || len(r.Checks) != 2 || r.Checks[0].State != "up" || r.Checks[1].State != "down" {
 		t.Errorf("status: %+v", r)
 	}
-	scenario.Says(t, f.WantExit(2, "probe", "web", one), "check 1 (http 80)\n")
+	scenario.Says(t, f.WantExit(2, "probe", "web", one), "check 1 (http 80 /ldirector.html)\n")
 	if out, _ := f.Try("explain", one); !strings.Contains(out, reason) {
 		t.Errorf("explain does not name the check:\n%s", out)
 	}

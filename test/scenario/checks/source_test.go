@@ -10,6 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
+	"github.com/ipvsd/ipvsd/test/lab"
 )
 
 // sourceFile has a check for each way in which the checker opens a socket, and more.
@@ -109,4 +110,21 @@ func TestSourceFollowsTheServer(t *testing.T) {
 	if r := f.Status().Virtuals[0].Reals[0]; r.State != status.StateUp || r.Check.Bad > before {
 		t.Errorf("with the VIP on lo: got %s after %d more failed checks: %s", r.State, r.Check.Bad-before, r.Reason)
 	}
+}
+
+// TestVIPIsOnlyAddressInSubnet has a director whose own address the real server can't answer either.
+func TestVIPIsOnlyAddressInSubnet(t *testing.T) {
+	f, _ := farm.NewDR(t, 1)
+	f.Host.Run("sh", "-ec", "ip -4 addr flush eth0; ip addr add 10.1.0.1/24 dev eth0")
+	f.StartReady("[[vip]]\naddress = \"192.168.0.105/24\"\ninterface = \"eth0\"\n" + scenario.WebByDR)
+	const reason = "the source address is the VIP 192.168.0.105"
+	lab.Eventually(t, "the status names the source", func() bool {
+		return strings.Contains(f.Status().Virtuals[0].Reals[0].Reason, reason)
+	})
+	scenario.Says(t, f.WantExit(2, "probe", "web"), "the source was a VIP")
+	_, cure := scenario.ExamineDirector(f.Director).Finding("check-source")
+	scenario.Says(t, cure, "give eth0 an address of its own in the subnet")
+
+	f.Host.AddAddr("eth0", "192.168.0.103/24")
+	f.AwaitState("web", "192.168.0.101:80", status.StateUp)
 }

@@ -67,7 +67,7 @@ func TestPassingSilence(t *testing.T) {
 
 // TestDeathIsLeftToChecks has the virtual services in which weight 0 moves a client for good, or refuses it.
 func TestDeathIsLeftToChecks(t *testing.T) {
-	for _, keys := range []string{`persistence = "5m"`, `scheduler = "sh"`} {
+	for _, keys := range []string{`scheduler = "dh"`, `scheduler = "sh"`} {
 		t.Run(keys, func(t *testing.T) {
 			f, _ := farm.NewDR(t, 2)
 			f.StartReady(scenario.PairFile(keys, false))

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,70 +11,6 @@ import (
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 	"github.com/ipvsd/ipvsd/test/lab"
 )
-
-// TestDoctorLocalClients: programs on a director reach a VIP with nat at once, and those with dr and tun
-// after the commands that the doctor prints, whichever director has the addresses.
-func TestDoctorLocalClients(t *testing.T) {
-	f := farm.New(t, 2)
-	f.StartWebs()
-	all := f.Nodes
-	f.Nodes = all[:1]
-	f.SetUpNodes("dr", farm.VIP4, farm.VIP6)
-	f.Nodes = all[1:]
-	f.SetUpNodes("tun", "192.168.0.106", "fd00::106")
-	c := farm.ClusterOf(f, 2)
-	direct := []string{farm.VIP4, "[fd00::105]", "192.168.0.106", "[fd00::106]"}
-	nat := []string{"192.168.0.107", "[fd00::107]"}
-	services := "[check]\ninterval = \"1s\"\ntimeout = \"1s\"\n"
-	for i, addr := range slices.Concat(direct, nat) {
-		services += fmt.Sprintf("[[virtual]]\naddress = \"%s:80\"\nforward = %q\nreal = [{ address = %q }]\n", addr,
-			[]string{"dr", "tun", "nat"}[i/2], []string{"192.168.0.101", "fd00::101", "192.168.0.102", "fd00::102"}[i%4])
-	}
-	for _, l := range c.Directors {
-		l.Host.SetSysctl("net.ipv4.conf.all.rp_filter", "1")
-	}
-	c.StartWith(func(i int) string {
-		head := c.Head(i, farm.Witnessed)
-		return head + services
-	})
-	look := func(l *farm.Director) scenario.Diagnosis { return scenario.ExamineDirector(l) }
-	served := func(h *lab.Host, addrs []string) {
-		t.Helper()
-		for _, addr := range addrs {
-			for range 3 {
-				if _, err := h.Get("http://"+addr+"/", 3*time.Second); err != nil {
-					t.Fatalf("%s from %s: %v", addr, h.Name, err)
-				}
-			}
-		}
-	}
-	time.Sleep(2 * time.Second) // the first checks
-	for _, l := range c.Directors {
-		served(l.Host, nat)
-	}
-	for _, addr := range direct {
-		if _, err := c.Directors[0].Host.Get("http://"+addr+"/", time.Second); err == nil {
-			t.Errorf("the active director reaches %s without the cure", addr)
-		}
-	}
-	for _, l := range c.Directors {
-		look(l).Follow("local-clients", l.Host)
-	}
-	for _, active := range []int{0, 1, 0} {
-		if !c.Directors[active].HoldsVIP() {
-			from := c.Directors[1-active]
-			from.Must("failover", "--to", c.Directors[active].Name)
-		}
-		c.AwaitHolder(c.Directors[active].Name)
-		served(f.Client, direct)
-		for _, l := range c.Directors {
-			served(l.Host, slices.Concat(direct, nat))
-			if d := look(l); d.Reports("local-clients") || d.Reports("arp-answer") {
-				t.Errorf("%s, while %s is active: %+v", l.Name, c.Directors[active].Name, d.Findings)
-			}
-		}
-	}
-}
 
 // TestDoctorTwoInterfaces: an active director with two interfaces in the LAN answers ARP twice, and is one machine.
 func TestDoctorTwoInterfaces(t *testing.T) {

@@ -64,6 +64,16 @@ func besideClient(f *faultyFarm) {
 	f.run(scenario.WebBy("nat", "192.168.0.101", ""))
 }
 
+// followOldAdvice runs the commands that release 0.12 printed for local clients. local_clients can't work beside them.
+func followOldAdvice(f *faultyFarm) {
+	ip := map[bool]string{false: "ip", true: "ip -6"}[f.ipv6]
+	f.sh(f.Host, ip+" rule add pref 1 lookup local protocol kernel && "+ip+" rule del pref 0 lookup local\n"+
+		ip+" route replace local 192.168.0.105 dev eth0 src 192.168.0.103 table 4950\n"+
+		ip+" rule add pref 0 iif lo to 192.168.0.105 dport 80 lookup 4950")
+	f.DirectorKeys = "local_clients = true\n"
+	f.run(scenario.WebByDR)
+}
+
 // addVIP does what the manager of the addresses would. With IPv6, the health checks must not get the VIP as their source.
 const addVIP = "ip address add 192.168.0.105/24 dev eth0 preferred_lft 0"
 
@@ -204,10 +214,14 @@ var cureCases = []cureCase{
 		f.served = nil
 	}},
 	{checks: "nat-bypass", hurts: true, cause: besideClient, apply: byEditing(`forward = "dr"`, `"nat"`, `"dr"`)},
-	{checks: "redirects", only: "IPv4", cause: func(f *faultyFarm) {
+	{checks: "redirects forwarding expire", only: "IPv4", cause: func(f *faultyFarm) {
 		f.RouteForNAT()
-		f.run(scenario.WebBy("nat", "192.168.0.101", ""))
+		f.run(byHand + scenario.WebBy("nat", "192.168.0.101", ""))
 	}},
+	{checks: "redirects-ipv6", only: "IPv6", hurts: true, stays: true, cause: (*faultyFarm).redirectedByIPv6, apply: func(f *faultyFarm, cure string) {
+		f.paste(f.server, f.quoted(cure, "`(.*)`"))
+	}},
+	{checks: "neighbor-table", cause: (*faultyFarm).withManyNeighbors, apply: outsideOfHosts},
 
 	{checks: "firewall", name: "port", hurts: true, cause: func(f *faultyFarm) {
 		f.run(scenario.WebByDR)
@@ -287,6 +301,13 @@ var cureCases = []cureCase{
 	{checks: "local-clients", hurts: true, cause: func(f *faultyFarm) {
 		f.run(scenario.WebByDR)
 		f.served = func() error { return errors.Join(f.get(f.Host), f.get(f.Client)) }
+	}, apply: func(f *faultyFarm, cure string) {
+		f.DirectorKeys = f.quoted(cure, `set (.*) in \[director\]`) + "\n"
+		f.Reload(f.config)
+	}},
+	{checks: "local-rules", cause: followOldAdvice, apply: func(f *faultyFarm, cure string) {
+		f.paste(f.Host, cure)
+		f.served = func() error { return errors.Join(f.get(f.Host), f.get(f.Client)) }
 	}},
 
 	{checks: "udp-source", only: "IPv6", hurts: true, cause: func(f *faultyFarm) { f.wildcardUDP("dr") }, apply: listenOnBoth},
@@ -306,6 +327,13 @@ var cureCases = []cureCase{
 		}
 		withAdvmss(f, cure)
 	}},
+	{
+		checks: "tunnel-mtu", name: "behind a router", only: "IPv6", hurts: true, stays: true, cause: (*faultyFarm).throughNarrowTunnel,
+		apply: func(f *faultyFarm, cure string) {
+			f.Host.Run("ip", "-6", "route", "flush", "cache") // the kernel forgets what the doctor's ping has shown
+			f.paste(f.server, strings.Replace(f.quoted(cure, "`(ip .*?)`"), "…", "via fd00:1::1", 1))
+		},
+	},
 
 	{checks: "arp-answer", name: "on lo", only: "IPv4", cause: func(f *faultyFarm) {
 		f.run(strings.Replace(scenario.WebByDR, "[{", `[{ address = "192.168.0.77", forward = "nat" }, {`, 1))
@@ -366,6 +394,14 @@ var cureCases = []cureCase{
 	}},
 
 	{checks: "owner", name: "keepalived has the addresses", cause: besideKeepalived("virtual_server fwmark 1 {\n}\n"), apply: onlyVRRP},
+	{checks: "owner", name: "kube-proxy", only: "IPv4", cause: func(f *faultyFarm) {
+		f.sh(f.Host, "ip link add kube-ipvs0 type dummy")
+		f.run(scenario.WebByDR)
+		f.other = f.impersonate("kube-proxy", "--proxy-mode=ipvs")
+	}, apply: func(f *faultyFarm, cure string) {
+		f.other.Kill()
+		f.impersonate("kube-proxy", "--proxy-mode=ipvs", f.quoted(cure, `(--[a-z-]+)`), "192.168.0.105/32")
+	}},
 	{checks: "owner-note", cause: besideKeepalived("include lost.conf\n"), apply: onlyVRRP},
 	{checks: "address-owner", cause: func(f *faultyFarm) {
 		f.sh(f.Host, addVIP)
@@ -457,12 +493,16 @@ var curesWithoutCase = map[string]string{
 	"routing":     "the cure is the files in deploy/routing, which TestRoutingDaemons runs with the doctor for both families",
 	"ftp-ports":   "it needs ufw: TestDebianFTPWithSNAT follows it for both families",
 
-	"gateway IPv6":     "IPv6 accepts packets from an own address",
-	"vip-check IPv6":   "IPv6 accepts packets from an own address",
-	"rp-filter IPv6":   "IPv6 has no such sysctl",
-	"redirects IPv6":   "IPv6 has no such sysctl",
-	"ftp-address IPv6": "IPv6 has no PASV",
-	"ipv6-off IPv4":    "IPv4 can't be turned off",
+	"nat-gateway":      "it needs two directors: TestGatewayStays",
+	"nat-gateway-note": "it has the cure of nat-gateway",
+
+	"redirects-ipv6 IPv4": "IPv4 has the check redirects",
+	"gateway IPv6":        "IPv6 accepts packets from an own address",
+	"vip-check IPv6":      "IPv6 accepts packets from an own address",
+	"rp-filter IPv6":      "IPv6 has no such sysctl",
+	"redirects IPv6":      "IPv6 has no such sysctl",
+	"ftp-address IPv6":    "IPv6 has no PASV",
+	"ipv6-off IPv4":       "IPv4 can't be turned off",
 }
 
 var cureFamilies = []string{"IPv4", "IPv6"}

@@ -75,7 +75,8 @@ func TestDoctor(t *testing.T) {
 	f.Host.SetSysctl("net.ipv4.ip_forward", "0")
 	f.Host.SetSysctl("net.ipv4.conf.all.send_redirects", "1")
 	f.Host.SetSysctl("net.ipv4.vs.conn_reuse_mode", "0")
-	look().Has("nat", "forwarding net.ipv4.ip_forward", "redirects eth0", "conn-reuse net.ipv4.vs.conn_reuse_mode")
+	look().Has("nat", "forwarding net.ipv4.ip_forward", "redirects net.ipv4.conf.all.send_redirects",
+		"redirects net.ipv4.conf.eth0.send_redirects", "conn-reuse net.ipv4.vs.conn_reuse_mode")
 	look("--fix").Has("nat mended")
 	if got := f.Host.Sysctl("net.ipv4.ip_forward") + f.Host.Sysctl("net.ipv4.conf.all.send_redirects") + f.Host.Sysctl("net.ipv4.conf.eth0.send_redirects"); got != "100" {
 		t.Errorf("ip_forward and send_redirects are %s", got)

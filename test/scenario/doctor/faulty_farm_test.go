@@ -149,6 +149,57 @@ func (f *faultyFarm) throughTunnel() {
 		ip route del 192.168.0.0/24; ip route add 192.168.0.103 dev eth0; ip route add default dev eth0`)
 	f.Host.Run("sh", "-ec", `iptables -A OUTPUT -p icmp -j DROP; ip6tables -A OUTPUT -p ipv6-icmp --icmpv6-type packet-too-big -j DROP`)
 	f.run(scenario.WebBy("tun", "192.168.0.101", ""))
+	f.needsUploads()
+}
+
+// throughNarrowTunnel serves IPv6 by tun from a real server behind a router whose next link has MTU 1400.
+func (f *faultyFarm) throughNarrowTunnel() {
+	router := f.server
+	router.DelAddr("lo", "fd00::105/128")
+	router.Attach("far", "eth1", "fd00:1::1/64")
+	router.SetSysctl("net.ipv6.conf.all.forwarding", "1")
+	f.server = f.Net.Bare("far").Attach("far", "eth0", "fd00:1::11/64")
+	f.server.Route("default", "fd00:1::1")
+	f.server.Web(":80", "far")
+	farm.SetUpNode(f.server, "tun", farm.VIP6)
+	router.Run("ip", "link", "set", "eth1", "mtu", "1400")
+	f.server.Run("ip", "link", "set", "eth0", "mtu", "1400")
+	f.Host.Route("fd00:1::/64", "fd00::101")
+	f.run(scenario.WebBy("tun", "10.0.0.11", ""))
+	f.needsUploads()
+}
+
+// redirectedByIPv6 serves by nat in one network with the router of a distant client. Redirects need link-local gateways.
+func (f *faultyFarm) redirectedByIPv6() {
+	router := f.Client.Attach("outside", "eth1", "fd00:2::1/64")
+	router.SetSysctl("net.ipv6.conf.all.forwarding", "1")
+	client := f.Net.Bare("distant").Attach("outside", "eth0", "fd00:2::9/64")
+	client.Route("default", "fd00:2::1")
+	linkLocal := func(h *lab.Host) string { return f.quoted(h.Run("ip", "address", "show", "eth0"), `(fe80:\S+)/`) }
+	f.Host.Run("ip", "route", "add", "default", "via", linkLocal(router), "dev", "eth0")
+	f.server.Run("ip", "route", "add", "default", "via", linkLocal(f.Host), "dev", "eth0")
+	f.server.DelAddr("lo", "fd00::105/128")
+	f.server.Delay(time.Millisecond) // otherwise the redirect arrives while the server's socket is locked
+	client.Delay(20 * time.Millisecond)
+	f.run(scenario.WebBy("nat", "192.168.0.101", ""))
+	f.served = func() error { return errors.Join(f.get(client), f.get(client)) }
+}
+
+// withManyNeighbors writes a file with more real servers than fit into a neighbor table with lowered limits.
+func (f *faultyFarm) withManyNeighbors() {
+	const limits = "for family in ipv4 ipv6; do cd /proc/sys/net/$family/neigh/default; echo %d >gc_thresh2; echo %d >gc_thresh3; done"
+	f.T.Cleanup(func() { outsideOfHosts(f, fmt.Sprintf(limits, 512, 1024)) })
+	outsideOfHosts(f, fmt.Sprintf(limits, 64, 128))
+	var list []string
+	for n := 110; n < 240; n++ {
+		list = append(list, fmt.Sprintf(`"192.168.0.%d"`, n))
+	}
+	f.Write(f.text("[[virtual]]\naddress = \"192.168.0.105:80\"\nreal = [" + strings.Join(list, ", ") + "]\n"))
+	f.served = nil // TestManyNeighbors has traffic
+}
+
+// needsUploads lets the client count as served if a large request is answered.
+func (f *faultyFarm) needsUploads() {
 	f.served = func() error {
 		c, err := f.Client.Dial("tcp", f.text("192.168.0.105:80"), time.Second)
 		if err != nil {

@@ -24,6 +24,7 @@ var (
 	walledUDPNAT  = walledService{"udpnat", "udp", 7005, 0, `forward = "nat"`}
 	walledSNAT    = walledService{"snat", "tcp", 7006, 1, "forward = \"nat\"\nsnat = true"}
 	walledMark    = walledService{"mark", "tcp", 7007, 0, "fwmark = 7"}
+	walledMarkUDP = walledService{"markudp", "udp", 7011, 0, "fwmark = 11"}
 	walledLocal   = walledService{"local", "tcp", 7008, -1, ""}
 	walledChecked = walledService{"checked", "tcp", 7009, 0, `check = { type = "connect", path = "vip", interval = "1s", fall = 1 }`}
 
@@ -34,7 +35,8 @@ var (
 )
 
 // markRules mark the packets of walledMark, as its operator would.
-const markRules = `table inet marks { chain in { type filter hook prerouting priority mangle; tcp dport 7007 meta mark set 7; }; }
+const markRules = `table inet marks { chain in { type filter hook prerouting priority mangle;
+	tcp dport 7007 meta mark set 7; udp dport 7011 meta mark set 11; }; }
 `
 
 // rules returns what `ipvsd firewall` prints for a file.
@@ -208,9 +210,10 @@ func (w *walled) reopens(deny string) {
 }
 
 // passesTooBig lets the client say that an answer of the real server was too big, as a router would.
-func (w *walled) passesTooBig(vip string) {
+func (w *walled) passesTooBig(s walledService, vip string) {
 	t := w.T
-	c, err := w.Client.Dial("udp", scenario.Target(vip, walledUDP.port), time.Second)
+	w.Nodes[0].Run("sh", "-ec", "ip route flush cache; ip -6 route flush cache")
+	c, err := w.Client.Dial("udp", scenario.Target(vip, s.port), time.Second)
 	if err == nil {
 		defer c.Close()
 		err = ask(c, time.Second)
@@ -224,7 +227,7 @@ func (w *walled) passesTooBig(vip string) {
 		network, message = "ip6:ipv6-icmp", []byte{2, 0, 0, 0, 0, 0, 5, 20, 0x60, 0, 0, 0, 5, 180, 17, 64}
 	}
 	message = slices.Concat(message, from.AsSlice(), to.Addr().AsSlice())
-	for _, field := range []uint16{walledUDP.port, to.Port(), 1460, 0} {
+	for _, field := range []uint16{s.port, to.Port(), 1460, 0} {
 		message = binary.BigEndian.AppendUint16(message, field)
 	}
 	sum := 0
@@ -295,7 +298,7 @@ func TestDebianNftables(t *testing.T) {
 // TestDebianRuleSets has rule sets that a careless cure would break or open, and Docker's.
 func TestDebianRuleSets(t *testing.T) {
 	sctp := walledService{"sctp", "sctp", 7010, 0, ""}
-	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, append(slices.Clip(walledAll), sctp)...)
+	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, append(slices.Clip(walledAll), sctp, walledMarkUDP)...)
 	direct, mixed := []walledService{walledDR, walledTunnel}, []walledService{walledDR, walledTunnel, walledNAT}
 	w.StartReady(w.virtuals(direct...))
 	use := func(rules string, services ...walledService) {
@@ -308,7 +311,7 @@ func TestDebianRuleSets(t *testing.T) {
 	}
 
 	// Only new packets: untracked ones would be dropped, and with the sysctl for nat, an ACK would be invalid.
-	const onlyNew = "ct state invalid drop\ntcp dport 7001-7007 ct state new accept"
+	const onlyNew = "meta l4proto { icmp, icmpv6 } accept\nct state invalid drop\ntcp dport 7001-7007 ct state new accept"
 	use(statefulRules(onlyNew), walledDR, walledTunnel, walledNAT, walledMark)
 	w.works("ct state new, with nat", w.Status)
 	use(statefulRules(onlyNew), direct...)
@@ -324,9 +327,22 @@ func TestDebianRuleSets(t *testing.T) {
 	use(statefulRules("ct state invalid drop\nsctp dport 7010 accept"), sctp)
 	w.serves("SCTP")
 
-	use(statefulRules("ct state invalid drop\nudp dport 7004 accept\nmeta l4proto { icmp, icmpv6 } accept"), walledUDP)
+	// The printed rules, or those of the doctor, let ICMP for the path MTU pass.
+	use(statefulRules("ct state invalid drop\nudp dport 7004 accept"), walledUDP)
+	w.doctorFinds("no ICMP", "firewall-note ICMP for "+farm.VIP4, "firewall-note ICMP for "+farm.VIP6)
+	w.nft(w.rules("nftables", w.virtuals(walledUDP)))
+	w.doctorFinds("ICMP by the printed rules")
 	for _, vip := range w.vips {
-		w.passesTooBig(vip)
+		w.passesTooBig(walledUDP, vip)
+	}
+	use(statefulRules("udp dport 7011 accept"), walledMarkUDP)
+	w.Reload(w.virtuals(walledMarkUDP) + fmt.Sprintf("[[vip]]\naddress = %q\n[[vip]]\naddress = %q\n", farm.VIP4, farm.VIP6))
+	w.serves("a mark")
+	w.sh(w.doctorFinds("no ICMP for a mark", w.each("firewall-note ICMP for", walledMarkUDP)...))
+	w.sh("nft insert rule inet filter input ct state invalid drop") // before all other rules, as in ufw
+	w.doctorFinds("ICMP by the doctor's rules")
+	for _, vip := range w.vips {
+		w.passesTooBig(walledMarkUDP, vip)
 	}
 
 	// A gateway that masquerades all that it sends.

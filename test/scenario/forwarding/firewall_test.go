@@ -215,6 +215,7 @@ func TestFirewallWithoutNftables(t *testing.T) {
 	}
 	w.sh(`for t in iptables-legacy ip6tables-legacy; do for chain in INPUT FORWARD; do
 		$t -A $chain -p ipv6-icmp -j ACCEPT
+		$t -A $chain -p icmp -j ACCEPT
 		$t -A $chain -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
 		$t -A $chain -m conntrack --ctstate INVALID -j DROP
 		$t -P $chain DROP

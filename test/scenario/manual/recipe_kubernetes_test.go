@@ -22,6 +22,10 @@ func TestRecipeKubernetes(t *testing.T) {
 	holds := func(name string) bool {
 		return slices.Contains(r.hosts[name].Addrs("eth0"), netip.MustParsePrefix(farm.VIP4+"/32"))
 	}
+	r.runUntil("ipvsd cluster keygen")
+	for _, name := range []string{"cp1", "cp2", "cp3"} { // the lab's hosts see each other's processes
+		r.sh(name, "ln -s $(command -v kube-apiserver) apiserver-"+name+"; sed -i s/kube-apiserver/apiserver-"+name+"/ /etc/ipvsd/ipvsd.toml")
+	}
 	r.runUntil("kubectl")
 	lab.Eventually(t, "a node holds the VIP before an API server runs", func() bool { return holds("cp1") || holds("cp2") || holds("cp3") })
 
@@ -33,12 +37,14 @@ kubeadm init phase kubeconfig super-admin $flags --control-plane-endpoint 192.16
 	const etcd = "http://192.168.0.103:2379"
 	r.serve("cp3", "etcd --data-dir /run/etcd --listen-client-urls "+etcd+" --advertise-client-urls "+etcd)
 	servers := map[string]*lab.Proc{}
-	for _, name := range []string{"cp1", "cp2"} {
-		servers[name] = r.serve(name, "kube-apiserver --etcd-servers "+etcd+" --authorization-mode Node,RBAC --client-ca-file ca.crt"+
+	start := func(name string) {
+		servers[name] = r.serve(name, "./apiserver-"+name+" --etcd-servers "+etcd+" --authorization-mode Node,RBAC --client-ca-file ca.crt"+
 			" --tls-cert-file apiserver.crt --tls-private-key-file apiserver.key --service-cluster-ip-range 10.96.0.0/16"+
 			" --service-account-issuer lab --service-account-key-file ca.key --service-account-signing-key-file ca.key --watch-cache=false")
 		r.await(name, "curl -fsk https://127.0.0.1:6443/readyz")
 	}
+	start("cp1")
+	start("cp2")
 	r.runUntil("systemctl stop ipvsd")
 
 	const kubectl = "kubectl --request-timeout 2s "
@@ -63,14 +69,30 @@ kubeadm init phase kubeconfig super-admin $flags --control-plane-endpoint 192.16
 	r.hosts[other].Heal()
 	r.await(other, "curl -fsk https://127.0.0.1:6443/readyz")
 
+	t.Logf("the API server of %s crashes", holder)
+	time.Sleep(5 * time.Second) // the track of the other one passes again
+	servers[holder].Kill()
+	lab.Within(t, 2*time.Second, other+" holds the VIP", func() bool { return holds(other) })
+	start(holder)
+
 	t.Log("a separate director")
-	r.runRest()
+	r.sh("cp2", "sysctl -w net.ipv4.ip_forward=1") // as on every node of Kubernetes
+	r.runUntil("[[virtual]]")
+	r.runUntil("ipvsd realserver setup")
 	lab.Eventually(t, "lb holds the VIP", func() bool { return holds("lb") })
-	r.await("lb", "test $(ipvsadm -Sn | grep -c ' -r 192.168.0.10[12]:6443 -g -w 1') = 2")
+	r.await("lb", "ipvsadm -Sn | grep -e '-t .* -r 192.168.0.101:6443 -g -w 1'")
+	r.await("lb", "ipvsd status | grep '192.168.0.102:6443 is down'")
+	for _, name := range []string{"client", "cp1", "cp2"} {
+		r.sh(name, "for i in 1 2 3 4; do curl -fsm 5 --cacert ca.crt https://192.168.0.105:6443/readyz; done")
+	}
+
+	t.Log("the other nodes have joined")
+	r.runRest()
+	r.await("lb", "test $(ipvsadm -Sn | grep -c -e '-t .* -r 192.168.0.10[12]:6443 -g -w 1') = 2")
 	r.sh("client", "for i in 1 2 3 4; do curl -fs --cacert ca.crt https://192.168.0.105:6443/readyz; done")
-	r.await("lb", `test $(ipvsadm -Ln --stats | awk '/-> 192.168.0.10[12]:/ && $3 > 0' | wc -l) = 2`)
+	r.await("lb", `test $(ipvsadm -Ln -t 192.168.0.105:6443 --stats | awk '/-> 192.168.0.10[12]:/ && $3 > 0' | wc -l) = 2`)
 	servers["cp1"].Kill()
-	r.await("lb", "! ipvsadm -Sn | grep 192.168.0.101")
+	r.await("lb", "ipvsadm -Sn | grep -e '-t .* -r 192.168.0.101:6443 -g -w 0'")
 	r.sh("client", kubectl+"get namespace before after")
 	r.sh("cp2", kubectl+"get namespace before after")
 }

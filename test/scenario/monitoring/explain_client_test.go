@@ -111,6 +111,8 @@ func TestExplainClient(t *testing.T) {
 	f.explain("[FD00::17]", 0, "1 ESTABLISHED on "+regexp.QuoteMeta(real6), "all clients of fd00::/64 on "+regexp.QuoteMeta(real6))
 
 	f.Must("drain", real4)
+	f.explain("192.168.0.17", 0, "Persistence keeps all clients of 192.168.0.16/28 on "+real4)
+	f.Must("drain", real4, "--move-sessions")
 	f.explain("192.168.0.17", 0, "kept it on "+real4+", but that real server is out of service", real4+" of 1-ipv4 is draining")
 	next := f.connect(v4, 1)
 	if next == real4 {

@@ -44,3 +44,18 @@ func TestPortAtVIPs(t *testing.T) {
 		t.Errorf("/metrics at a second address without a virtual service: got status %s, want 200", got)
 	}
 }
+
+// TestPortAtMarkedVIP has a firewall mark for IPv4, so the file doesn't name the VIP.
+func TestPortAtMarkedVIP(t *testing.T) {
+	f, _ := farm.NewDR(t, 1)
+	f.Host.AddAddr("eth0", farm.VIP4+"/24")
+	f.Host.AddAddr("eth0", "fd00::106/64")
+	f.Host.AddAddr("lo", "192.168.0.107/32")
+	f.StartReady("[http]\nlisten = ':9117'\n[[virtual]]\nfwmark = 1\nfamily = 'ipv4'\nreal = ['192.168.0.101']\ncheck = { port = 80 }\n")
+	for addr, want := range map[string]string{farm.VIP4: "403", "192.168.0.103": "200", "192.168.0.107": "200", "fd00::106": "200"} {
+		url := "http://" + net.JoinHostPort(addr, "9117") + "/api/v1/status"
+		if got := f.Client.Run("curl", "-gsm5", "-o", "/dev/null", "-w", "%{http_code}", url); got != want {
+			t.Errorf("%s: got status %s, want %s", url, got, want)
+		}
+	}
+}

@@ -112,8 +112,8 @@ func TestPrometheus(t *testing.T) {
 }
 
 // notHere begins the names of metrics that the two directors of this test have no reason for: a check over TLS, real
-// servers that come and go, several active directors, an agent, a backup, one writer, names of real servers, a shadow.
-var notHere = regexp.MustCompile("^ipvsd_(certificate|discovery|real_server_down_here|real_server_agent|real_server_spare|virtual_exclusive|real_server_info|shadow)")
+// servers that come and go, several active directors, an agent, a backup, persistence, one writer, names of real servers, a shadow.
+var notHere = regexp.MustCompile("^ipvsd_(certificate|discovery|real_server_down_here|real_server_agent|real_server_spare|real_server_sticky|virtual_exclusive|real_server_info|shadow)")
 
 // names compares what was scraped with docs/metrics.md.
 func names(p *scenario.Prometheus) {

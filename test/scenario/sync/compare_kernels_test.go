@@ -77,7 +77,7 @@ func TestKernelsAreCompared(t *testing.T) {
 	first := visit()
 	server := map[string]string{"C0A80065": scenario.Web1, "C0A80066": "192.168.0.102"}[first["C0A80001"]]
 	c.Client.Rest(1, farm.VIP4+":11") // keeps the drain open
-	active.WantExit(0, "drain", "--virtual", "sticky", server)
+	active.WantExit(0, "drain", "--virtual", "sticky", server, "--move-sessions")
 	moved := visit()
 	active.WantExit(0, "enable", "--virtual", "sticky", server)
 	if len(moved) != 1 || moved["C0A80001"] == first["C0A80001"] {

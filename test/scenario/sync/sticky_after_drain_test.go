@@ -44,7 +44,7 @@ func TestStickyAfterDrain(t *testing.T) {
 	allReach("at first", c.Nodes[0])
 	older := []*lab.Hold{clients[0].Hold("tcp", farm.VIP4+":7", time.Second), clients[1].Hold("tcp", farm.VIP4+":7", time.Second)}
 	active.WantExit(0, "enable", second)
-	active.WantExit(0, "drain", scenario.Web1)
+	active.WantExit(0, "drain", scenario.Web1, "--move-sessions")
 	allReach("during the drain", c.Nodes[1])
 	active.WantExit(0, "enable", scenario.Web1)
 	time.Sleep(30 * time.Second) // the kernel reports the older connections every 10 s

@@ -139,6 +139,7 @@ func (r *Reporter) Do(ctx context.Context, steps []table.Step) []error {
 	for i, s := range steps {
 		switch key := s.Service.ServiceKey; {
 		case errs[i] != nil, s.Op == table.EditService: // Use has logged a change
+		case s.OnlyShield:
 		case s.Op == table.AddService:
 			r.log.Printf("Added virtual server: %s", virtualName(key))
 		case s.Op == table.DeleteService:

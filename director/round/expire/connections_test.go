@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-func TestNeeds(t *testing.T) {
+func TestConnectionsMustMove(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	longAgo := now.Add(-24 * time.Hour)
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	lasting := func(d time.Duration) outage { return outage{first: now.Add(-d), last: now} }
-	sticky := func(d time.Duration) server {
-		return server{machine: one, state: quiescent, outage: lasting(d), sessions: true, othersUp: longAgo}
+	quiet := func(d time.Duration) server {
+		return server{machine: one, state: quiescent, outage: lasting(d), othersUp: longAgo}
 	}
 	tcp := func(machine netip.Addr, d time.Duration) server {
 		return server{machine: machine, state: removed, outage: lasting(d), othersUp: longAgo}
@@ -21,35 +21,21 @@ func TestNeeds(t *testing.T) {
 		return server{machine: machine, state: removed, outage: lasting(d), udp: true, othersUp: longAgo}
 	}
 	const oneCheck, twoChecks = 0, 5 * time.Second
-	var (
-		none        = Needs{}
-		sessions    = Needs{Sessions: true}
-		connections = Needs{Connections: true}
-		both        = Needs{Sessions: true, Connections: true}
-	)
+	const none, connections = false, true
 	for _, tt := range []struct {
 		name    string
 		servers []server
-		want    Needs
+		want    bool
 	}{
 		{"all serve", nil, none},
 
-		{"sticky: one failed check", []server{sticky(oneCheck)}, connections},
-		{"sticky: a short restart", []server{sticky(4 * time.Second)}, connections},
-		{"sticky: dead", []server{sticky(twoChecks)}, both},
-		{"sticky: dead, and no SYN is repeated any more", []server{sticky(2 * time.Minute)}, sessions},
-		{"sticky: the sessions have ended", []server{{outage: lasting(time.Hour), othersUp: longAgo}}, none},
-		{"sticky: maintenance", []server{{sessions: true}}, none},
-		{"sticky: dead beside maintenance", []server{sticky(time.Hour), {sessions: true}}, none},
-		{"sticky: dead beside a server with weight 0 and no sessions", []server{sticky(time.Hour), {}}, sessions},
-		{"sticky: dead beside one failed check", []server{sticky(time.Hour), sticky(oneCheck)}, connections},
-		{"sticky: dead beside a removed server", []server{sticky(twoChecks), {state: removed}}, sessions},
-		{"sticky: all are dead", []server{{outage: lasting(twoChecks), sessions: true}}, none},
-		{
-			"sticky: another server is back before this one's next check",
-			[]server{{outage: outage{longAgo, now.Add(-2 * time.Second)}, sessions: true, othersUp: now.Add(-time.Second)}},
-			none,
-		},
+		{"quiescent: one failed check", []server{quiet(oneCheck)}, connections},
+		{"quiescent: dead", []server{quiet(twoChecks)}, connections},
+		{"quiescent: dead, and no SYN is repeated any more", []server{quiet(2 * time.Minute)}, none},
+		{"quiescent: maintenance", []server{{}}, none},
+		{"quiescent: dead for long beside one failed check", []server{quiet(time.Hour), quiet(oneCheck)}, connections},
+		{"quiescent: dead beside a removed server", []server{quiet(twoChecks), {state: removed}}, none},
+		{"quiescent: all are dead", []server{{outage: lasting(twoChecks)}}, none},
 
 		{"suspended", []server{{state: suspended}}, connections},
 		{"suspended beside a server in maintenance", []server{{state: suspended}, {state: removed}}, none},
@@ -72,7 +58,7 @@ func TestNeeds(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := needs(tt.servers, now); got != tt.want {
+			if got := connectionsMustMove(tt.servers, now); got != tt.want {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
 		})
