@@ -45,7 +45,7 @@ func (f *testFarm) followDoctor(d *director, flags ...string) {
 func (f *testFarm) followServers() {
 	argv := []string{farm.Binary(), "realserver", "status", "--json", "--vip", f.vip}
 	if f.forward == "nat" {
-		argv = append(argv, "--method", "nat", "--gateway", f.addr(back, 100))
+		argv = append(argv, "--method", "nat", "--gateway", f.natGateway())
 	}
 	for _, s := range f.servers[:2] {
 		var report struct{ Missing, Notes []finding }

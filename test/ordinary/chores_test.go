@@ -203,6 +203,7 @@ func killServer(f *testFarm) {
 	f.outage = noticeTime
 	f.takesOut(s, noticeTime+nextCheck)
 	f.resting.Forget(s.Name)
+	f.killed = s.Name
 	sh(s.Host, "%s -A INPUT ! -p ipv6-icmp -j DROP", iptables)
 	time.Sleep(2 * noticeTime)
 	f.expectUnused(s)

@@ -19,10 +19,10 @@ type disturbance struct {
 const pause = 2 * time.Second
 
 var disturbances = []disturbance{
-	{name: "pause-one", do: func(f *testFarm) { lose(100, pause, f.servers[0].Host) }},
-	{name: "pause-all", do: func(f *testFarm) { lose(100, pause, f.servers[0].Host, f.servers[1].Host) }},
-	{name: "pause-director", do: func(f *testFarm) { lose(100, pause, f.directors[0].Host) }},
-	{name: "packet-loss", do: func(f *testFarm) { lose(10, 15*time.Second, f.servers[0].Host, f.servers[1].Host) }},
+	{name: "pause-one", do: func(f *testFarm) { f.lose(100, pause, f.servers[0].Host) }},
+	{name: "pause-all", do: func(f *testFarm) { f.lose(100, pause, f.servers[0].Host, f.servers[1].Host) }},
+	{name: "pause-director", do: func(f *testFarm) { f.lose(100, pause, f.directors[0].Host) }},
+	{name: "packet-loss", do: func(f *testFarm) { f.lose(10, 15*time.Second, f.servers[0].Host, f.servers[1].Host) }},
 	rollingRestart("rolling-restart", pause),
 	rollingRestart("short-restarts", 800*time.Millisecond),
 }
@@ -39,11 +39,11 @@ func rollingRestart(name string, lasts time.Duration) disturbance {
 }
 
 // lose drops packets in both directions at the machines' ports on the servers' segment.
-func lose(percent float64, lasts time.Duration, hosts ...*lab.Host) {
+func (f *testFarm) lose(percent float64, lasts time.Duration, hosts ...*lab.Host) {
 	set := func(percent float64) {
 		for _, h := range hosts {
-			h.LossIn(percent, eth(back))
-			h.LossOut(percent, eth(back))
+			h.LossIn(percent, eth(f.serverSegment()))
+			h.LossOut(percent, eth(f.serverSegment()))
 		}
 	}
 	set(percent)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,6 +31,7 @@ const (
 	webPort   = 80 // TCP and UDP
 	checkPort = 81
 	restPort  = 7
+	talkPort  = 8
 	ftpPort   = 21
 )
 
@@ -63,6 +65,7 @@ type testFarm struct {
 	active  []*director
 	outage  time.Duration
 	resting *lab.Resting
+	killed  string // the server whose connections may break
 
 	manyStarts bool // a history has the chores of years within minutes, so the warning of a crash loop is true
 }
@@ -132,13 +135,16 @@ func newFarm(t *testing.T, s setup, prepare func(*testFarm)) *testFarm {
 	f.active = f.directors[:1]
 	gateway := f.addr(back, 254)
 	if f.forward == "nat" {
-		gateway = f.addr(back, 100)
+		gateway = f.natGateway()
 		f.gateway = fmt.Sprintf("[[vip]]\naddress = %q\n", gateway)
 	}
 	for i := range 3 {
-		h := f.machine(fmt.Sprint("web", i+1), 11+i, back)
+		h := f.machine(fmt.Sprint("web", i+1), 11+i, f.serverSegment())
 		h.Route("default", gateway)
-		f.servers = append(f.servers, f.newServer(h, f.addr(back, 11+i)))
+		f.servers = append(f.servers, f.newServer(h, f.addr(f.serverSegment(), 11+i)))
+	}
+	if f.heavy {
+		f.delayPackets()
 	}
 	for _, change := range []func(*testFarm){prepare, s.build} {
 		if change != nil {
@@ -146,6 +152,21 @@ func newFarm(t *testing.T, s setup, prepare func(*testFarm)) *testFarm {
 		}
 	}
 	return f
+}
+
+func (f *testFarm) serverSegment() int {
+	if f.oneNetwork {
+		return front
+	}
+	return back
+}
+
+// natGateway returns the VIP that real servers with nat have as their gateway.
+func (f *testFarm) natGateway() string {
+	if f.oneNetwork {
+		return f.addr(front, 99)
+	}
+	return f.addr(back, 100)
 }
 
 func (f *testFarm) newDirector(priority int) *director {
@@ -185,6 +206,10 @@ func (f *testFarm) newServer(h *lab.Host, addr string) *server {
 	}
 	h.QuietServer(hostPort("", restPort))
 	web := h.Web(hostPort("", webPort), h.Name)
+	if f.heavy {
+		web.Page("/", http.StatusOK, strings.Repeat("x", pageBytes))
+		h.Echo("tcp", hostPort("", talkPort), h.Name)
+	}
 	return &server{Host: h, addr: addr, health: h.Web(hostPort("", checkPort), h.Name), stop: web.Close, start: web.Reopen}
 }
 
@@ -203,7 +228,24 @@ func (f *testFarm) ports() []int {
 	if f.ftp {
 		return []int{ftpPort, webPort, restPort}
 	}
+	if f.heavy {
+		return []int{webPort, restPort, talkPort}
+	}
 	return []int{webPort, restPort}
+}
+
+// matches returns the keys that select the packets of each virtual service of a VIP.
+func (f *testFarm) matches(vip string) (list []string) {
+	if f.lacks&realServers != 0 {
+		return nil
+	}
+	for _, port := range f.ports() {
+		list = append(list, f.match(vip, port))
+	}
+	if f.heavy {
+		list = append(list, f.match(vip, webPort)+"\nprotocol = \"udp\"")
+	}
+	return list
 }
 
 func (f *testFarm) file(d *director) (text string) {
@@ -218,10 +260,8 @@ func (f *testFarm) file(d *director) (text string) {
 		f.check.port, f.check.interval, f.check.timeout, f.check.fall)
 	for _, vip := range f.vips {
 		text += fmt.Sprintf("[[vip]]\naddress = %q\n%s\n", vip, f.vipKeys)
-		for _, port := range f.ports() {
-			if f.lacks&realServers == 0 {
-				text += fmt.Sprintf("[[virtual]]\n%s\nforward = %q\n%s\n%s\n", f.match(vip, port), f.forward, f.virtualKeys, f.serverKeys())
-			}
+		for _, match := range f.matches(vip) {
+			text += fmt.Sprintf("[[virtual]]\n%s\nforward = %q\n%s\n%s\n", match, f.forward, f.virtualKeys, f.serverKeys())
 		}
 	}
 	return text + f.gateway + strings.ReplaceAll(f.tables, "$VIPS", list(f.vips))

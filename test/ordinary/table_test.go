@@ -138,6 +138,7 @@ func (c chore) run(t *testing.T, s setup) {
 	f.startAll()
 	f.resting = f.client.Rest(10, hostPort(f.vip, restPort))
 	load := f.client.Load(f.url(f.vip), lab.Every(f.pace))
+	expectOthersServed := f.startOtherClients()
 	time.Sleep(time.Second)
 	f.beforeChore()
 	memory := f.megabytes()
@@ -147,6 +148,7 @@ func (c chore) run(t *testing.T, s setup) {
 	f.expectCleanStatus()
 
 	f.expectLoss(load.Stop(), f.outage)
+	expectOthersServed()
 	if f.ftp {
 		if _, err := f.visitor(f.client)(); err != nil {
 			t.Errorf("a new FTP user: %v", err)
