@@ -15,7 +15,7 @@
 // The files with the measurements: table.go (changes of a large table), start.go, memory.go, cpu.go, idle.go,
 // scrape.go, detection.go (a dead web server), mixed_checks.go, thousands_of_checks.go, failover.go and faults.go (a
 // dead director), partition.go, loss.go (a bad network or a busy machine), connections.go, scale.go (several active
-// directors), sync_cpu.go, standby.go (a large table for a standby), traffic.go, https.go, small_farm.go. The others help them:
+// directors), sync_cpu.go, standby.go (a large table for a standby), traffic.go, sticky_sessions.go, https.go, small_farm.go. The others help them:
 //   - meter.go: the CPU time and memory of a daemon that checks; certificates.go: chains for HTTPS
 //   - topology.go: a director with thousands of servers; pair.go: two directors, ours or keepalived's; wire_pair.go: two under a flood
 //   - serve.go, fakeserver.go: the servers that are checked; addresswatch.go: who has an address, and when
@@ -60,6 +60,7 @@ func measurements() []measurement {
 		{name: "watching", run: benchWatching, debian: true},
 		{name: "cpu", run: benchCPU, debian: true},
 		{name: "traffic", run: benchTraffic, debian: true},
+		{name: "sticky", run: benchStickySessions, debian: true},
 		{name: "https/rsa", run: rsaKeys.bench, debian: true, needs: "nginx-light"},
 		{name: "https/ecdsa", run: ecdsaKeys.bench, debian: true, needs: "nginx-light"},
 		{name: "small", run: benchSmallFarm, debian: true, needs: "ldirectord perl"},

@@ -23,7 +23,7 @@ const resultsPage = "docs/performance.md"
 var questions = map[string][]string{
 	"How long do clients wait in a failover?":     {"partition", "haproxy", "failover", "loss"},
 	"What happens when a real server dies?":       {"death", "mixed"},
-	"How much CPU time and memory does it need?":  {native, "watching", "cpu", "traffic", "https", "small", "memory", "idle"},
+	"How much CPU time and memory does it need?":  {native, "watching", "cpu", "traffic", "sticky", "https", "small", "memory", "idle"},
 	"What does connection sync cost and achieve?": {"sync", "standby", "million", "connections", "survival", "path"},
 	"How many packets does it forward?":           {"scale", "forwarding"},
 	"How long do commands and scrapes take?":      {"table", "start", "ldirectord", "scrape"},

@@ -52,6 +52,7 @@ type plan struct {
 	check           string
 	interval        time.Duration
 	timeout         time.Duration
+	persistence     time.Duration
 	http            string // ipvsd's [http] listen; "": off
 	fork            yesNo  // ldirectord: a process for each virtual service
 	caFile          string // the root that ipvsd trusts in HTTPS checks
@@ -116,6 +117,7 @@ func (p plan) ipvsdServices() string {
 	b.WriteString(p.extra)
 	for i := range p.virtuals {
 		fmt.Fprintf(&b, "[[virtual]]\naddress = %q\nscheduler = \"rr\"\nforward = \"nat\"\n", p.vip(i))
+		fmt.Fprintf(&b, "persistence = %q\n", p.persistence)
 		fmt.Fprintf(&b, "[virtual.check]\ntype = %q\n", p.kind(i))
 		if p.kind(i) == "http" || p.kind(i) == "https" {
 			fmt.Fprintf(&b, "request = %q\nstatus = 200\n", page)
@@ -150,6 +152,9 @@ func (p plan) keepalivedServices() string {
 	seconds := func(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) }
 	for i := range p.virtuals {
 		fmt.Fprintf(&b, "virtual_server %s %d {\n  delay_loop %s\n  lb_algo rr\n  lb_kind NAT\n  protocol TCP\n", p.vip(i).Addr(), p.vip(i).Port(), seconds(p.interval))
+		if p.persistence > 0 {
+			fmt.Fprintf(&b, "  persistence_timeout %s\n", seconds(p.persistence))
+		}
 		for j := range p.reals {
 			fmt.Fprintf(&b, "  real_server %s %d {\n    weight 1\n    inhibit_on_failure\n", p.real(i, j).Addr(), p.real(i, j).Port())
 			switch p.kind(i) {

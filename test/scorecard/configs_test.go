@@ -19,7 +19,11 @@ func (s setup) ipvsdService() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "[[virtual]]\nname = \"web\"\naddress = \"%s:%d\"\n", s.vip(), port)
 	fmt.Fprintf(&b, "scheduler = %q\nforward = %q\n", s.scheduler, s.forward)
-	fmt.Fprintf(&b, "real = [%q, %q, %q]\n", serverAddrs[0], serverAddrs[1], serverAddrs[2])
+	b.WriteString("real = [\n")
+	for _, addr := range serverAddrs {
+		fmt.Fprintf(&b, "{ address = %q, weight = %d },\n", addr, s.weight())
+	}
+	b.WriteString("]\n")
 	if s.has(sticky) {
 		b.WriteString("persistence = \"5m\"\n")
 	}
@@ -40,12 +44,12 @@ func (d *director) ldirectordCF() string {
 	b.WriteString("supervised=yes\nquiescent=yes\nchecktimeout=5\nnegotiatetimeout=5\n")
 	fmt.Fprintf(&b, "checkinterval=%.0f\nmaintenancedir=%s\n", s.interval.Seconds(), d.maintenanceDir)
 	fmt.Fprintf(&b, "virtual=%s:%d\n\tprotocol=%s\n\tscheduler=%s\n", s.vip(), port, s.protocol(), s.scheduler)
-	if s.has(udp) {
+	if s.rivalsRemove() {
 		b.WriteString("\tquiescent=no\n")
 	}
 	method := map[string]string{"dr": "gate", "nat": "masq"}[s.forward]
 	for _, addr := range serverAddrs {
-		fmt.Fprintf(&b, "\treal=%s:%d %s\n", addr, port, method)
+		fmt.Fprintf(&b, "\treal=%s:%d %s %d\n", addr, port, method, s.weight())
 	}
 	if s.has(sticky) {
 		b.WriteString("\tpersistent=300\n")
@@ -73,11 +77,11 @@ func (s setup) keepalivedService() string {
 	if s.has(initChecks) {
 		limits = fmt.Sprintf("connect_port %d\nconnect_timeout 2\nretry 1\ndelay_before_retry 2", checkPort)
 	}
-	if !s.has(udp) {
+	if !s.rivalsRemove() {
 		check = "inhibit_on_failure\n" + check
 	}
 	for _, addr := range serverAddrs {
-		fmt.Fprintf(&b, "real_server %s %d {\n%s\n%s\n}\n}\n", addr, port, check, limits)
+		fmt.Fprintf(&b, "real_server %s %d {\nweight %d\n%s\n%s\n}\n}\n", addr, port, s.weight(), check, limits)
 	}
 	return b.String() + "}\n"
 }

@@ -70,10 +70,9 @@ func startDirector(t *testing.T, h *lab.Host, s setup, withRetry bool) *director
 	d := &director{program: programOf(farm.Binary()), setup: s, host: h, maintenanceDir: t.TempDir()}
 	h.Private("/run", "/var/lib/ipvsd", "/var/lib/ipvsd-ldirectord")
 
-	// With its own file, ipvsd sets these itself. The rivals then get them, too.
+	// With its own file, ipvsd sets this itself. The rivals then get it, too.
 	if d.program != ipvsd && !s.has(ldirectordFile) {
 		h.SetSysctl("net.ipv4.vs.expire_nodest_conn", "1")
-		h.SetSysctl("net.ipv4.vs.expire_quiescent_template", "1")
 	}
 	must(t, h.Do(func() (err error) {
 		d.table, err = unix.Open("/proc/thread-self/net/ip_vs", os.O_RDONLY|unix.O_CLOEXEC, 0)

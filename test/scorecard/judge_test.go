@@ -23,6 +23,7 @@ var figures = []figure{
 	{name: "failed or slow", of: score.harmed, noise: requestNoise},
 	{name: "without weight", of: func(s score) float64 { return s.Unweighted }, noise: weightNoise, secondary: true},
 	{name: "broken", of: func(s score) float64 { return s.Broken }, noise: countNoise},
+	{name: "users moved", of: func(s score) float64 { return s.Moved }, noise: userNoise},
 	{name: "moves", of: func(s score) float64 { return s.Moves }, noise: countNoise, secondary: true},
 }
 
@@ -34,6 +35,8 @@ func requestNoise(c cell, best float64) float64 {
 	}
 	return best/2 + 2 + 0.02*float64(c.setup.rate)
 }
+
+func userNoise(_ cell, best float64) float64 { return best/2 + 2 }
 
 // countNoise is for broken connections and moves.
 func countNoise(c cell, best float64) float64 {
@@ -89,11 +92,23 @@ func brokenPromise(o outcome) string {
 		return fmt.Sprintf("a firewall limit rejected the director %d times", o.Rejected)
 	case o.Unaccepted > 0:
 		return fmt.Sprintf("%d requests failed that no killed program had accepted", o.Unaccepted)
+	case o.Bystanders > 0:
+		return fmt.Sprintf("%d sticky users lost their session although their server worked", o.Bystanders)
 	}
 	return o.Violation
 }
 
+// missedGoal says by how much a crash on a farm with persistence fails more than half of keepalived's requests; "" if it doesn't.
+func missedGoal(c cell, mine score, entries []entry) string {
+	for _, e := range entries {
+		if c.story.crash && c.setup.has(sticky) && e.who == keepalived && mine.Failed > e.score.Failed/2 {
+			return fmt.Sprintf("failed: %.1f, more than half of keepalived's %.1f", mine.Failed, e.score.Failed)
+		}
+	}
+	return ""
+}
+
 // verdict says why a cell fails; "" if it passes.
 func verdict(c cell, o outcome, entries []entry) string {
-	return cmp.Or(brokenPromise(o), worse(c, o.score, entries))
+	return cmp.Or(brokenPromise(o), worse(c, o.score, entries), missedGoal(c, o.score, entries))
 }

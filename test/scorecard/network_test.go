@@ -36,8 +36,8 @@ func inSubnet(a netip.Addr) string { return a.String() + "/24" }
 // addClientHost also returns the clients' addresses, if they have several.
 func addClientHost(net *lab.Net, s setup) (h *lab.Host, sources []netip.Addr) {
 	h = net.Host("clients", inSubnet(s.front(1)))
-	if s.has(sticky) {
-		for i := range byte(12) {
+	if s.hasUsers() {
+		for i := range byte(userCount) {
 			sources = append(sources, s.front(201+i))
 			h.AddAddr("eth0", inSubnet(sources[i]))
 		}

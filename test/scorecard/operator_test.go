@@ -1,6 +1,7 @@
 package scorecard
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -20,6 +21,17 @@ func (r *run) drain(s *server) bool {
 	s.takenOut = true
 	s.takenOut = r.command("drain", s.addr.String(), "--keep", "1", "--deadline", "30s", "--wait")
 	return s.takenOut
+}
+
+// beginDrain keeps new users from a server, and doesn't wait for the others. The rivals need ipvsadm for that.
+func (r *run) beginDrain(s *server) {
+	s.takenOut = true
+	if isRival(r.director.program) {
+		service := fmt.Sprintf("%s:%d", r.setup.vip(), port)
+		r.director.host.Run("ipvsadm", "--edit-server", "--tcp-service", service, "--real-server", s.addr.String(), "--weight", "0")
+	} else if !r.command("drain", s.addr.String()) {
+		r.t.Fatalf("the drain of %s is refused", s.addr)
+	}
 }
 
 // enable puts a server back after a deploy, and reports whether that worked.

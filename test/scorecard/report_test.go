@@ -1,6 +1,7 @@
 package scorecard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,23 +9,30 @@ import (
 
 // A table is the part of the scorecard with one kind of farm.
 type table struct {
-	cluster bool
-	legend  string
-	format  func(score) string
-	rivals  []string
+	has    func(setup) bool
+	legend string
+	format func(score) string
+	rivals []string
 }
 
 var tables = []table{
 	{
+		has:    func(s setup) bool { return !s.isCluster() && !s.hasUsers() },
 		legend: "failed requests / requests slower than a second / seconds that a healthy server had no weight",
 		format: func(s score) string { return fmt.Sprintf("%.0f/%.0f/%.1f", s.Failed, s.Slow, s.Unweighted) },
 		rivals: []string{ldirectord, keepalived},
 	},
 	{
-		cluster: true,
-		legend:  fmt.Sprintf("failed requests / broken connections, of %d / moves of the VIP", longConnections),
-		format:  func(s score) string { return fmt.Sprintf("%.0f/%.1f/%.1f", s.Failed, s.Broken, s.Moves) },
-		rivals:  []string{keepalived},
+		has:    setup.hasUsers,
+		legend: fmt.Sprintf("failed requests / requests slower than a second / users moved, of %d", userCount),
+		format: func(s score) string { return fmt.Sprintf("%.0f/%.0f/%.0f", s.Failed, s.Slow, s.Moved) },
+		rivals: []string{ldirectord, keepalived},
+	},
+	{
+		has:    setup.isCluster,
+		legend: fmt.Sprintf("failed requests / broken connections, of %d / moves of the VIP", longConnections),
+		format: func(s score) string { return fmt.Sprintf("%.0f/%.1f/%.1f", s.Failed, s.Broken, s.Moves) },
+		rivals: []string{keepalived},
 	},
 }
 
@@ -59,12 +67,13 @@ func (s *sums) add(mine score, entries []entry) {
 func newReport(t table, s stored) *report {
 	r := &report{table: t, stored: s, core: newSums(), all: newSums()}
 	for _, e := range s.entries {
-		if e.isRelease() && !slices.Contains(r.names, e.who) {
+		inTable := t.has(mustParseSetup(e.cell[:strings.LastIndex(e.cell, " ")]))
+		if inTable && e.isRelease() && !slices.Contains(r.names, e.who) {
 			r.names = append(r.names, e.who)
 		}
 	}
 	// 0.9 comes before 0.10.
-	slices.SortStableFunc(r.names, func(a, b string) int { return len(a) - len(b) })
+	slices.SortFunc(r.names, func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
 	r.names = append(r.names, t.rivals...)
 	fmt.Printf("Each figure is: %s.\n", t.legend)
 	r.print("", "cell", "this run", func(who string) string { return who })

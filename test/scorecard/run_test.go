@@ -17,6 +17,7 @@ type run struct {
 	director *director
 	servers  []*server
 	clients  clients
+	users    users
 	sockets  sockets
 	random   *rand.Rand
 	page     pageTime
@@ -31,7 +32,7 @@ type run struct {
 
 // playOnce builds a farm, and plays the cell's story on it. The run's number chooses the moment and the sequence of pages.
 func playOnce(t *testing.T, c cell, number int, withRetry bool) outcome {
-	r := &run{t: t, setup: c.setup, random: rand.New(rand.NewPCG(uint64(number), 0))}
+	r := &run{t: t, setup: c.setup, users: users{}, random: rand.New(rand.NewPCG(uint64(number), 0))}
 	net := lab.New(t)
 	t.Cleanup(r.sockets.close)
 	clientHost, sources := addClientHost(net, c.setup)
@@ -66,17 +67,20 @@ func (r *run) startTime(moment, moments int) time.Time {
 	const passiveChecks = 50 * time.Millisecond // how often ipvsd looks at the connections
 	n := time.Duration(moment)
 	start := checked.Add((r.setup.interval*n + r.setup.interval/2 + passiveChecks*n) / time.Duration(moments))
-	for time.Until(start) < r.setup.traffic.lead {
+	for time.Until(start) < r.lead() {
 		start = start.Add(r.setup.interval)
 	}
 	return start
 }
 
+// lead is how long before the story the traffic begins.
+func (r *run) lead() time.Duration { return max(r.setup.traffic.lead, r.setup.turn()) }
+
 // leadIn sends the traffic that comes before the story.
 func (r *run) leadIn(start time.Time) {
 	r.began = start
 	r.reached = start
-	r.idleUntil(start.Add(-r.setup.traffic.lead))
+	r.idleUntil(start.Add(-r.lead()))
 	r.weightsRead = time.Now()
 	r.readWeights()
 	if r.setup.traffic.lull {
@@ -114,7 +118,7 @@ func (r *run) settle() {
 		if slices.ContainsFunc(r.servers, (*server).sick) {
 			least = r.setup.interval + time.Second // a sick server may get its weight back until its check
 		}
-		wrong := slices.ContainsFunc(r.servers, func(s *server) bool { return s.weighted == s.sick() })
+		wrong := slices.ContainsFunc(r.servers, func(s *server) bool { return s.weighted == (s.sick() || s.takenOut) })
 		if !wrong && time.Since(r.reached) > least {
 			break
 		}
@@ -124,6 +128,7 @@ func (r *run) settle() {
 			r.step(0) // this saves CPU time
 		}
 	}
+	r.sendUntil(time.Now().Add(r.setup.turn()), r.setup.rate) // each user finds out where it is
 	for r.clients.waiting > 0 {
 		r.step(0)
 	}
@@ -135,7 +140,7 @@ func (r *run) settle() {
 func (r *run) requestsCanFail() bool {
 	sickInUse := slices.ContainsFunc(r.servers, func(s *server) bool { return s.weighted && s.sick() })
 	anyInUse := slices.ContainsFunc(r.servers, func(s *server) bool { return s.weighted })
-	return sickInUse || !anyInUse
+	return sickInUse || !anyInUse || r.setup.hasUsers() // a user may stay on a server without weight
 }
 
 // idleUntil only answers checks.
@@ -224,6 +229,13 @@ func (r *run) outcome(withRetry bool) outcome {
 		lost += s.lost
 		if r.setup.connectionLimit() > 0 {
 			o.Rejected += rejections(r.t, s.host)
+		}
+	}
+	if r.setup.hasUsers() {
+		moved, bystanders := r.users.moved()
+		o.Moved = float64(moved)
+		if r.setup.has(sticky) {
+			o.Bystanders = bystanders
 		}
 	}
 	if withRetry {

@@ -9,11 +9,12 @@ type score struct {
 	Unweighted float64 // seconds that a healthy server had no weight, added up for all servers
 	Broken     float64 // in a cluster: long connections that ended
 	Moves      float64 // in a cluster: how often a director added the VIP
+	Moved      float64 // with persistence or a hash scheduler: users whom a second server has answered
 }
 
 // numbers returns the figures in the order of the stored file.
 func (s *score) numbers() []*float64 {
-	return []*float64{&s.Failed, &s.Slow, &s.Unweighted, &s.Broken, &s.Moves}
+	return []*float64{&s.Failed, &s.Slow, &s.Unweighted, &s.Broken, &s.Moves, &s.Moved}
 }
 
 // harmed is the number of requests whose clients noticed something.
@@ -31,6 +32,7 @@ type outcome struct {
 	score
 	Rejected   int // packets of the director that a server's firewall limit rejected
 	Unaccepted int // with retry: failed requests that no killed program had accepted
+	Bystanders int // with persistence: moved users whose server has not failed, as in a drain
 
 	Violation  string // in a cluster: how the directors violated the farm's property
 	KnownFault string // a violation that the story tolerates; the report prints it
@@ -42,6 +44,7 @@ func combine(runs []outcome) (all outcome) {
 		all.score = all.plus(o.score)
 		all.Rejected += o.Rejected
 		all.Unaccepted += o.Unaccepted
+		all.Bystanders += o.Bystanders
 		all.Violation = cmp.Or(all.Violation, o.Violation)
 		all.KnownFault = cmp.Or(all.KnownFault, o.KnownFault)
 	}

@@ -84,7 +84,7 @@ func playAndJudge(t *testing.T, cells []cell, before stored) map[string]score {
 
 	scores := map[string]score{}
 	for _, table := range tables {
-		own := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool { return c.setup.isCluster() != table.cluster })
+		own := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool { return !table.has(c.setup) })
 		if len(own) > 0 {
 			maps.Copy(scores, judgeTable(t, newReport(table, before), own, farms))
 		}
@@ -139,7 +139,7 @@ func playFarm(ctx context.Context, kernels labs, cells []cell, before stored) (m
 	}
 	doubtful := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool {
 		o := combine(runs[c.name])
-		return brokenPromise(o) != "" || worse(c, o.score, before.of(c.name)) == ""
+		return brokenPromise(o) != "" || verdict(c, o, before.of(c.name)) == ""
 	})
 	if len(doubtful) == 0 {
 		return runs, nil

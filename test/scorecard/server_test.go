@@ -32,6 +32,7 @@ type server struct {
 	readyAt     time.Time // until then, the program answers 503
 	takenOut    bool      // the operator wants no clients on it
 	weighted    bool      // as last read from the director's kernel
+	hasFailed   bool      // at some time of the story
 	checkedAt   time.Time
 	lost        int // requests that the program had accepted when it was killed
 }
@@ -39,6 +40,7 @@ type server struct {
 // connection is the server's end of a client's connection.
 type connection struct {
 	*socket
+	client     netip.Addr
 	unanswered bool
 }
 
@@ -83,6 +85,7 @@ func (s *server) answerDatagrams() {
 func (s *server) kill() {
 	s.accept() // the kernel has accepted these for the program
 	s.listener.close()
+	s.hasFailed = true
 	if s.datagrams != nil {
 		s.datagrams.close()
 	}
@@ -105,7 +108,7 @@ func (s *server) setSilent(silent bool) {
 	s.silent = silent
 	var percent float64
 	if silent {
-		percent = 100
+		percent, s.hasFailed = 100, true
 	}
 	s.host.LossIn(percent)
 	s.host.LossOut(percent)
@@ -118,9 +121,9 @@ func (s *server) accept() {
 		if err != nil {
 			return
 		}
-		c := &connection{socket: s.run.sockets.add(fd)}
+		c := &connection{socket: s.run.sockets.add(fd), client: netip.AddrFrom4(peer.(*unix.SockaddrInet4).Addr)}
 		s.connections = append(s.connections, c)
-		if peer.(*unix.SockaddrInet4).Addr == directorAddr.As4() {
+		if c.client == directorAddr {
 			s.serveCheck(c)
 		} else {
 			s.beginPage(c)
@@ -157,6 +160,7 @@ func (s *server) answer(c *connection) {
 		c.write(errorAnswer)
 	} else {
 		c.write(goodAnswer)
+		s.run.users.answered(c.client, s)
 	}
 	switch traffic := s.run.setup.traffic; {
 	case traffic.keepAlive:

@@ -53,10 +53,10 @@ func loadStored() (s stored, _ error) {
 
 func parseEntry(line string) (entry, error) {
 	fields := strings.Split(line, "\t")
-	if len(fields) < 7 {
-		return entry{}, fmt.Errorf("%d fields, want at least 7", len(fields))
+	if len(fields) < 8 {
+		return entry{}, fmt.Errorf("%d fields, want at least 8", len(fields))
 	}
-	e := entry{cell: fields[0], who: fields[1], reason: strings.Join(fields[7:], " ")}
+	e := entry{cell: fields[0], who: fields[1], reason: strings.Join(fields[8:], " ")}
 	if e.who == accepted && e.reason == "" {
 		return e, fmt.Errorf("a trade needs a reason")
 	}

@@ -47,6 +47,29 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+func TestStickyVerdict(t *testing.T) {
+	entries := []entry{{who: "0.12", score: score{Failed: 50, Moved: 4}}, {who: keepalived, score: score{Failed: 60}}}
+	for _, tt := range []struct {
+		name  string
+		story string
+		mine  outcome
+		want  string // how the verdict begins
+	}{
+		{"half of keepalived", "killed", outcome{score: score{Failed: 30, Moved: 8}}, ""},
+		{"more than half", "killed", outcome{score: score{Failed: 31}}, "failed: 31.0, more than half"},
+		{"a restart has no such goal", "restart5", outcome{score: score{Failed: 31}}, ""},
+		{"more users move", "restart5", outcome{score: score{Moved: 9}}, "users moved: 9.0, but 0.12 has 4.0"},
+		{"a drain moves a user", "drain", outcome{score: score{Moved: 1}, Bystanders: 1}, "1 sticky users"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := verdict(cell{setup: mustParseSetup("dr rr 25 10 quick sticky"), story: stories[tt.story]}, tt.mine, entries)
+			if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestGrayVerdict(t *testing.T) {
 	release := []entry{{who: "0.10", score: score{Failed: 10, Moves: 1}}}
 	scored := func(failed, broken, moves float64) outcome {
