@@ -21,7 +21,7 @@ func (o Options) DefaultSync(cluster *emit.Table, directive string, notes *Notes
 	if err != nil || !startsSyncDaemon(string(text)) { // most machines don't have the file
 		return
 	}
-	why := "off, as there was no " + directive + ", and " + ipvsadmDefaults + " starts sync daemons" // docs/switch.md matches it with sed
+	why := "off, as there was no " + directive + ", and " + ipvsadmDefaults + " starts sync daemons"
 	cluster.Table("sync").Set("enabled", false).Note(why)
 	notes.Info(at, `connection sync is off, because it would replace the sync daemons of %s; `+
 		`when all directors run ipvsd, write DAEMON="none" there, and enabled = true in [cluster.sync]`, ipvsadmDefaults)

@@ -85,7 +85,7 @@ type Change struct {
 	After  int64 `json:"after"`  // weight after the event; -1 if the real server is no longer in the kernel's table
 }
 
-// Phases contains the times of the phases of a failover, in seconds since the
+// Phases are the times of the phases of a failover, in seconds since the
 // last message from the previous holder, or since the decision if no director
 // failed.
 type Phases struct {

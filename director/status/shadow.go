@@ -38,7 +38,7 @@ type Difference struct {
 	Seconds float64   `json:"seconds"`        // how long it lasted, or has lasted so far
 }
 
-// DifferenceTotal sums up the differences of one kind.
+// DifferenceTotal is the sum of the differences of one kind.
 type DifferenceTotal struct {
 	Count   uint64  `json:"count"`   // their number
 	Seconds float64 `json:"seconds"` // the sum of their durations

@@ -3,6 +3,7 @@ package gen
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,22 +78,64 @@ func describe(f *pflag.Flag) (value, usage string) {
 }
 
 // CommandsPage returns the commands below one with their flags, in Markdown.
+// A paragraph that the help of several commands has stands once, at the end.
 func CommandsPage(above *cobra.Command) string {
 	var b strings.Builder
-	for _, c := range above.Commands() {
-		if c.IsAvailableCommand() && c.Name() != "completion" {
-			if c.Runnable() {
-				commandSection(&b, c)
-			}
-			b.WriteString(CommandsPage(c))
-		}
+	commands := runnable(above)
+	shared := sharedParagraphs(commands)
+	for _, c := range commands {
+		commandSection(&b, c, shared)
+	}
+	b.WriteString("## Notes for several commands\n\n")
+	for _, s := range shared {
+		fmt.Fprintf(&b, "For `%s`:\n\n```text\n%s\n```\n\n", strings.Join(s.commands, "`, `"), s.text)
 	}
 	return b.String()
 }
 
-func commandSection(b *strings.Builder, c *cobra.Command) {
-	fmt.Fprintf(b, "## %s\n\n%s.\n\n```text\n%s %s\n", c.CommandPath(), strings.TrimSuffix(c.Short, "."), c.Parent().CommandPath(), c.Use)
-	for _, text := range []string{c.Long, c.Example} {
+func runnable(above *cobra.Command) (list []*cobra.Command) {
+	for _, c := range above.Commands() {
+		if c.IsAvailableCommand() && c.Name() != "completion" {
+			if c.Runnable() {
+				list = append(list, c)
+			}
+			list = append(list, runnable(c)...)
+		}
+	}
+	return list
+}
+
+// helpParagraph is a paragraph with the commands whose help has it.
+type helpParagraph struct {
+	text     string
+	commands []string
+}
+
+// sharedParagraphs leaves out single lines, such as an exit status, which are shorter than a link.
+func sharedParagraphs(commands []*cobra.Command) (list []helpParagraph) {
+	for _, c := range commands {
+		for text := range strings.SplitSeq(c.Long, "\n\n") {
+			at := slices.IndexFunc(list, func(p helpParagraph) bool { return p.text == text })
+			if at < 0 {
+				at, list = len(list), append(list, helpParagraph{text: text})
+			}
+			list[at].commands = append(list[at].commands, c.CommandPath())
+		}
+	}
+	return slices.DeleteFunc(list, func(p helpParagraph) bool { return len(p.commands) < 2 || !strings.Contains(p.text, "\n") })
+}
+
+func commandSection(b *strings.Builder, c *cobra.Command, shared []helpParagraph) {
+	own := slices.DeleteFunc(strings.Split(c.Long, "\n\n"), func(text string) bool {
+		return slices.ContainsFunc(shared, func(p helpParagraph) bool { return p.text == text })
+	})
+	long := strings.Join(own, "\n\n")
+	fmt.Fprintf(b, "## %s\n\n%s.", c.CommandPath(), strings.TrimSuffix(c.Short, "."))
+	if long != c.Long {
+		b.WriteString(" See also [the notes for several commands](#notes-for-several-commands).")
+	}
+	fmt.Fprintf(b, "\n\n```text\n%s %s\n", c.Parent().CommandPath(), c.Use)
+	for _, text := range []string{long, c.Example} {
 		if text != "" {
 			fmt.Fprintf(b, "\n%s\n", strings.Trim(text, "\n"))
 		}

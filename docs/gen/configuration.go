@@ -64,18 +64,22 @@ func (e *entry) meaning() string {
 func cell(s string) string { return strings.ReplaceAll(s, "|", `\|`) }
 
 var (
-	aPage = regexp.MustCompile(`\bdocs/([a-z0-9-]+\.md)\b`)
-	aWord = regexp.MustCompile(`\[[^\]]*"[^\]]*\]|(?:[a-z_]+ = )?"[^"]*"|\[\[?[a-z.]+\]\]?|\b[a-z0-9]+(?:_[a-z0-9]+)+\b`)
+	aPage    = regexp.MustCompile(`\b(?:docs/)?([a-z0-9-]+\.md)\b`)
+	aCommand = regexp.MustCompile(`^"((?:ipvsd|ipvsadm|ip|ps) .*)"$`)
+	someCode = regexp.MustCompile(strings.Join([]string{
+		"`[^`]*`", // marked already
+		`(?:[a-z_]+ = )?(?:"[^"]*"|\[[^\]]*"[^\]]*\]|\{[^}]*\})`, // a string, list or inline table, perhaps with its key
+		`\[\[?[a-z.]+\]\]?`,            // the header of a table
+		`\b[a-z0-9]+(?:_[a-z0-9]+)+\b`, // a key
+	}, "|"))
 )
 
-// markdown marks what is code in a comment: values, tables, keys; and makes
-// links of the names of pages.
+// markdown marks what is code in a comment: values, tables, keys and commands.
+// It also makes links of the names of pages.
 func markdown(s string) string {
-	s = aWord.ReplaceAllStringFunc(s, func(w string) string {
-		if command, ok := strings.CutPrefix(w, `"ipvsd `); ok {
-			w = "ipvsd " + strings.TrimSuffix(command, `"`)
-		}
-		return "`" + w + "`"
+	s = someCode.ReplaceAllStringFunc(s, func(code string) string {
+		code = aCommand.ReplaceAllString(code, "$1")
+		return "`" + strings.Trim(code, "`") + "`"
 	})
 	return aPage.ReplaceAllString(s, "[$1]($1)")
 }

@@ -15,7 +15,7 @@ var problemDescriptions = map[string]problemDescription{
 		args:    []any{"checker"},
 	},
 	"job_crashed": {
-		meaning: "A [side job](security.md#what-a-crash-can-stop) has hit a bug; `about` is its name. Balancing continues. " +
+		meaning: "A [background job](security.md#what-a-crash-can-stop) has hit a bug; `about` is its name. Balancing continues. " +
 			"The problem ends 90 s after the last panic.",
 		args:   []any{"dashboard"},
 		reason: "{runtime error: index out of range}",

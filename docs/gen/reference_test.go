@@ -109,3 +109,19 @@ func TestUndescribed(t *testing.T) {
 		t.Errorf("%v, want\n%s", err, want)
 	}
 }
+
+func TestMarkdown(t *testing.T) {
+	for comment, want := range map[string]string{
+		`"ip addr" shows it`:            "`ip addr` shows it",
+		`run "ipvsd apply --all"`:       "run `ipvsd apply --all`",
+		`"off" or "hex:00 01"`:          "`\"off\"` or `\"hex:00 01\"`",
+		"by `drain_status` or min_up":   "by `drain_status` or `min_up`",
+		`protocol = ["tcp", "udp"]`:     "`protocol = [\"tcp\", \"udp\"]`",
+		`in [[pool]]: { name = "a" }`:   "in `[[pool]]`: `{ name = \"a\" }`",
+		"see docs/pool.md and drain.md": "see [pool.md](pool.md) and [drain.md](drain.md)",
+	} {
+		if got := markdown(comment); got != want {
+			t.Errorf("%s: got %s, want %s", comment, got, want)
+		}
+	}
+}
