@@ -17,6 +17,15 @@ type Farm interface {
 	NotifyRollback(reason string)
 	// Troubles has each virtual service and address whose state is known, with why its clients aren't served, or "".
 	Troubles() map[string]string
+	Role() Role
+}
+
+// Role is a director's place in its cluster at this moment. The zero value is that of a director without a cluster.
+type Role struct {
+	Standby   map[string]bool // the virtual services whose address it doesn't hold
+	Alone     bool            // it hears no other director
+	NoHolder  bool            // it knows of no holder for some group
+	NoWitness bool            // it would take a group, but no witness answers
 }
 
 // Timeout is how long a reload may take, such as one that waits for DNS or checks. It is less than TimeoutStartSec of the unit.

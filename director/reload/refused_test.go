@@ -22,7 +22,10 @@ import (
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
-const web = "192.0.2.100:80/tcp"
+const (
+	web   = "192.0.2.100:80/tcp"
+	webIP = "192.0.2.100"
+)
 
 // site is a director with one virtual service, whose real server is 192.0.2.N.
 type site struct {
@@ -36,6 +39,9 @@ type site struct {
 	server  int
 	problem string
 	notices int
+	role    Role
+	unheld  bool // the address has no holder
+	unfit   bool // no file would let this director hold it
 }
 
 func serverOf(cfg *config.Config) int { return int(cfg.Virtuals[0].Reals[0].Addr.Addr().As4()[3]) }
@@ -56,16 +62,28 @@ func (s *site) NotifyRollback(string)  { s.with(func() { s.notices++ }) }
 func (s *site) Troubles() map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	troubles := map[string]string{web: "", webIP: ""}
 	if slices.Contains(s.dead, s.server) {
-		return map[string]string{web: "web is down"}
+		troubles[web] = "web is down"
 	}
-	return map[string]string{web: ""}
+	if s.unheld {
+		troubles[webIP] = "no director holds it"
+	}
+	return troubles
+}
+
+func (s *site) Role() (role Role) {
+	s.with(func() { role = s.role })
+	return role
 }
 
 func (s *site) Judge(_ context.Context, cfg *config.Config, q gate.Question) (v gate.Verdict, _ error) {
 	s.with(func() {
 		if !q.Force && slices.Contains(s.dead, serverOf(cfg)) && (len(q.Needs) > 0 || !slices.Contains(s.dead, s.server)) {
 			v = gate.Verdict{Refusal: config.Errors{{File: cfg.File, Text: "web would stop"}}, Stakes: []string{web}, Wait: gate.Wait{Limit: time.Hour}}
+		}
+		if s.unfit && slices.Contains(q.Needs, webIP) {
+			v.Stakes = append(v.Stakes, webIP)
 		}
 	})
 	return v, nil

@@ -1,9 +1,11 @@
 package gate
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -48,4 +50,21 @@ func OnlyServersDiffer(a, b *config.Config) bool {
 	have := byKey(a)
 	added := func(v config.Virtual) bool { return have[v.Service.ServiceKey] == nil }
 	return len(a.Virtuals) == len(b.Virtuals) && !slices.ContainsFunc(b.Virtuals, added) && len(config.Diff(a, &rest)) == 0
+}
+
+// KeepsNetwork reports whether a director that holds no address reaches the same machines with both files. They may
+// differ in their virtual services and addresses, but an address of both stays on its interface.
+func KeepsNetwork(a, b *config.Config) bool {
+	interfaces := map[netip.Addr]string{}
+	for _, w := range member.WantedAddresses(a) {
+		interfaces[w.Addr.Addr()] = w.Interface
+	}
+	for _, w := range member.WantedAddresses(b) {
+		if before, ok := interfaces[w.Addr.Addr()]; ok && before != w.Interface {
+			return false
+		}
+	}
+	rest := *b
+	rest.Virtuals, rest.RealNames, rest.VIPs, rest.Groups = a.Virtuals, a.RealNames, a.VIPs, a.Groups
+	return len(config.Diff(a, &rest)) == 0
 }
