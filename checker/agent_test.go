@@ -106,3 +106,31 @@ func TestPercent(t *testing.T) {
 }
 
 func says200(c net.Conn) { says("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")(c) }
+
+func TestAgentStopped(t *testing.T) {
+	up, down := Result{OK: true, HasWeight: true, Percent: 100}, bad("the agent answers down")
+	closed, silent := Result{Refused: true}, Result{NoAnswer: true}
+	for _, tt := range []struct {
+		name    string
+		results []Result
+		want    bool
+	}{
+		{"it said up, and stopped", []Result{up, closed, closed}, true},
+		{"it never ran", []Result{closed}, false},
+		{"it said down, and stopped", []Result{up, down, closed}, false},
+		{"its machine was away meanwhile", []Result{up, silent, closed}, false},
+		{"it is back", []Result{up, closed, up}, false},
+	} {
+		f := newFakes()
+		turn(t, Options{Probe: f.probe}, func(c *Checker) {
+			c.Set([]Watch{web("a")})
+			for _, r := range tt.results {
+				f.set("/a", r)
+				time.Sleep(5 * time.Second)
+			}
+			if s, _ := c.Status("a"); s.AgentStopped != tt.want {
+				t.Errorf("%s: got %t", tt.name, s.AgentStopped)
+			}
+		})
+	}
+}

@@ -38,7 +38,7 @@ func TestKeysOfProtocols(t *testing.T) {
 		{"oracle with a login", Spec{Type: Oracle, Login: "scott"}, `login: has no effect for check type "oracle"…`},
 		{"oracle", Spec{Type: Oracle, Database: "orders.example.org"}, ""},
 		{"udp without anything", Spec{Type: UDP}, `send: check type "udp" needs something to send…`},
-		{"udp without expect", Spec{Type: UDP, Send: "x"}, `expect: check type "udp" needs an expected answer…`},
+		{"udp without expect", Spec{Type: UDP, Send: "x"}, ""},
 		{"udp, no hex", Spec{Type: UDP, Send: "hex:0", Expect: "."}, `send: "hex:0" is not valid hex…`},
 		{"udp, no pattern", Spec{Type: UDP, Send: "x", Expect: "("}, "expect: pattern…"},
 		{"udp, too long", Spec{Type: UDP, Send: string(make([]byte, 3000)), Expect: "."}, "send: is too long…"},

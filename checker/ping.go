@@ -35,7 +35,7 @@ type pingProbe struct {
 func newPingProbe(spec *Spec, env *env) *pingProbe {
 	p := &pingProbe{spec: spec, env: env, every: min(spec.Timeout/3, time.Second), ok: "echo reply"}
 	if spec.Type == Connect {
-		p.ok = "echo reply (UDP has no handshake: a ping instead)"
+		p.ok = "only pinged: the machine answers, but its UDP program may have stopped"
 	}
 	return p
 }

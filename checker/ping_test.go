@@ -32,7 +32,7 @@ func TestPingLoopback(t *testing.T) {
 				}
 			})
 			inBothWays(t, Spec{Type: Connect, Protocol: "udp", Target: netip.AddrPortFrom(target, 53)}, func(t *testing.T, r Result) {
-				if !r.OK || r.Reason != "echo reply (UDP has no handshake: a ping instead)" {
+				if !r.OK || !strings.HasPrefix(r.Reason, "only pinged: ") {
 					t.Errorf("got %+v", r)
 				}
 			})

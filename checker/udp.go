@@ -1,11 +1,13 @@
 package checker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +18,9 @@ var udpKind = kind{
 	keys:  keysOf("send", "expect"),
 	valid: (*problems).udp,
 	build: func(s *Spec, with buildContext) (probe, error) {
+		if s.Expect == "" {
+			return datagramProbe{s, with.env, awaitRefusal}, nil
+		}
 		expect, err := s.expectation(with)
 		if err != nil {
 			return nil, err
@@ -39,10 +44,37 @@ func (v *problems) udp(s Spec) {
 	if len(s.payload()) > maxSend {
 		v.add("send", "is too long for one packet; %d bytes at most", maxSend)
 	}
-	if s.Expect == "" {
-		v.add("expect", `check type "udp" needs an expected answer, because silence doesn't show that the port is open; `+
-			`write expect = "." for any answer, or use type ping`)
+}
+
+// awaitRefusal is for programs that don't answer. It passes unless an ICMP error comes within the timeout, as keepalived's
+// UDP_CHECK does.
+func awaitRefusal(_ context.Context, d *datagrams) Result {
+	if err := d.reportSoftErrors(); err != nil {
+		return void(err.Error())
 	}
+	anyAnswer := func([]byte) (Result, error) { return good("answer received"), nil }
+	r, err := d.attempt(d.start.Add(d.spec.Timeout), anyAnswer, d.spec.payload())
+	switch {
+	case os.IsTimeout(err):
+		return good("no ICMP error within " + d.spec.Timeout.String())
+	case err != nil:
+		return d.failed(err)
+	}
+	return r
+}
+
+// reportSoftErrors lets a read fail for "host unreachable", too. By default, Linux reports that to no UDP socket.
+func (d *datagrams) reportSoftErrors() error {
+	level, option := unix.IPPROTO_IP, unix.IP_RECVERR
+	if d.spec.Target.Addr().Unmap().Is6() {
+		level, option = unix.IPPROTO_IPV6, unix.IPV6_RECVERR
+	}
+	raw, err := d.Conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), level, option, 1) })
+	return cmp.Or(closed, err)
 }
 
 // maxSend is the maximum number of bytes in send. A request of this size fits into one packet on

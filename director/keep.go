@@ -3,7 +3,6 @@ package director
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -58,25 +57,25 @@ type capacity struct {
 // capacities returns what the virtual services of pairs would have without the real servers in out.
 // If the holders were asked, a real server counts only if both they and this director can use it.
 func (l *loop) capacities(pairs, out []table.Pair, known keepFacts) map[table.ServiceKey]capacity {
-	f := l.facts.Facts
-	f.Roles, f.Overrides = nil, map[table.Pair]decide.Override{} // as if this director held the addresses
-	f.Returning = nil                                            // their old verdicts count, unless a new check has failed
-	f.Verdicts = maps.Clone(f.Verdicts)
+	f := l.facts.Clone()
+	f.Roles = nil // as if this director held the addresses
+	takeOut := func(r *decide.RealServer) { r.Override = decide.Override{Effect: override.Remove} }
 	for _, p := range out {
-		f.Overrides[p] = decide.Override{Effect: override.Remove}
+		f.Reals.Change(p, takeOut)
 	}
 	failed := map[table.Pair]bool{}
 	for _, p := range l.run.Neighbors(pairs) {
-		u := known.holders.uses[p]
-		_, isOut := l.facts.Overrides[p]
+		u, r := known.holders.uses[p], l.facts.Reals[p]
 		unusable := known.holders.uses != nil && (u == useUnfit || u == useUnseen)
-		if isOut || unusable {
-			f.Overrides[p] = decide.Override{Effect: override.Remove}
+		if r.IsOverridden() || unusable {
+			f.Reals.Change(p, takeOut)
 		}
-		switch r, returns := l.facts.Returning[p]; {
-		case returns && u == useServing: // the holders' checks are newer than those of this standby
+		// The old verdict of a returning real server counts, unless a new check has failed.
+		f.Reals.Change(p, func(r *decide.RealServer) { r.Return = decide.Return{} })
+		switch {
+		case r.IsReturning() && u == useServing: // the holders' checks are newer than those of this standby
 			f.Verdicts[l.run.Checks[p]] = checker.Up
-		case r.Failed, l.facts.Last.Reason(p).Rule == decide.Suspended:
+		case r.Return.Failed, l.facts.Last.Reason(p).Rule == decide.Suspended:
 			failed[p] = true
 		}
 	}
@@ -90,7 +89,7 @@ func (l *loop) capacities(pairs, out []table.Pair, known keepFacts) map[table.Se
 		for _, r := range l.run.Virtuals[key].Reals {
 			pair, label := table.Pair{Service: key, Real: r.Addr}, l.run.Config.RealNames.Label(r.Addr)
 			switch {
-			case f.Overrides[pair].Effect != 0:
+			case f.Reals[pair].IsOverridden():
 			case f.Verdict(pair) == checker.Down || failed[pair]:
 				if r.Weight > 0 && r.Check.Type != checker.Off {
 					c.checkFails = append(c.checkFails, label)

@@ -20,7 +20,7 @@ func (l *loop) findManualChanges(have table.State, only map[table.ServiceKey]boo
 	}
 	for pair, change := range l.facts.ManualChanges {
 		_, present := have[pair.Service]
-		if _, overridden := l.facts.Overrides[pair]; overridden {
+		if l.facts.Reals[pair].IsOverridden() {
 			l.recorder.Add(l.facts.EndManualChanges(l.run, "an operator took it out", pair)...)
 		} else if change.Removed && !pair.Real.IsValid() && present {
 			l.recorder.Add(l.facts.EndManualChanges(l.run, "another program added it again", pair)...)

@@ -9,25 +9,8 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
-	"github.com/ipvsd/ipvsd/director/round/decide"
 	"github.com/ipvsd/ipvsd/director/table"
 )
-
-// updateWriterFacts collects what package decide needs for the virtual services with exclusive = true.
-func (l *loop) updateWriterFacts() {
-	l.facts.Idle = l.idleWatch.Idle()
-	if len(l.run.Exclusive) == 0 {
-		return
-	}
-	l.facts.Writers, l.facts.Results = l.writers.Writers(), map[table.Pair]decide.Result{}
-	for _, v := range l.run.Exclusive {
-		for _, r := range v.Reals {
-			pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-			s, _ := l.opts.Checks.Status(l.run.Checks[pair])
-			l.facts.Results[pair] = decide.Result{OK: s.Last.OK, Began: s.Last.Start, Since: s.Since}
-		}
-	}
-}
 
 // watchDrainedWriters finds out which drained writers have only unfinished handshakes left.
 func (l *loop) watchDrainedWriters(ctx context.Context) {
@@ -39,7 +22,7 @@ func (l *loop) watchDrainedWriters(ctx context.Context) {
 		key := v.Service.ServiceKey
 		for addr := range l.facts.Last.Of(key).Entry.Reals {
 			pair := table.Pair{Service: key, Real: addr}
-			if hasTCP(key) && l.opts.holds(key) && l.facts.IsDrained(pair) {
+			if hasTCP(key) && l.opts.holds(key) && l.facts.Reals[pair].IsDrained() {
 				drained = append(drained, pair)
 			}
 		}
@@ -49,8 +32,8 @@ func (l *loop) watchDrainedWriters(ctx context.Context) {
 
 // withoutHandshakes counts the handshakes of idle writers as inactive, so that their drains end without a next writer, too.
 func (l *loop) withoutHandshakes(have table.Have) table.Have {
-	for pair := range l.facts.Idle {
-		if c := have.Reals[pair]; c.Active > 0 {
+	for pair, r := range l.facts.Reals {
+		if c := have.Reals[pair]; r.Idle && c.Active > 0 {
 			c.Inactive += c.Active
 			c.Active = 0
 			have.Reals = maps.Clone(have.Reals)
@@ -82,8 +65,8 @@ func (l *loop) recordWriters(want table.State) {
 func (l *loop) whyFormer(v *config.Virtual, former netip.AddrPort) string {
 	pair := table.Pair{Service: v.Service.ServiceKey, Real: former}
 	why := "taken out by the configuration or by its agent check"
-	if o, ok := l.facts.Overrides[pair]; ok {
-		why = o.Why
+	if r := l.facts.Reals[pair]; r.IsOverridden() {
+		why = r.Override.Why
 	} else if s, ok := l.opts.Checks.Status(l.run.Checks[pair]); ok && !s.Last.OK {
 		why = s.Last.Reason
 	}

@@ -34,7 +34,8 @@ func (v Verdicts) byID() map[checker.ID]checker.State {
 // of the running director, or nil if none runs. owned are the virtual services
 // that ipvsd created.
 func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides override.Effects, owned map[table.ServiceKey]bool) []gate.Planned {
-	now := gate.Now{Facts: decide.Facts{Verdicts: verdicts.byID(), Ours: owned}}
+	now := gate.Now{Facts: decide.NewFacts()}
+	now.Facts.Verdicts, now.Facts.Ours = verdicts.byID(), owned
 	now.Override(overrides)
 	if verdicts != nil { // the running director has set the last weights
 		now.GuessHashed(cfg, have)
@@ -56,8 +57,9 @@ func (d *Director) Facts(ctx context.Context) ([]byte, error) {
 
 // DecodeFacts reads the result of [Director.Facts] in another process.
 func DecodeFacts(encoded []byte) (*gate.Now, error) {
-	now := &gate.Now{Facts: decide.Facts{Verdicts: map[checker.ID]checker.State{}}} // gob leaves out empty maps
-	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(now); err != nil {
+	now := &gate.Now{Facts: decide.NewFacts()} // gob leaves out empty maps
+	err := cmp.Or(gob.NewDecoder(bytes.NewReader(encoded)).Decode(now), addFactsOf012(&now.Facts, encoded))
+	if err != nil {
 		return nil, fmt.Errorf("read the running director's state: %v", err)
 	}
 	for key, e := range now.Hashed {

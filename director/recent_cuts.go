@@ -39,6 +39,5 @@ func (c recentCuts) await(ctx context.Context, want table.State) {
 
 // mustLoseConnections reports whether a deleted real server was taken out by an operator, or was the writer.
 func (l *loop) mustLoseConnections(p table.Pair) bool {
-	_, overridden := l.facts.Overrides[p]
-	return overridden || l.run.Virtuals[p.Service].Exclusive
+	return l.facts.Reals[p].IsOverridden() || l.run.Virtuals[p.Service].Exclusive
 }

@@ -19,9 +19,9 @@ values; with --vip and --real it asks nothing. It compares the addresses with
 this machine's interfaces, starts nothing, and never overwrites a file.
 
 Ports 80 and 8080 get an HTTP check, 443 and 8443 an HTTPS check, 3306 a MySQL
-check, and others a check that connects. Without a port, a VIP gets
-port 80. Write a real server as NAME=ADDRESS to give it a name, which commands
-such as drain then take.
+check, and others a check that connects. Port 53 gets UDP and TCP, with a DNS query.
+Without a port, a VIP gets port 80. Write a real server as NAME=ADDRESS to give it
+a name, which commands such as drain then take.
 
 Run it on one director only: the others get a copy of its file and of the cluster
 key. That is /etc/ipvsd/cluster.key, or cluster.key beside the file if this user can't

@@ -52,7 +52,7 @@ func TestCheck(t *testing.T) {
 		{name: "reply", conf: "UDP_CHECK {\npayload 01\nrequire_reply 0a0b\nmin_reply_length 2\n}", want: `expect = "hex:0a0b"`, told: "keepalived compares only the beginning", lost: []string{"min_reply_length"}},
 		{name: "masked reply", conf: "UDP_CHECK {\npayload 01\nrequire_reply 0aXx\n}", want: `expect = "."`, lost: []string{"any answer"}},
 		{name: "no payload", conf: "UDP_CHECK {\nrequire_reply 0a\n}", want: `send = "hex:00"`, lost: []string{"random bytes"}},
-		{name: "no reply", conf: "UDP_CHECK {\npayload 01\n}", want: `type = "ping"`, lost: []string{"pings the real server instead"}},
+		{name: "no reply", conf: "UDP_CHECK {\npayload 01\n}", want: `send = "hex:01"`, not: "expect"},
 		{name: "MISC_CHECK", conf: "MISC_CHECK {\nmisc_path /bin/check\nmisc_timeout 3\n}", want: "type = \"external\"\ntimeout = \"3s\"\ncommand = [\"/bin/sh\", \"-c\", \"exec /bin/check\",", not: "fall", lost: []string{"need root"}},
 		{
 			name: "arguments", conf: `MISC_CHECK {` + "\n" + `misc_path "/bin/check -H 10.0.0.1 http://10.0.0.1:80/ 110.0.0.1 80 'a b' \"\""` + "\n}",

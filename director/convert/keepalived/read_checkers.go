@@ -178,14 +178,7 @@ func (p *probe) udp() {
 	for _, n := range p.n.all("min_reply_length", "max_reply_length") {
 		p.noteDropped(n, "ipvsd doesn't check the length of an answer")
 	}
-	reply := p.n.last("require_reply")
-	if reply == nil {
-		p.typ, p.port = "ping", 0
-		p.noteDropped(p.n, "without require_reply keepalived passes a server that doesn't answer, and ipvsd can't; "+
-			"the imported check pings the real server instead")
-		return
-	}
-	p.typ, p.send, p.expect = "udp", "hex:00", "."
+	p.typ, p.send = "udp", "hex:00"
 	if n := p.n.last("payload"); n != nil {
 		if h, ok := hexWords(n.words[1:]); ok && h != "" {
 			p.send = "hex:" + h
@@ -195,6 +188,11 @@ func (p *probe) udp() {
 	} else {
 		p.noteDropped(p.n, "keepalived sends random bytes; the imported check sends one zero byte")
 	}
+	reply := p.n.last("require_reply")
+	if reply == nil {
+		return
+	}
+	p.expect = "."
 	if h, ok := hexWords(reply.words[1:]); !ok {
 		p.noteDropped(reply, "ipvsd can't ignore parts of an answer's bytes; the imported check accepts any answer")
 	} else if h != "" {

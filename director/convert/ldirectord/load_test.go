@@ -113,6 +113,7 @@ func TestLoadChecks(t *testing.T) {
 		{"service=simpletcp\n\tprotocol=udp\n\trequest=\"a\\n\"\n\treceive=\"b\"", func(s checker.Spec) bool {
 			return s.Type == checker.UDP && s.Send == "a\n" && s.Expect == "b" && s.Target.Port() == 80
 		}},
+		{"service=simpletcp\n\tprotocol=udp\n\trequest=\"a\"", func(s checker.Spec) bool { return s.Expect == "." }},
 		{"service=ldaps", func(s checker.Spec) bool { return s.Insecure }},
 		{`receive="\xc3\xbc \\xfc"`, func(s checker.Spec) bool { return s.Receive == `ü \\xfc` }},
 		{"receive=\"Gr\xfc\\xdfe\"", func(s checker.Spec) bool { return s.Receive == "Grüße" }},

@@ -128,8 +128,10 @@ func (w *virtualWriter) texts(c *emit.Table, reals []real) {
 	if i := w.used("request"); i != nil {
 		w.setRequest(c, i, w.request(i, i.text, false))
 	}
-	if i := w.used("receive"); i != nil {
+	if i := w.used("receive"); i != nil && i.text != "" {
 		w.receive(c, i, i.text)
+	} else if w.kind == checker.UDP { // ldirectord needs an answer
+		w.receive(c, w.v.item, ".")
 	}
 }
 

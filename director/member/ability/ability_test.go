@@ -39,14 +39,14 @@ func inputOf(t *testing.T, reals, more string) Input {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &decide.Facts{Verdicts: map[checker.ID]checker.State{}, Overrides: map[table.Pair]decide.Override{}}
+	f := &decide.Facts{Verdicts: map[checker.ID]checker.State{}, Reals: decide.RealServers{}}
 	files := map[table.Pair]bool{}
 	for i, word := range strings.Fields(reals) {
 		pair := table.Pair{Service: cfg.Virtuals[0].Service.ServiceKey, Real: cfg.Virtuals[0].Reals[i].Addr}
 		state, held, _ := strings.Cut(word, "/")
 		f.Verdicts[config.CheckID(pair)] = map[string]checker.State{"up": checker.Up, "down": checker.Down}[state]
 		if files[pair] = held == "file"; held == "file" || held == "drained" {
-			f.Overrides[pair] = decide.Override{Effect: override.Quiesce}
+			f.Reals[pair] = decide.RealServer{Override: decide.Override{Effect: override.Quiesce}}
 		}
 	}
 	return Input{

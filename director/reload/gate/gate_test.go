@@ -44,7 +44,8 @@ func fileWithReals(t *testing.T, dir, virtual string, reals ...string) *config.C
 
 // running returns the state of a director with a file, in which the real servers with "down" are down.
 func running(cfg *config.Config, reals ...string) *Now {
-	now := &Now{Fingerprints: FingerprintsOf(cfg), Facts: decide.Facts{Checks: decide.ChecksOf(cfg), Verdicts: map[checker.ID]checker.State{}}}
+	now := &Now{Fingerprints: FingerprintsOf(cfg), Facts: decide.NewFacts()}
+	now.Facts.Checks = decide.ChecksOf(cfg)
 	v := &cfg.Virtuals[0]
 	for i, r := range v.Reals {
 		id := config.CheckID(pairOf(v, r.Addr))

@@ -42,7 +42,7 @@ func TakeOver(ctx context.Context, cfg *config.Config, kernel table.Kernel, runn
 	limited, cancel := context.WithTimeout(ctx, timeLimit)
 	defer cancel()
 	runChecks(limited, checks, nil, always, func(*Check) bool { return false })
-	results, now := decisive(checks), Now{Facts: decide.Facts{Verdicts: map[checker.ID]checker.State{}}}
+	results, now := decisive(checks), Now{Facts: decide.NewFacts()}
 	for pair, c := range results {
 		now.Facts.Verdicts[config.CheckID(pair)] = c.Verdict()
 	}

@@ -40,7 +40,8 @@ func judgeChangedChecks(t *testing.T, services ...string) (v Verdict) {
 	}
 	before := file(`type = "connect"`)
 	now := &Now{Fingerprints: FingerprintsOf(before)}
-	now.Facts = decide.Facts{Checks: decide.ChecksOf(before), Verdicts: map[checker.ID]checker.State{}}
+	now.Facts = decide.NewFacts()
+	now.Facts.Checks = decide.ChecksOf(before)
 	for pair := range now.Fingerprints {
 		now.Facts.Verdicts[config.CheckID(pair)] = checker.Up
 	}

@@ -49,13 +49,10 @@ func newFarm(t *testing.T, settings, reals string) *farm {
 	f.v = &f.cfg.Virtuals[0]
 	f.have.State = table.State{web: {Service: service, Reals: map[netip.AddrPort]table.Real{}}}
 	f.have.Reals = map[table.Pair]table.Counters{}
-	f.Facts = &Facts{
-		Verdicts: map[checker.ID]checker.State{}, Percents: map[checker.ID]uint16{}, Adopted: map[table.Pair]uint32{},
-		Refusing: map[table.Pair]bool{}, Unresponsive: map[table.Pair]passive.Failure{}, DownHere: map[table.Pair]DownHere{},
-		Overrides: map[table.Pair]Override{}, ManualChanges: map[table.Pair]ManualChange{}, RejectsDirector: map[table.Pair]bool{},
-		Own: map[netip.Addr]bool{}, Ours: map[table.ServiceKey]bool{web: true}, Writers: map[table.ServiceKey]netip.AddrPort{},
-		Returning: map[table.Pair]Return{},
-	}
+	facts := NewFacts()
+	f.Facts = &facts
+	f.Own, f.Ours, f.Writers = map[netip.Addr]bool{}, map[table.ServiceKey]bool{web: true}, map[table.ServiceKey]netip.AddrPort{}
+	f.Others = []string{"lb2"}
 	for word := range strings.FieldsSeq(settings) {
 		f.setting(t, word)
 	}
@@ -129,6 +126,8 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 	if _, err := fmt.Sscan(number, &n); hasNumber && err != nil {
 		t.Fatal(err)
 	}
+	known := f.Reals[pair]
+	defer f.Reals.Change(pair, func(r *RealServer) { *r = known })
 	switch word {
 	case "new", "fallback", "also-fallback", "unconfigured":
 	case "up":
@@ -148,30 +147,36 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 	case "own":
 		f.Own[r.Addr.Addr()] = true
 	case "agent":
-		f.Percents[config.CheckID(pair)] = uint16(n)
+		known.PercentChange = int16(n) - 100
 	case "adopted":
-		f.Adopted[pair] = n
+		known.Adopted = Adopted{InKernel: true, Weight: n}
 	case "kernel":
 		f.have.State[web].Reals[r.Addr] = table.Real{Addr: r.Addr, Forward: r.Forward, Weight: n}
 	case "busy":
 		f.have.Reals[pair] = table.Counters{Active: 1}
 	case "drained":
-		f.Overrides[pair] = Override{Effect: override.Quiesce, Why: "drained by root"}
+		known.Override = Override{Effect: override.Quiesce, Why: "drained by root"}
 	case "sticky-drain":
-		f.Overrides[pair] = Override{Effect: override.Quiesce, Why: "drained by root", SessionsUntil: start.Add(time.Minute)}
+		known.Override = Override{Effect: override.Quiesce, Why: "drained by root", SessionsUntil: start.Add(time.Minute)}
 	case "disabled":
-		f.Overrides[pair] = Override{Effect: override.Remove, Why: "disabled by root"}
+		known.Override = Override{Effect: override.Remove, Why: "disabled by root"}
 	case "back":
-		f.Returning[pair] = Return{Since: f.now}
+		known.Return = Return{Since: f.now}
 	case "only-here", "only-here-for-long":
-		f.DownHere[pair] = DownHere{UpOn: []string{"lb2"}, Until: start.Add(time.Second), Settled: word != "only-here"}
+		known.DownHere = DownHere{Until: start.Add(time.Second), Settled: word != "only-here"}
 	case "silent", "resets", "outdated":
-		f.Unresponsive[pair] = passive.Failure{Reason: word, Refused: word == "resets", Outdated: word == "outdated"}
+		known.Unresponsive = passive.Failure{Reason: word, Refused: word == "resets", Outdated: word == "outdated"}
 	case "admits", "rejects":
 		f.Verdicts[config.CheckID(pair)] = checker.Up
-		f.RejectsDirector[pair] = word == "rejects"
+		known.Account = map[string]Account{"admits": Admits, "rejects": Rejects}[word]
 	case "refuses-check":
-		f.Refusing[pair] = true
+		known.Refusing = true
+	case "restarting":
+		known.Restarting = true
+	case "port-closed":
+		known.PortClosed = true
+	case "agent-silent": // for n minutes
+		known.AgentSilent = start.Add(-time.Duration(n) * time.Minute)
 	case "hand", "hand-removed":
 		f.ManualChanges[pair] = ManualChange{Real: table.Real{Addr: r.Addr, Weight: n}, Removed: word != "hand"}
 	default:

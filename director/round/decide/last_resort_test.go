@@ -27,7 +27,49 @@ func TestLastResort(t *testing.T) {
 		t.Run(c.settings+" "+c.reals, func(t *testing.T) {
 			f := newFarm(t, c.settings, c.reals)
 			f.v.Reals[0].Check.Target = netip.AddrPortFrom(netip.Addr{}, c.checkPort)
-			f.Unresponsive[server(1)] = passive.Failure{Refused: true, Outdated: true, Readmitted: true}
+			f.Reals.Change(server(1), func(r *RealServer) {
+				r.Unresponsive = passive.Failure{Refused: true, Outdated: true, Readmitted: true}
+			})
+			f.expect(t, c.want)
+		})
+	}
+}
+
+func TestNothingElseServes(t *testing.T) {
+	for _, c := range []struct{ settings, reals, want string }{
+		{"", "down restarting", "5 pooled"},
+		{"", "down restarting, down", "5 pooled, 0 down"},
+		{"", "down restarting, up", "0 down, 5"},
+		{"", "down restarting, fallback", "0 down, 5 fallback"},
+		{"", "down restarting drained", "0 overridden"},
+		{"", "down, down restarting backup", "0 down, 0 down"},
+		{"not-quiescent", "down restarting", "5 pooled"},
+		{"persistent", "down restarting", "5 pooled"},
+		{"persistent", "down restarting, down restarting", "0 down, 0 down"},
+		{"exclusive", "down writer", "0 down"},
+		{"exclusive", "down restarting writer", "0 down"},
+
+		{"", "down agent-silent=0, down agent-silent=10", "5 pooled, 5 pooled"},
+		{"", "down agent-silent=0, down agent-silent=11", "0 down, 0 down"},
+		{"", "down agent-silent=1, down agent-silent=2, down agent-silent=60", "5 pooled, 5 pooled, 0 down"},
+		{"", "down agent-silent=0", "0 down"},
+		{"", "down agent-silent=0, down agent-silent=0, down", "5 pooled, 5 pooled, 0 down"},
+		{"", "down agent-silent=0, down agent-silent=0, up", "0 down, 0 down, 5"},
+		{"", "down agent-silent=0, down agent-silent=0, fallback", "0 down, 0 down, 5 fallback"},
+		{"", "down agent-silent=0, down agent-silent=0 backup", "0 down, 0 down"},
+		{"", "down agent-silent=0, down agent-silent=0 drained", "0 down, 0 overridden"},
+
+		{"", "down port-closed, up", "0 down, 5"},
+		{"", "down port-closed, down port-closed, down", "5 pooled, 5 pooled, 0 down"},
+		{"", "down port-closed, up drained", "5 pooled, 0 overridden"},
+		{"", "down port-closed, up weight=0", "5 pooled, 0"},
+		{"", "down port-closed drained, down", "0 overridden, 0 down"},
+	} {
+		t.Run(c.settings+" "+c.reals, func(t *testing.T) {
+			f := newFarm(t, c.settings, c.reals)
+			for _, r := range f.v.Reals {
+				r.Check.Target = r.Addr
+			}
 			f.expect(t, c.want)
 		})
 	}

@@ -11,7 +11,7 @@ import (
 
 const noAccount = "it answers this director with MySQL error 1130, unlike another server"
 
-// HasMySQLCheck reports whether a real server can have an entry in Facts.RejectsDirector.
+// HasMySQLCheck reports whether a real server can have an Account.
 func HasMySQLCheck(r config.Real) bool {
 	return r.AnyCheck(func(s checker.Spec) bool { return s.Type == checker.MySQL })
 }
@@ -37,7 +37,7 @@ func (in input) preferAdmitting(s *Service, v *config.Virtual) {
 	s.Accounts = in.accounts(v)
 	admits, mayAdmit := in.admittingTiers(s, v)
 	for _, r := range v.Reals {
-		rejects := in.RejectsDirector[table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}]
+		rejects := in.Reals.of(v, r.Addr).Account == Rejects
 		if !rejects || !s.Accounts.expected(r) || s.Entry.Reals[r.Addr].Weight == 0 {
 			continue
 		}
@@ -66,9 +66,10 @@ func (in input) accounts(v *config.Virtual) Accounts {
 	size, admitting, rejecting := map[int]int{}, map[int]int{}, map[int]int{}
 	for _, r := range databases {
 		size[tierOf(r)]++
-		if rejects, known := in.RejectsDirector[table.Pair{Service: key, Real: r.Addr}]; rejects {
+		switch in.Reals.of(v, r.Addr).Account {
+		case Rejects:
 			rejecting[tierOf(r)]++
-		} else if known {
+		case Admits:
 			admitting[tierOf(r)]++
 		}
 	}
@@ -79,8 +80,8 @@ func (in input) accounts(v *config.Virtual) Accounts {
 			continue
 		}
 		next.Admitted[tier] = last.Admitted[tier] || admitting[tier] == size[tier]
-		mayReject := in.RejectsDirector[pair] || in.Verdict(pair) == checker.Unknown
-		if last.WasOut[r.Addr] && mayReject && in.Overrides[pair].Effect == 0 {
+		mayReject := in.Reals[pair].Account == Rejects || in.Verdict(pair) == checker.Unknown
+		if last.WasOut[r.Addr] && mayReject && !in.Reals[pair].IsOverridden() {
 			next.WasOut[r.Addr] = true
 		}
 	}
@@ -113,12 +114,11 @@ func (f *Facts) RejectingStandIns(v *config.Virtual) (standIns []netip.AddrPort)
 	last := f.Last.Of(key)
 	takenOut := false
 	for _, r := range v.Reals {
-		pair := table.Pair{Service: key, Real: r.Addr}
-		rejects, known := f.RejectsDirector[pair]
-		if rejects && last.Accounts.expected(r) && last.Entry.Reals[r.Addr].Weight > 0 {
+		known := f.Reals.of(v, r.Addr)
+		if known.Account == Rejects && last.Accounts.expected(r) && last.Entry.Reals[r.Addr].Weight > 0 {
 			standIns = append(standIns, r.Addr)
 		}
-		if known && !rejects && f.Overrides[pair].Effect != 0 {
+		if known.Account == Admits && known.IsOverridden() {
 			takenOut = true
 		}
 	}
@@ -136,7 +136,7 @@ func (in input) admittingTiers(s *Service, v *config.Virtual) (admits, mayAdmit 
 		if !in.willServe(s, pair) {
 			continue
 		}
-		if rejects, known := in.RejectsDirector[pair]; known && !rejects {
+		if in.Reals[pair].Account == Admits {
 			admits[tierOf(r)] = true
 		}
 		if in.Verdict(pair) == checker.Unknown && HasMySQLCheck(r) {
@@ -148,7 +148,7 @@ func (in input) admittingTiers(s *Service, v *config.Virtual) (admits, mayAdmit 
 
 // willServe reports whether a real server has weight, and loses it neither by a manual change nor by a suspension.
 func (in input) willServe(s *Service, p table.Pair) bool {
-	if failure, ok := in.Unresponsive[p]; ok && !failure.Readmitted {
+	if in.Reals[p].AcceptsNothing() {
 		return false
 	}
 	if change, ok := in.ManualChanges[p]; ok {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -136,7 +135,7 @@ func (in input) nextWriter(s *Service, v *config.Virtual, former netip.AddrPort)
 // outlives reports whether next has passed a check since former went down, and former has failed one since next came up.
 // If this director loses its network for a while, all real servers go down and come up in any order. That changes no writer.
 func (in input) outlives(next, former table.Pair) bool {
-	n, f := in.Results[next], in.Results[former]
+	n, f := in.Reals[next].Result, in.Reals[former].Result
 	if in.Verdict(former) != checker.Down || n.Began.IsZero() || f.Began.IsZero() {
 		return true
 	}
@@ -146,10 +145,6 @@ func (in input) outlives(next, former table.Pair) bool {
 // drains reports whether a real server is drained and still has connections. The cut ends unfinished handshakes.
 func (in input) drains(s *Service, p table.Pair) bool {
 	_, stays := s.Entry.Reals[p.Real]
-	return stays && in.IsDrained(p) && in.Verdict(p) != checker.Down && in.have.Open(p) > 0 && !in.Idle[p]
-}
-
-// IsDrained reports whether an operator or an agent lets a real server finish its connections.
-func (f *Facts) IsDrained(p table.Pair) bool {
-	return f.Overrides[p].Effect == override.Quiesce || f.Percent(f.id(p)) == 0
+	hasConnections := in.have.Open(p) > 0 && !in.Reals[p].Idle
+	return stays && in.Reals[p].IsDrained() && in.Verdict(p) != checker.Down && hasConnections
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
-	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func TestOneWriter(t *testing.T) {
@@ -96,7 +95,7 @@ func TestWriterAfterOutage(t *testing.T) {
 		{"only the next is back", Result{true, at(20), at(20)}, Result{false, at(21), at(10)}, true},
 	} {
 		f := newFarm(t, "exclusive", "up, down writer")
-		f.Results = map[table.Pair]Result{server(1): c.next, server(2): c.former}
+		f.Reals = RealServers{server(1): {Observed: Observed{Result: c.next}}, server(2): {Observed: Observed{Result: c.former}}}
 		if s := f.decide(); s.Writer.IsValid() != c.changes || s.Waiting == c.changes || s.Next.IsZero() != c.changes {
 			t.Errorf("%s: writer %v, waiting: %t, until %v", c.name, s.Writer, s.Waiting, s.Next)
 		}

@@ -32,13 +32,13 @@ func (in input) unlessReturning(v *config.Virtual) *Service {
 
 // mayWait returns the returning real servers that are about to get their weight. One that has it keeps it.
 func (in input) mayWait(v *config.Virtual, trusting *Service) map[netip.AddrPort]bool {
-	if len(in.Returning) == 0 || v.Exclusive { // waiting could change the writer
+	if v.Exclusive { // waiting could change the writer
 		return nil
 	}
 	waiting := map[netip.AddrPort]bool{}
 	for _, r := range v.Reals {
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}
-		if _, returns := in.Returning[pair]; !returns {
+		if !in.Reals[pair].IsReturning() {
 			continue
 		}
 		held, inKernel := in.have.State[pair.Service].Reals[r.Addr]

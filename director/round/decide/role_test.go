@@ -63,7 +63,7 @@ func TestColocation(t *testing.T) {
 			}
 			in := input{Facts: &Facts{Roles: []cluster.GroupRole{g}, Own: map[netip.Addr]bool{this: true}}}
 			if tc.drained {
-				in.Overrides = map[table.Pair]Override{{Service: key, Real: netip.AddrPortFrom(this, 80)}: {Effect: override.Quiesce}}
+				in.Reals = RealServers{{Service: key, Real: netip.AddrPortFrom(this, 80)}: {Override: Override{Effect: override.Quiesce}}}
 			}
 			got := &Service{Entry: e}
 			in.applyRole(got, &v)

@@ -37,13 +37,7 @@ func (in input) isPlain(v *config.Virtual) bool {
 	}
 	for i := range v.Reals {
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[i].Addr}
-		id := in.id(pair)
-		_, overridden := in.Overrides[pair]
-		_, returns := in.Returning[pair]
-		_, downHere := in.DownHere[pair]
-		_, unresponsive := in.Unresponsive[pair]
-		hasFact := overridden || returns || downHere || unresponsive || in.RejectsDirector[pair]
-		if in.Verdicts[id] != checker.Up || in.Percent(id) != 100 || hasFact {
+		if _, hasFact := in.Reals[pair]; hasFact || in.Verdict(pair) != checker.Up {
 			return false
 		}
 	}

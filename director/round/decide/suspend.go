@@ -20,7 +20,7 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 			continue
 		}
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[i].Addr}
-		failure := in.Unresponsive[pair]
+		failure := in.Reals[pair].Unresponsive
 		if hashLosesSessions(v, s.Entry.Reals[pair.Real].Weight, failure.Refused) {
 			continue
 		}
@@ -29,7 +29,7 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 		}
 	}
 	for _, addr := range s.dispensable(suspended) {
-		failure := in.Unresponsive[table.Pair{Service: v.Service.ServiceKey, Real: addr}]
+		failure := in.Reals.of(v, addr).Unresponsive
 		s.zero(addr, Suspended, "suspended, it accepts no connections: "+failure.Reason)
 	}
 }

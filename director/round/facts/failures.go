@@ -3,7 +3,6 @@ package facts
 import (
 	"maps"
 
-	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -14,18 +13,11 @@ const maxFormerReals = 20_000
 // countFailure counts that a real server which worked has fallen or was suspended. An operator who
 // takes a server out, or an agent that does, may stop it, so that is no failure.
 func (f *Collector) countFailure(p table.Pair) {
-	_, returning := f.Returning[p]
-	if returning || f.Overrides[p].Effect != 0 || f.Percent(f.Checks[p]) == 0 {
+	if r := f.Reals[p]; r.IsReturning() || r.IsOverridden() || r.Percent() == 0 {
 		return
 	}
 	f.Failures[p]++
 	if len(f.Failures) > len(f.Checks)+maxFormerReals {
 		maps.DeleteFunc(f.Failures, func(p table.Pair, _ uint64) bool { return f.Checks[p] == "" })
 	}
-}
-
-// suspends reports whether the passive check holds that a real server accepts no connections.
-func suspends(unresponsive map[table.Pair]passive.Failure, p table.Pair) bool {
-	failure, found := unresponsive[p]
-	return found && !failure.Readmitted
 }

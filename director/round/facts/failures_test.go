@@ -3,12 +3,12 @@ package facts
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
-	"github.com/ipvsd/ipvsd/director/round/decide"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -21,20 +21,23 @@ func TestFailures(t *testing.T) {
 	pair := table.Pair{Service: cfg.Virtuals[0].Service.ServiceKey, Real: cfg.Virtuals[0].Reals[0].Addr}
 	id := run.Checks[pair]
 
-	type step func(*Collector)
+	type step func(*Collector, *Sources)
 	verdict := func(s checker.State) step {
-		return func(f *Collector) { f.UpdateVerdicts(map[checker.ID]checker.State{id: s}) }
+		return func(_ *Collector, from *Sources) { from.States = map[checker.ID]checker.State{id: s} }
 	}
 	suspend := func(failure passive.Failure) step {
-		return func(f *Collector) { f.UpdateUnresponsive(run, map[table.Pair]passive.Failure{pair: failure}) }
+		return func(_ *Collector, from *Sources) { from.Unresponsive = map[table.Pair]passive.Failure{pair: failure} }
 	}
 	up, down := verdict(checker.Up), verdict(checker.Down)
 	silent, refuses := suspend(passive.Failure{Reason: "no answer"}), suspend(passive.Failure{Refused: true})
 	readmitted := suspend(passive.Failure{Outdated: true, Readmitted: true})
-	accepts := func(f *Collector) { f.UpdateUnresponsive(run, nil) }
-	drain := func(f *Collector) { f.Overrides = map[table.Pair]decide.Override{pair: {Effect: override.Quiesce}} }
-	agentDrains := func(f *Collector) { f.Percents = map[checker.ID]uint16{id: 0} }
-	returns := func(f *Collector) { f.Returning[pair] = decide.Return{} }
+	accepts := func(_ *Collector, from *Sources) { from.Unresponsive = nil }
+	drain := func(f *Collector, _ *Sources) { f.SetOverrides(override.Effects{pair: override.Quiesce}, nil) }
+	agentDrains := func(f *Collector, _ *Sources) { f.Checker = sameStatus{percents: map[checker.ID]uint16{id: 0}} }
+	returns := func(f *Collector, _ *Sources) {
+		f.Checker = sameStatus{status: checker.Status{Last: checker.Result{Start: time.Unix(1, 0)}}}
+		f.BeginReturns([]table.Pair{pair}, time.Now())
+	}
 
 	for name, tt := range map[string]struct {
 		steps []step
@@ -50,10 +53,11 @@ func TestFailures(t *testing.T) {
 		"stopped after an agent's word": {[]step{up, agentDrains, down}, 0},
 		"enabled before it has started": {[]step{up, returns, down}, 0},
 	} {
-		f := New(checker.New(checker.Options{}))
+		f, from := New(sameStatus{}), sources()
 		f.Checks = run.Checks
 		for _, do := range tt.steps {
-			do(f)
+			do(f, &from)
+			f.Update(run, from)
 		}
 		if got := f.Failures[pair]; got != tt.want {
 			t.Errorf("%s: %d failures, want %d", name, got, tt.want)

@@ -16,9 +16,8 @@ import (
 // NoteManualChange records a change, or the end of one. It returns no event if the change must be repaired.
 func (f *Collector) NoteManualChange(run Running, d table.Deviation, change decide.ManualChange) []event.Event {
 	pair, v := d.Pair, run.Virtuals[d.Pair.Service]
-	_, overridden := f.Overrides[pair]
 	change.Fallback = v.Fallback != nil && v.Fallback.Addr == pair.Real
-	if overridden || change.Fallback && !f.NeedsFallback(run, pair.Service) {
+	if f.Reals[pair].IsOverridden() || change.Fallback && !f.NeedsFallback(run, pair.Service) {
 		return nil
 	}
 	asConfigured := change.Service.Normal() == v.Service.Normal() && !change.Removed

@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/member"
-	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/director/round/decide"
 )
 
 // settleTime is how long a difference between directors may last before it counts.
@@ -23,40 +24,31 @@ const settleTime = 10 * time.Second
 // minute, and real servers that vanished stay for another one.
 const listTime = 3 * time.Minute
 
-// UpdateDownHere applies a comparison with the directors that have the same address at
-// the same time. It returns the real servers whose weight may have to change.
-func (f *Collector) UpdateDownHere(run Running, found member.Comparison, now time.Time) (changed []table.Pair, events []event.Event) {
-	for pair := range f.DownHere {
-		if !slices.Contains(found.DownHere, pair) {
-			delete(f.DownHere, pair)
-			changed = append(changed, pair)
-		}
+// downHere applies the comparison with the directors that have the same address at the same time.
+func (s *server) downHere() decide.DownHere {
+	if !s.onlyHere[s.pair] {
+		return decide.DownHere{}
 	}
-	for _, pair := range found.DownHere {
-		d, known := f.DownHere[pair]
-		d.UpOn = found.Directors
-		switch {
-		case !known:
-			d.Until = now.Add(noticeTime(run, pair))
-			changed = append(changed, pair)
-		case !d.Settled && !now.Before(d.Until):
-			d.Settled = true
-			changed = append(changed, pair)
-			events = append(events, event.Event{
-				Kind: event.Weight, Pair: pair, Cause: d.String(), Level: slog.LevelWarn, Message: "real server is down only for this director",
-				Text: fmt.Sprintf("%s is down only here: %s", run.Describe(pair), d),
-			})
-		}
-		f.DownHere[pair] = d
+	until := cmp.Or(s.before.DownHere.Until, s.from.Now.Add(noticeTime(s.real)))
+	return decide.DownHere{Until: until, Settled: !s.from.Now.Before(until)}
+}
+
+func (s *server) downHereEvents(is decide.Observed) []event.Event {
+	if !is.DownHere.Settled || s.before.DownHere.Settled {
+		return nil
 	}
-	return changed, events
+	why := s.f.WhyDownHere(is.DownHere)
+	return []event.Event{{
+		Kind: event.Weight, Pair: s.pair, Cause: why, Level: slog.LevelWarn, Message: "real server is down only for this director",
+		Text: fmt.Sprintf("%s is down only here: %s", s.run.Describe(s.pair), why),
+	}}
 }
 
 // DrainingAsDown returns the states for other directors. One that has missed a real server's drain_status sees it down,
 // and would give it weight if all others saw it up.
 func (f *Collector) DrainingAsDown(states map[checker.ID]checker.State) map[checker.ID]checker.State {
 	draining := map[checker.ID]checker.State{}
-	for id := range f.Percents {
+	for id := range f.Checker.Percents() {
 		if status, _ := f.Checker.Status(id); status.Drains() {
 			draining[id] = checker.Down
 		}
@@ -83,13 +75,9 @@ func (o *OtherDirectors) Update(found member.Comparison, now time.Time) (events 
 
 // noticeTime returns how much later than this director another one may notice that a
 // real server has failed.
-func noticeTime(run Running, pair table.Pair) time.Duration {
+func noticeTime(r *config.Real) time.Duration {
 	longest := settleTime
-	for _, r := range run.Virtuals[pair.Service].Reals {
-		if r.Addr == pair.Real {
-			r.AnyCheck(func(s checker.Spec) bool { longest = max(longest, s.Interval+s.Timeout); return false })
-		}
-	}
+	r.AnyCheck(func(s checker.Spec) bool { longest = max(longest, s.Interval+s.Timeout); return false })
 	return longest
 }
 
@@ -126,8 +114,8 @@ func differenceEvent(names []string, what, effect string) event.Event {
 
 // WaitsForOthers reports whether a real server keeps its weight only because others see it up.
 func (f *Collector) WaitsForOthers() bool {
-	for _, d := range f.DownHere {
-		if !d.Settled {
+	for _, r := range f.Reals {
+		if r.WaitsForOthers() {
 			return true
 		}
 	}

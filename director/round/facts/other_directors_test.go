@@ -25,7 +25,6 @@ func (twoDrains) Status(id checker.ID) (checker.Status, bool) {
 // TestDrainingAsDown: an agent's drain stays up, as for older directors.
 func TestDrainingAsDown(t *testing.T) {
 	f := New(twoDrains{})
-	f.UpdatePercents()
 	own := map[checker.ID]checker.State{"page": checker.Up, "agent": checker.Up}
 	want := map[checker.ID]checker.State{"page": checker.Down, "agent": checker.Up}
 	if got := f.DrainingAsDown(own); !maps.Equal(got, want) || own["page"] != checker.Up {

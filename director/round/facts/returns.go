@@ -19,19 +19,40 @@ const (
 	justReturned = time.Minute // until the status can tell whether its clients fail
 )
 
-// UpdateReturns adds the real servers that are back, and returns those that no longer wait for a check.
-func (f *Collector) UpdateReturns(back []table.Pair, now time.Time) (ended []table.Pair) {
+// BeginReturns lets real servers that are back wait for a new check.
+func (f *Collector) BeginReturns(back []table.Pair, now time.Time) {
 	for _, pair := range back {
-		f.Returning[pair] = decide.Return{Since: now}
+		f.setReturn(pair, decide.Return{Since: now})
 	}
-	for pair, r := range f.Returning {
+	f.updateReturns(now)
+}
+
+func (f *Collector) setReturn(pair table.Pair, back decide.Return) {
+	f.Reals.Change(pair, func(r *decide.RealServer) { r.Return = back })
+}
+
+// returning yields the real servers that wait for a new check.
+func (f *Collector) returning(yield func(table.Pair, decide.Return) bool) {
+	for pair, r := range f.Reals {
+		if r.IsReturning() && !yield(pair, r.Return) {
+			return
+		}
+	}
+}
+
+// updateReturns returns the configured real servers that no longer wait for a check.
+func (f *Collector) updateReturns(now time.Time) (ended []table.Pair) {
+	for pair, back := range f.returning {
 		var passed bool
-		passed, r.Failed = f.resultsSince(pair, r.Since)
-		f.Returning[pair] = r
-		_, overridden := f.Overrides[pair]
-		if passed || overridden || f.Checks[pair] == "" {
-			delete(f.Returning, pair)
-			f.returnedAt[pair] = now
+		passed, back.Failed = f.resultsSince(pair, back.Since)
+		isConfigured := f.Checks[pair] != ""
+		if isConfigured && !passed && !f.Reals[pair].IsOverridden() {
+			f.setReturn(pair, back)
+			continue
+		}
+		f.setReturn(pair, decide.Return{})
+		f.returnedAt[pair] = now
+		if isConfigured {
 			ended = append(ended, pair)
 		}
 	}
@@ -41,12 +62,16 @@ func (f *Collector) UpdateReturns(back []table.Pair, now time.Time) (ended []tab
 
 // JustBack returns the real servers that are returning, or were until a short while ago.
 func (f *Collector) JustBack() []table.Pair {
-	return slices.AppendSeq(slices.Collect(maps.Keys(f.Returning)), maps.Keys(f.returnedAt))
+	pairs := slices.Collect(maps.Keys(f.returnedAt))
+	for pair := range f.returning {
+		pairs = append(pairs, pair)
+	}
+	return pairs
 }
 
 // AwaitsReturns reports whether a returning real server needs rounds that no new verdict causes.
 func (f *Collector) AwaitsReturns() bool {
-	for pair, r := range f.Returning {
+	for pair, r := range f.returning {
 		if r.Tries < 2 || f.Verdict(pair) != checker.Down {
 			return true
 		}
@@ -78,11 +103,11 @@ func eachCheck(status checker.Status) []checker.Status {
 
 // DueReturns returns the checks of the real servers that are due for an additional run.
 func (f *Collector) DueReturns(now time.Time) (due []checker.ID) {
-	for pair, r := range f.Returning {
+	for pair, r := range f.returning {
 		again := r.Tries == 1 && r.Failed && now.Sub(r.Since) >= secondTry
 		if r.Tries == 0 || again {
 			r.Tries++
-			f.Returning[pair] = r
+			f.setReturn(pair, r)
 			due = append(due, f.Checks[pair])
 		}
 	}

@@ -19,14 +19,14 @@ type Running struct {
 	Names    map[string]string         // of the virtual services, by ServiceKey.String
 	Checks   map[table.Pair]checker.ID // the real servers, each with the ID of its check
 
-	Exclusive []*config.Virtual // those with exclusive = true
-	mysql     []table.Pair      // the real servers with a check of that type
+	Exclusive []*config.Virtual   // those with exclusive = true
+	mysql     map[table.Pair]bool // the real servers with a check of that type
 }
 
 // With returns the running configuration that replaces r.
 func (r Running) With(cfg *config.Config) Running {
 	next := Running{
-		Config: cfg, Checks: r.Checks,
+		Config: cfg, Checks: r.Checks, mysql: map[table.Pair]bool{},
 		Virtuals: make(map[table.ServiceKey]config.Virtual, len(cfg.Virtuals)), Names: make(map[string]string, len(cfg.Virtuals)),
 	}
 	for i, v := range cfg.Virtuals {
@@ -36,7 +36,7 @@ func (r Running) With(cfg *config.Config) Running {
 		}
 		for _, real := range v.Reals {
 			if decide.HasMySQLCheck(real) {
-				next.mysql = append(next.mysql, table.Pair{Service: v.Service.ServiceKey, Real: real.Addr})
+				next.mysql[table.Pair{Service: v.Service.ServiceKey, Real: real.Addr}] = true
 			}
 		}
 	}

@@ -12,16 +12,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// sameResult is a Checker whose checks all have one last result.
-type sameResult struct {
-	Checker
-	last checker.Result
-}
-
-func (c sameResult) Status(checker.ID) (checker.Status, bool) {
-	return checker.Status{Last: c.last}, true
-}
-
 func TestVanished(t *testing.T) {
 	const never = -1
 	for _, tt := range []struct {
@@ -35,7 +25,7 @@ func TestVanished(t *testing.T) {
 		{name: "a closed port", answers: true, want: never},
 		{name: "a firewall, or a router in between", resolved: true, want: never},
 		{name: "a standby that takes over", holdsFrom: 120, want: 120},
-		{name: "all were away", otherUpFrom: 101, want: 175},
+		{name: "all were away", otherUpFrom: 101, want: 176},
 		{name: "an ldirectord.cf", ldirectord: true, want: never},
 		{name: "quiescent is written", keys: "quiescent = true", want: never},
 		{name: "sticky sessions", keys: "persistence = '5m'", want: never},
@@ -56,20 +46,22 @@ func TestVanished(t *testing.T) {
 		f := New(nil)
 		f.unresolved = func() map[netip.Addr]bool { return map[netip.Addr]bool{dead.Real.Addr(): !tt.resolved} }
 		f.Checks = run.Checks
-		f.Verdicts[run.Checks[dead]] = checker.Down
+		from := sources()
+		from.States[run.Checks[dead]] = checker.Down
 
 		got, events := never, 0
 		for second := range 200 {
 			if second == tt.otherUpFrom {
+				from.States[run.Checks[other]] = checker.Up
 				f.Verdicts[run.Checks[other]] = checker.Up
 			}
-			now := time.Unix(int64(second), 0)
+			from.Now = time.Unix(int64(second), 0)
+			from.Holds = func(table.ServiceKey) bool { return second >= tt.holdsFrom }
 			checked := time.Unix(int64(second-second%cmp.Or(tt.interval, 10)), 0)
-			f.Checker = sameResult{last: checker.Result{NoAnswer: !tt.answers, Start: checked}}
-			f.Last = decide.Table(cfg, &f.Facts, table.Have{}, now, nil)
-			f.UpdateDead(run)
-			events += len(f.UpdateVanished(run, func(table.ServiceKey) bool { return second >= tt.holdsFrom }, now))
-			if f.Dead[dead] && got == never {
+			f.Checker = sameStatus{status: checker.Status{Last: checker.Result{NoAnswer: !tt.answers, Start: checked}}}
+			f.Last = decide.Table(cfg, &f.Facts, table.Have{}, from.Now, nil)
+			events += len(f.Update(run, from).Events)
+			if f.Reals[dead].Silence.Vanished && got == never {
 				got = second
 			}
 		}

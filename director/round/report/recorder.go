@@ -127,7 +127,7 @@ func (rec *Recorder) Step(f *facts.Collector, a reconcile.Applied, s *table.Step
 	if s.Op == table.AddReal || s.Op == table.EditReal {
 		t.after = int64(s.Real.Weight)
 	}
-	_, byAgent := f.Percents[rec.run.Checks[pair]]
+	byAgent := f.Reals[pair].PercentChange != 0
 	t.minor = rec.isMinor(f, a, *s) || byAgent && t.before > 0 && t.after > 0
 	t.rose = rec.before.Reason(pair).Rising && !f.Last.Reason(pair).Rising && t.after > t.before
 	rec.steps = append(rec.steps, t)

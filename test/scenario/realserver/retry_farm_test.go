@@ -34,16 +34,13 @@ scheduler = "rr"
 real = ["192.168.0.101", "192.168.0.102"]
 `
 
-// With fall = 1, a check that meets a restart takes the server out for an interval. If that happens to both, clients are refused.
-const outlastRestart = "check = { type = \"connect\", fall = 2 }\n"
-
 func patientLoad(client *lab.Host) *lab.Load {
 	return client.Load("http://"+farm.VIP4, lab.Every(100*time.Millisecond), lab.Deadline(20*time.Second))
 }
 
 // TestRetryRestartsAndCrash: without a drain, each server restarts, and then one crashes.
 func TestRetryRestartsAndCrash(t *testing.T) {
-	f, webs := newRetryFarm(t, outlastRestart)
+	f, webs := newRetryFarm(t, "")
 	time.Sleep(35 * time.Second) // until the director may make test connections
 	load := patientLoad(f.Client)
 	time.Sleep(2050 * time.Millisecond) // between two requests
@@ -75,7 +72,7 @@ name = "web"
 address = "192.168.0.105:80"
 scheduler = "rr"
 real = ["192.168.0.111", "192.168.0.112"]
-` + outlastRestart)
+`)
 	time.Sleep(35 * time.Second)
 	for _, port := range []int{443, 113} {
 		expect(t, c.Client, refused, port, farm.VIP4)
