@@ -76,7 +76,7 @@ func TestFirstOneBackWithoutBudget(t *testing.T) {
 			f := runDefaultFarm(t, 2, silent)
 			time.Sleep(4 * time.Second) // too long for a restart
 			f.answers(answer)
-			time.Sleep(10 * time.Second) // the copies of the last SYN have ended
+			time.Sleep(10 * time.Second) // the retransmissions of the last SYN have ended
 			check := func() {
 				f.do(func() { f.lastCheck.Start = time.Now() })
 				time.Sleep(3 * time.Second)

@@ -11,26 +11,26 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 )
 
-// A server is silent if none of the copies of a SYN gets an answer. They are counted and not timed, so a pause of this
-// process can't replace them. They help little against lost answers: see docs/inside/health.md.
+// A server is silent if it answers none of the transmissions of a SYN. They are counted and not timed, so that a pause of
+// this process can't use up the wait. They help little against lost answers: see docs/inside/health.md.
 const (
-	synCopies = 24
-	synGap    = 10 * time.Millisecond
-	firstGap  = 260 * time.Millisecond // a firewall counts each copy to a closed port, so a late refusal must come first
-	lastGap   = 40 * time.Millisecond
+	synTransmissions = 24
+	synGap           = 10 * time.Millisecond
+	firstGap         = 260 * time.Millisecond // a firewall counts each SYN to a closed port, so a slow refusal must arrive first
+	lastGap          = 40 * time.Millisecond
 
-	// A silent server gets the same SYN for 8 s more. A firewall counts it once, so the way back needs no budget.
-	// After that time the kernel may have lost the neighbor entry, and copies would cause ARP requests.
-	lateCopies = 40
-	lateGap    = 200 * time.Millisecond
+	// A silent server gets the same SYN for 8 s more. A firewall counts it once, so detecting the return needs no budget.
+	// After that time the kernel may have lost the neighbor entry, and retransmissions would cause ARP requests.
+	lateTransmissions = 40
+	lateGap           = 200 * time.Millisecond
 
-	singleTimeout = time.Second // for a SYN without copies
+	singleTimeout = time.Second // for a SYN without retransmissions
 
-	pings       = 4 // of three echo requests each
+	pings       = 4 // each has up to three echo requests
 	pingGap     = 20 * time.Millisecond
 	pingTimeout = 30 * time.Millisecond
-	lossyPings  = 24                     // they last until several solicitations have been sent
-	echoLost    = 100 * time.Millisecond // an answer that takes longer is not just late
+	lossyPings  = 24                     // these last until several solicitations have been sent
+	echoLost    = 100 * time.Millisecond // a reply that takes longer counts as lost
 )
 
 // sender is the part of the checker that sends the Watcher's packets.
@@ -40,12 +40,12 @@ type sender interface {
 	SendEcho(ctx context.Context, from, to netip.Addr, timeout time.Duration) checker.Result
 }
 
-// probes are the ways to try one server. They may run in any goroutine.
+// probes are the ways to test one server. They may run in any goroutine.
 type probes struct {
 	sender
 	target
-	roundTrip time.Duration // 0: not known
-	lossy     bool          // many of its latest pings had to be repeated
+	roundTrip time.Duration // 0 if it is unknown
+	lossy     bool          // many of the server's latest pings had to be repeated
 	report    func(answer)  // passes on an answer before the probe has ended
 }
 
@@ -54,12 +54,12 @@ func (p probes) single(ctx context.Context) answer {
 	return answer{Result: p.RepeatSYN(ctx, p.from, p.to, []time.Duration{singleTimeout}, nil)}
 }
 
-// confirm repeats a SYN until the server answers. When the server counts as silent, it reports that and sends
-// further copies at a lower rate.
+// confirm repeats a SYN until the server answers. When the server counts as silent, confirm reports that,
+// and goes on retransmitting at a lower rate.
 func (p probes) confirm(ctx context.Context) answer {
-	waits := slices.Repeat([]time.Duration{synGap}, synCopies)
+	waits := slices.Repeat([]time.Duration{synGap}, synTransmissions)
 	waits[0] = firstGap + p.roundTrip
-	waits[synCopies-1] = lastGap
+	waits[synTransmissions-1] = lastGap
 
 	var path answer
 	var pinging sync.WaitGroup
@@ -75,25 +75,25 @@ func (p probes) confirm(ctx context.Context) answer {
 		path.Result = silence
 		p.report(path)
 		late = true
-		return slices.Repeat([]time.Duration{lateGap}, lateCopies)
+		return slices.Repeat([]time.Duration{lateGap}, lateTransmissions)
 	})
 	return answer{Result: result, late: late}
 }
 
 // testPath pings the machine until ctx ends, to find out whether it answers, and whether packets get lost.
 func (p probes) testPath(ctx context.Context) (a answer) {
-	a.echoed = p.ping(ctx).OK
-	a.missed = p.lossy || !a.echoed
+	a.pingAnswered = p.ping(ctx).OK
+	a.pingLost = p.lossy || !a.pingAnswered
 	limit := echoLost + p.roundTrip
 	for worker.Sleep(ctx, pingGap) {
-		echo := p.SendEcho(ctx, p.from, p.to.Addr(), 3*limit) // it repeats its request after a third of that
-		a.echoed = a.echoed || echo.OK
-		a.missed = a.missed || echo.Duration >= limit
+		echo := p.SendEcho(ctx, p.from, p.to.Addr(), 3*limit) // SendEcho repeats its request after a third of that
+		a.pingAnswered = a.pingAnswered || echo.OK
+		a.pingLost = a.pingLost || echo.Duration >= limit
 	}
 	return a
 }
 
-// ping finds out whether the server's machine answers. Limits for connections don't count that.
+// ping finds out whether the server's machine answers. Rate limits for connections don't count pings.
 func (p probes) ping(ctx context.Context) (a answer) {
 	tries := pings
 	if p.lossy {
@@ -101,7 +101,7 @@ func (p probes) ping(ctx context.Context) (a answer) {
 	}
 	for range tries {
 		a.Result = p.SendEcho(ctx, p.from, p.to.Addr(), pingTimeout+p.roundTrip)
-		a.missed = a.missed || a.Duration >= p.roundTrip+pingTimeout/3
+		a.pingLost = a.pingLost || a.Duration >= p.roundTrip+pingTimeout/3
 		if a.OK || a.Void || ctx.Err() != nil {
 			break
 		}

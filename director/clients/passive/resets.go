@@ -5,16 +5,16 @@ import (
 	"net/netip"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
-// resets receives the packets with which real servers refuse connections. Only nat needs them: the kernel sees them
-// and counts such a connection as ended, like one that was served.
+// resets receives the packets with which real servers refuse connections. Only nat needs them, because there
+// the kernel counts a refused connection as ended, like one that was served.
 type resets struct {
+	listen  func(protocol uint16, _ packet.Filter, buffer int) (packet.Socket, error)
 	sockets map[uint16]packet.Socket // by protocol
 }
 
@@ -23,7 +23,7 @@ const (
 	resetBuffer = 16 << 10
 )
 
-// watch opens and closes the sockets.
+// watch opens the sockets of the wanted IP versions, and closes the others.
 func (r *resets) watch(ipv4, ipv6 bool) (errs error) {
 	if r.sockets == nil {
 		r.sockets = map[uint16]packet.Socket{}
@@ -34,7 +34,7 @@ func (r *resets) watch(ipv4, ipv6 bool) (errs error) {
 			packet.Close(socket)
 			delete(r.sockets, protocol)
 		case wanted && !open:
-			if socket, err := packet.Listen(protocol, resetFilter(protocol), resetBuffer); err != nil {
+			if socket, err := r.listen(protocol, resetFilter(protocol), resetBuffer); err != nil {
 				errs = errors.Join(errs, err)
 			} else {
 				r.sockets[protocol] = socket

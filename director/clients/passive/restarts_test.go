@@ -13,22 +13,22 @@ import (
 func (f *farm) restart(t *testing.T, lasts time.Duration) {
 	t.Helper()
 	f.answers(refuses)
-	f.do(func() { f.clients = &load{streak: briskStreak, unanswered: stalledFrom} })
+	f.do(func() { f.clients = &connStats{completed: shortLivedFrom, unanswered: stalledFrom} })
 	f.want(t, lasts, "connection refused")
 	f.answers(accepts)
-	f.do(func() { f.clients = &load{} })
+	f.do(func() { f.clients = &connStats{} })
 }
 
 func TestServerThatKeepsItsWeightKeepsItsLastSYN(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := runDefaultFarm(t, 1, accepts)
-		f.do(func() { f.clients = &load{} })
+		f.do(func() { f.clients = &connStats{} })
 		in := *f.input.Load()
 		persistent := in.Config.Virtuals[0]
 		persistent.Service.Timeout = 300
 		in.Config = &config.Config{Virtuals: []config.Virtual{persistent}}
 		f.Set(in)
-		time.Sleep(ownWindow)
+		time.Sleep(budgetWindow)
 		f.restart(t, 5*time.Second)
 		f.do(func() {
 			if got := len(f.syns); got != 1 {
@@ -43,12 +43,12 @@ func TestShortRestartOfManyPorts(t *testing.T) {
 		t.Run(interval.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := runFarm(t, 10, checkOf(80, interval), checker.Up, accepts)
-				f.do(func() { f.clients = &load{} })
-				time.Sleep(ownWindow)
+				f.do(func() { f.clients = &connStats{} })
+				time.Sleep(budgetWindow)
 				for range 3 {
 					f.restart(t, time.Second)
 					f.want(t, 800*time.Millisecond, "")
-					time.Sleep(ownWindow)
+					time.Sleep(budgetWindow)
 				}
 			})
 		})

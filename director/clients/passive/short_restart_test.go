@@ -10,8 +10,8 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 )
 
-// crowd is the clients of one server, as the kernel counts them.
-type crowd struct {
+// clientModel simulates the clients of one server, as the kernel counts them.
+type clientModel struct {
 	nat      bool
 	page     time.Duration // how long a connection lasts
 	perRound int
@@ -23,7 +23,7 @@ type crowd struct {
 }
 
 // visit does what kernelTraffic does in one round, and reports whether the server is suspect.
-func (c *crowd) visit(s *server) bool {
+func (c *clientModel) visit(s *server) bool {
 	now := time.Now()
 	for len(c.ends) > 0 && (c.dead || !c.ends[0].After(now)) {
 		c.ends = c.ends[1:]
@@ -45,26 +45,26 @@ func (c *crowd) visit(s *server) bool {
 	} else {
 		c.ends = append(c.ends, slices.Repeat([]time.Time{now.Add(c.page)}, arrivals)...)
 	}
-	suspicious := s.load.update(c.counts)
+	suspicious := s.conns.update(c.counts)
 	if resets {
-		s.load.refuse()
+		s.conns.addRefusal()
 	}
 	return suspicious || resets
 }
 
-// runCrowd watches a server whose checks never run, so that they can't end a suspension.
-func runCrowd(t *testing.T, interval time.Duration, c crowd) *farm {
+// runWithClients watches a server whose checks never run, so that they can't end a suspension.
+func runWithClients(t *testing.T, interval time.Duration, c clientModel) *farm {
 	f := runFarm(t, 1, checkOf(80, interval), checker.Up, accepts)
 	f.do(func() {
 		f.lastCheck = checker.Result{OK: true, Start: time.Now().Add(-time.Second)}
-		f.crowd = &c
+		f.model = &c
 	})
 	return f
 }
 
 func (f *farm) setDead(dead bool) {
 	f.do(func() {
-		f.crowd.dead = dead
+		f.model.dead = dead
 		f.answer = func() checker.Result { return accepts }
 		if dead {
 			f.answer = func() checker.Result { return refuses }
@@ -80,7 +80,7 @@ func (f *farm) isSuspended() bool {
 	return false
 }
 
-var crowds = []crowd{
+var clientModels = []clientModel{
 	{page: 10 * time.Millisecond, perRound: 1},
 	{page: 100 * time.Millisecond, perRound: 3},
 	{page: 250 * time.Millisecond, perRound: 3},
@@ -90,7 +90,7 @@ var crowds = []crowd{
 
 func TestShortRestartAtAnyMoment(t *testing.T) {
 	for _, seconds := range []time.Duration{2, 5, 600} {
-		for _, c := range crowds {
+		for _, c := range clientModels {
 			t.Run(fmt.Sprintf("every %d s, nat %t, pages of %v", seconds, c.nat, c.page), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { restartOften(t, seconds*time.Second, c) })
 			})
@@ -99,8 +99,8 @@ func TestShortRestartAtAnyMoment(t *testing.T) {
 }
 
 // restartOften restarts a server after pauses that meet every state of its budget.
-func restartOften(t *testing.T, interval time.Duration, c crowd) {
-	f := runCrowd(t, interval, c)
+func restartOften(t *testing.T, interval time.Duration, c clientModel) {
+	f := runWithClients(t, interval, c)
 	suspensions := 0
 	for i, pause := range []time.Duration{1, 0, 7, 29, 0, 3, 13, 33, 1, 23, 31, 0} {
 		time.Sleep(pause * time.Second)
@@ -123,7 +123,7 @@ func restartOften(t *testing.T, interval time.Duration, c crowd) {
 		t.Error("no restart was noticed")
 	}
 	f.do(func() {
-		if got, most := mostWithin(f.syns, limitWindow), attemptsBeside(runsPerWindow(interval)); got > most && interval <= rareInterval {
+		if got, most := mostWithin(f.syns, limitWindow), attemptsPerWindow(runsPerWindow(interval)); got > most && interval <= rareInterval {
 			t.Errorf("got %d SYNs in 30 s, want at most %d", got, most)
 		}
 	})
@@ -132,10 +132,10 @@ func restartOften(t *testing.T, interval time.Duration, c crowd) {
 // TestShortRestartWithFullBudget has intervals that leave at least two SYNs, and slow pages that must not use them up.
 func TestShortRestartWithFullBudget(t *testing.T) {
 	for _, seconds := range []time.Duration{10, 15, 20, 60} {
-		for _, c := range crowds {
+		for _, c := range clientModels {
 			synctest.Test(t, func(t *testing.T) {
-				f := runCrowd(t, seconds*time.Second, c)
-				time.Sleep(ownWindow + 5*time.Second)
+				f := runWithClients(t, seconds*time.Second, c)
+				time.Sleep(budgetWindow + 5*time.Second)
 				f.setDead(true)
 				time.Sleep(900 * time.Millisecond)
 				f.setDead(false)
@@ -154,10 +154,10 @@ func TestShortRestartWithFullBudget(t *testing.T) {
 // TestDeathBeforeFirstClient: no connection has ever ended, so the clients look like long connections.
 func TestDeathBeforeFirstClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runCrowd(t, checker.DefaultInterval, crowd{})
-		time.Sleep(ownWindow + 5*time.Second)
+		f := runWithClients(t, checker.DefaultInterval, clientModel{})
+		time.Sleep(budgetWindow + 5*time.Second)
 		f.setDead(true)
-		f.do(func() { f.crowd.perRound = 1 })
+		f.do(func() { f.model.perRound = 1 })
 		time.Sleep(5 * shortPause)
 		if !f.isSuspended() {
 			t.Error("the server isn't suspended")
@@ -168,13 +168,13 @@ func TestDeathBeforeFirstClient(t *testing.T) {
 // TestOnlyOneClientHangs has wlc, which sends a dead server no second client. A slow page must not cost its SYN.
 func TestOnlyOneClientHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runCrowd(t, checker.DefaultInterval, crowd{page: 10 * time.Millisecond, perRound: 1})
+		f := runWithClients(t, checker.DefaultInterval, clientModel{page: 10 * time.Millisecond, perRound: 1})
 		oneClient := func(page time.Duration) {
-			f.do(func() { f.crowd.page, f.crowd.perRound = page, 1 })
+			f.do(func() { f.model.page, f.model.perRound = page, 1 })
 			time.Sleep(shortPause)
-			f.do(func() { f.crowd.perRound = 0 })
+			f.do(func() { f.model.perRound = 0 })
 		}
-		time.Sleep(ownWindow + 5*time.Second + shortPause/2)
+		time.Sleep(budgetWindow + 5*time.Second + shortPause/2)
 		oneClient(0)
 		time.Sleep(time.Second)
 		oneClient(600 * time.Millisecond)
@@ -194,19 +194,19 @@ func TestOnlyOneClientHangs(t *testing.T) {
 }
 
 func TestDeadServerGetsNoClients(t *testing.T) {
-	for _, c := range crowds {
+	for _, c := range clientModels {
 		synctest.Test(t, func(t *testing.T) {
-			f := runCrowd(t, 8*time.Second, c) // one SYN
-			time.Sleep(ownWindow + 5*time.Second)
+			f := runWithClients(t, 8*time.Second, c) // one SYN
+			time.Sleep(budgetWindow + 5*time.Second)
 			f.setDead(true)
 			time.Sleep(time.Second)
 			if !f.isSuspended() {
 				t.Fatalf("%+v: the server isn't suspended", c)
 			}
-			f.do(func() { f.crowd.failed = 0 })
+			f.do(func() { f.model.failed = 0 })
 			time.Sleep(5 * time.Minute)
 			f.do(func() {
-				if got := f.crowd.failed; got > 0 {
+				if got := f.model.failed; got > 0 {
 					t.Errorf("%+v: %d more requests failed", c, got)
 				}
 			})
@@ -219,9 +219,9 @@ func TestServerThatIsDownWaitsForItsChecks(t *testing.T) {
 		f := runFarm(t, 1, checkOf(80, 8*time.Second), checker.Down, accepts)
 		f.do(func() {
 			f.lastCheck = refuses
-			f.clients = &load{}
+			f.clients = &connStats{}
 		})
-		time.Sleep(ownWindow + time.Second)
+		time.Sleep(budgetWindow + time.Second)
 		f.restart(t, time.Second)
 		time.Sleep(2 * time.Second)
 		if !f.isSuspended() {

@@ -2,106 +2,108 @@ package passive
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
 // state is what the Watcher knows about a server, and what it is sending to it. Only Watcher.move changes it.
 //
-// Between two steps of Run, this holds for each server of the configuration:
-//   - It is in Watcher.looking exactly if state.looks. So it has at most one look at a time, and none while it has a failure.
+// Between two steps of Run, these invariants hold for each server of the configuration:
+//   - The server is in Watcher.probing exactly if state.probing. So it has one probe at a time, and none during a failure.
 //   - It has a failure, and is in Watcher.failed, exactly if state.fails.
-//   - It has stopCopies exactly if state.repeats, and a doubt exactly in stateDoubtful.
-//   - It is in Watcher.suspects exactly if it is suspected. In stateMute it is.
-//   - If it is checked, state.trusted. Only a trusted server can fail.
-//   - If it is overdue, it is not in Watcher.lingering.
-//   - If its failure is Readmitted, it is Outdated.
+//   - It has stopRetransmitting exactly if state.retransmits, and inconclusive exactly in stateInconclusive.
+//   - It is in Watcher.suspects exactly if it is suspected. In statePingFailed, it is always suspected.
+//   - If it is checked, state.verified holds. Only a verified server can fail.
+//   - If it is overdue, it is not in Watcher.overdueTimers.
+//   - If its failure is Readmitted, the failure is also Outdated.
 type state uint8
 
 const (
-	// With direct routing, a healthy server may listen only on the VIP. So a failed SYN means something only if
-	// the server has answered one, or if a health check connects to the same port.
-	stateUnproven state = iota
-	stateGreeting       // it is unproven, and has got a single SYN
+	// With direct routing, a healthy server may listen only on the VIP. So a failed SYN means something only if the
+	// server is verified: it has accepted an earlier SYN, or a health check connects to the same port.
+	stateUnverified state = iota
+	stateVerifying        // a single SYN is on its way to an unverified server
 
-	stateServing    // nothing is known against it
-	statePinging    // it gets pings, because a suspicion is not worth a SYN
-	stateMute       // it has just stopped answering pings, and waits for its SYN
-	stateConfirming // it gets copies of a SYN, whose answer decides
-	stateDoubtful   // they have no answer, but packets may get lost; the copies continue
+	stateServing      // the server seems healthy
+	statePinging      // the server gets pings, because the suspicion is too weak for a SYN
+	statePingFailed   // the pings got no answer, and the server waits for its SYN
+	stateConfirming   // the server gets a SYN with retransmissions, whose answer decides
+	stateInconclusive // the SYN got no answer, but the network may lose packets; the retransmissions continue
 
-	stateSilent // it has failed, and the copies continue
-	stateFailed // it has failed, and gets a single SYN now and then
+	stateSilent // the server has failed, and the retransmissions continue
+	stateFailed // the server has failed, and gets a single SYN now and then
 )
 
-func (s state) trusted() bool { return s != stateUnproven && s != stateGreeting }
-func (s state) fails() bool   { return s == stateSilent || s == stateFailed }
-func (s state) repeats() bool { return s == stateConfirming || s == stateDoubtful || s == stateSilent }
+func (s state) verified() bool { return s != stateUnverified && s != stateVerifying }
+func (s state) fails() bool    { return s == stateSilent || s == stateFailed }
 
-func (s state) looks() bool {
-	return s == stateGreeting || s == statePinging || s == stateConfirming || s == stateDoubtful
+func (s state) retransmits() bool {
+	return s == stateConfirming || s == stateInconclusive || s == stateSilent
+}
+
+func (s state) probing() bool {
+	return s == stateVerifying || s == statePinging || s == stateConfirming || s == stateInconclusive
 }
 
 // event is a reason to change the state.
 type event string
 
 const (
-	onCheckAdded  event = "a health check connects to the port"
-	onSYN         event = "a look begins with a SYN"
-	onPing        event = "a look begins with a ping"
-	onAccepted    event = "the port accepts connections"
-	onNoFinding   event = "the suspicion is dropped"
-	onNoEcho      event = "the pings have no answer"
-	onLoss        event = "the SYN and some pings have no answer"
-	onSilence     event = "the port is silent"
-	onRefusal     event = "the port refuses connections"
-	onCopiesEnded event = "the copies of the SYN have ended"
-	onOtherCheck  event = "a health check has passed that doesn't connect to the port"
+	onCheckAdded           event = "a health check connects to the port"
+	onSYN                  event = "a probe begins with a SYN"
+	onPing                 event = "a probe begins with a ping"
+	onAccepted             event = "the port accepts connections"
+	onNoFinding            event = "the suspicion is dropped"
+	onPingFailed           event = "the pings have no answer"
+	onLoss                 event = "the SYN and some pings have no answer"
+	onSilence              event = "the port is silent"
+	onRefusal              event = "the port refuses connections"
+	onRetransmissionsEnded event = "the retransmissions of the SYN have ended"
+	onOtherCheck           event = "a health check has passed that doesn't connect to the port"
 )
 
-// transitions has all changes of state.
+// transitions lists all changes of state.
 var transitions = map[state]map[event]state{
-	stateUnproven: {
-		onSYN:        stateGreeting,
+	stateUnverified: {
+		onSYN:        stateVerifying,
 		onCheckAdded: stateServing,
 	},
-	stateGreeting: {
+	stateVerifying: {
 		onAccepted:   stateServing,
-		onNoFinding:  stateUnproven,
-		onCheckAdded: statePinging, // like a ping, the SYN that is under way can't fail it
+		onNoFinding:  stateUnverified,
+		onCheckAdded: statePinging, // like a ping, the SYN that is on its way can't fail the server
 	},
 	stateServing: {
 		onSYN:  stateConfirming,
 		onPing: statePinging,
 	},
 	statePinging: {
-		onAccepted:  stateServing, // the SYN of stateGreeting
-		onNoFinding: stateServing,
-		onNoEcho:    stateMute,
+		onAccepted:   stateServing, // the SYN from stateVerifying is accepted
+		onNoFinding:  stateServing,
+		onPingFailed: statePingFailed,
 	},
-	stateMute: {
+	statePingFailed: {
 		onSYN:       stateConfirming,
-		onNoFinding: stateServing, // no SYN is left
+		onNoFinding: stateServing, // the budget is empty
 	},
 	stateConfirming: {
 		onNoFinding: stateServing,
-		onLoss:      stateDoubtful,
+		onLoss:      stateInconclusive,
 		onSilence:   stateSilent,
 		onRefusal:   stateFailed,
 	},
-	stateDoubtful: {
+	stateInconclusive: {
 		onNoFinding: stateServing,
 		onSilence:   stateSilent,
 		onRefusal:   stateFailed,
 	},
 	stateSilent: {
-		onCopiesEnded: stateFailed,
-		onAccepted:    stateServing,
-		onOtherCheck:  stateUnproven,
+		onRetransmissionsEnded: stateFailed,
+		onAccepted:             stateServing,
+		onOtherCheck:           stateUnverified,
 	},
 	stateFailed: {
 		onAccepted:   stateServing,
-		onOtherCheck: stateUnproven,
+		onOtherCheck: stateUnverified,
 	},
 }
 
@@ -113,14 +115,14 @@ func (w *Watcher) move(s *server, e event, now time.Duration) {
 		panic(fmt.Sprintf("passive health check of %s: impossible in state %d: %s", s.target.to, from, e))
 	}
 	s.state = to
-	s.doubt = nil
-	if from.repeats() && !to.repeats() {
+	s.inconclusive = nil
+	if from.retransmits() && !to.retransmits() {
 		s.endAttempt(now)
 	}
-	if from.looks() {
-		w.looking = slices.DeleteFunc(w.looking, func(other *server) bool { return other == s })
+	if from.probing() {
+		w.probing = without(w.probing, s)
 	}
-	if to.looks() {
-		w.looking = append(w.looking, s)
+	if to.probing() {
+		w.probing = append(w.probing, s)
 	}
 }

@@ -14,17 +14,17 @@ func invariants(w *Watcher, s *server) map[string]bool {
 	}
 	_, published := w.Failures()[s.reals[0].pair()]
 	return map[string]bool{
-		"looking":    onceIf(s.state.looks(), w.looking),
-		"failed":     onceIf(s.state.fails(), w.failed),
-		"failure":    s.state.fails() == (s.failure != nil),
-		"published":  s.state.fails() == published,
-		"copies":     s.state.repeats() == (s.stopCopies != nil),
-		"doubt":      (s.state == stateDoubtful) == (s.doubt != nil),
-		"suspects":   onceIf(s.suspected, w.suspects),
-		"mute":       s.state != stateMute || s.suspected,
-		"checked":    !s.checked || s.state.trusted(),
-		"overdue":    !s.overdue || !slices.Contains(w.lingering, s),
-		"readmitted": s.failure == nil || !s.failure.Readmitted || s.failure.Outdated,
+		"probing":      onceIf(s.state.probing(), w.probing),
+		"failed":       onceIf(s.state.fails(), w.failed),
+		"failure":      s.state.fails() == (s.failure != nil),
+		"published":    s.state.fails() == published,
+		"retransmits":  s.state.retransmits() == (s.stopRetransmitting != nil),
+		"inconclusive": (s.state == stateInconclusive) == (s.inconclusive != nil),
+		"suspects":     onceIf(s.suspected, w.suspects),
+		"ping failed":  s.state != statePingFailed || s.suspected,
+		"checked":      !s.checked || s.state.verified(),
+		"overdue":      !s.overdue || !slices.Contains(w.overdueTimers, s),
+		"readmitted":   s.failure == nil || !s.failure.Readmitted || s.failure.Outdated,
 	}
 }
 
@@ -34,7 +34,7 @@ func TestInvariants(t *testing.T) {
 	for seed := range uint64(20) {
 		last := map[*server]state{}
 		synctest.Test(t, func(t *testing.T) {
-			runWorld(t, seed, func(w *world) {
+			simulate(t, seed, func(w *simulation) {
 				for _, s := range w.all {
 					for name, holds := range invariants(w.Watcher, s) {
 						if !holds {
@@ -56,10 +56,10 @@ func TestInvariants(t *testing.T) {
 	}
 }
 
-func TestOnlyTrustedServersCanFail(t *testing.T) {
+func TestOnlyVerifiedServersCanFail(t *testing.T) {
 	for from, row := range transitions {
 		for e, to := range row {
-			if to.fails() && !from.repeats() || to.repeats() && !from.trusted() {
+			if to.fails() && !from.retransmits() || to.retransmits() && !from.verified() {
 				t.Errorf("state %d leads to %d (%s)", from, to, e)
 			}
 		}

@@ -31,7 +31,7 @@ func TestAdditionalCheckForSessions(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := runDefaultFarm(t, 2, accepts)
 				f.do(func() {
-					f.clients = &load{}
+					f.clients = &connStats{}
 					if !c.both {
 						f.healthy = netip.MustParseAddr("10.0.0.1")
 					}
@@ -44,10 +44,10 @@ func TestAdditionalCheckForSessions(t *testing.T) {
 				}
 				in.Config = &config.Config{Virtuals: []config.Virtual{v}}
 				f.Set(in)
-				time.Sleep(ownWindow)
+				time.Sleep(budgetWindow)
 				began := time.Now()
 				f.restart(t, time.Minute)
-				time.Sleep(ownWindow)
+				time.Sleep(budgetWindow)
 				f.do(func() {
 					var got []time.Duration
 					for _, at := range f.confirmed {

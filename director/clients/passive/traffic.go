@@ -8,9 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipvsd/ipvsd/director/kernel/counters"
-	"github.com/ipvsd/ipvsd/director/kernel/sockopt"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // traffic finds the servers whose clients seem to fail. Tests replace it.
@@ -22,32 +21,36 @@ type traffic interface {
 }
 
 const (
-	// The pause between two reads of the counts is at least so many times as long as a read: 0.6 % of a core.
+	// The pause between two reads of the counts is at least this many times as long as a read. That is 0.6 % of a CPU.
 	pausePerRead = 166
 
-	readsPerPacket = 2               // see load.update
+	readsPerPacket = 2               // connStats.update needs two reads to find a connection that stays open
 	idleReadPause  = 2 * time.Second // connections also end without a packet
 
-	// From so many new connections a second on, a sample of the packets has resets of a dead server.
+	// With at least manyConnections new connections a second, a short sample of the packets has resets of a dead server.
 	manyConnections = 1000
 	sampleTime      = 10 * time.Millisecond
 	samplePause     = 250 * time.Millisecond
 )
 
-// kernelTraffic is the traffic of IPVS.
+// kernelTraffic finds suspects in the connection counts of IPVS, and in the resets of real servers.
 type kernelTraffic struct {
 	log    *slog.Logger
 	logged string // the last error
 
-	counts             counters.Table
-	options            sockopt.IPVS
-	readsLeft          int // until the counts have shown all that the last packet did
+	counters           counterReader
+	totals             totals
+	readsLeft          int // until the counts have shown every effect of the last packet
 	lastRead, nextRead time.Time
 	procCost           readCost
-	optionsCost        readCost // counts double, so that they get half the budget of /proc
-	resets             resets
-	meter              counters.Meter
-	nextSample         time.Time
+	optionsCost        readCost // these durations are doubled, so socket options get half the CPU time of /proc
+
+	resets     resets
+	nextSample time.Time
+}
+
+func newKernelTraffic(log *slog.Logger) *kernelTraffic {
+	return &kernelTraffic{log: log, counters: &kernelCounters{}, resets: resets{listen: packet.Listen}}
 }
 
 func (k *kernelTraffic) suspects(all *servers, now time.Time) (list []*server, pause time.Duration) {
@@ -67,13 +70,10 @@ func (k *kernelTraffic) suspects(all *servers, now time.Time) (list []*server, p
 		list = k.readCounts(all, now)
 	}
 	for _, from := range k.receiveResets(all, now) {
-		for _, s := range slices.Concat(all.byAddr[from], all.byAddr[netip.AddrPortFrom(from.Addr(), 0)]) {
-			hasClients := !s.down
-			if s.failure != nil {
-				hasClients = s.failure.Outdated
-			}
-			if hasClients { // otherwise it has refused one of the director's own connections
-				s.load.refuse()
+		allPorts := netip.AddrPortFrom(from.Addr(), 0)
+		for _, s := range slices.Concat(all.byAddr[from], all.byAddr[allPorts]) {
+			if s.getsClients() { // otherwise the server has refused one of the director's own connections
+				s.conns.addRefusal()
 				list = append(list, s)
 			}
 		}
@@ -81,17 +81,28 @@ func (k *kernelTraffic) suspects(all *servers, now time.Time) (list []*server, p
 	return list, min(max(k.nextRead.Sub(now), shortPause), longPause)
 }
 
-// listens reports whether the sockets for resets stay open. They make each packet dearer. So on a busy director they do that
-// only while there are new connections, and too few of them for samples.
-func (k *kernelTraffic) listens(now time.Time) bool {
-	someConnect := now.Sub(k.meter.LastConnection) < time.Second
-	return !k.meter.Busy() || someConnect && k.meter.Connections < manyConnections
+// getsClients reports whether the director may be sending new connections to the server.
+func (s *server) getsClients() bool {
+	if s.failure != nil {
+		return s.failure.Outdated
+	}
+	return !s.down
 }
 
-// receiveResets returns the senders of the resets since its last call, or of a sample.
+// listens reports whether the sockets for resets stay open. An open socket costs CPU time for each packet. So a busy
+// director keeps them open only while it has new connections, but too few for sampling.
+func (k *kernelTraffic) listens(now time.Time) bool {
+	if !k.totals.busy {
+		return true
+	}
+	hasNewConnections := now.Sub(k.totals.lastConnection) < time.Second
+	return hasNewConnections && k.totals.connectionRate < manyConnections
+}
+
+// receiveResets returns the senders of the resets since its last call, or of those in a sample.
 func (k *kernelTraffic) receiveResets(all *servers, now time.Time) []netip.AddrPort {
 	nat := all.natIPv4 || all.natIPv6
-	sampling := nat && k.meter.Busy() && k.meter.Connections >= manyConnections
+	sampling := nat && k.totals.busy && k.totals.connectionRate >= manyConnections
 	if sampling && !now.Before(k.nextSample) {
 		k.nextSample = now.Add(samplePause)
 		k.warn(k.resets.watch(all.natIPv4, all.natIPv6))
@@ -101,32 +112,34 @@ func (k *kernelTraffic) receiveResets(all *servers, now time.Time) []netip.AddrP
 	return k.resets.receive()
 }
 
-// hasForwarded reports whether IPVS has had a packet since the last call. The totals of each processor don't lag like
-// those of netlink. They cost the same with any number of real servers, and stand still on a standby.
+// hasForwarded reports whether IPVS has forwarded a packet since the last call. The totals of each CPU don't lag like
+// those of netlink. Reading them costs the same with any number of real servers, and they don't change on a standby.
 func (k *kernelTraffic) hasForwarded(now time.Time) bool {
-	before := k.meter.Total
-	k.warn(k.meter.Read(now))
-	return k.meter.Total != before
+	before := k.totals.forwarded
+	var err error
+	k.totals, err = k.counters.readTotals(now)
+	k.warn(err)
+	return k.totals.forwarded != before
 }
 
-// lowerCounts notes the connections that have expired. Those that a standby gets from the active director are no reason
-// for a suspicion.
+// lowerCounts reads the counts on an idle director, to notice the connections that have expired. It suspects no server,
+// because the connections of a standby come from the active director.
 func (k *kernelTraffic) lowerCounts(all *servers, now time.Time) {
 	k.lastRead = now
 	for _, s := range all.all {
-		if s.load.active > 0 {
+		if s.conns.active > 0 {
 			k.readCounts(all, now)
 			return
 		}
 	}
 }
 
-// readCounts updates the load of all servers, and returns the suspicious ones.
+// readCounts updates the connStats of all servers, and returns the suspicious ones.
 func (k *kernelTraffic) readCounts(all *servers, now time.Time) (list []*server) {
 	began := time.Now()
 	k.lastRead = now
-	cheaper := k.optionsCost.usual() < k.procCost.usual() // they need a system call for each virtual service
-	if cheaper && !all.hasIPv6 && k.sumFromOptions(all) == nil {
+	optionsAreCheaper := k.optionsCost.usual() < k.procCost.usual() // socket options need a system call for each virtual service
+	if optionsAreCheaper && !all.hasIPv6 && k.sumFromOptions(all) == nil {
 		k.optionsCost.add(2 * time.Since(began))
 		k.nextRead = now.Add(pausePerRead * min(k.optionsCost.usual(), k.procCost.usual()))
 	} else if err := k.sumFromProc(all); err == nil {
@@ -137,15 +150,15 @@ func (k *kernelTraffic) readCounts(all *servers, now time.Time) (list []*server)
 		return nil
 	}
 	for _, s := range all.all {
-		if s.load.update(s.load.sum) {
+		if s.conns.update(s.conns.sum) {
 			list = append(list, s)
 		}
-		s.load.sum = counts{}
+		s.conns.sum = counts{}
 	}
 	return list
 }
 
-// readCost has the durations of the latest reads.
+// readCost holds the durations of the latest reads.
 type readCost []time.Duration
 
 func (c *readCost) add(d time.Duration) { *c = append((*c)[max(len(*c)-3, 0):], d) }
@@ -159,13 +172,12 @@ func (c readCost) usual() time.Duration {
 }
 
 func (k *kernelTraffic) sumFromOptions(all *servers) error {
-	k.options.Open()
 	for i := range all.cfg.Virtuals {
 		v := &all.cfg.Virtuals[i]
 		if v.Service.Protocol != table.TCP && v.Service.FWMark == 0 {
 			continue
 		}
-		list, err := k.options.Reals(v.Service.ServiceKey, len(v.Reals))
+		list, err := k.counters.readOptions(v.Service.ServiceKey, len(v.Reals))
 		if err != nil {
 			return err
 		}
@@ -178,9 +190,9 @@ func (k *kernelTraffic) sumFromOptions(all *servers) error {
 
 func (k *kernelTraffic) sumFromProc(all *servers) error {
 	for _, s := range all.all {
-		s.load.sum = counts{} // sumFromOptions may have begun
+		s.conns.sum = counts{} // sumFromOptions may have failed halfway
 	}
-	listed, err := k.counts.Read()
+	listed, err := k.counters.readProc()
 	for c := range listed {
 		if c.TCP {
 			all.addConnections(c.Addr, c.Active, c.Inactive)
@@ -190,15 +202,16 @@ func (k *kernelTraffic) sumFromProc(all *servers) error {
 }
 
 func (k *kernelTraffic) warn(err error) {
-	if err != nil && !os.IsNotExist(err) && err.Error() != k.logged { // a kernel without IPVS is reported elsewhere
+	if err == nil || os.IsNotExist(err) { // a kernel without IPVS is reported elsewhere
+		return
+	}
+	if err.Error() != k.logged {
 		k.logged = err.Error()
 		k.log.Warn("passive health check cannot read the traffic, a dead real server may be noticed only by its next check", "err", err)
 	}
 }
 
 func (k *kernelTraffic) close() {
-	k.meter.Close()
-	k.counts.Close()
-	k.options.Close()
+	k.counters.close()
 	k.resets.close()
 }

@@ -1,8 +1,6 @@
 package passive
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestSuspicion(t *testing.T) {
 	for _, tt := range []struct {
@@ -18,12 +16,12 @@ func TestSuspicion(t *testing.T) {
 		{"a death after the idle one has ended", []counts{{1, 0}, {1, 0}, {0, 1}, {1, 1}, {1, 1}}, ".!..!"},
 		{"the kernel forgets inactive ones", []counts{{0, 900}, {0, 700}, {0, 710}}, "..."},
 	} {
-		var l load
+		var stats connStats
 		got := ""
 		for _, c := range tt.reads {
-			if l.update(c) {
+			if stats.update(c) {
 				got += "!"
-				l.settle()
+				stats.acceptOpen()
 			} else {
 				got += "."
 			}
@@ -48,13 +46,13 @@ func TestStalled(t *testing.T) {
 		{"that is usual", 1, []counts{{0, 9}, {1, 9}, {2, 9}}, false},
 		{"more than is usual", 1, []counts{{0, 9}, {1, 9}, {4, 9}}, true},
 	} {
-		l, suspicious := load{usual: tt.usual}, false
+		stats, suspicious := connStats{usual: tt.usual}, false
 		for _, c := range tt.reads {
-			if suspicious = l.update(c); suspicious {
-				l.settle()
+			if suspicious = stats.update(c); suspicious {
+				stats.acceptOpen()
 			}
 		}
-		if got := suspicious && l.stalled(); got != tt.want {
+		if got := suspicious && stats.stalled(); got != tt.want {
 			t.Errorf("%s: got %t", tt.name, got)
 		}
 	}

@@ -19,9 +19,10 @@ func TestCheaperWayReadsTheCounts(t *testing.T) {
 		{"nothing is known", nil, nil, false},
 		{"options get a second try", fast, readCost{time.Hour}, true},
 		{"options are cheaper", slow, fast, true},
-		{"options are dearer", fast, slow, false},
+		{"options cost more", fast, slow, false},
 	} {
-		k := kernelTraffic{log: slog.New(slog.DiscardHandler), procCost: c.proc, optionsCost: c.options}
+		k := newKernelTraffic(slog.New(slog.DiscardHandler))
+		k.procCost, k.optionsCost = c.proc, c.options
 		now := time.Now()
 		k.readCounts(&servers{cfg: &config.Config{}}, now)
 		k.close()
