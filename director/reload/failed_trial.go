@@ -96,7 +96,7 @@ func (r *Reloader) isCutOff(ctx context.Context, failed []string, role Role) boo
 		return false
 	}
 	services := slices.DeleteFunc(slices.Clone(failed), isAddress)
-	if _, addresses := gate.Touched(previous, r.running); addresses && len(services) > 0 {
+	if len(services) > 0 && !gate.KeepsRoutes(previous, r.running) {
 		return false // it holds an address, whose routes may be the cause
 	}
 	if role.NoWitness { // the previous file would leave the addresses without a holder, too

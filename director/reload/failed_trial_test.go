@@ -18,6 +18,9 @@ var (
 const (
 	pair       = "[cluster]\nname = \"lb1\"\nlisten = \"127.0.0.1:1\"\njoin = [\"127.0.0.1:1\", \"127.0.0.1:2\"]\n"
 	anotherVIP = "[[vip]]\naddress = \"192.0.2.254\"\n"
+	newSubnet  = "[[vip]]\naddress = \"198.51.100.1/24\"\ninterface = \"lo\"\n"
+	newRoute   = anotherVIP + "routes = [\"10.0.0.0/8 via 192.0.2.9\"]\n"
+	newProfile = "profile = \"fast\"\n"
 )
 
 // tryOnAll makes the site a member of a pair, and begins a trial on all directors of the real server 3 and more settings.
@@ -106,6 +109,11 @@ func TestLoneHolderInTrial(t *testing.T) {
 			s.kill()
 			s.wants(time.Minute, 3, "")
 		},
+		"also with a new address that brings no route": func(s *site) {
+			s.tryOnAll(inContact, anotherVIP)
+			s.becomes(onlyOne, 1, 3)
+			s.wants(time.Minute, 3, "")
+		},
 		"but no longer": func(s *site) {
 			s.tryOnAll(inContact, "")
 			s.becomes(onlyOne, 1, 3)
@@ -126,7 +134,7 @@ func TestLoneHolderInTrial(t *testing.T) {
 			s.wants(31*time.Second, 1, "web is down")
 		},
 	}
-	for _, more := range []string{anotherVIP, "profile = \"fast\"\n"} {
+	for _, more := range []string{newSubnet, newRoute, newProfile} {
 		cases[fmt.Sprintf("%q may have cut it off", more)] = func(s *site) {
 			s.tryOnAll(inContact, more)
 			s.becomes(onlyOne, 1, 3)
@@ -181,7 +189,23 @@ func TestExpiryNote(t *testing.T) {
 			s.t.Error("the note stays")
 		}
 	}
+	runOut := func(s *site, role Role, more string) {
+		s.tryOnAll(role, more)
+		s.wants(time.Hour, 1, "")
+	}
 	onSite(t, map[string]func(*site){
+		"a director that is cut off at the deadline has one": func(s *site) {
+			runOut(s, cutOff, anotherVIP)
+			follows(s, 3, "")
+		},
+		"but not if the file may have cut it off": func(s *site) {
+			runOut(s, cutOff, newProfile)
+			follows(s, 1, "")
+		},
+		"nor if it hears the others": func(s *site) {
+			runOut(s, inContact, "")
+			follows(s, 1, "")
+		},
 		"it outlasts a restart, and the file keeps its own settings": func(s *site) {
 			expire(s, "priority = 7\n")
 			s.restart()

@@ -1,9 +1,11 @@
 package gate
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
+	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -67,4 +69,17 @@ func KeepsNetwork(a, b *config.Config) bool {
 	rest := *b
 	rest.Virtuals, rest.RealNames, rest.VIPs, rest.Groups = a.Virtuals, a.RealNames, a.VIPs, a.Groups
 	return len(config.Diff(a, &rest)) == 0
+}
+
+// KeepsRoutes reports whether the addresses of both files give their holder the same routes and routing rules.
+func KeepsRoutes(a, b *config.Config) bool { return maps.Equal(routesOf(a), routesOf(b)) }
+
+func routesOf(cfg *config.Config) map[vip.Want]bool {
+	routes := map[vip.Want]bool{}
+	for _, w := range member.WantedAddresses(cfg) {
+		if !w.Addr.IsSingleIP() || w.Routes != "" || w.Rules != "" {
+			routes[vip.Want{Addr: w.Addr.Masked(), Interface: w.Interface, Routes: w.Routes, Rules: w.Rules}] = true
+		}
+	}
+	return routes
 }
