@@ -212,7 +212,7 @@ func (tr treatment) after(wish override.Action) treatment {
 	case override.AddReal, override.SetReal:
 		return treatment{Weight: 7, Out: tr.Out}
 	}
-	return treatment{Weight: tr.Weight, Out: wish != override.Enable}
+	return treatment{Weight: tr.Weight, Out: tr.Weight > 0 && wish != override.Enable} // a removed server shows no hold
 }
 
 // forEachCommand runs a test on a pair whose files the command fits. lb1 is active.

@@ -154,3 +154,38 @@ func TestMergeReports(t *testing.T) {
 		}
 	}
 }
+
+func TestNewSourceStartsWithTriedList(t *testing.T) {
+	for _, tt := range []struct {
+		list string
+		age  time.Duration
+		want int
+	}{{"2 3", triedAge - time.Second, 2}, {"2 3", triedAge, 0}, {"2 3 4 5", 0, 0}, {"error", 0, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg, w := configOf(t, web), New("", slog.New(slog.DiscardHandler))
+			w.newSource = func(config.Discover, []Found) source { return &answers{lists: []string{tt.list}} }
+			w.Try(t.Context(), cfg.Virtuals)
+			time.Sleep(tt.age)
+			w.Set(cfg)
+			if got := w.Lists().Of(cfg.Virtuals[0]).Servers; len(got) != tt.want {
+				t.Errorf("%+v: the source starts with %v", tt, got)
+			}
+		})
+	}
+}
+
+func TestNameMadeFromAddressIsNone(t *testing.T) {
+	for _, tt := range []struct{ name, addr, want string }{
+		{"web1.node.consul", "10.0.0.5", "web1.node.consul"},
+		{"ip-10-0-0-6", "10.0.0.5", "ip-10-0-0-6"},
+		{"ip-10-0-0-5.ec2.internal", "10.0.0.5", ""},
+		{"10.0.0.5:80", "10.0.0.5", ""},
+		{"0A000005.addr.dc1.consul", "10.0.0.5", ""},
+		{"2001-db8--5.web.default.svc", "2001:db8::5", ""},
+		{"2001-0db8-0000-0000-0000-0000-0000-0005.pod", "2001:db8::5", ""},
+	} {
+		if got := idOf(tt.name, netip.MustParseAddr(tt.addr)); got != tt.want {
+			t.Errorf("%s at %s: got the name %q, want %q", tt.name, tt.addr, got, tt.want)
+		}
+	}
+}

@@ -215,3 +215,40 @@ func (m *Manager) follow(base *config.Config) Set {
 	}
 	return set
 }
+
+// withAncestors adds to the targets of an enable the real servers from which they have inherited holds in a trial.
+// Otherwise a rollback would bring those holds back. An inherited hold has the version of its original.
+func (m *Manager) withAncestors(targets []Target) []Target {
+	if !m.postponed || m.confirmed == nil {
+		return targets
+	}
+	type origin struct {
+		service table.ServiceKey
+		version Version
+	}
+	ancestors := map[origin][]table.Pair{}
+	for _, o := range m.set.records {
+		if !o.hasHolder() {
+			continue
+		}
+		for _, p := range m.confirmed.covered(o.Key) {
+			if at := (origin{p.Service, o.Version}); !m.configured(KeysOf(p)[0]) {
+				ancestors[at] = append(ancestors[at], p)
+			}
+		}
+	}
+	var wider []Target
+	for _, t := range targets {
+		for _, p := range t.Pairs {
+			for _, h := range m.set.Holds(p) {
+				for _, old := range ancestors[origin{p.Service, h.Version}] {
+					if !h.Covers(old) && !slices.Contains(t.Pairs, old) {
+						t.Keys, t.Pairs = append(slices.Clip(t.Keys), KeysOf(old)[0]), append(slices.Clip(t.Pairs), old)
+					}
+				}
+			}
+		}
+		wider = append(wider, t)
+	}
+	return wider
+}
