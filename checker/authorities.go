@@ -19,7 +19,7 @@ func (s *Spec) trustStore() trustStore {
 		file: cmp.Or(os.Getenv("PERL_LWP_SSL_CA_FILE"), os.Getenv("HTTPS_CA_FILE")),
 		dirs: cmp.Or(os.Getenv("PERL_LWP_SSL_CA_PATH"), os.Getenv("HTTPS_CA_DIR")),
 	}
-	if s.Ldirectord && s.Type == HTTPS && lwp != (trustStore{}) {
+	if s.Quirks.LWP && s.Type == HTTPS && lwp != (trustStore{}) {
 		return lwp
 	}
 	return systemTrustStore()

@@ -76,7 +76,7 @@ type dnsProbe struct {
 // newSearchProbe returns the probe of a Spec. Like ldirectord, it can complete a short name with each search domain of this
 // machine, until one passes.
 func newSearchProbe(spec *Spec, with buildContext) (probe, error) {
-	if !spec.Ldirectord || spec.Record != "A" {
+	if !spec.Quirks.SearchDomains || spec.Record != "A" {
 		return newDNSProbe(spec, with)
 	}
 	resolver, err := dns.ClientConfigFromFile("/etc/resolv.conf")

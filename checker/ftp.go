@@ -34,7 +34,7 @@ func (v *problems) ftp(s Spec) {
 
 func checkFTP(ctx context.Context, s *session) Result {
 	greeting := s.readStatusReply("220")
-	if s.spec.Ldirectord && s.receive == nil { // it ignores a login or a download that fails
+	if s.spec.Quirks.Lenient && s.receive == nil { // it ignores a login or a download that fails
 		return s.greeted(greeting.last, "QUIT")
 	}
 	if s.spec.StartTLS {

@@ -109,7 +109,7 @@ func TestRatio(t *testing.T) {
 
 func TestSkippedCheckHasTheLastReason(t *testing.T) {
 	whole := probeFunc(func(context.Context) Result { return good("A 192.0.2.1") })
-	p, err := newRatioProbe(new(Spec{Type: DNS, Ratio: 1, Ldirectord: true}.normalized()), whole, buildContext{})
+	p, err := newRatioProbe(new(Spec{Type: DNS, Ratio: 1, Quirks: Quirks{Lenient: true}}.normalized()), whole, buildContext{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func (p *httpProbe) check(ctx context.Context, t *transcript) Result {
 		if hops == maxRedirects {
 			return bad("more than 7 redirects")
 		}
-		if p.spec.Ldirectord {
+		if p.spec.Quirks.LWP {
 			r, next = p.followAnywhere(ctx, next, until, t)
 			continue
 		}
@@ -45,7 +45,7 @@ func (p *httpProbe) check(ctx context.Context, t *transcript) Result {
 // Target. It returns nil if there is none, or if the check does not follow redirects.
 func (s *Spec) redirect(resp response) *Spec {
 	location := resp.location.first()
-	follows := s.Follow || s.Ldirectord
+	follows := s.Follow || s.Quirks.LWP
 	if !follows || location == "" || !slices.Contains([]int{301, 302, 303, 307, 308}, resp.code) {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (s *Spec) redirect(resp response) *Spec {
 	}
 	next := *s
 	next.Type, next.VirtualHost, next.Request = Type(to.Scheme), to.Host, to.RequestURI()
-	if s.Ldirectord {
+	if s.Quirks.LWP {
 		next.ServerName = to.Hostname()
 		next.VirtualHost = strings.TrimSuffix(to.Host, ":"+schemePorts[next.Type])
 	}
@@ -73,7 +73,7 @@ func (s *Spec) url() string {
 	switch {
 	case s.Type == HTTPProxy:
 		return s.Request
-	case s.Ldirectord && s.ServerName == "":
+	case s.Quirks.LWP && s.ServerName == "":
 		return string(s.Type) + "://" + s.Target.String() + s.Request
 	}
 	return string(s.Type) + "://" + s.host() + s.Request

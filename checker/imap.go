@@ -19,7 +19,7 @@ func checkIMAP(_ context.Context, s *session) Result {
 	if status != "* OK" && status != "* PREAUTH" {
 		s.refuse(greeting)
 	}
-	if s.spec.Ldirectord && s.spec.Login == "" {
+	if s.spec.Quirks.Lenient && s.spec.Login == "" {
 		return s.greeted(greeting, "a1 LOGOUT")
 	}
 	if s.spec.StartTLS {

@@ -116,7 +116,7 @@ func (d *ldapDialogue) search(base string) Result {
 	if d.receive != nil {
 		r = bad("found " + name + ", but it lacks " + quote(d.spec.Receive))
 		lines := entries[0].lines
-		if d.spec.Ldirectord {
+		if d.spec.Quirks.MatchBytes {
 			lines = lines[:1]
 		}
 		if slices.ContainsFunc(lines, d.receive.MatchString) {

@@ -120,7 +120,7 @@ func TestLDAP(t *testing.T) {
 		{name: "root", serve: with(func(d *directory) { d.dn = "" }), with: func(s *Spec) { s.Request = "" }, ok: true, reason: "found the server's root entry"},
 		{name: "name matches", serve: open.serve, with: func(s *Spec) { s.Receive = "^dc=example," }, ok: true, reason: `found "dc=example,dc=org", has "^dc=example,"`},
 		{name: "attribute matches", serve: open.serve, with: func(s *Spec) { s.Receive = "^o: Exa" }, ok: true, reason: `found "dc=example,dc=org", has "^o: Exa"`},
-		{name: "for ldirectord only the name", serve: open.serve, with: func(s *Spec) { s.Receive, s.Ldirectord = "^o: Exa", true }, reason: "found …"},
+		{name: "for ldirectord only the name", serve: open.serve, with: func(s *Spec) { s.Receive, s.Quirks.MatchBytes = "^o: Exa", true }, reason: "found …"},
 		{name: "nothing matches", serve: open.serve, with: func(s *Spec) { s.Receive = "xyz" }, reason: `found "dc=example,dc=org", but it lacks "xyz"`},
 		{name: "no such entry", serve: open.serve, with: func(s *Spec) { s.Request = "dc=other" }, reason: `search for "dc=other": no such object`},
 		{name: "twice", serve: with(func(d *directory) { d.twice = true }), reason: `search for "dc=example,dc=org" found 2 entries, not one`},

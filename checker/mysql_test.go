@@ -269,6 +269,6 @@ func TestMySQLUpdateForLdirectord(t *testing.T) {
 	spec := Spec{Type: MySQL, Login: "probe", Request: "UPDATE alive SET seen = NOW()"}
 	tryAll(t, spec, []trial{
 		{name: "ipvsd.toml", serve: server.serve, reason: "the query found no row"},
-		{name: "ldirectord.cf", serve: server.serve, with: func(s *Spec) { s.Ldirectord = true }, ok: true, reason: "the statement ran"},
+		{name: "ldirectord.cf", serve: server.serve, with: func(s *Spec) { s.Quirks.Lenient = true }, ok: true, reason: "the statement ran"},
 	})
 }

@@ -20,7 +20,7 @@ func matches(pattern *regexp.Regexp, answer []byte) bool {
 // matches is like the function matches. ldirectord compares bytes, so for it a dot is a part of a character.
 func (s *Spec) matches(pattern *regexp.Regexp, answer []byte) bool {
 	ascii := utf8.RuneCountInString(pattern.String()) == len(pattern.String())
-	if s.Ldirectord && ascii {
+	if s.Quirks.MatchBytes && ascii {
 		return pattern.Match(fromLatin1(answer))
 	}
 	return matches(pattern, answer)

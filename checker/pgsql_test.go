@@ -171,7 +171,7 @@ func TestPgSQL(t *testing.T) {
 		{name: "silent after the startup", serve: with(func(d *pgServer) { d.stop = "login" }), with: func(s *Spec) { s.Timeout = quickTimeout }, reason: "timeout after 300ms while waiting for the answer to the login"},
 		{name: "silent after the login", serve: with(func(d *pgServer) { d.stop = "query" }), with: func(s *Spec) { query("")(s); s.Timeout = quickTimeout }, reason: "timeout after 300ms while waiting for the answer to the query"},
 		{name: "no TLS", serve: sound.serve, with: func(s *Spec) { s.StartTLS = true }, reason: "the server offers no TLS"},
-		{name: "TLS only if offered", serve: sound.serve, with: func(s *Spec) { s.StartTLS, s.Ldirectord = true, true }, ok: true, reason: "login"},
+		{name: "TLS only if offered", serve: sound.serve, with: func(s *Spec) { s.StartTLS, s.Quirks.Lenient = true, true }, ok: true, reason: "login"},
 		{name: "nobody", reason: "connection refused"},
 	})
 	tryHostile(t, base)

@@ -19,7 +19,7 @@ func checkPOP(_ context.Context, s *session) Result {
 		s.tlsHandshake()
 	}
 	success := "answers QUIT"
-	if s.spec.Ldirectord {
+	if s.spec.Quirks.Lenient {
 		success = "greeting received"
 	}
 	if s.spec.Login != "" {
@@ -28,7 +28,7 @@ func checkPOP(_ context.Context, s *session) Result {
 		s.commandPOP("PASS ", s.password())
 		s.commandPOP("STAT", "")
 	}
-	if s.spec.Ldirectord { // it ignores the answer
+	if s.spec.Quirks.Lenient { // it ignores the answer
 		s.quit("QUIT")
 	} else {
 		s.commandPOP("QUIT", "")

@@ -51,7 +51,7 @@ func (s *Spec) expectation(with buildContext) (func(answer []byte) bool, error) 
 		return func(b []byte) bool { return len(b) > 0 }, nil
 	}
 	pattern, err := with.pattern("(?m)" + text)
-	if s.Ldirectord { // it compares each line alone, with its CR
+	if s.Quirks.MatchBytes { // it compares each line alone, with its CR
 		return func(b []byte) bool {
 			return slices.ContainsFunc(slices.Collect(bytes.Lines(b)), func(line []byte) bool { return s.matches(pattern, line) })
 		}, err

@@ -85,7 +85,7 @@ func (p *sipProbe) options(transport string, local netip.AddrPort) sipOptions {
 		uri = "sip:" + netip.AddrPortFrom(p.spec.Target.Addr().Unmap().WithZone(""), p.spec.Target.Port()).String()
 	}
 	q := newSIPOptions(transport, uri, p.spec.Login, local)
-	q.anyHeaders = p.spec.Ldirectord
+	q.anyHeaders = p.spec.Quirks.Lenient
 	return q
 }
 

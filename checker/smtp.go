@@ -25,8 +25,8 @@ func mailKind(typ Type, port uint16, mode tlsMode, check dialogueFunc) kind {
 }
 
 func checkSMTP(_ context.Context, s *session) Result {
-	if s.spec.Ldirectord {
-		return checkSMTPAsLdirectord(s)
+	if s.spec.Quirks.Lenient {
+		return checkSMTPLeniently(s)
 	}
 	greeting := s.readStatusReply("220")
 	hello := s.hello()
@@ -47,8 +47,8 @@ func checkSMTP(_ context.Context, s *session) Result {
 	return good(success).withSample(greeting.last)
 }
 
-// checkSMTPAsLdirectord has the name and the codes of Perl's Net::SMTP.
-func checkSMTPAsLdirectord(s *session) Result {
+// checkSMTPLeniently has the name and the codes of Perl's Net::SMTP.
+func checkSMTPLeniently(s *session) Result {
 	greeting := s.readStatusReply("2")
 	if strings.HasPrefix(s.command("EHLO localhost.localdomain", "2", "5").code, "5") {
 		s.command("HELO localhost.localdomain", "2")

@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 	"github.com/ipvsd/ipvsd/director/round/pool"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -59,8 +59,8 @@ func TestSlowStartInSteps(t *testing.T) {
 		more.Virtuals[0].Reals[1].Weight = 6
 		b.d.Reload(context.Background(), more, "SIGHUP")
 		b.want("reload", map[string]uint32{"192.168.0.101:80": 41, "192.168.0.102:80": 204})
-		verdicts, _ := director.FromStatus(b.d.Status(context.Background()), more)
-		planned := director.Preview(more, have(t, kernel), verdicts, nil, nil)
+		verdicts, _ := preview.FromStatus(b.d.Status(context.Background()), more)
+		planned := preview.Start(more, have(t, kernel), verdicts, nil, nil)
 		if len(planned) > 0 {
 			t.Errorf("a slow start is under way, and there is a plan against it: %v", planned)
 		}

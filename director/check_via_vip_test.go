@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
+	"github.com/ipvsd/ipvsd/director/round/reconcile"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -43,7 +44,7 @@ func apply(t *testing.T, kernel *ipvstest.Fake, cfg *config.Config, owned map[ta
 	}
 	var steps []table.Step
 	var text []string
-	for _, p := range director.Preview(cfg, have, nil, nil, owned) {
+	for _, p := range preview.Start(cfg, have, nil, nil, owned) {
 		steps = append(steps, p.Step)
 		text = append(text, p.Step.String())
 	}
@@ -58,7 +59,7 @@ func apply(t *testing.T, kernel *ipvstest.Fake, cfg *config.Config, owned map[ta
 func TestCheckPath(t *testing.T) {
 	cfg := pathConfig(t, pathFile)
 	kernel := ipvstest.New()
-	path := director.CheckPath(kernel)
+	path := reconcile.CheckPath(kernel)
 	one, two := *cfg.Virtuals[0].Reals[0].Check, *cfg.Virtuals[0].Reals[1].Check
 	if err := path(t.Context(), one); err == nil || !strings.Contains(err.Error(), "lacks fwmark") {
 		t.Errorf("an empty table: %v", err)

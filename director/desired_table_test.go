@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -68,13 +68,13 @@ func TestPreview(t *testing.T) {
 			{Service: old, Real: web1}: {Active: 9},
 		},
 	}
-	text := func(grace bool, verdicts director.Verdicts) []string {
+	text := func(grace bool, verdicts preview.Verdicts) []string {
 		cfg := webConfig(true)
 		if grace {
 			cfg.Director.RemovalGrace = 1
 		}
 		var out []string
-		for _, p := range director.Preview(cfg, have, verdicts, nil, map[table.ServiceKey]bool{old: true}) {
+		for _, p := range preview.Start(cfg, have, verdicts, nil, map[table.ServiceKey]bool{old: true}) {
 			line := p.String()
 			if p.Cuts > 0 {
 				line += " cuts"
@@ -99,7 +99,7 @@ func TestPreview(t *testing.T) {
 		"-d -t 192.168.0.105:80 -r 192.168.0.109:80 cuts",
 		"-D -t 192.168.0.106:80 cuts",
 	}
-	if diff := cmp.Diff(want, text(false, director.Verdicts{pair(web2): checker.Up})); diff != "" {
+	if diff := cmp.Diff(want, text(false, preview.Verdicts{pair(web2): checker.Up})); diff != "" {
 		t.Errorf("with verdicts, no grace (-want +got):\n%s", diff)
 	}
 }

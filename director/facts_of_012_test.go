@@ -4,12 +4,13 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 	"github.com/ipvsd/ipvsd/director/round/decide"
 )
 
 // 0.12.gob has one entry in each of that release's maps, and each is about another real server.
 func TestFactsOf012(t *testing.T) {
-	now, err := DecodeFacts(readStoredFacts(t, "0.12", ".gob"))
+	now, err := preview.DecodeFacts(readStoredFacts(t, "0.12", ".gob"))
 	if err != nil {
 		t.Fatal(err)
 	}

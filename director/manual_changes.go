@@ -10,24 +10,15 @@ import (
 )
 
 // Users of ldirectord change its table with ipvsadm. ldirectord leaves such a change until the file is reloaded,
-// that of a real server until its verdict changes, and that of a fallback while no real server is up. See Options.KeepZeroWeights.
+// that of a real server until its verdict changes, and that of a fallback while no real server is up. See config.Traits.
 
 // findManualChanges accepts the changes of other programs. It must run before the reconciler sees have, or that would
 // repair them. have has the virtual services in only, or all if only is nil.
 func (l *loop) findManualChanges(have table.State, only map[table.ServiceKey]bool) {
-	if !l.opts.KeepZeroWeights {
+	if !l.run.Config.Traits.KeepsManualChanges {
 		return
 	}
-	for pair, change := range l.facts.ManualChanges {
-		_, present := have[pair.Service]
-		if l.facts.Reals[pair].IsOverridden() {
-			l.recorder.Add(l.facts.EndManualChanges(l.run, "an operator took it out", pair)...)
-		} else if change.Removed && !pair.Real.IsValid() && present {
-			l.recorder.Add(l.facts.EndManualChanges(l.run, "another program added it again", pair)...)
-		} else if change.Fallback && !l.facts.NeedsFallback(l.run, pair.Service) {
-			l.recorder.Add(l.facts.EndManualChanges(l.run, "the fallback is no longer needed", pair)...)
-		}
-	}
+	l.recorder.Add(l.facts.EndOutdatedChanges(l.run, have)...)
 	programmed := maps.Clone(l.reconciler.Programmed)
 	maps.DeleteFunc(programmed, func(key table.ServiceKey, _ table.Entry) bool {
 		_, configured := l.run.Virtuals[key]
@@ -49,7 +40,7 @@ func (l *loop) findManualChanges(have table.State, only map[table.ServiceKey]boo
 
 // endManualChanges ends what other programs have changed, also if no round has seen it yet.
 func (l *loop) endManualChanges(why string, selected func(table.Pair) bool) {
-	if !l.opts.KeepZeroWeights {
+	if !l.run.Config.Traits.KeepsManualChanges {
 		return
 	}
 	if have, err := l.opts.Kernel.ReadState(context.Background()); err == nil { // otherwise the next round reports the error

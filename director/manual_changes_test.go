@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
@@ -23,8 +23,13 @@ func (b *bench) ipvsadm(addr netip.AddrPort, weight uint32) {
 	}})
 }
 
+func keepingManualChanges(cfg *config.Config) *config.Config {
+	cfg.Traits.KeepsManualChanges = true
+	return cfg
+}
+
 func runWithManualZeros(t *testing.T) *bench {
-	b := runBench(t, ipvstest.New(), webConfig(true), func(o *director.Options) { o.KeepZeroWeights = true })
+	b := runBench(t, ipvstest.New(), keepingManualChanges(webConfig(true)))
 	b.checks.say(pair(web1), checker.Up, "status 200")
 	b.checks.say(pair(web2), checker.Up, "status 200")
 	synctest.Wait()
@@ -41,7 +46,7 @@ func TestManualZeroStays(t *testing.T) {
 		"ipvsd enable": func(b *bench) {
 			b.d.Override(b.t.Context(), override.Request{Wish: override.Enable, Real: web1.String()})
 		},
-		"the configuration was reloaded": func(b *bench) { b.d.Reload(b.t.Context(), webConfig(true), "SIGHUP") },
+		"the configuration was reloaded": func(b *bench) { b.d.Reload(b.t.Context(), keepingManualChanges(webConfig(true)), "SIGHUP") },
 		"its check result changed": func(b *bench) {
 			b.checks.say(pair(web1), checker.Down, "status 503")
 			time.Sleep(time.Second)
@@ -123,7 +128,7 @@ func TestManualZeroIsRepairedWithoutTheOption(t *testing.T) {
 
 // runOnFallback returns a director whose real servers are down.
 func runOnFallback(t *testing.T) *bench {
-	b := runBench(t, ipvstest.New(), webConfig(false), func(o *director.Options) { o.KeepZeroWeights = true })
+	b := runBench(t, ipvstest.New(), keepingManualChanges(webConfig(false)))
 	b.checks.say(pair(web1), checker.Down, "status 503")
 	b.checks.say(pair(web2), checker.Down, "status 503")
 	synctest.Wait()
@@ -146,7 +151,7 @@ func (b *bench) wantProblem(text string) {
 
 func TestDeletedFallbackStaysAway(t *testing.T) {
 	ends := map[string]func(*bench){
-		"a reload":       func(b *bench) { b.d.Reload(b.t.Context(), webConfig(false), "SIGHUP") },
+		"a reload":       func(b *bench) { b.d.Reload(b.t.Context(), keepingManualChanges(webConfig(false)), "SIGHUP") },
 		"ipvsadm undoes": func(b *bench) { b.byHand(table.AddReal, sorry) },
 		"the next outage": func(b *bench) {
 			b.checks.say(pair(web2), checker.Up, "status 200")

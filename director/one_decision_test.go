@@ -17,12 +17,12 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 	"github.com/ipvsd/ipvsd/director/round/pool"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -121,7 +121,7 @@ func (b *bench) checkPlanIsReload(next *config.Config) {
 		b.t.Fatal(err)
 	}
 	synctest.Wait()
-	planned, _, err := director.PreviewReload(next, have(b.t, b.kernel), facts, nil)
+	planned, _, err := preview.Reload(next, have(b.t, b.kernel), facts, nil)
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs/ipvstest"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -193,10 +193,10 @@ func TestOddStepsAreExplained(t *testing.T) {
 		}
 		have, _ := b.kernel.Read(t.Context())
 		var steps []table.Step
-		for _, s := range director.Preview(parseIn(t, t.TempDir(), file+", '10.0.0.3']"), have, nil, nil, nil) {
+		for _, s := range preview.Start(parseIn(t, t.TempDir(), file+", '10.0.0.3']"), have, nil, nil, nil) {
 			steps = append(steps, s.Step)
 		}
-		if notes := director.ExplainSteps(steps); len(notes) != 1 || !strings.Contains(notes[0], "before weight 0") {
+		if notes := table.Explain(steps); len(notes) != 1 || !strings.Contains(notes[0], "before weight 0") {
 			t.Errorf("plan: %q for %v", notes, steps)
 		}
 	})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 )
 
 // TestReleasedFacts decodes the facts of the last release, as `ipvsd plan` does while that release still runs.
@@ -27,7 +29,7 @@ func TestReleasedFacts(t *testing.T) {
 }
 
 func expectFactsArrive(t *testing.T, version string) {
-	now, err := DecodeFacts(readStoredFacts(t, version, ".gob"))
+	now, err := preview.DecodeFacts(readStoredFacts(t, version, ".gob"))
 	if err != nil {
 		t.Fatal(err)
 	}

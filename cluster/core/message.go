@@ -56,15 +56,13 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. 2, 8, 32 and 64 are always set, because 0.11 reads them; see also peer.tooOld.
+// The flags of an advert. 8 and 64 are always set, see peer.tooOld. 0.12 also sets 2 and 32, which nothing reads.
 const (
 	Leaving         Flags = 1  // the process is about to end
-	freesVotes      Flags = 2  // see freeVote
 	WitnessesSilent Flags = 4  // no witness answers
 	waitsLonger     Flags = 8  // a failover command allows for the wait for a hook
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
-	AnswersQueries  Flags = 32 // the process answers holder queries, see AskHolder
-	SignsAnswers    Flags = 64 // it signs these answers with the cluster key
+	SignsAnswers    Flags = 64 // the process signs its answers to holder queries, see AskHolder
 	hasDigest       Flags = 128
 )
 

@@ -70,7 +70,7 @@ func TestOwnAdvert(t *testing.T) {
 		{"fault 65536", 0}, // LastResort
 	})
 	expect(t, "", func(s *situation) any {
-		return s.c.state().Flags &^ (AnswersQueries | SignsAnswers | freesVotes | waitsLonger)
+		return s.c.state().Flags &^ (SignsAnswers | waitsLonger)
 	}, []rule{
 		{"stopping", Leaving},
 		{"witnesses 1, alone", 0},

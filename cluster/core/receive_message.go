@@ -183,7 +183,7 @@ func (c *Core) state() *Advert {
 		Suspect:     toMs(t.Suspect),
 		Dead:        toMs(c.ownDead()),
 		Fence:       toMs(c.lifetime() + fenceMargin),
-		Flags:       AnswersQueries | SignsAnswers | freesVotes | waitsLonger,
+		Flags:       SignsAnswers | waitsLonger,
 		Directors:   uint8(c.cfg.Directors),
 		Reach:       uint8(c.witnessReplies.best()),
 		Witnesses:   uint8(c.cfg.Witnesses),

@@ -13,7 +13,6 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
 	"github.com/ipvsd/ipvsd/director/api"
-	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -84,13 +83,6 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 		fmt.Fprintf(e.stderr, "moving in %.0f s; Ctrl-C leaves the VIPs where they are\n", timeToCancel.Seconds())
 		if !worker.Sleep(ctx, timeToCancel) {
 			return ctx.Err()
-		}
-	}
-	if request.Lossless {
-		if st, _ := client.Status(ctx); st.Version != version { // the request below reports an error
-			if err := member.CheckForOldDaemon(&st, member.Move{Group: request.Group, To: request.To}); err != nil {
-				return fmt.Errorf("failover: %w", err)
-			}
 		}
 	}
 	a, err := client.Failover(ctx, request)

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/daemon"
@@ -23,6 +22,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/kernel/snat"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/reload/gate"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
 	"github.com/ipvsd/ipvsd/director/round/reconcile"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -218,7 +218,7 @@ func (e *env) plan(ctx context.Context, f configFile, socket string) (*config.Co
 		return nil, plan{}, fmt.Errorf("read the director's state: %v", state.err)
 	}
 	cfg, _ = state.lists.Merge(cfg)
-	p, err := preview(cfg, now, state, outdated)
+	p, err := makePlan(cfg, now, state, outdated)
 	p.Retry = retry.Preview(cfg)
 	if err == nil && now.facts != nil {
 		err = e.rehearse(ctx, runner, &p, now.facts, kernel)
@@ -237,7 +237,7 @@ func (e *env) snatWithoutRights() func([]snat.Rule) (bool, error) {
 	}
 }
 
-func preview(file *config.Config, now machineNow, state storedState, outdated func([]snat.Rule) (bool, error)) (plan, error) {
+func makePlan(file *config.Config, now machineNow, state storedState, outdated func([]snat.Rule) (bool, error)) (plan, error) {
 	var ending []string
 	if now.status != nil {
 		state.overrides, ending = state.overrides.Follow(now.status.Virtuals, file)
@@ -250,15 +250,15 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 	var steps []gate.Planned
 	switch {
 	case now.facts != nil:
-		if steps, p.standby, err = director.PreviewReload(cfg, now.have, now.facts, holds); err != nil {
+		if steps, p.standby, err = preview.Reload(cfg, now.have, now.facts, holds); err != nil {
 			return plan{}, err
 		}
 	case now.status != nil:
-		verdicts, holds := director.FromStatus(*now.status, cfg)
-		steps = director.Preview(cfg, now.have, verdicts, holds, state.owned)
+		verdicts, holds := preview.FromStatus(*now.status, cfg)
+		steps = preview.Start(cfg, now.have, verdicts, holds, state.owned)
 		p.untried = file.Hash != now.status.Config.Hash
 	default:
-		steps = director.Preview(cfg, now.have, nil, holds, state.owned)
+		steps = preview.Start(cfg, now.have, nil, holds, state.owned)
 	}
 	var plain []table.Step
 	for _, s := range steps {
@@ -269,8 +269,8 @@ func preview(file *config.Config, now machineNow, state storedState, outdated fu
 		}
 		p.Steps = append(p.Steps, step)
 	}
-	p.notes = director.ExplainSteps(plain)
-	if want := director.PreviewTimeouts(cfg, now.timeouts, now.have.State, state.owned); want != now.timeouts {
+	p.notes = table.Explain(plain)
+	if want := preview.Timeouts(cfg, now.timeouts, now.have.State, state.owned); want != now.timeouts {
 		p.Steps = append(p.Steps, planStep{Step: want.String()})
 	}
 	p.SNAT, err = previewSNAT(cfg, outdated)

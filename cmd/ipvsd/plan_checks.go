@@ -10,9 +10,10 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/reload/gate"
+	"github.com/ipvsd/ipvsd/director/reload/preview"
+	"github.com/ipvsd/ipvsd/director/round/reconcile"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -28,13 +29,13 @@ type planCheck struct {
 
 // rehearse adds the changed checks to a plan, and what the director would say about the file.
 func (e *env) rehearse(ctx context.Context, runner *rights.Runner, p *plan, facts []byte, kernel table.Kernel) error {
-	now, err := director.DecodeFacts(facts)
+	now, err := preview.DecodeFacts(facts)
 	if err != nil {
 		return err
 	}
 	now.Override(p.holds)
 	g := gate.New(now, p.cfg, gate.Question{Show: true})
-	g.Path, g.Network = director.CheckPath(kernel), true
+	g.Path, g.Network = reconcile.CheckPath(kernel), true
 	changed := g.Checks
 	all := rights.Checks{}
 	for _, c := range changed {

@@ -35,7 +35,7 @@ func TestPlanWithoutFacts(t *testing.T) {
 		if err := now.askDirector(t.Context(), socket); err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		p, err := preview(cfg, now, storedState{}, func([]snat.Rule) (bool, error) { return false, nil })
+		p, err := makePlan(cfg, now, storedState{}, func([]snat.Rule) (bool, error) { return false, nil })
 		if err != nil || !strings.Contains(p.Warning, c.warning) || p.untried != c.untried {
 			t.Errorf("%s: warning %q, untried %v, error %v", c.name, p.Warning, p.untried, err)
 		}

@@ -12,17 +12,15 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Ldirectord has the settings of an ldirectord.cf for which ipvsd's own file has no key.
+// Ldirectord has the settings of an ldirectord.cf for its log, its mail and its other instances. The director reads none of them.
 type Ldirectord struct {
 	LogFile    string // a path or a syslog facility; "": not set
 	LogLine    int
 	Supervised bool
 	Execute    []string // the files of other instances
-	Callback   string   // the program that runs when the file has changed
 	Sendmail   bool     // the file names no mail server
 
-	Monitors map[table.Pair]Monitor    // the real servers that have a monitorfile
-	Stays    map[table.ServiceKey]bool // the virtual services that a clean stop leaves in the kernel
+	Monitors map[table.Pair]Monitor // the real servers that have a monitorfile
 
 	ServiceNames map[table.ServiceKey]string // for mail; unlike Virtual.Name, they need not be unique
 }

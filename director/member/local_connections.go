@@ -14,9 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/firewall"
 	"github.com/ipvsd/ipvsd/director/peers"
-	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
-	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // A connection that ends on a director survives a failover only if IPVS has given it to one of that machine's own
@@ -27,7 +25,7 @@ type localQuestion struct {
 	Groups []string `json:"groups"` // those that move
 }
 
-// checkLocalConnections asks all directors whether a move breaks connections that end on them. Those of 0.11 don't answer.
+// checkLocalConnections asks all directors whether a move breaks connections that end on them.
 func (m *Member) checkLocalConnections(ctx context.Context, s cluster.Status, move Move) error {
 	var q localQuestion
 	for _, g := range movingGroups(s, move) {
@@ -199,33 +197,4 @@ func connectedAddresses(vips []netip.Addr) (list []netip.AddrPort) {
 	}
 	slices.SortFunc(list, netip.AddrPort.Compare)
 	return list
-}
-
-// CheckForOldDaemon stands in for checkLocalConnections, which 0.11 lacks, while the package is upgraded and the daemon
-// has another version than the command. It can't ask the other directors, so it refuses whenever clients are served on this machine.
-func CheckForOldDaemon(st *status.Status, q Move) error {
-	if st.Cluster == nil {
-		return nil
-	}
-	var vips []netip.Addr
-	for _, g := range movingGroups(*st.Cluster, q) {
-		for _, text := range g.Addresses {
-			prefix, _ := netip.ParsePrefix(text)
-			vips = append(vips, prefix.Addr())
-		}
-	}
-	if connected := connectedAddresses(vips); len(connected) > 0 {
-		return fmt.Errorf("%sclients are connected to a program on this director, at %s", notLossless, connected[0])
-	}
-	own, _ := host.Addresses()
-	for _, v := range st.Virtuals {
-		for _, r := range v.Reals {
-			addr, _ := netip.ParseAddrPort(r.Address)
-			isLocal := addr.Addr().IsLoopback() || own[addr.Addr()] && r.Forward != table.NAT.String()
-			if isLocal && r.Weight > 0 && r.State != status.StateFallback && len(vips) > 0 {
-				return fmt.Errorf("%sthis director is a real server of %s", notLossless, v.Name)
-			}
-		}
-	}
-	return nil
 }

@@ -87,7 +87,7 @@ func (m *maintenance) set(dir string) {
 // setNames changes the names of the real servers.
 func (m *maintenance) setNames(cfg *config.Config) {
 	names := cfg.RealNames
-	if cfg.Ldirectord != nil { // its names are host names, and a file takes out all addresses and ports of a host
+	if cfg.Traits.MaintenanceByHost {
 		names = nil
 	}
 	if !maps.Equal(names, *m.names.Swap(&names)) {

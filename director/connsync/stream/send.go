@@ -161,7 +161,7 @@ func (s *Stream) keepCounting(ctx context.Context, out *sender) error {
 func (s *Stream) report(number uint64) report {
 	holds := append(s.groups(true), s.groups(false)...)
 	partial := time.Now().Before(s.partialUntil)
-	return report{Number: number, Holds: holds, Condition: s.view.Condition, Verdict: s.ownVerdict(), Counts: true, Partial: partial}
+	return report{Number: number, Holds: holds, Condition: s.view.Condition, Verdict: s.ownVerdict(), Partial: partial}
 }
 
 // write writes a part of a table, the queue, and a report if one is due or a table is complete. The queue follows the

@@ -35,7 +35,8 @@ func (pl *checkChoice) complete(real netip.AddrPort, s *checker.Spec) {
 	case checker.SIP:
 		pl.completeSIP(s)
 	}
-	s.Ldirectord, s.AnyName = true, s.Uses("verify") && !s.Insecure
+	s.AnyName = s.Uses("verify") && !s.Insecure
+	s.Quirks = checker.Quirks{LWP: true, Lenient: true, MatchBytes: true, StepTimeout: true, SearchDomains: true, NASAddress: true, AsShell: true}
 }
 
 // perlBody runs a file of external-perl as the body of a function, among the modules and functions of ldirectord. Loading

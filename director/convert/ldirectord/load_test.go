@@ -158,7 +158,7 @@ func TestLoadSettings(t *testing.T) {
 	cfg := loaded(t, "cleanstop=no\nlogfile=\"local0\"\nsupervised\nexecute=\"a.cf\"\nexecute=b.cf\ncallback=\"/bin/true\"\n"+web+
 		"\tchecktype=connect\n\tmonitorfile=\"/m\"\nvirtual=5\n\tcleanstop=yes\n")
 	s, key := cfg.Ldirectord, cfg.Virtuals[0].Service.ServiceKey
-	if got := fmt.Sprint(s.LogFile, s.LogLine, s.Supervised, s.Execute, s.Callback); got != "local02 true [a.cf b.cf]/bin/true" {
+	if got := fmt.Sprint(s.LogFile, s.LogLine, s.Supervised, s.Execute, cfg.Traits.Callback); got != "local02 true [a.cf b.cf]/bin/true" {
 		t.Error(got)
 	}
 	if m := s.Monitors[table.Pair{Service: key, Real: cfg.Virtuals[0].Reals[0].Addr}]; m != (config.Monitor{
@@ -167,7 +167,7 @@ func TestLoadSettings(t *testing.T) {
 		t.Errorf("%+v", m)
 	}
 	if !cfg.Director.CleanStop || !cfg.StaysAtStop(key) || cfg.StaysAtStop(cfg.Virtuals[1].Service.ServiceKey) {
-		t.Errorf("clean stop %t, except for %v", cfg.Director.CleanStop, s.Stays)
+		t.Errorf("clean stop %t, except for %v", cfg.Director.CleanStop, cfg.Traits.StayAtStop)
 	}
 }
 

@@ -26,7 +26,7 @@ type builder struct {
 }
 
 func (b *builder) director(p *parsed) {
-	if p.loading { // the exceptions are in config.Ldirectord
+	if p.loading { // the exceptions are in config.Traits
 		t, auto := b.doc.Table("director"), p.global("autoreload")
 		t.Set("autoreload", auto != nil && auto.text == "yes")
 		t.Set("clean_stop", p.cleansUp(new(virtual)) || slices.ContainsFunc(p.virtuals, p.cleansUp))

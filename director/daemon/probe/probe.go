@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/ipvsd/ipvsd/checker"
-	"github.com/ipvsd/ipvsd/director"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
+	"github.com/ipvsd/ipvsd/director/round/reconcile"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -34,7 +34,7 @@ func Run(ctx context.Context, cfg *config.Config, kernel table.Kernel, request a
 	}
 	var path checker.PathCheck
 	if kernel != nil {
-		path = director.CheckPath(kernel)
+		path = reconcile.CheckPath(kernel)
 	}
 	var servers [][]*check
 	vips := cfg.DirectVIPs()

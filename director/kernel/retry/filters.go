@@ -101,7 +101,7 @@ func Preview(cfg *config.Config) string {
 		return err
 	})
 	mayLack := err != nil && len(services) > 0
-	if cfg.Ldirectord != nil || !outdated && !mayLack {
+	if cfg.Traits.ForeignSyntax || !outdated && !mayLack {
 		return ""
 	}
 	var names []string

@@ -69,7 +69,7 @@ func ByRole(cfg *config.Config) []Setting {
 			shared = append(shared, v.Service)
 		}
 	}
-	if cfg.Cluster == nil || !cfg.Cluster.Sync.Enabled || !dependsOnRole(services) || slices.ContainsFunc(shared, carriesTCP) {
+	if cfg.Cluster == nil || !cfg.Cluster.Sync.Enabled || !dependsOnRole(services) || slices.ContainsFunc(shared, table.Service.MayBeTCP) {
 		return nil
 	}
 	return []Setting{{sloppyTCP, "1", sloppyReason}}
@@ -78,15 +78,13 @@ func ByRole(cfg *config.Config) []Setting {
 // dependsOnRole reports whether sloppy_tcp helps one service and can harm one. A persistent
 // service is both: the template of a new client may not have arrived.
 func dependsOnRole(services []table.Service) bool {
-	return slices.ContainsFunc(benefit(services), carriesTCP) &&
-		slices.ContainsFunc(services, func(s table.Service) bool { return carriesTCP(s) && (!s.Hashes() || s.Timeout > 0) })
+	return slices.ContainsFunc(benefit(services), table.Service.MayBeTCP) &&
+		slices.ContainsFunc(services, func(s table.Service) bool { return s.MayBeTCP() && (!s.Hashes() || s.Timeout > 0) })
 }
 
 func benefit(services []table.Service) []table.Service {
 	return slices.DeleteFunc(slices.Clone(services), func(s table.Service) bool { return !s.Hashes() && s.Timeout == 0 })
 }
-
-func carriesTCP(s table.Service) bool { return s.Protocol == table.TCP || s.FWMark != 0 }
 
 // sloppy returns the settings with which a director accepts connections to these
 // services whose start it has not seen.

@@ -22,7 +22,7 @@ func ActiveIn(have table.Have) map[table.Pair]uint32 {
 
 // cuts returns a warning for each virtual service from which the file removes real servers that have connections.
 func (g *Gate) cuts() (warnings []string) {
-	if g.cfg.Ldirectord != nil { // it has no key removal_grace
+	if g.cfg.Traits.ForeignSyntax { // it has no key removal_grace
 		return nil
 	}
 	removed := maps.Clone(g.now.Active)

@@ -136,7 +136,7 @@ func TestServices(t *testing.T) {
 				if v := New(now, after, Question{Force: true}).Judge(t.Context()); v.Err() != nil || v.Tried {
 					t.Errorf("with force: %+v", v)
 				}
-				after.Ldirectord = &config.Ldirectord{}
+				after.Traits = config.Traits{LoadsAnyFile: true, ForeignSyntax: true}
 				if err := New(now, after, Question{}).Judge(t.Context()).Err(); (err != nil) != c.ldirectord {
 					t.Errorf("as an ldirectord.cf: %v", err)
 				}

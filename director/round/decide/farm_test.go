@@ -108,7 +108,7 @@ func (f *farm) setting(t *testing.T, word string) {
 	case "no-sysctl":
 		f.cfg.Sysctl.Manage = false
 	case "ldirectord":
-		f.cfg.Ldirectord = &config.Ldirectord{}
+		f.cfg.Traits.KeepsHashBuckets = true
 	case "unconfigured":
 		f.cfg.Virtuals = nil
 	case "hand-removed":

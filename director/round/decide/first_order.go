@@ -54,9 +54,9 @@ func (in input) addPlaceholders(s *Service, v *config.Virtual) {
 	}
 }
 
-// orderLikeLdirectord adds the first real servers in the order of the file. table.Plan would sort them by address.
-func (in input) orderLikeLdirectord(s *Service, v *config.Virtual) {
-	if in.cfg.Ldirectord == nil || !in.fillsEmptyHash(v) {
+// orderAsInFile adds the first real servers in the order of the file. table.Plan would sort them by address.
+func (in input) orderAsInFile(s *Service, v *config.Virtual) {
+	if !in.cfg.Traits.KeepsHashBuckets || !in.fillsEmptyHash(v) {
 		return
 	}
 	add := func(r table.Real) {

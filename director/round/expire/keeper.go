@@ -5,7 +5,8 @@
 //   - With expire_nodest_conn, a repeated SYN leaves such a server, and the kernel forgets the connections of a removed one.
 //     A TOML file always has it. For an ldirectord.cf, connectionsMustMove says when.
 //
-// Those two functions are pure. Only the director's loop uses a Keeper.
+// Those two functions are pure. cuts.go finds the real servers whose connections the director must end itself.
+// Only the director's loop uses a Keeper.
 package expire
 
 import (
@@ -68,11 +69,11 @@ func (k *Keeper) Use(cfg *config.Config) bool {
 	k.writable = k.expireSessions.Writable()
 	switch {
 	case k.shadow:
-		return sticky && cfg.Ldirectord == nil && cfg.Sysctl.Manage
+		return sticky && !cfg.Traits.BorrowsSysctls && cfg.Sysctl.Manage
 	case !sticky:
 		k.mode = leaves
 		k.expireSessions.Return()
-	case cfg.Ldirectord != nil:
+	case cfg.Traits.BorrowsSysctls:
 		k.mode = borrows
 	case cfg.Sysctl.Manage && k.writable:
 		k.mode = manages
@@ -83,7 +84,7 @@ func (k *Keeper) Use(cfg *config.Config) bool {
 	default:
 		k.mode = leaves
 	}
-	if cfg.Ldirectord == nil {
+	if !cfg.Traits.BorrowsSysctls {
 		k.expireConnections.Return() // a director with an ldirectord.cf may have been killed
 	}
 	return k.mode == manages
@@ -100,14 +101,14 @@ func (k *Keeper) MovesByDefault() bool {
 // Decide follows the decision f.Last, and adds the shields to want, which is its table or a part of it.
 // shared says whether the kernel has virtual services of another program.
 func (k *Keeper) Decide(ctx context.Context, run facts.Running, f *decide.Facts, have table.Have, want table.State, shared bool) {
-	if run.Config.Ldirectord != nil && !k.shadow {
+	if run.Config.Traits.BorrowsSysctls && !k.shadow {
 		k.connectionsMove = k.tracker.update(ctx, run, f) && !shared // nothing is known about another program's real servers
 	}
 	k.Sessions, k.shared, k.watched = Sessions{}, shared, map[table.ServiceKey]bool{}
 	if k.mode == leaves || k.mode == borrows && k.MovesByDefault() {
 		return
 	}
-	farm := stickyFarm{ldirectord: k.mode == borrows, shared: shared, now: time.Now()}
+	farm := stickyFarm{borrows: k.mode == borrows, shared: shared, now: time.Now()}
 	for v := range stickyServices(run.Config) {
 		farm.servers = append(farm.servers, k.stickyServers(v, f)...)
 	}
@@ -117,7 +118,7 @@ func (k *Keeper) Decide(ctx context.Context, run facts.Running, f *decide.Facts,
 		if stays {
 			k.watched[s.pair.Service] = true
 		}
-		hasException = hasException || stays != farm.ldirectord
+		hasException = hasException || stays != farm.borrows
 	}
 	if hasException {
 		farm.servers = k.withSessions(ctx, farm.servers, have)

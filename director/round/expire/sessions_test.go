@@ -13,7 +13,7 @@ import (
 // newStickyFarm takes words for the farm, and a list of servers in words. Each server has a virtual service of its own.
 func newStickyFarm(t *testing.T, settings, servers string) stickyFarm {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	farm := stickyFarm{ldirectord: strings.Contains(settings, "cf"), shared: strings.Contains(settings, "shared"), now: now}
+	farm := stickyFarm{borrows: strings.Contains(settings, "cf"), shared: strings.Contains(settings, "shared"), now: now}
 	lasting := func(d time.Duration, checks int) outage { return outage{first: now.Add(-d), last: now, checks: checks} }
 	for i, text := range strings.FieldsFunc(servers, func(r rune) bool { return r == ',' }) {
 		s := stickyServer{pair: table.Pair{Service: table.ByMark(table.IPv4, uint32(i+1))}, othersUp: now.Add(-time.Hour)}

@@ -42,6 +42,21 @@ func (f *Collector) NoteManualChange(run Running, d table.Deviation, change deci
 	}}
 }
 
+// EndOutdatedChanges ends the changes of other programs whose reason is gone. have is the kernel's table, or a part of it.
+func (f *Collector) EndOutdatedChanges(run Running, have table.State) (events []event.Event) {
+	for pair, change := range f.ManualChanges {
+		_, present := have[pair.Service]
+		if f.Reals[pair].IsOverridden() {
+			events = append(events, f.EndManualChanges(run, "an operator took it out", pair)...)
+		} else if change.Removed && !pair.Real.IsValid() && present {
+			events = append(events, f.EndManualChanges(run, "another program added it again", pair)...)
+		} else if change.Fallback && !f.NeedsFallback(run, pair.Service) {
+			events = append(events, f.EndManualChanges(run, "the fallback is no longer needed", pair)...)
+		}
+	}
+	return events
+}
+
 // NeedsFallback reports whether the fallback of a virtual service would serve without the changes of other programs.
 func (f *Collector) NeedsFallback(run Running, key table.ServiceKey) bool {
 	v := run.Virtuals[key]

@@ -38,7 +38,7 @@ func TestVanished(t *testing.T) {
 			t.Fatal(err)
 		}
 		if tt.ldirectord {
-			cfg.Ldirectord = new(config.Ldirectord)
+			cfg.Traits.KeepsVanished = true
 		}
 		run, v := Running{}.With(cfg), cfg.Virtuals[0]
 		dead := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[0].Addr}

@@ -381,7 +381,7 @@ func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[
 			count += " of " + strconv.Itoa(all)
 		}
 		level, attrs := slog.LevelInfo, []any{"count", len(news)}
-		if sum[checker.Down] > 0 && rec.run.Config.Ldirectord == nil { // ldirectord's log has a line for each
+		if sum[checker.Down] > 0 && !rec.run.Config.Traits.LogsEachServer {
 			level, attrs = slog.LevelWarn, append(attrs, "down", sum[checker.Down])
 		}
 		rec.Add(event.Event{

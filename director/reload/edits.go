@@ -16,10 +16,10 @@ const callbackTimeout = 10 * time.Minute
 
 const callbackDuty worker.Duty = "callback"
 
-// watchLdirectord does what ldirectord does when the content of its file has changed. The callback also runs without
+// reportEdit acts if the content of the file has changed. The callback also runs without
 // autoreload, after a signal, and for a file with errors.
-func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
-	if r.running.Ldirectord.Callback == "" {
+func (r *Reloader) reportEdit(ctx context.Context, c callbacks) {
+	if r.running.Traits.Callback == "" {
 		callbackDuty.Forget()
 	}
 	if !r.onDisk.settled() {
@@ -39,7 +39,7 @@ func (r *Reloader) watchLdirectord(ctx context.Context, c callbacks) {
 	if r.running.Director.AutoReload {
 		r.reload(ctx, "the file changed")
 	}
-	if program := r.running.Ldirectord.Callback; program != "" {
+	if program := r.running.Traits.Callback; program != "" {
 		select {
 		case c.next <- program:
 		default: // the one that waits will see the new file

@@ -1,4 +1,4 @@
-package director
+package member
 
 import (
 	"strings"
@@ -34,7 +34,7 @@ func TestLightTrackNotes(t *testing.T) {
 		}
 		members := []cluster.Member{{State: "alive", Faults: tt.othersFaults}}
 		peers := []core.PeerStatus{{Alive: true, Groups: []core.GroupState{{ID: core.ID("web"), Priority: 100}}}}
-		notes := lightTrackNotes(cfg, members, peers)
+		notes := LightTrackNotes(cfg, members, peers)
 		if len(notes) != tt.want {
 			t.Errorf("%s: got the notes %q, want %d", tt.name, notes, tt.want)
 		}

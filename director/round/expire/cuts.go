@@ -1,4 +1,4 @@
-package director
+package expire
 
 import (
 	"maps"
@@ -9,69 +9,74 @@ import (
 	"github.com/ipvsd/ipvsd/director/clients/deadconns"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
+	"github.com/ipvsd/ipvsd/director/round/decide"
+	"github.com/ipvsd/ipvsd/director/round/facts"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// cuts returns the real servers of the virtual services in want that must have no TCP connections: a former writer, all but
+// Cuts finds the real servers whose connections must end.
+type Cuts struct {
+	Run       facts.Running
+	Last      decide.Decision
+	Overrides *override.Manager
+
+	Confirmed func(table.ServiceKey) bool // whether no other director may have chosen another writer
+}
+
+// Due returns the real servers of the virtual services in want that must have no TCP connections: a former writer, all but
 // the chosen one, and those that are disabled or past the deadline of their drain.
-func (l *loop) cuts(have, want table.State) (cuts []deadconns.Cut) {
-	if !l.opts.WatchNetwork { // as in a shadow
-		return nil
-	}
+func (c Cuts) Due(have, want table.State) (cuts []deadconns.Cut) {
 	seen := map[table.Pair]bool{}
 	add := func(key table.ServiceKey, r table.Real) {
 		pair := table.Pair{Service: key, Real: r.Addr}
 		entry, compared := want[key]
 		_, stays := entry.Reals[r.Addr]
-		if compared && !stays && hasTCP(key) && !seen[pair] {
+		if compared && !stays && key.MayBeTCP() && !seen[pair] {
 			seen[pair] = true
-			v := l.run.Virtuals[key]
-			confirmed := l.opts.holds(key) || l.writers.Confirmed(v.Name, l.facts.Last.Of(key).Writer)
+			v := c.Run.Virtuals[key]
 			cuts = append(cuts, deadconns.Cut{
-				Service: key, Real: r, CheckPort: checkPort(v, r), Exclusive: v.Exclusive, Confirmed: confirmed,
+				Service: key, Real: r, CheckPort: checkPort(v, r), Exclusive: v.Exclusive, Confirmed: c.Confirmed(key),
 			})
 		}
 	}
-	for _, v := range l.run.Exclusive {
+	for _, v := range c.Run.Exclusive {
 		key := v.Service.ServiceKey
 		for _, r := range have[key].Reals {
 			add(key, r)
 		}
 		for _, r := range v.Reals {
-			if writer := l.facts.Last.Of(key).Writer; writer.IsValid() && writer.Addr() != r.Addr.Addr() {
+			if writer := c.Last.Of(key).Writer; writer.IsValid() && writer.Addr() != r.Addr.Addr() {
 				add(key, r.Real)
 			}
 		}
 	}
-	for pair, cause := range l.overrides.Causes() {
-		if _, compared := want[pair.Service]; !compared || !l.ordersCut(pair, cause, have) {
+	for pair, cause := range c.Overrides.Causes() {
+		if _, compared := want[pair.Service]; !compared || !c.isOrdered(pair, cause, have) {
 			continue
 		}
-		if r := configuredReal(l.run.Virtuals[pair.Service], pair.Real); r != nil {
+		if r := configuredReal(c.Run.Virtuals[pair.Service], pair.Real); r != nil {
 			add(pair.Service, r.Real)
 		}
 	}
 	return cuts
 }
 
-// members returns the real servers that the last decision leaves in the table, and that can have TCP clients.
-func (l *loop) members() (members []deadconns.Member) {
-	for _, key := range slices.SortedFunc(maps.Keys(l.facts.Last), table.ServiceKey.Compare) {
-		s := l.facts.Last[key]
-		if !s.Wanted || !hasTCP(key) || l.run.Config.Director.IsCheckMark(key) {
+// Members returns the real servers that a decision leaves in the table, and that can have TCP clients.
+func Members(run facts.Running, d decide.Decision) (members []deadconns.Member) {
+	for _, key := range slices.SortedFunc(maps.Keys(d), table.ServiceKey.Compare) {
+		s := d[key]
+		if !s.Wanted || !key.MayBeTCP() || run.Config.Director.IsCheckMark(key) {
 			continue
 		}
 		for _, r := range s.Entry.Reals {
 			members = append(members, deadconns.Member{
-				Name: l.run.ServiceName(key), Service: s.Entry.Service, Real: r, CheckPort: checkPort(l.run.Virtuals[key], r),
+				Name: run.ServiceName(key), Service: s.Entry.Service, Real: r, CheckPort: checkPort(run.Virtuals[key], r),
 			})
 		}
 	}
 	return members
 }
-
-func hasTCP(key table.ServiceKey) bool { return key.Protocol == table.TCP || key.FWMark != 0 }
 
 // checkPort returns the port on which a real server of a firewall mark is checked, or 0.
 func checkPort(v config.Virtual, r table.Real) uint16 {
@@ -92,7 +97,7 @@ func configuredReal(v config.Virtual, addr netip.AddrPort) *config.Real {
 	return nil
 }
 
-func (l *loop) ordersCut(p table.Pair, cause override.Cause, have table.State) bool {
+func (c Cuts) isOrdered(p table.Pair, cause override.Cause, have table.State) bool {
 	var r status.Real
 	cause.Describe(&r)
 	overdue := r.Hold.Deadline != nil && !time.Now().Before(*r.Hold.Deadline)
@@ -102,5 +107,5 @@ func (l *loop) ordersCut(p table.Pair, cause override.Cause, have table.State) b
 	// A server that is out already may have been enabled while this director was stopped.
 	_, inTable := have[p.Service].Reals[p.Real]
 	removesNow := inTable && r.State != status.StateDraining
-	return removesNow || l.overrides.MayCut(p.Service, r.Hold.Since)
+	return removesNow || c.Overrides.MayCut(p.Service, r.Hold.Since)
 }

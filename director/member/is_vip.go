@@ -1,4 +1,4 @@
-package director
+package member
 
 import (
 	"net/netip"
@@ -6,20 +6,18 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/member"
 )
 
 // IsVIP reports whether the configuration offers an address to clients, by name or by a firewall mark. A virtual
 // service can also be on the machine's own address, which is no VIP.
-func (d *Director) IsVIP(addr netip.Addr) bool {
+func IsVIP(cfg *config.Config, addr netip.Addr) bool {
 	if addr.IsLoopback() {
 		return false
 	}
-	cfg := d.Config()
 	offered := slices.ContainsFunc(cfg.VIPs, func(v config.VIP) bool { return v.Address.Addr() == addr }) ||
 		slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.Service.Addr.Addr() == addr })
 	if !offered {
-		marked, err := member.MarkedAddresses(cfg)
+		marked, err := MarkedAddresses(cfg)
 		return marked[addr] != "" || err != nil
 	}
 	machine, _ := vip.ReadWithoutDefaults() // after an error, no address is known as its own

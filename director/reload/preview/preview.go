@@ -1,9 +1,9 @@
-package director
+// Package preview computes what a start or a reload would change in the kernel, for `ipvsd plan`.
+package preview
 
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/gob"
 	"fmt"
 	"maps"
@@ -29,11 +29,11 @@ func (v Verdicts) byID() map[checker.ID]checker.State {
 	return states
 }
 
-// Preview returns the steps that a director would carry out first if it started
+// Start returns the steps that a director would carry out first if it started
 // or reloaded with cfg while the kernel has the table have. verdicts are those
 // of the running director, or nil if none runs. owned are the virtual services
 // that ipvsd created.
-func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides override.Effects, owned map[table.ServiceKey]bool) []gate.Planned {
+func Start(cfg *config.Config, have table.Have, verdicts Verdicts, overrides override.Effects, owned map[table.ServiceKey]bool) []gate.Planned {
 	now := gate.Now{Facts: decide.NewFacts()}
 	now.Facts.Verdicts, now.Facts.Ours = verdicts.byID(), owned
 	now.Override(overrides)
@@ -44,18 +44,7 @@ func Preview(cfg *config.Config, have table.Have, verdicts Verdicts, overrides o
 	return steps
 }
 
-// Facts returns what the director knows now, for PreviewReload and DecodeFacts.
-func (d *Director) Facts(ctx context.Context) ([]byte, error) {
-	now, err := d.now(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var encoded bytes.Buffer
-	err = gob.NewEncoder(&encoded).Encode(now)
-	return encoded.Bytes(), err
-}
-
-// DecodeFacts reads the result of [Director.Facts] in another process.
+// DecodeFacts reads the result of Director.Facts in another process.
 func DecodeFacts(encoded []byte) (*gate.Now, error) {
 	now := &gate.Now{Facts: decide.NewFacts()} // gob leaves out empty maps
 	err := cmp.Or(gob.NewDecoder(bytes.NewReader(encoded)).Decode(now), addFactsOf012(&now.Facts, encoded))
@@ -69,10 +58,10 @@ func DecodeFacts(encoded []byte) (*gate.Now, error) {
 	return now, nil
 }
 
-// PreviewReload returns the steps that the director with these facts would carry out if it reloaded with cfg. overrides
+// Reload returns the steps that the director with these facts would carry out if it reloaded with cfg. overrides
 // are those that apply to cfg, if the caller can read them. standby reports that the director is a standby that sends all
 // packets to its own real server.
-func PreviewReload(cfg *config.Config, have table.Have, facts []byte, overrides override.Effects) (_ []gate.Planned, standby bool, _ error) {
+func Reload(cfg *config.Config, have table.Have, facts []byte, overrides override.Effects) (_ []gate.Planned, standby bool, _ error) {
 	now, err := DecodeFacts(facts)
 	if err != nil {
 		return nil, false, err
@@ -119,23 +108,9 @@ func FromStatus(s status.Status, cfg *config.Config) (Verdicts, override.Effects
 	return verdicts, effects
 }
 
-// ExplainSteps returns a sentence for each kind of step that looks like a mistake.
-func ExplainSteps(steps []table.Step) (notes []string) {
-	if table.Readds(steps) {
-		notes = append(notes, "servers are deleted and added again so that all directors hash alike; their connections stay")
-	}
-	for i := 1; i < len(steps); i++ {
-		first, next := steps[i-1], steps[i]
-		if first.Ordered && first.Real.Weight > 0 && next.Op == table.EditReal && next.Real.Weight == 0 && next.Pair() == first.Pair() {
-			return append(notes, "a server gets its weight for a moment before weight 0, so that it has its place in the hash table")
-		}
-	}
-	return notes
-}
-
-// PreviewTimeouts returns the timeouts that a director with this configuration would give a kernel with these timeouts
+// Timeouts returns the timeouts that a director with this configuration would give a kernel with these timeouts
 // and this table. owned is the result of reconcile.ReadOwned.
-func PreviewTimeouts(cfg *config.Config, have table.Timeouts, kernel table.State, owned map[table.ServiceKey]bool) table.Timeouts {
+func Timeouts(cfg *config.Config, have table.Timeouts, kernel table.State, owned map[table.ServiceKey]bool) table.Timeouts {
 	foreign := maps.Clone(kernel)
 	maps.DeleteFunc(foreign, func(key table.ServiceKey, _ table.Entry) bool { return owned[key] })
 	for _, v := range cfg.Virtuals {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// This file has what libwww-perl, the HTTP client of ldirectord, does in another way. See Spec.Ldirectord.
+// This file has what libwww-perl, the HTTP client of ldirectord, does in another way. See Quirks.LWP.
 
 const (
 	lwpUserAgent = "libwww-perl/6.68" // some servers admit the director by it

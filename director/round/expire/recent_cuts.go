@@ -1,4 +1,4 @@
-package director
+package expire
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/round/decide"
+	"github.com/ipvsd/ipvsd/director/round/facts"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -14,30 +16,26 @@ import (
 // The loop waits meanwhile, so the time must be less than the second that another director waits for an answer.
 const dropTime = 500 * time.Millisecond
 
-// recentCuts has the time until which each real server must stay out of the kernel's table.
-type recentCuts map[table.Pair]time.Time
+// RecentCuts has the time until which each real server must stay out of the kernel's table.
+type RecentCuts map[table.Pair]time.Time
 
-// record notes the real servers that the steps have deleted although they had connections, if isCut selects them.
-func (c recentCuts) record(steps []table.Step, have table.Have, isCut func(table.Pair) bool) {
+// Record notes the real servers that the steps have deleted although they had connections,
+// if an operator has taken them out, or if they were writers.
+func (c RecentCuts) Record(steps []table.Step, have table.Have, run facts.Running, reals decide.RealServers) {
 	maps.DeleteFunc(c, func(_ table.Pair, until time.Time) bool { return time.Now().After(until) })
 	for _, s := range steps {
 		deleted := s.Op == table.DeleteReal && !s.Ordered
-		if deleted && have.Open(s.Pair()) > 0 && isCut(s.Pair()) {
-			c[s.Pair()] = time.Now().Add(dropTime)
+		if p := s.Pair(); deleted && have.Open(p) > 0 && (reals[p].IsOverridden() || run.Virtuals[p.Service].Exclusive) {
+			c[p] = time.Now().Add(dropTime)
 		}
 	}
 }
 
-// await returns when all real servers in want may be in the table.
-func (c recentCuts) await(ctx context.Context, want table.State) {
+// Await returns when all real servers in want may be in the table.
+func (c RecentCuts) Await(ctx context.Context, want table.State) {
 	for p, until := range c {
 		if _, returns := want[p.Service].Reals[p.Real]; returns {
 			worker.Sleep(ctx, time.Until(until))
 		}
 	}
-}
-
-// mustLoseConnections reports whether a deleted real server was taken out by an operator, or was the writer.
-func (l *loop) mustLoseConnections(p table.Pair) bool {
-	return l.facts.Reals[p].IsOverridden() || l.run.Virtuals[p.Service].Exclusive
 }

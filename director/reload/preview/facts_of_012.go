@@ -1,4 +1,4 @@
-package director
+package preview
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package director
+package member
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 )
 
-// lightTrackNotes returns advice for each track whose weight is too small to move a group away from this director.
+// LightTrackNotes returns advice for each track whose weight is too small to move a group away from this director.
 // It assumes that the other directors have the same preempt.
-func lightTrackNotes(cfg *config.Config, members []cluster.Member, peers []core.PeerStatus) (notes []string) {
+func LightTrackNotes(cfg *config.Config, members []cluster.Member, peers []core.PeerStatus) (notes []string) {
 	if slices.ContainsFunc(members, hidesPriority) {
 		return nil
 	}
