@@ -116,15 +116,14 @@ func (s *soak) takeMemory(*rand.Rand) {
 
 func (s *soak) freezeDisk(r *rand.Rand) {
 	l := s.holders()[0]
-	order := slices.DeleteFunc(r.Perm(len(s.webs)), func(i int) bool { return soakReals[i] == s.drained })
+	order := slices.DeleteFunc(r.Perm(len(s.webs)), func(i int) bool { return soakReals[i] == s.model.heldWeb() })
 	failing := s.webs[order[0]]
 	s.disks[l].freeze()
 	defer s.disks[l].thaw()
-	began := time.Now()
-	if s.drained != "" {
-		s.operate(began, l, s.drained) // enables it
+	if held := s.model.heldWeb(); held != "" {
+		s.enableAll(l, held)
 	}
-	s.operate(began, l, soakReals[order[1]])
+	s.hold(l, "drain", soakReals[order[1]], soakUsers[0])
 	failing.Page(farm.TestPage, 500, "")
 	defer failing.Page(farm.TestPage, 200, farm.TestBody+"\n")
 	time.Sleep(3 * time.Second)

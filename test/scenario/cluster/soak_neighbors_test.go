@@ -54,7 +54,7 @@ var hiddenFaults = []struct {
 }{
 	{"a real server loses the VIP", func(s *soak, r *rand.Rand) func() {
 		i := r.IntN(len(s.Nodes))
-		if soakReals[i] == s.drained {
+		if soakReals[i] == s.model.heldWeb() {
 			i = (i + 1) % len(s.Nodes)
 		}
 		s.Nodes[i].DelAddr("lo", farm.VIP4+"/32")

@@ -37,9 +37,13 @@ const (
 // faults. The last director is never killed or restarted, so that a leak would show.
 type soak struct {
 	*scenario.Trial
-	webs    []*lab.Web
-	load    *lab.Load
-	drained string // address of the real server that an operator drained, "" if none
+	webs  []*lab.Web
+	load  *lab.Load
+	began time.Time // of the round
+
+	model    soakModel
+	list     string               // the path of the discovery source
+	outSince map[string]time.Time // see compareClients
 
 	cut     atomic.Bool // a director may be unreachable for the others
 	usage   map[string]float64
@@ -62,35 +66,34 @@ type fault struct {
 
 // directorFaults may take a director out of service. At most one suffers one at a time.
 var directorFaults = []fault{
-	{"killed", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+	{"killed", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
 		l.Proc.Kill()
-		return func() { l.Start(s.file(l)) }
+		return func() { l.Launch() }
 	}},
 	{"machine dead", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		s.cut.Store(true)
 		l.PowerOff()
-		return func() { l.Host.Heal(); l.Start(s.file(l)) }
+		return func() { l.Host.Heal(); l.Launch() }
 	}},
-	{"stopped", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+	{"stopped", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
 		l.Stop()
-		return func() { l.Start(s.file(l)) }
+		return func() { l.Launch() }
 	}},
-	{"killed, state files truncated", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+	{"killed, state files truncated", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
 		l.Proc.Kill()
 		l.Host.Run("sh", "-c", `for f in "$0"/*.json; do truncate -s $(($(stat -c %s "$f") / 2)) "$f"; done`, l.StateDir())
-		return func() { l.Start(s.file(l)) }
+		return func() { l.Launch() }
 	}},
-	{"killed, started with a read-only disk", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
+	{"killed, started with a read-only disk", func(_ *soak, _ *rand.Rand, l *farm.Director) func() {
 		l.Proc.Kill()
 		l.Host.Run("mount", "-o", "remount,ro", l.StateDir())
-		l.Start(s.file(l))
+		l.Launch()
 		return func() { l.Host.Run("mount", "-o", "remount,rw", l.StateDir()) }
 	}},
 	{"restarted by an upgrade", func(s *soak, r *rand.Rand, l *farm.Director) func() {
 		binary := farm.Binary() + []string{"", laterSuffix}[r.IntN(2)]
 		l.Proc.Signal(syscall.SIGUSR2)
 		s.Await(l.Name+" ends", func() bool { return !l.Running() })
-		l.Write(s.file(l))
 		launchBinary(l, binary)
 		return func() {}
 	}},
@@ -154,7 +157,7 @@ var smallFaults = []fault{
 	}},
 	{"reload", func(s *soak, _ *rand.Rand, l *farm.Director) func() {
 		if l.Running() {
-			l.HangUp(s.file(l) + "\n# changed\n")
+			l.HangUp(farm.ReadFile(s.T, l.Config()) + "\n# changed\n")
 		}
 		return func() {}
 	}},
@@ -205,21 +208,27 @@ func (s *soak) file(l *farm.Director) string {
 	}
 	all := "real = [{ " + strings.Join(reals, " }, { ") + " }]\n"
 	return text + "[[vip]]\naddress = \"" + farm.VIP4 + "/24\"\ninterface = \"eth0\"\n" + farm.WebFile(`scheduler = "rr"`, reals...) +
-		sshService + all + restingService + all
+		sshService + all + restingService + all + s.listedService()
 }
 
 // TestSoak hurts a cluster under traffic in random ways, one after the other and
-// several at once, and checks after each round that all is well again. `make soak`
-// runs it for longer. A failure names the seed that begins with the failed round.
+// several at once, and checks after each round that all is well again. Meanwhile, operators
+// work on it, see soakModel. `make soak` runs it for longer.
+// A failure names the seed that leads to the failed round.
 func TestSoak(t *testing.T) {
 	s := newSoak(t)
 	end := time.Now().Add(time.Duration(*soakMinutes) * time.Minute)
-	for seed := soakSeed(); time.Now().Before(end); seed++ {
-		s.history = nil
-		s.round(seed)
+	next := soakSeed()
+	defer func() { // also after Fatal
 		if t.Failed() {
-			t.Fatalf("round with seed %d failed; `make soak MINUTES=1 SEED=%d DIRECTORS=%d` begins with it. What happened:\n%s",
-				seed, seed, len(s.Directors), strings.Join(s.history, "\n"))
+			t.Logf("round with seed %d failed; `make soak SEED=%d DIRECTORS=%d` leads to it. What happened:\n%s",
+				next, soakSeed(), len(s.Directors), strings.Join(s.history, "\n"))
+		}
+	}()
+	for ; time.Now().Before(end); next++ {
+		s.history = nil
+		if s.round(next); t.Failed() {
+			return
 		}
 	}
 }
@@ -236,6 +245,7 @@ func newSoak(t *testing.T) *soak {
 		h.Echo("tcp", ":22", h.Name)
 		h.QuietServer(":9")
 	}
+	s.startListed(f.Host)
 	s.startDHCP()
 	s.StartWith(func(i int) string { return s.file(s.Directors[i]) })
 	for _, l := range s.Directors {
@@ -249,25 +259,28 @@ func newSoak(t *testing.T) *soak {
 // round hurts the cluster, heals it, and waits until all is well.
 func (s *soak) round(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0))
-	began, used := time.Now(), s.processorTimes()
+	operators := rand.New(rand.NewPCG(seed, 1))
+	s.began = time.Now()
+	used := s.processorTimes()
 	stop, healing := make(chan struct{}), make(chan struct{})
 	twoHolders, asked := make(chan time.Duration), make(chan int)
 	go func() { twoHolders <- s.watchHolders(stop) }()
 	go func() { asked <- s.watchStatus(healing) }()
 
+	s.operateCalmly(operators)
 	harmless := seed%harmlessEvery == 0
 	hidden := r.IntN(8) == 0 && !harmless
 	switch {
 	case harmless:
 		f := harmlessFaults[seed/harmlessEvery%uint64(len(harmlessFaults))]
-		s.history = append(s.history, fmt.Sprintf("%8.3f s  %s", 0.0, f.name))
+		s.note("%s", f.name)
 		time.Sleep(11 * time.Second) // for the requests and failed checks of the last round
 		f.run(s, r)
 		close(healing)
 		<-asked
 	case hidden:
 		f := hiddenFaults[r.IntN(len(hiddenFaults))]
-		s.history = append(s.history, fmt.Sprintf("%8.3f s  %s", 0.0, f.name))
+		s.note("%s", f.name)
 		heal := f.hurt(s, r)
 		time.Sleep(soakGreen + 3*time.Second)
 		close(healing) // an answer after the end of the fault may be green
@@ -278,7 +291,7 @@ func (s *soak) round(seed uint64) {
 		// Many clients now repeat old packets. Beside those, the next hidden fault would look like a SYN flood for some seconds.
 		time.Sleep(11 * time.Second)
 	default:
-		s.hurtAndHeal(r, began)
+		s.hurtAndHeal(r, operators)
 		close(healing)
 		<-asked
 	}
@@ -288,28 +301,34 @@ func (s *soak) round(seed uint64) {
 	if d := <-twoHolders; d > soakTwoHolders {
 		s.T.Errorf("two directors had the address for %v", d)
 	}
-	report := s.load.Between(began, time.Now())
+	report := s.load.Between(s.began, time.Now())
 	s.T.Logf("%s\n%v", strings.Join(s.history, "\n"), report)
 	if d := report.Outage.Duration(); !hidden && (d > soakOutage && len(s.Directors) > 2 || d > soakOutageOfTwo) {
 		s.T.Errorf("no client was served for %v", d)
 	}
-	s.watchProcessor(used, time.Since(began))
+	s.watchProcessor(used, time.Since(s.began))
 	s.leaks()
 }
 
+// note adds a line to the history of the round.
+func (s *soak) note(format string, args ...any) {
+	s.history = append(s.history, fmt.Sprintf("%8.3f s  ", time.Since(s.began).Seconds())+fmt.Sprintf(format, args...))
+}
+
 // hurtAndHeal hurts up to four things at random moments, and heals them.
-func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
+func (s *soak) hurtAndHeal(r, operators *rand.Rand) {
 	var heals []func()
 	hurt := func(what string, f func() func()) {
 		time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
-		s.history = append(s.history, fmt.Sprintf("%8.3f s  %s", time.Since(began).Seconds(), what))
+		s.note("%s", what)
 		heal := f()
 		heals = append(heals, func() {
-			s.history = append(s.history, fmt.Sprintf("%8.3f s  healed: %s", time.Since(began).Seconds(), what))
+			s.note("healed: %s", what)
 			heal()
 		})
 	}
 	order := r.Perm(len(s.Directors))
+	var away *farm.Director
 	if r.IntN(4) > 0 {
 		l, faults := s.Directors[order[0]], slices.Concat(processFaults, neighborFaults)
 		if l != s.Directors[len(s.Directors)-1] {
@@ -317,6 +336,7 @@ func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 		}
 		f := faults[r.IntN(len(faults))]
 		hurt(l.Name+": "+f.name, func() func() { return f.hurt(s, r, l) })
+		away = l
 	}
 	healthy, brokenReals := s.Directors[order[1]], len(s.webs)-1
 	if r.IntN(2) == 0 {
@@ -327,46 +347,31 @@ func (s *soak) hurtAndHeal(r *rand.Rand, began time.Time) {
 		}
 	}
 	reals := r.Perm(len(s.webs)) // the last one stays healthy, so it must not be drained
-	if i := slices.Index(reals, slices.Index(soakReals, s.drained)); i > 0 {
+	if i := slices.Index(reals, slices.Index(soakReals, s.model.heldWeb())); i > 0 {
 		reals[0], reals[i] = reals[i], reals[0]
 	}
 	for _, i := range reals[:min(r.IntN(len(s.webs)), brokenReals)] {
 		f := realFaults[r.IntN(len(realFaults))]
 		hurt(s.webs[i].Name+": "+f.name, func() func() { return f.hurt(s.Nodes[i], s.webs[i]) })
 	}
-	if r.IntN(2) == 0 {
-		s.operate(began, healthy, soakReals[reals[0]])
-	}
-	time.Sleep(time.Duration(r.IntN(8000)) * time.Millisecond)
+	s.model.nextWeb = soakReals[reals[0]]
+	until := time.Now().Add(time.Duration(r.IntN(8000)) * time.Millisecond)
+	s.operateInTrouble(operators, healthy, away)
+	time.Sleep(time.Until(until))
 	for _, i := range r.Perm(len(heals)) {
 		heals[i]()
 		time.Sleep(time.Duration(r.IntN(1000)) * time.Millisecond)
 	}
 }
 
-// operate drains a real server, or enables it again if it is drained.
-func (s *soak) operate(began time.Time, l *farm.Director, addr string) {
-	command, drained := "drain --keep 0", addr // the other real servers may be down
-	if s.drained == addr {
-		command, drained = "enable", ""
-	}
-	out, code := l.Try(append(strings.Fields(command), addr)...)
-	s.history = append(s.history, fmt.Sprintf("%8.3f s  on %s: ipvsd %s %s: exit status %d", time.Since(began).Seconds(), l.Name, command, addr, code))
-	if code != 0 {
-		s.T.Errorf("ipvsd %s %s: exit status %d\n%s", command, addr, code, out)
-		return
-	}
-	s.drained = drained
-}
-
 // recovered waits until one director has the address, all of them agree, and each
-// kernel's table is what the file, the checks and the operator ask for.
+// kernel's table is what the file, the checks and the operators ask for.
 func (s *soak) recovered() {
 	s.T.Helper()
 	s.Table = []string{"-A -t " + farm.VIP4 + ":80 -s rr"}
 	for _, a := range soakReals {
 		line := fmt.Sprintf("-a -t %s:80 -r %s:80 -g -w 1", farm.VIP4, a)
-		if s.drained == a {
+		if s.model.heldWeb() == a {
 			line = "!" + line
 		}
 		s.Table = append(s.Table, line)
@@ -383,6 +388,7 @@ func (s *soak) recovered() {
 		}
 		return false
 	})
-	s.history = append(s.history, fmt.Sprintf("            well after %v", time.Since(start).Round(100*time.Millisecond)))
+	s.compare(nil)
+	s.note("well after %v", time.Since(start).Round(100*time.Millisecond))
 	s.Served("after the round")
 }
