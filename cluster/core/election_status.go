@@ -39,6 +39,7 @@ type PeerStatus struct {
 	Digest uint64       // of its Abilities
 	MACs   []MAC        // of its interfaces with VIPs; must not be changed
 	TooOld bool         // it is alive, and runs a release before 0.11
+	Deaf   bool         // its last advert says that it doesn't hear this director
 }
 
 // Status returns a snapshot. It changes nothing but the deadline, which may
@@ -55,7 +56,7 @@ func (c *Core) Status() Status {
 	for _, p := range c.peers {
 		s.Peers = append(s.Peers, PeerStatus{
 			Name: p.name, Alive: c.alive(p), Left: p.left, Skew: p.skew, Groups: p.adv.Groups, Digest: p.adv.Digest, MACs: p.adv.MACs,
-			TooOld: c.alive(p) && p.tooOld(),
+			TooOld: c.alive(p) && p.tooOld(), Deaf: p.notHeardBy,
 		})
 	}
 	return s

@@ -23,7 +23,7 @@ type Farm interface {
 // Role is a director's place in its cluster at this moment. The zero value is that of a director without a cluster.
 type Role struct {
 	Standby   map[string]bool // the virtual services whose address it doesn't hold
-	Alone     bool            // it hears no other director
+	Alone     bool            // it hears no other director that hears it, too
 	NoHolder  bool            // it knows of no holder for some group
 	NoWitness bool            // it would take a group, but no witness answers
 }

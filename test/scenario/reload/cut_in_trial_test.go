@@ -34,9 +34,10 @@ func silence(d *farm.Director) (heal func()) {
 	return func() { d.Host.LossIn(0); d.Host.LossOut(0) }
 }
 
-func pullCable(d *farm.Director) (heal func()) {
-	d.Host.Cut()
-	return func() { d.Host.Heal() }
+// mute drops the packets that a director sends. It still hears the other one.
+func mute(d *farm.Director) (heal func()) {
+	d.Host.LossOut(100)
+	return func() { d.Host.LossOut(0) }
 }
 
 // outlastsCut cuts the standby off for longer than any failure needs to end a trial, and wants the trial to go on.
@@ -75,10 +76,17 @@ func TestCutStandbyInTrialOfAddresses(t *testing.T) {
 	}
 }
 
+// TestMuteStandbyInTrial: it knows the holder, but all its checks fail.
+func TestMuteStandbyInTrial(t *testing.T) {
+	active, standby := tryOnPair(t, farm.Witnessed, "", "1h")
+	outlastsCut(active, standby, mute, false)
+	active.Must("confirm")
+}
+
 // TestCutStandbyMissesConfirmation: it rolls back at the deadline, and then learns that the other one has kept the file.
 func TestCutStandbyMissesConfirmation(t *testing.T) {
 	active, standby := tryOnPair(t, farm.Witnessed, newVIPText, "15s")
-	heal := pullCable(standby)
+	standby.Host.Cut()
 	time.Sleep(8 * time.Second)
 	if standby.Status().Config.Trial == nil {
 		t.Fatal("the standby has rolled back before the deadline")
@@ -86,7 +94,7 @@ func TestCutStandbyMissesConfirmation(t *testing.T) {
 	active.Must("confirm")
 	hasNewFile := func() bool { return strings.Contains(farm.ReadFile(t, standby.Config()), newVIP) }
 	lab.Eventually(t, "the standby rolls back", func() bool { return !hasNewFile() })
-	heal()
+	standby.Host.Heal()
 	lab.Eventually(t, "the standby follows", func() bool { return hasNewFile() && standby.Status().Config.Trial == nil })
 }
 
