@@ -54,9 +54,9 @@ type VirtualHooks struct {
 	VirtualUp   string `toml:"virtual_up" type:"program"`
 	VirtualDown string `toml:"virtual_down" type:"program"`
 
-	// Whether the hook also runs for a first result. With omitzero, the cluster's fingerprint is that of earlier releases.
-	RealUpAtStart    bool `toml:"real_up_at_start" json:",omitzero"`
-	VirtualUpAtStart bool `toml:"virtual_up_at_start" json:",omitzero"`
+	// Whether the hook also runs for a first result.
+	RealUpAtStart    bool `toml:"real_up_at_start"`
+	VirtualUpAtStart bool `toml:"virtual_up_at_start"`
 }
 
 func (r *diagnostics) checkRetryPolicy(t *position, p RetryPolicy) {

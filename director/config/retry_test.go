@@ -1,7 +1,6 @@
 package config
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -65,13 +64,5 @@ func TestRetryLimit(t *testing.T) {
 		if !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("%s\ngot %v, want %s", more, err, want)
 		}
-	}
-}
-
-// The cluster's fingerprint is a hash of the JSON.
-func TestRetryIsNotInJSONByDefault(t *testing.T) {
-	text, err := json.Marshal(Virtual{})
-	if err != nil || strings.Contains(string(text), `"Retry"`) {
-		t.Errorf("got %s, %v; want no field Retry", text, err)
 	}
 }

@@ -1,12 +1,14 @@
 package member
 
 import (
+	"os"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
 )
 
-// fingerprintFile has every kind of setting that the fingerprint is made of.
+// All numbers in this file are those that release 0.12 computes.
+
 const fingerprintFile = `
 [check]
 type = "http"
@@ -56,7 +58,21 @@ func TestFingerprint(t *testing.T) {
 	}
 }
 
-// TestFingerprintIgnoresDefaults has the numbers of release 0.11, whose defaults for flags and fall were different.
+func TestFingerprintOfEachKey(t *testing.T) {
+	text, err := os.ReadFile("testdata/fingerprint.toml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, _, err := config.Parse("ipvsd.toml", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fingerprint(cfg), uint64(0x92c3b83be244bebb); got != want {
+		t.Errorf("fingerprint %#x, want %#x", got, want)
+	}
+}
+
+// TestFingerprintIgnoresDefaults has the keys whose defaults have changed.
 func TestFingerprintIgnoresDefaults(t *testing.T) {
 	for keys, want := range map[string]uint64{
 		"protocol = 'udp'":                                               0x901fb21948f29e60,
@@ -78,7 +94,7 @@ func TestFingerprintIgnoresDefaults(t *testing.T) {
 	}
 }
 
-// Release 0.11 has this number, although its UDP half is not quiescent.
+// The UDP half counts as quiescent.
 func TestFingerprintOfHTTP3(t *testing.T) {
 	cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = '192.0.2.10:443'\nreal = ['192.0.2.21']\nprotocol = ['tcp', 'udp']"))
 	if err != nil {

@@ -56,9 +56,9 @@ type FailOpen struct {
 
 // Damping keeps a server out that fails too often.
 type Damping struct {
-	MaxFailures int           `json:"Falls"` // starts if there are more failures than this; 0: off
-	Within      time.Duration // the names in JSON are part of the cluster's fingerprint
-	StableTime  time.Duration `json:"Calm"`
+	MaxFailures int // starts if there are more failures than this; 0: off
+	Within      time.Duration
+	StableTime  time.Duration
 }
 
 // Remembers reports whether the policy needs a History.
