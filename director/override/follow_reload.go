@@ -198,10 +198,10 @@ func (m *Manager) follow(base *config.Config) Set {
 		return m.set
 	}
 	var before []status.Virtual
-	for _, v := range m.cfg.Virtuals {
+	for _, v := range m.set.withReals(m.base).Virtuals {
 		virtual := status.Virtual{Name: v.Name, Service: v.Service.ServiceKey.String()}
 		for _, real := range v.Reals {
-			r := status.Real{Name: m.cfg.RealNames.Of(real.Addr), Address: real.Addr.String(), Verdict: status.StateUnknown}
+			r := status.Real{Name: m.base.RealNames.Of(real.Addr), Address: real.Addr.String(), Verdict: status.StateUnknown}
 			if c, ok := m.causes[table.Pair{Service: v.Service.ServiceKey, Real: real.Addr}]; ok {
 				c.Describe(&r)
 			}

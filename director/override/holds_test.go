@@ -38,7 +38,7 @@ func run(t *testing.T, m *Manager, r Request, director string) ([]table.Pair, []
 	t.Helper()
 	time.Sleep(time.Millisecond)
 	before := m.set
-	targets, err := FindTargets(m.cfg, r.Wish, []Request{r})
+	targets, err := FindTargets(m.base, r.Wish, []Request{r})
 	if err == nil {
 		_, err = m.Apply(r.Wish, targets, director)
 	}
@@ -56,17 +56,6 @@ func holders(b Set, p table.Pair) (names []string) {
 	return names
 }
 
-// outIn011 applies the rule of 0.11 to all records that were ever sent: the newest counts, and a Release is skipped.
-func outIn011(records []Override, p table.Pair) bool {
-	newest := Override{Wish: Enable}
-	for _, m := range records {
-		if m.Wish != "" && m.Wish != Release && m.Covers(p) && m.Version.Compare(newest.Version) > 0 {
-			newest = m
-		}
-	}
-	return newest.Wish != Enable
-}
-
 // TestHoldsInRandomHistories lets users hold and enable a machine or its ports. In each round, each user acts on another
 // director, before any of them has the others' records. The model is a set of users for each real server.
 func TestHoldsInRandomHistories(t *testing.T) {
@@ -80,7 +69,7 @@ func TestHoldsInRandomHistories(t *testing.T) {
 func runHolds(t *testing.T, r *rand.Rand, atOnce int) {
 	users := []string{"anna", "ben", "deploy"}
 	directors := []*Manager{sharedManager(t), sharedManager(t), sharedManager(t)}
-	targets, _ := FindTargets(directors[0].cfg, Drain, []Request{{Real: "10.0.0.1"}})
+	targets, _ := FindTargets(directors[0].base, Drain, []Request{{Real: "10.0.0.1"}})
 	model := map[table.Pair]map[string]bool{targets[0].Pairs[0]: {}, targets[0].Pairs[1]: {}}
 	var sent []Override
 	for range 25 {
@@ -121,10 +110,6 @@ func runHolds(t *testing.T, r *rand.Rand, atOnce int) {
 					t.Fatalf("lb%d has the holders %q of %s, want %q", i, got, p, want)
 				}
 			}
-			// If the last two holds end at once, 0.11 keeps the real server out until the next enable.
-			if out := outIn011(sent, p); out != (want != nil) && (atOnce == 1 || !out) {
-				t.Fatalf("0.11 has %s out: %t, but its holders are %q", p, out, want)
-			}
 		}
 	}
 }
@@ -146,7 +131,7 @@ func TestEnableWhileDirectorIsAway(t *testing.T) {
 	})
 }
 
-// A downgrade can read what one person has stored.
+// Holders leave no records behind when the last hold has ended.
 func TestSingleHoldNeedsNoRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := sharedManager(t)

@@ -127,7 +127,7 @@ func (d *agingDirector) start(t *testing.T, cfg *config.Config) {
 // servers describes the real servers, with their weights and what takes them out.
 func (d *agingDirector) servers() (list []string) {
 	d.do(func(m *Manager) {
-		for _, v := range m.cfg.Virtuals {
+		for _, v := range m.base.Virtuals {
 			for _, r := range v.Reals {
 				wish := cmp.Or(m.set.wish(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}), Enable)
 				list = append(list, fmt.Sprint(v.Name, " ", r.Addr, " ", r.Weight, " ", wish))
@@ -205,7 +205,7 @@ func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 func (f *agingFarm) request(i int, q Request) {
 	f.both(i, fmt.Sprint(q), func(d *agingDirector) {
 		d.do(func(m *Manager) {
-			targets, _ := FindTargets(m.cfg, q.Wish, []Request{q}) // an operator may name a server that is gone
+			targets, _ := FindTargets(m.base, q.Wish, []Request{q}) // an operator may name a server that is gone
 			_, _ = m.Apply(q.Wish, targets, d.name)
 		})
 	})

@@ -34,7 +34,8 @@ func TestChangeReal(t *testing.T) {
 	one, two := manager(), manager()
 	reals := func(m *Manager) string {
 		var out []string
-		for _, v := range m.Config().Virtuals {
+		running, _ := m.base.WithReals(m.RealChanges())
+		for _, v := range running.Virtuals {
 			for _, r := range v.Reals {
 				out = append(out, fmt.Sprintf("%s=%d", r.Addr.Addr(), r.Weight))
 			}

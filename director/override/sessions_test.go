@@ -36,7 +36,7 @@ func TestSessionsUntil(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, began := sharedManager(t), time.Now()
-				v := &m.cfg.Virtuals[0]
+				v := &m.base.Virtuals[0]
 				v.Service.Timeout = 600
 				if c.change != nil {
 					c.change(v)
@@ -45,7 +45,7 @@ func TestSessionsUntil(t *testing.T) {
 					r.Real = "10.0.0.1"
 					run(t, m, r, "lb1")
 				}
-				causes, _ := inEffect(m.cfg, m.set, nil, time.Now(), nil)
+				causes, _ := inEffect(m.base, m.set, nil, time.Now(), nil)
 				until := causes[table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[0].Addr}].SessionsUntil
 				if got := max(until.Sub(began), 0).Round(time.Second); got != c.want {
 					t.Errorf("sessions stay for %v, want %v", got, c.want)

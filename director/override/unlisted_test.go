@@ -71,7 +71,7 @@ func (f *listingFarm) disable(real string) {
 
 // held counts the listed real servers that are held.
 func (f *listingFarm) held() (n int) {
-	for _, v := range f.Config().Virtuals {
+	for _, v := range f.base.Virtuals {
 		for _, r := range v.Reals {
 			if f.set.Holds(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr}) != nil {
 				n++
