@@ -1,11 +1,14 @@
 package director_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -103,5 +106,39 @@ func TestDrainStatusOverReloads(t *testing.T) {
 		s.wantAfter(5*time.Second, "with a changed check", "0 1 -", status.StateUp)
 		s.reload(edited(leaversFile(""), "drain_status = 410, ", ""))
 		s.wantAfter(time.Second, "without the key", "0 1 -", status.StateDown)
+	})
+}
+
+// wantTold waits, and compares the new lines of the journal with parts of them.
+func (s *site) wantTold(wait time.Duration, want ...string) {
+	s.t.Helper()
+	last := s.journal.Last()
+	time.Sleep(wait)
+	got := slices.DeleteFunc(s.story(last), func(line string) bool { return strings.HasPrefix(line, " ") })
+	if !slices.EqualFunc(got, want, strings.Contains) {
+		s.t.Errorf("the journal has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func TestDrainStatusIsToldAsDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := runSite(t, leaversFile("fallback = { address = '10.0.0.3:80' }"))
+		const asked = " of web asked for a drain (check 1 (http 80 /): status 410), and is draining; it counts as down at "
+		s.answerEach(1, gone, passes)
+		s.wantTold(3*time.Second, "weight: 10.0.0.1:80"+asked)
+		r := s.firstReal()
+		end := override.ClockText(r.Since.Add(checker.DrainLimit)) + " unless it is back"
+		if !strings.HasSuffix(r.Reason, end) {
+			t.Errorf("the reason is %q, want it to end with %q", r.Reason, end)
+		}
+		if got, want := r.ShownState()+": "+r.WeightReason, "draining: asked for a drain"; got != want {
+			t.Errorf("web1 is %q, want %q", got, want)
+		}
+		s.answerEach(2, gone, passes)
+		s.wantTold(3*time.Second, "weight: 10.0.0.2:80"+asked, "web is served by its fallback 10.0.0.3:80")
+		s.answer(2, passes, 0)
+		s.wantTold(time.Minute, "10.0.0.2:80 of web no longer asks for a drain, and is up: all 2 checks succeed; weight 0 to 1.",
+			"web is up again: 1 of 2 real servers are up;")
+		s.wantTold(checker.DrainLimit, "; it did not come back from its drain.")
 	})
 }

@@ -182,25 +182,71 @@ func TestStoryOfPools(t *testing.T) {
 	})
 }
 
+// runMany starts a director with n real servers.
+func runMany(t *testing.T, n int) (*bench, []config.Real) {
+	t.Helper()
+	cfg := webConfig(true)
+	v := &cfg.Virtuals[0]
+	v.Reals = nil
+	for i := range n {
+		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i / 200), byte(1 + i%200)}), 80)
+		v.Reals = append(v.Reals, config.Real{Real: table.Real{Addr: addr, Forward: table.DR, Weight: 1}, Check: new(checker.Spec), Rise: 1, Fall: 1})
+	}
+	return runBench(t, ipvstest.New(), cfg), v.Reals
+}
+
+// changeAtOnce gives all real servers their results before the loop is woken. The first one is always up.
+func (b *bench) changeAtOnce(reals []config.Real, result func(i int) checker.Status) {
+	b.checks.mu.Lock()
+	for i, r := range reals {
+		b.checks.status[checker.ID(pair(r.Addr).String())] = result(i)
+	}
+	b.checks.mu.Unlock()
+	b.checks.say(pair(reals[0].Addr), checker.Up, "status 200")
+	synctest.Wait()
+}
+
+func TestStoryOfManyNamesThoseThatAreOut(t *testing.T) {
+	results := []checker.Status{
+		{State: checker.Up, Percent: 100},
+		{State: checker.Down, Percent: 100},
+		{State: checker.Up, DrainUntil: time.Now()},
+	}
+	for _, c := range []struct {
+		n       int
+		result  func(i int) int
+		summary string
+	}{
+		{900, func(i int) int { return i % 3 }, "900 real servers changed state: 300 up, 300 down, 300 draining;"},
+		{5001, func(i int) int { return min(i, 1) }, "5001 real servers changed state: 1 up, 5000 down;"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, reals := runMany(t, c.n)
+			last := b.journal.Last()
+			b.changeAtOnce(reals, func(i int) checker.Status { return results[c.result(i)] })
+			events, told := b.journal.Since(last, 0), map[string]string{}
+			for _, e := range events {
+				told[e.Real] += e.After
+			}
+			if !strings.HasPrefix(events[0].Text, c.summary) {
+				t.Errorf("the summary is %q, want %q", events[0].Text, c.summary)
+			}
+			for i, r := range reals {
+				if got, want := told[r.Addr.String()], []string{"", "down", "draining"}[c.result(i)]; got != want {
+					t.Fatalf("the journal calls %s %q, want %q", r.Addr, got, want)
+				}
+			}
+		})
+	}
+}
+
 // TestStoryOfManyIsShort has more real servers change at once than anybody reads
 // one by one.
 func TestStoryOfManyIsShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := webConfig(true)
-		v := &cfg.Virtuals[0]
-		v.Reals = nil
-		for i := range 300 {
-			addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i / 200), byte(1 + i%200)}), 80)
-			v.Reals = append(v.Reals, config.Real{Real: table.Real{Addr: addr, Forward: table.DR, Weight: 1}, Check: new(checker.Spec), Rise: 1, Fall: 1})
-		}
-		b := runBench(t, ipvstest.New(), cfg)
+		b, reals := runMany(t, 300)
 		last := b.journal.Last()
-		for _, r := range v.Reals {
-			b.checks.mu.Lock() // all before the loop is woken
-			b.checks.status[checker.ID(pair(r.Addr).String())] = checker.Status{State: checker.Up, Percent: 100}
-			b.checks.mu.Unlock()
-		}
-		b.checks.say(pair(v.Reals[0].Addr), checker.Up, "status 200")
+		b.changeAtOnce(reals, func(int) checker.Status { return checker.Status{State: checker.Up, Percent: 100} })
 		got := b.story(last)
 		if len(got) > 60 || !strings.HasPrefix(got[0], "verdict: 300 real servers changed state: 300 up, 0 down; 302 steps in the kernel.") {
 			t.Errorf("%d lines:\n%s", len(got), strings.Join(got, "\n"))

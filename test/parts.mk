@@ -123,7 +123,9 @@ test-servers: deps-servers
 BROWSER = $(GO) build -o test/browser/node_modules/.director ./test/browser/director && \
 	cd test/browser && DIRECTOR="$$PWD/node_modules/.director" node
 test-browser: export IPVSD = $(CURDIR)/test/browser/node_modules/.ipvsd
-test-browser: deps-browser
+test-browser: export GUEST = $(CURDIR)/test/browser/node_modules/.guest
+test-browser: deps-browser deps-kernel
 	$(GO) build -o "$(IPVSD)" ./cmd/ipvsd
-	$(BROWSER) --test --test-reporter=spec --test-concurrency=1 words.test.mjs dashboard.test.mjs daemon.test.mjs
+	$(GO) build -o "$(GUEST)" ./test/browser/guest
+	$(BROWSER) --test --test-reporter=spec --test-concurrency=1 words.test.mjs dashboard.test.mjs daemon.test.mjs farm.test.mjs
 	$(TOOK)

@@ -30,7 +30,7 @@ const (
 	Capacity = 10000    // events in memory, about as many as fit into DefaultSize
 	memory   = 16 << 20 // bytes in memory, a limit for long events
 
-	maxQueued = 4000 // events that wait for Run; further ones are counted and dropped
+	maxQueued = Capacity // events that wait for Run; further ones are counted and dropped
 )
 
 // syncEvery is the interval between disk syncs. A power failure loses at most

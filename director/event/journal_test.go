@@ -333,7 +333,7 @@ func TestFloodIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		j := event.New(event.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		for range 5000 { // nobody takes them yet
+		for range event.Capacity + 1000 { // nobody takes them yet
 			j.Record(entry("a"))
 		}
 		ctx, cancel := context.WithCancel(context.Background())
@@ -342,7 +342,7 @@ func TestFloodIsCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 		list := j.Since(0, 0)
-		if got := list[len(list)-1]; len(list) != 4001 || got.After != event.Lost || !strings.Contains(got.Text, ": 1000 ") {
+		if got := list[len(list)-1]; len(list) != event.Capacity+1 || got.After != event.Lost || !strings.Contains(got.Text, ": 1000 ") {
 			t.Errorf("%d entries, the last: %+v", len(list), got)
 		}
 	})

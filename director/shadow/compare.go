@@ -39,8 +39,11 @@ func (d *Director) Status(ctx context.Context) status.Status {
 	s.Active, s.Shadow = false, new(d.Report())
 	s.Diagnose(time.Now())
 	for i, p := range s.Problems {
-		if p.Code == "not_serving" {
+		switch p.Code {
+		case "not_serving":
 			s.Problems[i].Cure = "ipvsd would refuse new clients; a shadow affects none"
+		case "file_refused":
+			s.Problems[i].Cure = "correct the configuration file and send SIGHUP to the shadow"
 		}
 	}
 	return s

@@ -1,6 +1,7 @@
 // Starts what the tests need, and ends it: chromium, and a director for each
 // scene, which is test/browser/director behind the real HTTP port.
 
+import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -8,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
+import { eventually } from "./daemon.mjs";
 
 const binary = process.env.DIRECTOR;
 if (!binary) throw new Error("DIRECTOR: where the built test/browser/director is; run `make test-browser`");
@@ -75,3 +77,15 @@ export class Visit {
 
   async close() { await this.context.close(); }
 }
+
+// look opens the page of a real daemon, which may be away at times, and closes it with the test.
+export async function look(t, browser, daemon, prepare) {
+  const visit = await Visit.open(browser, daemon, {}, prepare);
+  t.after(async () => {
+    await visit.close();
+    assert.deepEqual(visit.complaints.filter((c) => !c.includes("Failed to load resource")), []);
+  });
+  return visit.page;
+}
+
+export const shows = (page, selector, pattern) => eventually(() => page.locator(selector).innerText(), pattern);

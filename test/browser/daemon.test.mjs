@@ -2,26 +2,18 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { appendFile } from "node:fs/promises";
 import { createServer, get } from "node:http";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { launch, Visit } from "./browser.mjs";
+import { launch, look, shows } from "./browser.mjs";
 import { Daemon, eventually } from "./daemon.mjs";
 
 let browser;
 before(async () => { browser = await launch(); });
 after(() => browser?.end());
 
-async function look(t, daemon, prepare) {
-  const visit = await Visit.open(browser, daemon, {}, prepare);
-  t.after(async () => {
-    await visit.close();
-    assert.deepEqual(visit.complaints.filter((c) => !c.includes("Failed to load resource")), []);
-  });
-  return visit.page;
-}
-
 const title = (page, pattern) => eventually(() => page.title(), pattern);
-const shows = (page, selector, pattern) => eventually(() => page.locator(selector).innerText(), pattern);
 const icon = (page) => page.locator("link[rel=icon]").getAttribute("href");
 
 // greens lists the elements that have a green text or border.
@@ -51,7 +43,7 @@ const hideable = (page) => page.addInitScript(() => {
 
 test("stopped: the tab says so, nothing is green, and the next run has its own journal", async (t) => {
   const daemon = await Daemon.create(t);
-  const page = await look(t, daemon);
+  const page = await look(t, browser, daemon);
   await daemon.reload();
   await shows(page, "#entries", /was read again/);
   const [iconBefore, { last }] = [await icon(page), await daemon.journal("limit=1")];
@@ -78,7 +70,7 @@ test("stopped: the tab says so, nothing is green, and the next run has its own j
 
 test("hidden: the title follows deaths, an outage and a frozen daemon", async (t) => {
   const daemon = await Daemon.create(t);
-  const page = await look(t, daemon, hideable);
+  const page = await look(t, browser, daemon, hideable);
   await page.evaluate(() => window.hide(true));
   daemon.kill("web3");
   await title(page, /^1 down/);
@@ -101,7 +93,7 @@ test("hidden: the title follows deaths, an outage and a frozen daemon", async (t
 
 test("a drained server that dies is counted", async (t) => {
   const daemon = await Daemon.create(t);
-  const page = await look(t, daemon);
+  const page = await look(t, browser, daemon);
   await daemon.maintain("web2");
   daemon.kill("web2");
   await shows(page, "h1", /^1 real server is taken out and down/);
@@ -113,7 +105,7 @@ test("the journal's search finds an old event, and names a filter that hides it"
   daemon.kill("web3");
   await eventually(async () => JSON.stringify(await daemon.journal("real=web3")), /is down/);
   for (let i = 0; i < 210; i++) await daemon.reload(); // more than the stream sends to a new viewer
-  const page = await look(t, daemon);
+  const page = await look(t, browser, daemon);
   await eventually(() => page.locator("#entries li").count(), /^50$/);
   await page.click("#older");
   await eventually(() => page.locator("#entries li").count(), /^100$/);
@@ -125,7 +117,7 @@ test("the journal's search finds an old event, and names a filter that hides it"
 
 test("a search shows the exact match first, whatever is collapsed, and names a filter that hides it", async (t) => {
   const daemon = await Daemon.create(t, ["web10", "web11", "web1"]);
-  const page = await look(t, daemon);
+  const page = await look(t, browser, daemon);
   const rows = () => page.locator("#virtuals tbody th:visible").allInnerTexts();
   await page.getByRole("button", { name: "Collapse all" }).click();
   await page.fill("#search", "web1");
@@ -143,7 +135,7 @@ test("a search shows the exact match first, whatever is collapsed, and names a f
 
 test("seven tabs are one viewer, and a viewer too many is told", async (t) => {
   const daemon = await Daemon.create(t);
-  const first = await look(t, daemon, (page) => page.addInitScript(() => { delete window.SharedWorker; })); // as on some phones
+  const first = await look(t, browser, daemon, (page) => page.addInitScript(() => { delete window.SharedWorker; })); // as on some phones
   const tabs = [first];
   while (tabs.length < 8) {
     tabs.push(await first.context().newPage());
@@ -185,8 +177,39 @@ test("it works behind a proxy with a path and a password", async (t) => {
 
 test("a heading has the address once, and a check of type on isn't awaited", async (t) => {
   const daemon = await Daemon.create(t, ["web1"], (text) => text.replace(`name = "web"\n`, "").replace(`"tcp"`, `"on"`));
-  const page = await look(t, daemon);
+  const page = await look(t, browser, daemon);
   await shows(page, "#virtuals", /always up/);
   assert.equal((await page.innerText("#virtuals .title")).match(/127\.0\.0\.2/g).length, 1);
   assert.doesNotMatch(await page.innerText("#virtuals"), /not checked yet/);
+});
+
+test("a shadow's refused reload is cured by SIGHUP", async (t) => {
+  const daemon = await Daemon.create(t);
+  const page = await look(t, browser, daemon);
+  await appendFile(join(daemon.dir, "ipvsd.toml"), "\ntypo");
+  await daemon.reload();
+  await shows(page, "#troubles", /is not in effect[^]*send SIGHUP/);
+  assert.doesNotMatch(await page.innerText("#troubles"), /ipvsd apply/);
+});
+
+test("among many virtual services, the filter for maintenance opens what it finds", async (t) => {
+  const other = (_, i) => `\n[[virtual]]\naddress = "127.0.0.3:${i + 1}"\nforward = "nat"\ncheck = { type = "on" }\nreal = [{ address = "127.0.0.4:1" }]`;
+  const daemon = await Daemon.create(t, ["web1", "web2"], (text) => text + Array.from({ length: 12 }, other).join(""));
+  const page = await look(t, browser, daemon);
+  await daemon.maintain("web2");
+  await shows(page, "#count-held", /^1$/);
+  assert.equal(await page.locator("#virtuals tbody tr:visible").count(), 0);
+  await page.getByRole("radio", { name: /Maintenance/ }).check({ force: true });
+  await shows(page, "#virtuals", /maintenance\s[^]*web2/);
+});
+
+test("on a phone without contact, the header leaves the target of a link visible", async (t) => {
+  const daemon = await Daemon.create(t);
+  const page = await look(t, browser, daemon);
+  await page.setViewportSize({ width: 360, height: 640 });
+  await daemon.stop();
+  await page.locator("#stale").waitFor({ timeout: 60000 });
+  await page.getByRole("link", { name: "Services", exact: true }).click();
+  const [header, heading] = await Promise.all(["header", "#services-title"].map((selector) => page.locator(selector).boundingBox()));
+  assert.ok(heading.y >= header.y + header.height, JSON.stringify({ header, heading }));
 });

@@ -234,6 +234,22 @@ test("a reason in Hebrew or Arabic leaves the next number where it is", async ()
   }
 });
 
+test("a reason in Hebrew keeps its brackets, numbers and Latin words", async () => {
+  const reasons = ["שדרוג ליבה (גרסה 6)", "(גרסה 6) שדרוג", "שדרוג [kernel 6.1]", "שדרוג nginx בשרת 12"];
+  const lines = ["drain by anna: REASON; 77 connections left", "drained (REASON), 77 connections left", "weight 0: REASON, 77 connections left."];
+  for (const reason of reasons) {
+    for (const text of lines.map((line) => line.replace("REASON", reason))) {
+      const isolated = await visit.page.evaluate(async (text) => {
+        const line = document.createElement("p");
+        (await import("/dashboard/dom.js")).setText(line, text);
+        return [line.textContent, ...[...line.querySelectorAll("bdi")].map((e) => e.textContent)];
+      }, text);
+      assert.equal(isolated.shift(), text);
+      assert.ok([reason, `(${reason})`].includes(isolated.join("|")), `${text}: ${isolated.join("|")}`);
+    }
+  }
+});
+
 test("a cure inside of a reason is not shown as the cause", async () => {
   const st = status([up()], {
     addresses: [{ address: "192.0.2.1/24", state: "missing", error: "no interface has its subnet; name one" }],

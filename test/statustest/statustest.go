@@ -125,6 +125,11 @@ func States() map[string]struct {
 	leaving.Since, leaving.Check, leaving.Configured = time.Time{}, status.Check{}, 0
 	out["unchecked-and-leaving"] = state{New(Web(off, leaving)), 0}
 
+	asked := Real("192.168.0.102:80", status.StateUp, "asked for a drain; connection refused; it counts as down at 12:13:00 unless it is back", 0, 2, 1)
+	asked.Since, asked.DrainStatusUntil, asked.AgentDrains = Ago(2*time.Minute), new(Now.Add(13*time.Minute)), true
+	asked.WeightReason, asked.Check.Last.OK, asked.Check.Last.Reason = "asked for a drain", false, "connection refused"
+	out["leaves-by-itself"] = state{New(Web(up1, asked)), 0}
+
 	out["held-back"] = state{New(Web(up1, Held("192.168.0.102:80", status.StateDraining, "drain by root on loadb1: kernel update; 3 connections left, drain ends at 12:30:00 at the latest", 3)),
 		Web(up1, Held("192.168.0.102:80", status.StateDrained, "drain by root on loadb1; its connections have ended", 0),
 			Held("192.168.0.103:80", status.StateDisabled, "disable by root on loadb2", 0),

@@ -72,7 +72,7 @@ func (s *explainer) realNow(virtual, addr string) {
 		s.say("At %s the running configuration no longer has %s in %s.", s.clock(s.now), addr, virtual)
 		return
 	}
-	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), virtual, render.StateWords(r.State))
+	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), virtual, render.StateWords(r.ShownState()))
 	if !r.Since.IsZero() {
 		text += ", since " + s.when(r.Since)
 	}
@@ -180,7 +180,7 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 		} else if r.Returning && r.WeightReason != "" {
 			out = append(out, fmt.Sprintf("%s: %s; %s", r.Label(), open(r.WeightReason), open(r.Reason)))
 		} else {
-			out = append(out, fmt.Sprintf("%s is %s: %s", r.Label(), render.StateWords(r.State), open(r.Reason)))
+			out = append(out, fmt.Sprintf("%s is %s: %s", r.Label(), render.StateWords(r.ShownState()), open(r.Reason)))
 		}
 	}
 	text := fmt.Sprintf("Now, at %s, %d of %s of %s serve", s.clock(s.now), serving, table.Count(all, "real server"), v.Name)

@@ -163,6 +163,9 @@ func TestExplain(t *testing.T) {
 		{"machine", "192.168.0.101", nil},
 		{"host-name", "web1", nil},
 		{"real-draining", "192.168.0.102", nil},
+		{"real-leaves-by-itself", "192.168.0.102", func(s *explainer) {
+			s.status, s.entries = new(statustest.States()["leaves-by-itself"].Status), nil
+		}},
 		{"real-disabled", "192.168.0.103", nil},
 		{"real-within-an-hour", "192.168.0.101:80", func(s *explainer) { s.since = time.Hour }},
 		{"real-that-left", "192.168.0.101:80", func(s *explainer) { s.status.Virtuals = s.status.Virtuals[1:] }},

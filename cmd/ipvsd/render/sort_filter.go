@@ -51,7 +51,7 @@ func (a View) arrange(all []status.Virtual) []status.Virtual {
 		if !contains(filter, v.Name, v.Service, v.Comment, v.Scheduler) {
 			var reals []status.Real
 			for _, r := range v.Reals {
-				if contains(filter, r.Name, r.Address, r.State, r.Forward, r.Reason, r.WeightReason) {
+				if contains(filter, r.Name, r.Address, r.ShownState(), r.Forward, r.Reason, r.WeightReason) {
 					reals = append(reals, r)
 				}
 			}

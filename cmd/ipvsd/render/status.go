@@ -238,18 +238,18 @@ func (r *renderer) addresses(list []status.Address) {
 	r.rows(0, rows)
 }
 
-// held lists the real servers with an operator's override, which are hard to find in a long table.
+// held lists the real servers that have a hold or leave by themselves, which are hard to find in a long table.
 func (r *renderer) held(st *status.Status) {
 	var list []cell
 	for i := range st.Virtuals {
 		v := &st.Virtuals[i]
 		for j := range v.Reals {
-			if real := &v.Reals[j]; real.Hold != nil {
+			if real := &v.Reals[j]; real.Hold != nil || real.LeavesByItself() {
 				var lines []string
 				for _, text := range r.holdTexts(v, real) {
 					lines = append(lines, terminal.Wrap(terminal.Clean(text), r.opts.Width-4)...)
 				}
-				list = append(list, cell{text: strings.Join(lines, "\n    "), style: stateStyle(real.State)})
+				list = append(list, cell{text: strings.Join(lines, "\n    "), style: stateStyle(real.ShownState())})
 			}
 		}
 	}
@@ -258,7 +258,7 @@ func (r *renderer) held(st *status.Status) {
 
 // holdTexts says why a real server is out. Several holds get a line each.
 func (r *renderer) holdTexts(v *status.Virtual, real *status.Real) []string {
-	head := fmt.Sprintf("%s of %s is %s", real.Label(), v.Name, StateWords(real.State))
+	head := fmt.Sprintf("%s of %s is %s", real.Label(), v.Name, StateWords(real.ShownState()))
 	if len(real.Holds) < 2 {
 		return []string{head + ": " + real.Reason}
 	}
@@ -332,7 +332,7 @@ func Tally(st *status.Status) (virtuals, reals string) {
 	for i := range st.Virtuals {
 		services[st.Virtuals[i].State()]++
 		for _, real := range st.Virtuals[i].Reals {
-			servers[real.State]++
+			servers[real.ShownState()]++
 		}
 	}
 	delete(servers, status.StateFallback)

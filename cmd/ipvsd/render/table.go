@@ -58,7 +58,7 @@ func (r *renderer) virtualRow(v *status.Virtual) []cell {
 			continue
 		}
 		all++
-		if real.State == status.StateUp {
+		if real.ShownState() == status.StateUp {
 			up++
 		}
 	}
@@ -111,7 +111,9 @@ func (r *renderer) realRow(real *status.Real, kernelRead bool) []cell {
 	}
 	cert, soon := r.certificate(real)
 	why := []string{real.Reason, real.WeightReason, cert, source}
-	if real.State == status.StateUp { // the less common reasons first
+	if real.LeavesByItself() { // its reason explains the weight
+		why = []string{real.Reason, cert, source}
+	} else if real.State == status.StateUp { // the less common reasons first
 		why = []string{real.WeightReason, real.Reason, cert, source}
 		if soon {
 			why, look = []string{cert, real.WeightReason, real.Reason, source}, terminal.Yellow
@@ -124,7 +126,7 @@ func (r *renderer) realRow(real *status.Real, kernelRead bool) []cell {
 	return []cell{
 		{text: real.Name + " " + real.Address},
 		{text: real.Forward},
-		{text: real.State, style: s},
+		{text: real.ShownState(), style: s},
 		{text: weight(real, kernelRead), right: true},
 		active,
 		inactive,
@@ -193,9 +195,9 @@ func realSeverity(r *status.Real) int {
 		return sevFailed
 	}
 	if r.Suspended || r.Damped || r.NoAccount {
-		return max(sevUnsettled, severity(r.State))
+		return max(sevUnsettled, severity(r.ShownState()))
 	}
-	return severity(r.State)
+	return severity(r.ShownState())
 }
 
 var severityStyles = map[int]terminal.Style{

@@ -4,7 +4,7 @@ import { Cluster } from "./cluster.js";
 import { count, el, icon, keyed, now, setAttr, setClock, setHidden, setIcon, setLine, setText, setTime, span, tick, time } from "./dom.js";
 import { Drains } from "./drains.js";
 import { Stream } from "./stream.js";
-import { label, Model } from "./model.js";
+import { label, Model, stateOf } from "./model.js";
 import { Services } from "./services.js";
 import { Journal } from "./journal.js";
 import { problems } from "./problems.js";
@@ -101,7 +101,7 @@ function role(st) {
 function announce(changed) {
   const said = 3;
   if (changed.length === 0) return;
-  const lines = changed.slice(0, said).map(({ virtual, real }) => `${label(real)} of ${virtual.name} is ${real.state}: ${real.reason}.`);
+  const lines = changed.slice(0, said).map(({ virtual, real }) => `${label(real)} of ${virtual.name} is ${stateOf(real)}: ${real.reason}.`);
   if (changed.length > said) lines.push(`${count(changed.length - said, "more change")}.`);
   setText(at("announce"), lines.join(" "));
 }
@@ -182,6 +182,10 @@ window.addEventListener("pageshow", () => setTimeout(() => {
   render();
   journal.refresh();
 }));
+
+// A link must not scroll its target under the header, which grows on a phone and without contact.
+const header = document.querySelector("header");
+new ResizeObserver(() => document.documentElement.style.setProperty("--header", header.offsetHeight + "px")).observe(header);
 
 at("more-troubles").addEventListener("click", () => {
   allProblems = !allProblems;

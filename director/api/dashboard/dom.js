@@ -41,15 +41,24 @@ export class Badge {
 
 export function setIcon(node, name) { setAttr(node.firstChild, "href", "#i-" + name); }
 
-// Words in Hebrew, Arabic and similar scripts. Without <bdi>, they pull the next number to their left.
-const letter = "[\\u0590-\\u08ff\\ufb1d-\\ufdff\\ufe70-\\ufefc]";
-const rightToLeft = new RegExp(`(${letter}(?:[^a-z;]*${letter})?)`, "i");
+// A phrase in Hebrew, Arabic or a similar script. Without <bdi>, it pulls the next number to its left.
+// It includes its own brackets, numbers and Latin words, which would otherwise be drawn on the wrong side.
+const script = "\\u0590-\\u08ff\\ufb1d-\\ufdff\\ufe70-\\ufefc";
+const letter = `[${script}]`;
+const bracketed = "[(\\[][^()[\\];]*[)\\]]";
+const latin = `[a-z][^:;,()[\\]${script}]*(?=${letter})`;
+const ownDigit = "\\d(?![\\d.:]*\\s*[a-z])"; // it isn't one of "77 connections"
+const first = `${letter}|(?=[(\\[][^a-z()[\\]]*${letter})${bracketed}`;
+const inner = `${bracketed}|${latin}|[^a-z;()[\\]]`;
+const last = `${letter}|${bracketed}|${ownDigit}`;
+const rightToLeft = new RegExp(`((?:${first})(?:(?:${inner})*(?:${last}))?)`, "i");
 
 // The setters change the document only if the value is new.
 export function setText(node, text) {
   if (node.shown === text) return;
   node.shown = text;
-  node.replaceChildren(...text.split(rightToLeft).map((part, i) => i % 2 ? el("bdi", {}, part) : part));
+  const parts = node.localName === "bdi" ? [text] : text.split(rightToLeft);
+  node.replaceChildren(...parts.map((part, i) => i % 2 ? el("bdi", {}, part) : part));
 }
 
 export function setAttr(node, name, value) {

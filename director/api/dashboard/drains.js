@@ -2,7 +2,7 @@
 
 import { count, el, keyed, known, now, setAttr, setHidden, setText, span } from "./dom.js";
 import { showHolds } from "./holds.js";
-import { label } from "./model.js";
+import { isDraining, label, leavesByItself } from "./model.js";
 
 export class Drains {
   constructor(model) {
@@ -15,7 +15,7 @@ export class Drains {
     const items = [];
     for (const v of this.model.status.virtuals) {
       for (const r of v.reals) {
-        if (r.state === "draining" || r.state === "leaving") items.push({ key: v.name + "\n" + r.address, v, r });
+        if (isDraining(r)) items.push({ key: v.name + "\n" + r.address, v, r });
       }
     }
     setHidden(this.section, items.length === 0);
@@ -45,11 +45,23 @@ class Drain {
     setText(this.title, label(r) + " of " + v.name);
     setAttr(this.bar, "aria-label", "drain of " + label(r) + " of " + v.name);
     setAttr(this.bar, "value", (this.most ? 1 - n / this.most : 1).toFixed(3));
-    const deadline = Date.parse(r.hold?.deadline);
-    const end = known(deadline) ? deadline > now() ? ", will be cut in " + span(deadline - now()) : ", deadline reached" : ", no deadline";
     const until = Date.parse(r.sticky_sessions_until);
-    const sessions = known(until) ? ", " + count(r.sticky_sessions, "sticky session") + " for " + span(Math.max(until - now(), 0)) : "";
-    setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + sessions + (r.state === "leaving" ? "; removed from the configuration" : end));
+    const sessions = known(until) ? ", " + count(r.sticky_sessions, "sticky session") + " for " + timeUntil(until) : "";
+    setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + sessions + ending(r));
     showHolds(this.holds, r.holds ?? []);
   }
+}
+
+function timeUntil(ms) { return span(Math.max(ms - now(), 0)); }
+
+// ending says how a drain ends.
+function ending(r) {
+  if (r.state === "leaving") return "; removed from the configuration";
+  if (leavesByItself(r)) {
+    const age = span(Math.max(now() - Date.parse(r.since), 0));
+    return `; asked for a drain ${age} ago, and counts as down in ${timeUntil(Date.parse(r.drain_status_until))} unless it is back`;
+  }
+  const deadline = Date.parse(r.hold?.deadline);
+  if (!known(deadline)) return ", no deadline";
+  return deadline > now() ? ", will be cut in " + timeUntil(deadline) : ", deadline reached";
 }

@@ -81,7 +81,7 @@ func (rec *Recorder) stepReason(f *facts.Collector, a reconcile.Applied, s table
 		return "its sticky sessions need no shield any more"
 	case moved && rec.run.Checks[pair] != "":
 		return "all directors need the same hash table"
-	case r.Rule > decide.Pooled:
+	case r.Rule > decide.Pooled, f.Reals[pair].DrainsItself():
 		return r.Why
 	case f.Verdict(pair) == checker.Unknown:
 		return "no check result yet"

@@ -8,11 +8,9 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/event"
 	"github.com/ipvsd/ipvsd/director/round/decide"
@@ -36,6 +34,7 @@ type Recorder struct {
 	drifted map[table.Pair]time.Time       // when each drift was last recorded, so that repeated changes don't fill the journal
 	before  decide.Decision                // the one before the last, until its steps are recorded
 	crowded map[table.ServiceKey]bool      // virtual services with more real servers than buckets
+	drains  map[table.Pair]bool            // real servers that have asked for a drain by drain_status
 	Outages map[table.ServiceKey]time.Time // since when a virtual service has no real server in service; replaced, never modified
 	IsReady bool                           // the ready event was recorded
 }
@@ -149,12 +148,9 @@ func (rec *Recorder) Ready(f *facts.Collector) {
 		Text: fmt.Sprintf("the director is ready: %s is %s, and every real server has a check result", rec.words.table, rec.words.written),
 	}
 	if rec.startsMany() {
-		var sum [checker.Down + 1]int
-		for pair := range rec.run.Checks {
-			sum[f.Verdict(pair)]++
-		}
-		e.Text += fmt.Sprintf(": %d up, %d down", sum[checker.Up], sum[checker.Down])
-		e.Message, e.Attrs = "all real servers are checked", []any{"up", sum[checker.Up], "down", sum[checker.Down]}
+		sum := count(f, maps.Keys(rec.run.Checks))
+		e.Text += ": " + sum.String()
+		e.Message, e.Attrs = "all real servers are checked", []any{"up", sum.up, "down", sum.down}
 	}
 	rec.IsReady = true
 	rec.Add(e)
@@ -287,11 +283,17 @@ func (rec *Recorder) weightCause(f *facts.Collector, t appliedStep, own map[tabl
 	}
 	for _, r := range rec.run.Virtuals[pair.Service].Reals {
 		other := own[table.Pair{Service: pair.Service, Real: r.Addr}]
-		if other != nil && r.Addr != pair.Real && (other.Kind == event.Verdict || other.Kind == event.Operator) {
+		if other != nil && r.Addr != pair.Real && changesState(other) {
 			return fmt.Sprintf("%s is %s", rec.run.Config.RealNames.Label(r.Addr), other.After)
 		}
 	}
 	return t.reason
+}
+
+// changesState reports whether After is a new state of the event's real server.
+func changesState(e *event.Event) bool {
+	ofDrain := e.Before == status.StateDraining || e.After == status.StateDraining
+	return e.Kind == event.Verdict || e.Kind == event.Operator || ofDrain
 }
 
 // complete returns the journal entry of an event whose steps are known.
@@ -369,58 +371,6 @@ func (rec *Recorder) RejectedReload(err error, why string) {
 		Kind: event.Reload, Before: rec.run.Config.Hash, After: event.Refused, Cause: why, Details: lines, Text: text,
 	})
 }
-
-func (rec *Recorder) Verdicts(f *facts.Collector, news []table.Pair, before map[table.Pair]checker.State) {
-	if len(news) > MaxLoggedSteps {
-		var sum [checker.Down + 1]int
-		for _, pair := range news {
-			sum[f.Verdict(pair)]++
-		}
-		count := strconv.Itoa(len(news))
-		if all := len(rec.run.Checks); all > len(news) {
-			count += " of " + strconv.Itoa(all)
-		}
-		level, attrs := slog.LevelInfo, []any{"count", len(news)}
-		if sum[checker.Down] > 0 && !rec.run.Config.Traits.LogsEachServer {
-			level, attrs = slog.LevelWarn, append(attrs, "down", sum[checker.Down])
-		}
-		rec.Add(event.Event{
-			Level: level, Message: "real servers changed state", Attrs: append(attrs, "total", len(rec.run.Checks)),
-			WholeRound: true,
-			Kind:       event.Verdict,
-			Text:       fmt.Sprintf("%s real servers changed state: %d up, %d down", count, sum[checker.Up], sum[checker.Down]),
-		})
-		return
-	}
-	for _, pair := range news {
-		state := f.Verdict(pair)
-		if state == checker.Up && rec.startsMany() {
-			continue
-		}
-		status, _ := f.Checker.Status(rec.run.Checks[pair])
-		now := state.String()
-		if state == checker.Up && status.State == checker.Unknown { // see facts.Collector.UpdateVerdicts
-			now = "in service without a check result"
-		}
-		e := event.Event{
-			Pair: pair,
-			Kind: event.Verdict, Time: status.Since, Before: before[pair].String(), After: state.String(), Cause: status.Last.Reason,
-			Text: fmt.Sprintf("%s is %s: %s", rec.run.Describe(pair), now, status.Last.Reason),
-		}
-		if e.Checks = max(status.Streak, -status.Streak); e.Checks > 1 {
-			e.Text += fmt.Sprintf(", in %d checks in a row", e.Checks)
-		}
-		if e.Message = "real server is " + now; state == checker.Down || now != state.String() {
-			e.Level = slog.LevelWarn
-		}
-		rec.Add(e)
-	}
-}
-
-// startsMany reports whether this process still waits for the first verdicts of many
-// real servers. Those that are up then get no entries of their own, which would
-// replace all older ones in the journal.
-func (rec *Recorder) startsMany() bool { return !rec.IsReady && len(rec.run.Checks) > MaxLoggedSteps }
 
 // KernelError logs an error of the kernel, unless it is the same as before. Only
 // the first one in a row goes into the journal.
