@@ -15,6 +15,9 @@ func TestSuspicion(t *testing.T) {
 		{"short ones beside an idle one", []counts{{1, 0}, {1, 0}, {1, 3}, {1, 3}, {1, 4}, {1, 4}}, ".!...."},
 		{"a death after the idle one has ended", []counts{{1, 0}, {1, 0}, {0, 1}, {1, 1}, {1, 1}}, ".!..!"},
 		{"the kernel forgets inactive ones", []counts{{0, 900}, {0, 700}, {0, 710}}, "..."},
+		{"one ends while the kernel forgets", []counts{{2, 0}, {1, 0}}, ".."},
+		{"short ones pile up", []counts{{0, 9}, {1, 9}, {1, 9}, {2, 9}, {2, 9}}, "..!!."},
+		{"long ones pile up", []counts{{1, 0}, {1, 0}, {2, 0}}, ".!."},
 	} {
 		var stats connStats
 		got := ""
@@ -42,6 +45,7 @@ func TestStalled(t *testing.T) {
 		{"short connections stop ending", 0, []counts{{0, 9}, {1, 9}, {1, 9}, {2, 9}}, true},
 		{"only one doesn't end", 0, []counts{{0, 9}, {1, 9}, {1, 9}}, false},
 		{"they never ended", 0, []counts{{1, 0}, {2, 0}, {9, 0}}, false},
+		{"the first two are open", 0, []counts{{1, 0}, {2, 0}}, false},
 		{"they end irregularly", 0, []counts{{0, 9}, {1, 9}, {1, 9}, {1, 10}, {2, 10}, {3, 10}}, false},
 		{"that is usual", 1, []counts{{0, 9}, {1, 9}, {2, 9}}, false},
 		{"more than is usual", 1, []counts{{0, 9}, {1, 9}, {4, 9}}, true},
@@ -54,6 +58,22 @@ func TestStalled(t *testing.T) {
 		}
 		if got := suspicious && stats.stalled(); got != tt.want {
 			t.Errorf("%s: got %t", tt.name, got)
+		}
+	}
+}
+
+func TestFalseAlarmRaisesUsual(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		stats connStats
+		want  int32
+	}{
+		{"more than usual", connStats{suspicious: true, unanswered: 2, usual: 1}, 2},
+		{"as many as usual", connStats{suspicious: true, unanswered: 1, usual: 1}, 1},
+		{"no suspicion", connStats{unanswered: 2, usual: 1}, 1},
+	} {
+		if c.stats.addProgress(1); c.stats.usual != c.want {
+			t.Errorf("%s: got %d, want %d", c.name, c.stats.usual, c.want)
 		}
 	}
 }

@@ -33,6 +33,7 @@ func TestSilentPortWithLimitedPings(t *testing.T) {
 	}{
 		"many short connections hang": {connStats{completed: shortLivedFrom, unanswered: hangingFrom}, "no answer", "no answer"},
 		"few short connections hang":  {connStats{completed: shortLivedFrom, unanswered: stalledFrom}, "", "no answer"},
+		"one connection ends":         {connStats{completed: shortLivedFrom, unanswered: hangingFrom, ended: 1}, "", "no answer"},
 		"long connections":            {connStats{unanswered: hangingFrom}, "", "no answer"},
 		"most connections end":        {connStats{completed: shortLivedFrom, unanswered: hangingFrom, ended: 20}, "", ""},
 	} {

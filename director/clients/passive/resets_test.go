@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sys/unix"
 
@@ -40,4 +41,12 @@ func FuzzReceive(f *testing.F) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	})
+}
+
+// The zero Socket is the standard input.
+func TestOnlyOpenSocketsAreClosed(t *testing.T) {
+	synctest.Test(t, func(*testing.T) { new(resets).close() })
+	if _, err := unix.FcntlInt(0, unix.F_GETFD, 0); err != nil {
+		t.Errorf("file descriptor 0: %v", err)
+	}
 }

@@ -54,3 +54,46 @@ func TestShortRestartOfManyPorts(t *testing.T) {
 		})
 	}
 }
+
+// The last server has just failed.
+func TestEarlierFailureIsRetried(t *testing.T) {
+	type outcome struct{ getsSYN, readmitted bool }
+	nothing, syn, readmitted := outcome{}, outcome{getsSYN: true}, outcome{readmitted: true}
+	for servers, want := range map[string]outcome{
+		"refused=9, refused": syn,
+		"refused=1, refused": nothing,
+		"silent=9, refused":  nothing,
+
+		"refused=9 budget=0 check-passed, refused":                            readmitted,
+		"refused=9 budget=0 check-refused, refused":                           readmitted,
+		"refused=9 budget=0, refused":                                         nothing, // its check got no answer
+		"refused=9 budget=0 check-passed readmitted, refused":                 nothing,
+		"refused=9 budget=0 check-passed, clients, clients, refused":          readmitted,
+		"refused=9 budget=0 check-passed, clients, clients, clients, refused": nothing,
+	} {
+		withServers(t, servers, func(t *testing.T, f *farm, s *server) {
+			f.retryEarlierFailures(f.all[len(f.all)-1], testNow)
+			if got := (outcome{s.nextTry == testNow, s.outdatedAt == testNow}); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
+func TestCountPool(t *testing.T) {
+	type pool struct{ serving, idle, failed int }
+	for servers, want := range map[string]pool{
+		"clients, serving, refused":  {1, 1, 1},
+		"clients, clients elsewhere": {serving: 1},
+		"clients down":               {failed: 1},
+		"refused outdated clients":   {failed: 1},
+		"refused readmitted clients": {serving: 1},
+	} {
+		withServers(t, servers, func(t *testing.T, f *farm, s *server) {
+			var got pool
+			if got.serving, got.idle, got.failed = f.countPool(s); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
+	}
+}

@@ -62,3 +62,18 @@ func TestAdditionalCheckForSessions(t *testing.T) {
 		})
 	}
 }
+
+func TestAdditionalCheckIsSkipped(t *testing.T) {
+	for servers, want := range map[string]int{
+		"refused=3 sticky budget=1, clients": 1,
+		"refused=3 sticky budget=0, clients": 0,
+		"refused=3 sticky down, clients":     0,
+	} {
+		withServers(t, servers, func(t *testing.T, f *farm, s *server) {
+			f.checkForStickySessions(t.Context(), s, testNow)
+			if got := len(f.confirmed); got != want {
+				t.Errorf("got %d checks, want %d", got, want)
+			}
+		})
+	}
+}
