@@ -151,7 +151,7 @@ func (s *Service) zero(addr netip.AddrPort, rule Rule, why string) {
 // dispensable returns those of the real servers that have weight, or none if no other one has.
 func (s *Service) dispensable(addrs []netip.AddrPort) []netip.AddrPort {
 	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return s.Entry.Reals[a].Weight == 0 })
-	if len(addrs) == 0 || len(addrs) == s.Entry.Live() {
+	if len(addrs) == s.Entry.Live() {
 		return nil
 	}
 	return addrs
