@@ -20,13 +20,14 @@ type Running struct {
 	Checks   map[table.Pair]checker.ID // the real servers, each with the ID of its check
 
 	Exclusive []*config.Virtual   // those with exclusive = true
+	ids       []checker.ID        // the values of Checks in the order of Config, because hashing a table.Pair is slow
 	mysql     map[table.Pair]bool // the real servers with a check of that type
 }
 
 // With returns the running configuration that replaces r.
 func (r Running) With(cfg *config.Config) Running {
 	next := Running{
-		Config: cfg, Checks: r.Checks, mysql: map[table.Pair]bool{},
+		Config: cfg, Checks: r.Checks, ids: r.ids, mysql: map[table.Pair]bool{},
 		Virtuals: make(map[table.ServiceKey]config.Virtual, len(cfg.Virtuals)), Names: make(map[string]string, len(cfg.Virtuals)),
 	}
 	for i, v := range cfg.Virtuals {
@@ -44,7 +45,38 @@ func (r Running) With(cfg *config.Config) Running {
 		return next
 	}
 	next.Checks = decide.ChecksOf(cfg)
+	next.ids = make([]checker.ID, 0, len(next.Checks))
+	for _, v := range cfg.Virtuals {
+		for _, real := range v.Reals {
+			next.ids = append(next.ids, next.Checks[table.Pair{Service: v.Service.ServiceKey, Real: real.Addr}])
+		}
+	}
 	return next
+}
+
+// configured is a real server of the configuration.
+type configured struct {
+	virtual *config.Virtual
+	real    *config.Real
+	id      checker.ID
+}
+
+func (c configured) key() table.Pair {
+	return table.Pair{Service: c.virtual.Service.ServiceKey, Real: c.real.Addr}
+}
+
+// servers yields all real servers.
+func (r Running) servers(yield func(configured) bool) {
+	ids := r.ids
+	for i := range r.Config.Virtuals {
+		v := &r.Config.Virtuals[i]
+		for j := range v.Reals {
+			if !yield(configured{v, &v.Reals[j], ids[j]}) {
+				return
+			}
+		}
+		ids = ids[len(v.Reals):]
+	}
 }
 
 // SameReals reports whether both configurations have the same real servers, in the same order.
