@@ -39,7 +39,7 @@ type Attempt struct {
 	seq uint32
 }
 
-// Attempts sees the clients that come to this machine, whatever serves them. It makes each packet dearer, so it is for
+// Attempts sees the clients that come to this machine, whatever serves them. It adds CPU time to each packet, so it is for
 // short times. If there are too many packets, it sees only a share of the clients.
 type Attempts struct {
 	List  []Attempt // by time; Receive changes it

@@ -24,7 +24,7 @@ type Handshake struct {
 }
 
 // Handshakes sees which real server the kernel gives each new TCP connection, without reading the kernel's table. It
-// makes each packet dearer and forgets nothing, so it is for short times.
+// adds CPU time to each packet, and forgets nothing, so it is for short times.
 type Handshakes struct {
 	socket  packet.Socket
 	offsets []int

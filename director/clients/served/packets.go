@@ -101,7 +101,7 @@ func filter(version uint16) packet.Filter {
 	)
 }
 
-// arrivals returns those since its last call. The sockets make each packet dearer, so a busy director opens them only for a
+// arrivals returns those since its last call. The sockets add CPU time to each packet, so a busy director opens them only for a
 // sample. That is for the next call: its handshakes are over by then.
 func (w *Watcher) arrivals(ctx context.Context, now time.Time) (arrivals, error) {
 	sample, sampled := w.sample, w.meter.Busy()
