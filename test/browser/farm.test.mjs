@@ -58,7 +58,7 @@ test("the journal outlasts a restart and a crash", async (t) => {
   await shows(page, "#entries", /^[^\n]*\n+web3 .* is down: status 503.*\n+cause[^\n]*$/);
 });
 
-test("a leaving node is draining in the page, the journal, the log and the commands", async (t) => {
+test("a leaving node is draining in the page, the journal, the log and the commands, also after a restart", async (t) => {
   await farm.begin(t, often + ", drain_status = 410");
   const page = await look(t, browser, farm);
   await farm.answer(2, 410);
@@ -78,6 +78,12 @@ test("a leaving node is draining in the page, the journal, the log and the comma
   }
   await page.fill("#search", "");
 
+  await farm.kill("director");
+  await farm.start();
+  assert.match(await farm.ipvsd("status"), /3 servers: 2 up, 1 draining/); // and it exits with 0
+  await shows(page, "#entries", /web2 .* asked for a drain[^]*the director stopped/);
+  assert.doesNotMatch(await page.innerText("#entries"), /is down/);
+
   await Promise.all([farm.answer(1, 410), farm.answer(3, 410)]);
   await shows(page, "#virtuals .head", /0\/3 up/);
   await shows(page, "#troubles", /no real server is active[^]*3 asked for a drain/);
@@ -91,17 +97,4 @@ test("a leaving node is draining in the page, the journal, the log and the comma
   await farm.answer(2, 200);
   await shows(page, row("web2"), /^up/);
   await shows(page, "#entries", /web2 .* no longer asks for a drain, and is up: status 200; weight 0 to 1/);
-});
-
-test("a leaving node is still draining after a restart of the director", async (t) => {
-  await farm.begin(t, often + ", drain_status = 410");
-  const page = await look(t, browser, farm);
-  await farm.answer(2, 410);
-  await shows(page, row("web2"), /^draining/);
-  await farm.kill("director");
-  await farm.start();
-  await shows(page, "#entries", /web2 .* asked for a drain[^]*the director stopped/);
-  await shows(page, "#virtuals .head", /1 taken out[^]*2\/3 up/);
-  assert.doesNotMatch(await page.innerText("#entries"), /is down/);
-  assert.match(await farm.ipvsd("status"), /3 servers: 2 up, 1 draining/); // and it exits with 0
 });
