@@ -13,7 +13,7 @@
 // kernel, or on this machine's where IPVS is not needed.
 //
 // The files with the measurements: table.go (changes of a large table), start.go, memory.go, cpu.go, idle.go,
-// scrape.go, detection.go (a dead web server), mixed_checks.go, thousands_of_checks.go, failover.go and faults.go (a
+// scrape.go, commands.go, detection.go (a dead web server), mixed_checks.go, thousands_of_checks.go, failover.go and faults.go (a
 // dead director), partition.go, loss.go (a bad network or a busy machine), connections.go, scale.go (several active
 // directors), sync_cpu.go, standby.go (a large table for a standby), traffic.go, sticky_sessions.go, https.go, small_farm.go. The others help them:
 //   - meter.go: the CPU time and memory of a daemon that checks; certificates.go: chains for HTTPS
@@ -67,6 +67,7 @@ func measurements() []measurement {
 		{name: "mixed", run: benchMixed},
 		{name: "memory", run: benchMemory, debian: true},
 		{name: "scrape", run: benchScrape, debian: true},
+		{name: "commands", run: benchCommands, clocked: true},
 		{name: "idle", run: benchIdle, debian: true},
 		{name: "sync", run: benchSyncCPU, debian: true},
 		{name: "standby", run: benchStandby, debian: true},

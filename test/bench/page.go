@@ -26,7 +26,7 @@ var questions = map[string][]string{
 	"How much CPU time and memory does it need?":  {native, "watching", "cpu", "traffic", "sticky", "https", "small", "memory", "idle"},
 	"What does connection sync cost and achieve?": {"sync", "standby", "million", "connections", "survival", "path"},
 	"How many packets does it forward?":           {"scale", "forwarding"},
-	"How long do commands and scrapes take?":      {"table", "start", "ldirectord", "scrape"},
+	"How long do commands and scrapes take?":      {"table", "start", "ldirectord", "scrape", "commands"},
 }
 
 // questionOf returns the heading for the rows of a part, or "" if it has none.
