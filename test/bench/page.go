@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,21 +18,19 @@ import (
 // it measures, and prints what has changed.
 const resultsPage = "docs/performance.md"
 
-// questions are headings of the page. The first table below each has the rows of its parts.
+// questions are headings of the page. The first table below each has the rows of its parts. Other parts are only printed.
 var questions = map[string][]string{
-	"How long do clients wait in a failover?":     {"partition", "haproxy", "failover", "loss"},
-	"What happens when a real server dies?":       {"death", "mixed"},
-	"How much CPU time and memory does it need?":  {native, "watching", "cpu", "traffic", "sticky", "https", "small", "memory", "idle"},
-	"What does connection sync cost and achieve?": {"sync", "standby", "million", "connections", "survival", "path"},
-	"How many packets does it forward?":           {"scale", "forwarding"},
-	"How long do commands and scrapes take?":      {"table", "start", "ldirectord", "scrape", "commands"},
+	"How long do clients wait in a failover?":     {"haproxy", "failover/clean-stop", "failover/machine-dead", "failover/process-killed"},
+	"How much CPU time and memory does it need?":  {"cpu", "sticky", "https/ecdsa", "small", "memory"},
+	"What does connection sync cost and achieve?": {"sync", "survival"},
+	"How many packets does it forward?":           {"forwarding"},
+	"How long do commands and scrapes take?":      {"scrape", "commands"},
 }
 
 // questionOf returns the heading for the rows of a part, or "" if it has none.
 func questionOf(part string) string {
-	group, _, _ := strings.Cut(part, "/")
 	for question, parts := range questions {
-		if slices.Contains(parts, group) {
+		if slices.Contains(parts, part) {
 			return question
 		}
 	}
@@ -42,7 +39,7 @@ func questionOf(part string) string {
 
 // result is a row of the page.
 type result struct {
-	What, Ours, Peer, Ratio, Part, Kernel, Date string
+	What, Ours, Peer, Ratio, Part, Kernel string
 }
 
 // resultsVar names the file in which the lab leaves its results.
@@ -69,9 +66,7 @@ func (r *report) keep(l row) {
 	if l.ratio > 0 && !math.IsInf(l.ratio, 0) {
 		ratio = strconv.FormatFloat(l.ratio, 'f', 2, 64)
 	}
-	_ = json.NewEncoder(f).Encode(result{
-		What: r.last, Ours: l.ours, Peer: l.peer, Ratio: ratio, Kernel: kernelName(), Date: time.Now().Format(time.DateOnly),
-	})
+	_ = json.NewEncoder(f).Encode(result{What: r.last, Ours: l.ours, Peer: l.peer, Ratio: ratio, Kernel: kernelName()})
 }
 
 // kernelName names the kernel on which this process runs.
@@ -91,6 +86,9 @@ func kernelName() string {
 
 // updatePage replaces the rows of a part that was measured again.
 func updatePage(m measurement, results string) error {
+	if questionOf(m.name) == "" {
+		return nil
+	}
 	file, err := os.Open(results)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // no measurement compares
@@ -128,8 +126,8 @@ func withRows(page string, measured []result) (string, error) {
 	for strings.HasPrefix(rest, "|") {
 		var line string
 		line, rest, _ = strings.Cut(rest, "\n")
-		if c := strings.Split(strings.Trim(line, "| "), " | "); len(c) == 7 {
-			rows = append(rows, result{c[0], c[1], c[2], c[3], c[4], c[5], c[6]})
+		if c := strings.Split(strings.Trim(line, "| "), " | "); len(c) == 6 {
+			rows = append(rows, result{c[0], c[1], c[2], c[3], c[4], c[5]})
 		}
 	}
 	for _, now := range measured {
@@ -142,18 +140,18 @@ func withRows(page string, measured []result) (string, error) {
 	slices.SortStableFunc(rows, func(a, b result) int { return place(a) - place(b) })
 	var b strings.Builder
 	for _, r := range rows {
-		fmt.Fprintf(&b, "| %s |\n", strings.Join([]string{r.What, r.Ours, r.Peer, r.Ratio, r.Part, r.Kernel, r.Date}, " | "))
+		fmt.Fprintf(&b, "| %s |\n", strings.Join([]string{r.What, r.Ours, r.Peer, r.Ratio, r.Part, r.Kernel}, " | "))
 	}
 	return head + b.String() + rest, nil
 }
 
 // cutAtRows cuts the page before the first row of the table that answers a question.
 func cutAtRows(page, question string) (head, rest string, _ error) {
-	const rule = "|---|---|---|---|---|---|---|\n"
+	const rule = "|---|---|---|---|---|---|\n"
 	_, below, _ := strings.Cut(page, "\n## "+question+"\n")
 	intro, rest, ok := strings.Cut(below, rule)
 	if !ok || strings.Contains(intro, "\n## ") {
-		return "", "", fmt.Errorf("%s has no table with seven columns below the heading %q", resultsPage, question)
+		return "", "", fmt.Errorf("%s has no table with six columns below the heading %q", resultsPage, question)
 	}
 	return strings.TrimSuffix(page, rest), rest, nil
 }
@@ -165,7 +163,7 @@ func tellChange(old []result, now result) {
 		before, _ := strconv.ParseFloat(r.Ratio, 64)
 		ratio, _ := strconv.ParseFloat(now.Ratio, 64)
 		if r.What == now.What && strings.HasPrefix(r.Peer, rival) && math.Abs(ratio-before) > before/10 {
-			fmt.Printf("CHANGED: %s: %s × that of %s, and %s on %s\n", now.What, now.Ratio, now.Peer, r.Ratio, r.Date)
+			fmt.Printf("CHANGED: %s: %s × that of %s, and %s before\n", now.What, now.Ratio, now.Peer, r.Ratio)
 		}
 	}
 }

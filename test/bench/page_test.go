@@ -7,26 +7,26 @@ import (
 )
 
 const (
-	tableHead = "\n\nText.\n\n|---|---|---|---|---|---|---|\n"
+	tableHead = "\n\nText.\n\n|---|---|---|---|---|---|\n"
 	commands  = "\n## How long do commands and scrapes take?" + tableHead +
-		"| scrape | 2 s | ipvsadm 1 s | 2.00 | `scrape` | qemu 6.1 | 2026-01-01 |\n"
+		"| scrape | 2 s | ipvsadm 1 s | 2.00 | `scrape` | qemu 6.1 |\n"
 	resources = "\n## How much CPU time and memory does it need?"
 )
 
-var newMemory = []result{{"memory", "3 MB", "keepalived 2 MB", "1.50", "`memory`", "qemu 6.1", "2026-02-02"}}
+var newMemory = []result{{"memory", "3 MB", "keepalived 2 MB", "1.50", "`memory`", "qemu 6.1"}}
 
 func TestWithRows(t *testing.T) {
 	const (
 		head = commands + resources + tableHead
-		cpu  = "| processor | 1 % | keepalived 2 % | 0.50 | `cpu` | qemu 6.1 | 2026-01-01 |\n"
-		gone = "| gone | 1 MB | keepalived 2 MB | 0.50 | `memory` | qemu 6.1 | 2026-01-01 |\n"
-		idle = "| idle | 2 % | keepalived 1 % | 2.00 | `idle` | qemu 6.1 | 2026-01-01 |\n"
-		now  = "| memory | 3 MB | keepalived 2 MB | 1.50 | `memory` | qemu 6.1 | 2026-02-02 |\n"
+		cpu  = "| processor | 1 % | keepalived 2 % | 0.50 | `cpu` | qemu 6.1 |\n"
+		gone = "| gone | 1 MB | keepalived 2 MB | 0.50 | `memory` | qemu 6.1 |\n"
+		last = "| scrape | 2 s | ipvsadm 1 s | 2.00 | `scrape` | qemu 6.1 |\n"
+		now  = "| memory | 3 MB | keepalived 2 MB | 1.50 | `memory` | qemu 6.1 |\n"
 		tail = "\n## More\n\n| another | table |\n"
 	)
 	for _, old := range []string{gone, ""} {
-		got, err := withRows(head+cpu+old+idle+tail, newMemory)
-		if want := head + cpu + now + idle + tail; got != want || err != nil {
+		got, err := withRows(head+cpu+old+last+tail, newMemory)
+		if want := head + cpu + now + last + tail; got != want || err != nil {
 			t.Errorf("got error %v and\n%s\nwant\n%s", err, got, want)
 		}
 	}
@@ -46,12 +46,18 @@ func TestPageHasATableForEachPart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range measurements() {
+		cell := "| `" + m.name + "` |"
+		if onPage := strings.Contains(string(page), cell); onPage != (questionOf(m.name) != "") {
+			t.Errorf("%s: it has rows: %t, but its heading is %q", m.name, onPage, questionOf(m.name))
+		}
+		if questionOf(m.name) == "" {
+			continue
+		}
 		_, rest, err := cutAtRows(string(page), questionOf(m.name))
 		if err != nil {
 			t.Errorf("%s: %v", m.name, err)
 		}
 		table, _, _ := strings.Cut(rest, "\n\n")
-		cell := "| `" + m.name + "` |"
 		if got, want := strings.Count(table, cell), strings.Count(string(page), cell); got != want {
 			t.Errorf("%s: %d of its %d rows are below %q", m.name, got, want, questionOf(m.name))
 		}
