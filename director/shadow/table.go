@@ -34,6 +34,8 @@ func (t *Table) current() table.State {
 
 func (t *Table) ReadState(context.Context) (table.State, error) { return t.current(), nil }
 
+func (t *Table) ReadCounts(ctx context.Context) (table.Have, error) { return t.Read(ctx) }
+
 func (t *Table) Read(_ context.Context, only ...table.ServiceKey) (table.Have, error) {
 	all := t.current()
 	if len(only) == 0 {

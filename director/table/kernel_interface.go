@@ -20,6 +20,9 @@ type Kernel interface {
 	// ReadState returns the same without counters, which is cheaper.
 	ReadState(ctx context.Context) (State, error)
 
+	// ReadCounts is like Read for the whole table. It is cheaper, and may leave out all counters but Active and Inactive.
+	ReadCounts(ctx context.Context) (Have, error)
+
 	// Do carries out all steps in order. A failed step does not stop the
 	// others. The result has one error, or nil, for each step.
 	Do(ctx context.Context, steps []Step) []error

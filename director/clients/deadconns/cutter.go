@@ -82,12 +82,12 @@ func (c *Cutter) Begin(ctx context.Context, cuts []Cut, have table.Have, want ta
 		begun := false
 		var told []Cut
 		var clients []records.Conn
+		deleted := pairsOf(steps, table.DeleteReal)
 		for _, cut := range cuts {
 			p := cut.pair()
 			_, wasInTable := have.State[p.Service].Reals[p.Real]
-			deletes := func(s table.Step) bool { return s.Op == table.DeleteReal && s.Pair() == p }
 			switch {
-			case wasInTable && slices.ContainsFunc(steps, deletes):
+			case wasInTable && deleted[p]:
 				c.cuts[p] = &progress{Cut: cut, listed: fitting(listed, cut), active: have.Reals[p].Active}
 				begun = true
 				if c.mayTell(cut) {
@@ -105,6 +105,17 @@ func (c *Cutter) Begin(ctx context.Context, cuts []Cut, have table.Have, want ta
 		c.resetSockets(want, steps, members)
 		c.tell(ctx, told, clients)
 	}
+}
+
+// pairsOf returns what the steps of one kind are about.
+func pairsOf(steps []table.Step, op table.Op) map[table.Pair]bool {
+	pairs := map[table.Pair]bool{}
+	for _, s := range steps {
+		if s.Op == op {
+			pairs[s.Pair()] = true
+		}
+	}
+	return pairs
 }
 
 // retrySpared repeats the cuts that have spared sockets. A new cut may have removed the server from the other service, too.
@@ -161,6 +172,7 @@ func (c *Cutter) tell(ctx context.Context, cuts []Cut, list []records.Conn) {
 // resetSockets works on the unfinished cuts of the virtual services in want.
 func (c *Cutter) resetSockets(want table.State, steps []table.Step, members func() []Member) {
 	readOwn := sync.OnceValues(c.own)
+	restored := pairsOf(steps, table.AddService)
 	for p, cut := range c.cuts {
 		entry, compared := want[p.Service]
 		if _, isBack := entry.Reals[p.Real]; isBack {
@@ -168,8 +180,7 @@ func (c *Cutter) resetSockets(want table.State, steps []table.Step, members func
 			continue
 		}
 		// While a virtual service is missing, its clients reach the server on this machine.
-		restores := func(s table.Step) bool { return s.Op == table.AddService && s.Service.ServiceKey == p.Service }
-		if !compared || cut.done && !slices.ContainsFunc(steps, restores) {
+		if !compared || cut.done && !restored[table.Pair{Service: p.Service}] {
 			continue
 		}
 		left := 0

@@ -161,6 +161,15 @@ func (t *Table) ReadState(ctx context.Context) (table.State, error) {
 	return have.State, err
 }
 
+// ReadCounts returns the whole table with the connection counts of the real servers.
+func (t *Table) ReadCounts(ctx context.Context) (have table.Have, err error) {
+	err = t.read(ctx, "read the IPVS table", func(r *reader) (err error) {
+		have, err = r.whole(ctx, table.Have{State: make(table.State, len(r.keys)), Reals: make(map[table.Pair]table.Counters, r.reals)})
+		return err
+	})
+	return have, err
+}
+
 // read calls f with an open reader, or does nothing if the kernel has no IPVS. It
 // calls f again if the ID of the IPVS family has changed: the kernel responds with
 // ENOENT to a message for a family that no longer exists. No request of a reader has

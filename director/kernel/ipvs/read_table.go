@@ -184,7 +184,7 @@ func (r *reader) service(have table.Have, body []byte) error {
 // response is the same. In that case realsOf removes the service from have.
 func (r *reader) realsOf(ctx context.Context, have table.Have, k table.ServiceKey) error {
 	var err error
-	if have.Reals != nil || !r.listCheaply(k) {
+	if allCounters := have.Services != nil; allCounters || !r.listCheaply(k) {
 		err = r.dump(ctx, func() {
 			r.pieces = r.pieces[:0]
 			at := r.begin(r.family, cmdGetReal, unix.NLM_F_DUMP)
@@ -221,7 +221,7 @@ func (r *reader) realsOf(ctx context.Context, have table.Have, k table.ServiceKe
 	return nil
 }
 
-// listCheaply fills r.pieces without counters. It returns false if only netlink can show the real servers.
+// listCheaply fills r.pieces, with no counters but the connection counts. It returns false if only netlink can show the real servers.
 func (r *reader) listCheaply(k table.ServiceKey) bool {
 	count, err := r.options.Count(k)
 	if err != nil {
@@ -233,7 +233,7 @@ func (r *reader) listCheaply(k table.ServiceKey) bool {
 		if list[i].Forward == table.Tun {
 			return false
 		}
-		r.pieces = append(r.pieces, realCounters{real: list[i].Real})
+		r.pieces = append(r.pieces, realCounters{list[i].Real, table.Counters{Active: list[i].Active, Inactive: list[i].Inactive}})
 	}
 	return err == nil && len(list) == count
 }

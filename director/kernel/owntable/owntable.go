@@ -92,11 +92,20 @@ func (v *View) Read(ctx context.Context, only ...table.ServiceKey) (table.Have, 
 	if len(only) > 0 {
 		return v.Kernel.Read(ctx, only...)
 	}
+	return v.readOwn(ctx, func(ctx context.Context) (table.Have, error) { return v.Kernel.Read(ctx) })
+}
+
+// ReadCounts may return a Selection, too.
+func (v *View) ReadCounts(ctx context.Context) (table.Have, error) {
+	return v.readOwn(ctx, v.Kernel.ReadCounts)
+}
+
+func (v *View) readOwn(ctx context.Context, readAll func(context.Context) (table.Have, error)) (table.Have, error) {
 	cfg := v.Config()
 	if s := v.selection.Load(); s.ValidFor(cfg, nil) {
 		return s.Read(ctx, v.Kernel)
 	}
-	have, err := v.Kernel.Read(ctx)
+	have, err := readAll(ctx)
 	v.selection.Store(Select(have.State, cfg, nil))
 	return have, err
 }

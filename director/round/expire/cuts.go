@@ -2,7 +2,6 @@ package expire
 
 import (
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -51,12 +50,17 @@ func (c Cuts) Due(have, want table.State) (cuts []deadconns.Cut) {
 			}
 		}
 	}
+	ordered, services := map[table.Pair]bool{}, map[table.ServiceKey]bool{}
 	for pair, cause := range c.Overrides.Causes() {
-		if _, compared := want[pair.Service]; !compared || !c.isOrdered(pair, cause, have) {
-			continue
+		if _, compared := want[pair.Service]; compared && c.isOrdered(pair, cause, have) {
+			ordered[pair], services[pair.Service] = true, true
 		}
-		if r := configuredReal(c.Run.Virtuals[pair.Service], pair.Real); r != nil {
-			add(pair.Service, r.Real)
+	}
+	for key := range services {
+		for _, r := range c.Run.Virtuals[key].Reals {
+			if ordered[table.Pair{Service: key, Real: r.Addr}] {
+				add(key, r.Real)
+			}
 		}
 	}
 	return cuts
@@ -83,18 +87,10 @@ func checkPort(v config.Virtual, r table.Real) uint16 {
 	if v.Service.FWMark == 0 {
 		return 0
 	}
-	if configured := configuredReal(v, r.Addr); configured != nil {
-		return configured.Check.Target.Port()
+	if i := slices.IndexFunc(v.Reals, func(c config.Real) bool { return c.Addr == r.Addr }); i >= 0 {
+		return v.Reals[i].Check.Target.Port()
 	}
 	return 0
-}
-
-// configuredReal returns the real server with an address, or nil.
-func configuredReal(v config.Virtual, addr netip.AddrPort) *config.Real {
-	if i := slices.IndexFunc(v.Reals, func(r config.Real) bool { return r.Addr == addr }); i >= 0 {
-		return &v.Reals[i]
-	}
-	return nil
 }
 
 func (c Cuts) isOrdered(p table.Pair, cause override.Cause, have table.State) bool {

@@ -150,6 +150,10 @@ func mustHold(t *testing.T, k table.Kernel, want table.State) {
 	if d := Diff(want, st); d != "" {
 		t.Fatalf("the state alone (-want +got):\n%s", d)
 	}
+	counts, err := k.ReadCounts(t.Context())
+	if d := Diff(want, counts.State); d != "" || err != nil {
+		t.Fatalf("with connection counts: %v (-want +got):\n%s", err, d)
+	}
 }
 
 func mustEqual(t *testing.T, have table.Have, want table.State) {

@@ -158,6 +158,9 @@ func (k *Fake) ReadState(ctx context.Context) (table.State, error) {
 	return have.State, err
 }
 
+// ReadCounts is Read.
+func (k *Fake) ReadCounts(ctx context.Context) (table.Have, error) { return k.Read(ctx) }
+
 // Do performs the steps in order and returns one error slot for each. After a
 // failed step it continues with the next one.
 func (k *Fake) Do(ctx context.Context, steps []table.Step) []error {
