@@ -42,6 +42,9 @@ func (r Rule) String() string {
 // matches. A virtual service for all ports of an address only gets what no other one gets,
 // so its rule comes last, and virtual services without snat then need rules, too.
 func Rules(cfg *config.Config) []Rule {
+	if !slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.SNAT.Enabled }) {
+		return nil
+	}
 	allPorts := func(v config.Virtual) bool { return v.Service.Protocol != 0 && v.Service.Addr.Port() == 0 }
 	var rules []Rule
 	last := ftpDataRules(cfg)
