@@ -156,3 +156,23 @@ func TestUnlistedHoldsAreLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestRealSetResetsUnlistedServer(t *testing.T) {
+	for _, change := range []RealRequest{{Action: RemoveReal}, {Action: SetReal, Weight: new(uint32(0))}} {
+		f := newListingFarm(t)
+		run := func(q RealRequest) {
+			q.Virtual, q.Real = "192.0.2.10:80", "10.0.0.1"
+			if _, err := f.ChangeReals(q, "lb1"); err != nil {
+				t.Fatalf("%s: %v", q.Action, err)
+			}
+		}
+		f.list("1:80=a")
+		run(change)
+		f.list()
+		run(RealRequest{Action: SetReal})
+		notes := f.UnlistedNotes()
+		if f.list("1:80=a"); notes != nil || len(f.RealChanges()) > 0 {
+			t.Errorf("%s: the notes are %q, and the changes %v", change.Action, notes, f.RealChanges())
+		}
+	}
+}
