@@ -17,6 +17,8 @@ func TestLastResort(t *testing.T) {
 		{"", "up, up resets", 80, "5, 0 suspended"},
 		{"", "down, up resets", 80, "5 pooled, 0 suspended"},
 		{"", "down, down", 80, "5 pooled, 0 down"},
+		{"", "down, down restarting", 80, "5 pooled, 0 down"},
+		{"", "down drained, down restarting", 80, "0 overridden, 5 pooled"},
 		{"", "down, up resets", 8008, "0 down, 5"},
 		{"", "down, up silent", 80, "0 down, 5"},
 		{"", "down, up resets, up", 80, "0 down, 0 suspended, 5"},
@@ -26,7 +28,9 @@ func TestLastResort(t *testing.T) {
 	} {
 		t.Run(c.settings+" "+c.reals, func(t *testing.T) {
 			f := newFarm(t, c.settings, c.reals)
-			f.v.Reals[0].Check.Target = netip.AddrPortFrom(netip.Addr{}, c.checkPort)
+			for _, r := range f.v.Reals {
+				r.Check.Target = netip.AddrPortFrom(netip.Addr{}, c.checkPort)
+			}
 			f.Reals.Change(server(1), func(r *RealServer) {
 				r.Unresponsive = passive.Failure{Refused: true, Outdated: true, Readmitted: true}
 			})
