@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -83,5 +84,27 @@ func TestWhyDown(t *testing.T) {
 		if len(f.Reals) > 0 {
 			t.Errorf("%s: a real server that is up again has the facts %+v", tt.name, f.Reals[pair])
 		}
+	}
+}
+
+// When a network fails, thousands of servers go down over many rounds.
+func TestDownServersMakeNoGarbage(t *testing.T) {
+	const servers = 200
+	file := "[[virtual]]\naddress = '192.0.2.10:80'\n"
+	for i := range servers {
+		file += fmt.Sprintf("[[virtual.real]]\naddress = '198.51.100.%d'\n", i+1)
+	}
+	cfg, _, err := config.Parse("ipvsd.toml", []byte(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, from := Running{}.With(cfg), sources()
+	for _, id := range run.Checks {
+		from.States[id] = checker.Down
+	}
+	f := New(sameStatus{})
+	f.Checks = run.Checks
+	if n := testing.AllocsPerRun(3, func() { f.Update(run, from) }); n > servers/4 {
+		t.Errorf("an update without news allocates %.0f times for %d servers", n, servers)
 	}
 }
