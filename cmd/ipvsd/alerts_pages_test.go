@@ -147,7 +147,7 @@ func TestCriticalProblemsPageOnce(t *testing.T) {
 		"all_fail_open":        {"FailOpen", "ipvsd_virtual_fail_open 1x40"},
 	}
 	var stories []story
-	for _, k := range status.ProblemKinds() {
+	for _, k := range status.ProblemKinds {
 		if k.Severity != status.Critical {
 			continue
 		}
@@ -202,7 +202,7 @@ func TestOldAlertHidesNothing(t *testing.T) {
 		{"nothing else", retired(own), []string{old}},
 		{"a dead standby", retired(own, down, alive+"1x40"), []string{old}},
 	}
-	for _, k := range status.ProblemKinds() {
+	for _, k := range status.ProblemKinds {
 		if k.Severity != status.Critical {
 			continue
 		}

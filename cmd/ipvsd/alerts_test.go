@@ -114,7 +114,7 @@ func TestProblemAlertCodes(t *testing.T) {
 			leftOut[code] = true
 		}
 	}
-	for _, k := range status.ProblemKinds() {
+	for _, k := range status.ProblemKinds {
 		if k.Planned && !leftOut[k.Code] {
 			t.Errorf("IpvsdProblem fires for %s, which an operator has asked for", k.Code)
 		}

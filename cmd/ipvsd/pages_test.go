@@ -54,7 +54,7 @@ func TestPages(t *testing.T) {
 		}},
 		{"commands.md", "commands", func() (string, error) { return gen.CommandsPage(root), nil }},
 		{"metrics.md", "metrics", func() (string, error) { return gen.Metrics(metricFamilies(t)), nil }},
-		{"problems.md", "problems", func() (string, error) { return gen.Problems(status.ProblemKinds()) }},
+		{"problems.md", "problems", func() (string, error) { return gen.Problems(status.ProblemKinds) }},
 		{"status.md", "fields", func() (string, error) {
 			return gen.Objects(reflect.TypeFor[status.Status](), "../..", strings.TrimSuffix(module, "/"))
 		}},

@@ -16,6 +16,14 @@ import (
 )
 
 // mustGet answers with the status code and the body.
+// Addr returns the address of the HTTP port, or nil if it is off.
+func (s *Server) Addr() net.Addr {
+	if ln := s.web.current().ln; ln != nil {
+		return ln.Addr()
+	}
+	return nil
+}
+
 func mustGet(t *testing.T, url string) (int, string) {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}

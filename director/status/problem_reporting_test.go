@@ -3,9 +3,9 @@ package status
 import "testing"
 
 func TestRowsForKindsHaveKnownCodes(t *testing.T) {
-	for _, row := range problemKinds {
-		if kindOf(row.Code).Severity == "" {
-			t.Errorf("%s has no row with a severity", row.Code)
+	for p := range reportedOtherwise {
+		if kindOf(p.code).Severity == "" {
+			t.Errorf("%s has no row with a severity", p.code)
 		}
 	}
 }

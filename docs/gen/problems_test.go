@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 )
 
 func TestEachProblemIsDescribed(t *testing.T) {
-	kinds := status.ProblemKinds()
+	kinds := slices.Clone(status.ProblemKinds)
 	if _, err := Problems(kinds); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -48,7 +49,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	log := slog.New(slog.NewTextHandler(io.Discard, nil))
+	log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: printURL}))
 	happened := event.New(event.Options{Log: log})
 	happened.Record(s.past()...)
 	server, err := api.Listen(s, api.NewMetrics("test"), api.Options{Log: log, Socket: dir + "/ipvsd.sock", HTTP: *listen, Journal: happened})
@@ -64,13 +65,20 @@ func run() error {
 		ends <- obey(os.Stdin, s, happened)
 		cancel()
 	}()
-	fmt.Println("http://" + server.Addr().String() + "/")
 	for range 3 {
 		if err := <-ends; err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// printURL tells the browser test where the page is, as soon as the server logs its port.
+func printURL(_ []string, a slog.Attr) slog.Attr {
+	if addr, err := netip.ParseAddrPort(a.Value.String()); a.Key == "listen" && err == nil {
+		fmt.Printf("http://%s/\n", addr)
+	}
+	return a
 }
 
 func addProblems(at string) error {
