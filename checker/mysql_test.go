@@ -2,7 +2,6 @@ package checker
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/tls"
@@ -10,7 +9,6 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -200,65 +198,44 @@ func TestMySQL(t *testing.T) {
 	})
 }
 
-// TestMySQLAgain: the random bytes of a server may end in a zero, which the
-// library cuts off.
-func TestMySQLAgain(t *testing.T) {
-	odd := mysqlPacket(2, "\xfeclient_ed25519\x00"+strings.Repeat("r", 31)+"\x00")
-	sound := database{plugin: "mysql_native_password", password: "open sesame"}
-	spec := Spec{Type: MySQL, Login: "probe", PasswordFile: secretFile(t, "open sesame"), Timeout: 10 * time.Second}
-	for _, tt := range []struct {
-		name   string
-		odd    int32 // so many connections
-		ok     bool
-		reason string
-	}{
-		{"once", 1, true, "login"},
-		{"always", 99, false, "malformed packet"},
-	} {
-		var n atomic.Int32
-		spec.Target = standIn(t, "127.0.0.1:0", func(conn net.Conn) {
-			if n.Add(1) > tt.odd {
-				sound.serve(conn)
+// mysqlAnswers greets, and then answers each packet of the client with the next of these.
+func mysqlAnswers(packets ...string) func(net.Conn) {
+	return func(conn net.Conn) {
+		_, _ = conn.Write(mysqlPacket(0, mysqlHello("mysql_native_password", 0x81a20a|0x80000|0x200|0x8000)))
+		for i, p := range packets {
+			if _, _, err := readMySQL(conn); err != nil {
 				return
 			}
-			_, _ = conn.Write(mysqlPacket(0, mysqlHello("mysql_native_password", 0x81a20a|0x80000|0x200|0x8000)))
-			_, _, _ = readMySQL(conn)
-			_, _ = conn.Write(odd)
-			mute(conn)
-		})
-		if r := Once(context.Background(), spec, nil, io.Discard); r.OK != tt.ok || r.Reason != tt.reason || n.Load() != 2 {
-			t.Errorf("%s: got %+v after %d connections", tt.name, r, n.Load())
+			_, _ = conn.Write(mysqlPacket(byte(2+2*i), p))
 		}
+		_, _, _ = readMySQL(conn)
 	}
+}
+
+// One in 256 challenges of client_ed25519 ends in a zero, which is no terminator.
+func TestMySQLChallengeEndsInZero(t *testing.T) {
+	challenge := "\xfeclient_ed25519\x00" + strings.Repeat("r", 31) + "\x00"
+	tryAll(t, Spec{Type: MySQL, Login: "probe", PasswordFile: secretFile(t, "open sesame")}, []trial{
+		{name: "login", serve: mysqlAnswers(challenge, mysqlOK), ok: true, reason: "login"},
+	})
 }
 
 // TestMySQLReady: without a login, the check finishes one that the server refuses.
 func TestMySQLReady(t *testing.T) {
 	const native = "\xfemysql_native_password\x00" + mysqlSalt + "\x00"
-	answers := func(packets ...string) func(net.Conn) {
-		return func(conn net.Conn) {
-			_, _ = conn.Write(mysqlPacket(0, mysqlHello("mysql_native_password", 0x81a20a|0x80000|0x200|0x8000)))
-			for i, p := range packets {
-				if _, _, err := readMySQL(conn); err != nil {
-					return
-				}
-				_, _ = conn.Write(mysqlPacket(byte(2+2*i), p))
-			}
-			_, _, _ = readMySQL(conn)
-		}
-	}
 	refused := mysqlErr(1045, "Access denied for user 'ipvsd'@'host' (using password: NO)")
 	const ready = "accepts logins (the check's test login was refused, which is fine)"
 	base := Spec{Type: MySQL}
 	tryAll(t, base, []trial{
-		{name: "refuses the user", serve: answers(refused), ok: true, reason: ready},
-		{name: "asks for another method", serve: answers(native, refused), ok: true, reason: ready},
-		{name: "asks for an old password", serve: answers("\xfe", refused), ok: true, reason: ready},
-		{name: "asks for a clear password", serve: answers("\xfemysql_clear_password\x00", refused), ok: true, reason: ready},
-		{name: "asks for an unknown method", serve: answers("\xfedialog\x00"), ok: true, reason: ready},
-		{name: "asks for two methods", serve: answers(native, native), ok: true, reason: ready},
-		{name: "only over TLS", serve: answers("\xff\x57\x0c#HY000Connections using insecure transport are prohibited"), ok: true, reason: ready},
-		{name: "accepts any user", serve: answers(mysqlOK), ok: true, reason: "login"},
+		{name: "refuses the user", serve: mysqlAnswers(refused), ok: true, reason: ready},
+		{name: "asks for another method", serve: mysqlAnswers(native, refused), ok: true, reason: ready},
+		{name: "asks for an old password", serve: mysqlAnswers("\xfe", refused), ok: true, reason: ready},
+		{name: "asks for a clear password", serve: mysqlAnswers("\xfemysql_clear_password\x00", refused), ok: true, reason: ready},
+		{name: "asks for an unknown method", serve: mysqlAnswers("\xfedialog\x00"), ok: true, reason: ready},
+		{name: "asks for two methods", serve: mysqlAnswers(native, native, refused), ok: true, reason: ready},
+		{name: "only over TLS", serve: mysqlAnswers("\xff\x57\x0c#HY000Connections using insecure transport are prohibited"), ok: true, reason: ready},
+		{name: "half a greeting", serve: hangsUp(string(mysqlPacket(0, "\x0a8.0.99\x00\x07"))), reason: "malformed packet"},
+		{name: "accepts any user", serve: mysqlAnswers(mysqlOK), ok: true, reason: "login"},
 		{name: "too many connections", serve: hangsUp(string(mysqlPacket(0, "\xff\x10\x04#08004Too many connections"))), reason: "login refused: Too many connections (1040)"},
 	})
 	tryHostile(t, base)

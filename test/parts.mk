@@ -118,8 +118,7 @@ test-servers: deps-servers
 	$(GOTEST) -tags servers ./test/servers
 	$(TOOK)
 
-# The dashboard in Debian's chromium, driven by playwright-core. node and npm may
-# be others than Debian's.
+# The dashboard in Debian's chromium, driven by playwright-core.
 BROWSER = $(GO) build -o test/browser/node_modules/.director ./test/browser/director && \
 	cd test/browser && DIRECTOR="$$PWD/node_modules/.director" node
 test-browser: export IPVSD = $(CURDIR)/test/browser/node_modules/.ipvsd

@@ -25,6 +25,10 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - if: matrix.target == 'test-browser'
+        uses: actions/setup-node@v6
+        with:
+          node-version-file: test/browser/package.json
       # The folder belongs to the runner's user, and git refuses other users' repositories.
       - run: git config --global --add safe.directory "$PWD"
       - run: make ${{ matrix.target }}

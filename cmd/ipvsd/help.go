@@ -26,6 +26,9 @@ var commandGroups = []struct{ title, commands string }{
 // helpWidth is the most that a help text takes, also in a pipe.
 const helpWidth = 80
 
+// switchValue is what pflag writes after each flag that needs no value.
+const switchValue = "[=true|false]"
+
 func printHelp(c *cobra.Command, _ []string) {
 	w := terminal.Unfolded(c.OutOrStdout())
 	width := min(cmp.Or(terminal.Width(w), helpWidth), helpWidth)
@@ -37,7 +40,7 @@ func printHelp(c *cobra.Command, _ []string) {
 		fmt.Fprintln(w, line)
 	}
 	if c.HasParent() {
-		fmt.Fprint(w, "\n"+c.UsageString())
+		fmt.Fprint(w, "\n"+strings.ReplaceAll(c.UsageString(), switchValue, strings.Repeat(" ", len(switchValue))))
 	} else {
 		printCommands(w, c)
 	}

@@ -30,6 +30,9 @@ func TestHelpFits(t *testing.T) {
 		statustest.Fits80(t, c.CommandPath()+" -h", printed(append(path, "-h")...))
 		help := printed(append([]string{"help"}, path...)...)
 		statustest.Fits80(t, "help of "+c.CommandPath(), help)
+		if strings.Contains(help, "true|false]") {
+			t.Errorf("the help of %s shows values for a switch:\n%s", c.CommandPath(), help)
+		}
 		if words := strings.Join(strings.Fields(help), " "); !strings.Contains(words, strings.Join(strings.Fields(c.Long), " ")) {
 			t.Errorf("the help of %s has lost words:\n%s", c.CommandPath(), help)
 		}

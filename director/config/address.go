@@ -113,8 +113,8 @@ func plainAddressOf(s string) string {
 
 // withBrackets returns "[2001:db8::10]:80" for "2001:db8::10:80", or "" if s can't be an IPv6 address and a port.
 func withBrackets(s string) string {
-	if i := strings.LastIndex(s, ":"); i > 0 {
-		if a, err := netip.ParseAddrPort("[" + s[:i] + "]" + s[i:]); err == nil && a.Port() != 0 {
+	if host, port, ok := strings.CutLast(s, ":"); ok {
+		if a, err := netip.ParseAddrPort("[" + host + "]:" + port); err == nil && a.Port() != 0 {
 			return a.String()
 		}
 	}

@@ -82,7 +82,7 @@ func costlyLists() []costlyList {
 		{"one weight.json", "[" + good + `, "labels": {"weight": [` + x("[],", json/3) + "1]}}]", `"10.0.0.1": label weight = "[[],`, 70},
 		{"one key.json", "[" + good + `, "` + x("\xff", json) + `": 1}]`, "", 150},
 		{"targets.json", `[{"targets": [` + x(`"::1",`, 100_000) + `"::1"]}]`, "the list has 100001 real servers", 45},
-		{"deep.json", x("[", json), "line 1: invalid character '[' exceeded max depth", 45},
+		{"deep.json", x("[", json), "line 1: exceeded max depth", 45},
 
 		{"elements.yml", "[" + x("a,", yaml/2) + "a]", "the list has more than 36096 keys", 10},
 		{"comments.yml", x("#\n\n", yaml/3), "the list has more than 36096 keys", 10},

@@ -29,13 +29,14 @@ func parseJSON(data []byte, most int) ([]Server, details, error) {
 
 // causeOf names what people write although JSON forbids it.
 func causeOf(syntax *json.SyntaxError, data []byte) string {
-	at := max(syntax.Offset-1, 0)
-	switch c, _ := utf8.DecodeRune(data[at:]); {
+	c, size := utf8.DecodeLastRune(data[:syntax.Offset])
+	before := bytes.TrimSpace(data[:int(syntax.Offset)-size])
+	switch {
 	case strings.ContainsRune(typographicQuotes, c):
 		return fmt.Sprintf("%c is a typographic quote; write \"", c)
 	case c == '/' || c == '#':
 		return syntax.Error() + "; JSON has no comments, but a file in YAML can have them"
-	case (c == ']' || c == '}') && bytes.HasSuffix(bytes.TrimSpace(data[:at]), []byte(",")):
+	case (c == ']' || c == '}') && bytes.HasSuffix(before, []byte(",")):
 		return fmt.Sprintf("JSON has no comma before %c; remove it", c)
 	}
 	return syntax.Error()

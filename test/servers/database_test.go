@@ -19,6 +19,7 @@ func TestMariaDB(t *testing.T) {
 		"--ssl-ca=$ca", "--ssl-cert=$cert", "--ssl-key=$key", "--max-connect-errors=1000000",
 		"--init-file="+h.file("users.sql", `CREATE USER probe@'%' IDENTIFIED BY '$password';
 CREATE USER newer@'%' IDENTIFIED VIA ed25519 USING PASSWORD('$password');
+CREATE USER either@'%' IDENTIFIED VIA ed25519 USING PASSWORD('another') OR mysql_native_password USING PASSWORD('$password');
 CREATE USER open@'%';
 CREATE USER full@'%' IDENTIFIED BY '$password' WITH MAX_USER_CONNECTIONS -1;
 CREATE DATABASE shop;
@@ -35,6 +36,7 @@ GRANT SELECT ON shop.* TO probe@'%', newer@'%', open@'%';
 		try{name: "ready in TLS", port: "sql", spec: checker.Spec{Type: checker.MySQL, StartTLS: true, CAFile: h.ca}, refusals: 1},
 		try{name: "login", port: "sql", spec: login},
 		try{name: "login by ed25519", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login = "newer" })},
+		try{name: "login by the second method", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login = "either" })},
 		try{name: "no password", port: "sql", spec: with(login, func(s *checker.Spec) { s.Login, s.PasswordFile = "open", "" })},
 		try{name: "query", port: "sql", spec: query},
 		try{name: "starttls", port: "sql", spec: with(query, func(s *checker.Spec) { s.StartTLS, s.CAFile = true, h.ca })},

@@ -31,8 +31,8 @@ func PlainQuestion(text string) string {
 	if p, err := netip.ParsePrefix(text); err == nil && p.IsSingleIP() {
 		return p.Addr().String()
 	}
-	if dot := strings.LastIndex(text, "."); dot > 0 {
-		if a, err := netip.ParseAddrPort(net.JoinHostPort(text[:dot], strings.TrimSuffix(text[dot+1:], ":"))); err == nil {
+	if host, port, ok := strings.CutLast(text, "."); ok {
+		if a, err := netip.ParseAddrPort(net.JoinHostPort(host, strings.TrimSuffix(port, ":"))); err == nil {
 			return a.String()
 		}
 	}

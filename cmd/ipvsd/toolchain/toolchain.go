@@ -9,17 +9,14 @@ import (
 	"strings"
 )
 
-// patched has the newest patch release of each Go that can build ipvsd. The first is the toolchain of go.mod.
-var patched = []string{"go1.26.12", "go1.27.5"}
+// patched is Go's newest patch release, and the toolchain of go.mod.
+const patched = "go1.27.5"
 
 // Warning returns what is wrong with a result of runtime.Version, or "" if no later patch release is known.
 func Warning(built string) string {
 	built, _, _ = strings.Cut(built, " ") // experiments and vendors add words
-	for _, newest := range patched {
-		if version.Lang(built) == version.Lang(newest) && version.Compare(built, newest) < 0 {
-			return fmt.Sprintf("built with %s, which lacks the security and bug fixes up to %s; build it with GOTOOLCHAIN=%[2]s",
-				built, newest)
-		}
+	if !version.IsValid(built) || version.Compare(built, patched) >= 0 {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("built with %s, which lacks the security and bug fixes up to %s; build it with GOTOOLCHAIN=%[2]s", built, patched)
 }

@@ -8,15 +8,12 @@ import (
 
 func TestWarning(t *testing.T) {
 	for built, cure := range map[string]string{
-		"go1.26.0":            patched[0],
-		"go1.26.9":            patched[0], // sorts last as text
-		"go1.26.0 X:nodwarf5": patched[0],
-		"go1.26.0-X:nodwarf5": patched[0],
-		"go1.27rc1":           patched[1],
-		"go1.27.0":            patched[1], // a higher number than that of go.mod, but older
-		patched[0]:            "",
-		patched[1]:            "",
-		"go1.26.99":           "",
+		"go1.27rc1":           patched,
+		"go1.27.0":            patched,
+		"go1.27.0 X:nodwarf5": patched,
+		"go1.27.0-X:nodwarf5": patched,
+		patched:               "",
+		"go1.27.100":          "", // sorts first as text
 		"go1.99.0":            "",
 		"devel go1.99-abcdef": "",
 	} {
@@ -31,8 +28,8 @@ func TestWarning(t *testing.T) {
 func TestModulesNameThePatchedGo(t *testing.T) {
 	for _, file := range []string{"go.mod", "test/tools/go.mod", "test/servers/grpcserver/go.mod", "deploy/container/oci/go.mod"} {
 		text, err := os.ReadFile("../../../" + file)
-		if err != nil || !strings.Contains(string(text), "\ntoolchain "+patched[0]+"\n") {
-			t.Errorf("%s lacks the line \"toolchain %s\": %v", file, patched[0], err)
+		if err != nil || !strings.Contains(string(text), "\ntoolchain "+patched+"\n") {
+			t.Errorf("%s lacks the line \"toolchain %s\": %v", file, patched, err)
 		}
 	}
 }
