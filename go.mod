@@ -1,11 +1,12 @@
 module github.com/ipvsd/ipvsd
 
-go 1.27.0
-
-toolchain go1.27.5
+go 1.27.5
 
 // Appliances have such certificates, and checks must be able to read them.
 godebug x509negativeserial=1
+
+// Otherwise TLS prefers P-384 to X25519, which triples the CPU time of an HTTPS check.
+godebug tlsdemote256ecc=0
 
 require (
 	github.com/BurntSushi/toml v1.6.0 // the file; tells unknown keys

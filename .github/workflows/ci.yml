@@ -64,7 +64,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod # its toolchain is what users build with
+          go-version-file: go.mod # its Go is what users build with
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/ipvsd
   packages:
     if: startsWith(github.ref, 'refs/tags/v')

@@ -42,7 +42,6 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/ldcommand/instance"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/terminal"
-	"github.com/ipvsd/ipvsd/cmd/ipvsd/toolchain"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -290,9 +289,6 @@ func newVersionCommand(e *env) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprintf(e.stdout, "ipvsd %s %s %s/%s\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			if warning := toolchain.Warning(runtime.Version()); warning != "" {
-				fmt.Fprintln(e.stderr, "ipvsd: warning:", warning)
-			}
 			return err
 		},
 	}

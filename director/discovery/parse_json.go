@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,15 +13,12 @@ import (
 
 // parseJSON reads a list in JSON with at most most real servers. Its errors name the line.
 func parseJSON(data []byte, most int) ([]Server, details, error) {
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(ignored))); ok {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
 		return nil, details{}, fmt.Errorf("line %d: %s", lineAt(data, syntax.Offset), causeOf(syntax, data))
 	}
-	r := &jsonReader{json.NewDecoder(bytes.NewReader(data)), collector{most: most}}
-	r.UseNumber()
-	err := r.each('[', r.group)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = fmt.Errorf("an unexpected %s; write a list like %s", wrong.Value, example)
-	}
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	r := &jsonReader{decoder, collector{most: most}}
+	err := r.each(jsontext.KindBeginArray, r.group)
 	if err != nil {
 		err = fmt.Errorf("line %d: %w", lineAt(data, r.InputOffset()), err)
 	}
@@ -46,59 +44,43 @@ func lineAt(data []byte, offset int64) int {
 	return 1 + bytes.Count(data[:min(int(offset), len(data))], []byte("\n"))
 }
 
-// jsonReader keeps nothing of a list but its real servers.
+// jsonReader keeps nothing of a list but its real servers. The syntax must be valid.
 type jsonReader struct {
-	*json.Decoder
+	*jsontext.Decoder
 	collector
 }
 
-// each calls read for each element of the array or object that comes next. null has none.
-func (r *jsonReader) each(open json.Delim, read func() error) error {
-	t, err := r.Token()
-	if err != nil || t == nil {
-		return err
-	}
-	if t != open {
-		return &json.UnmarshalTypeError{Value: kindOf(t)}
-	}
-	return r.rest(read)
+var kindNames = map[jsontext.Kind]string{
+	jsontext.KindBeginArray: "array", jsontext.KindBeginObject: "object", jsontext.KindString: "string",
+	jsontext.KindNumber: "number", jsontext.KindTrue: "bool", jsontext.KindFalse: "bool",
 }
 
-// rest is like each for an array or object that has begun.
-func (r *jsonReader) rest(read func() error) error {
-	for r.More() {
+// each calls read for each element of the array or object that comes next. null has none.
+func (r *jsonReader) each(open jsontext.Kind, read func() error) error {
+	t, err := r.ReadToken()
+	if err != nil || t.Kind() == jsontext.KindNull {
+		return err
+	}
+	if t.Kind() != open {
+		return fmt.Errorf("an unexpected %s; write a list like %s", kindNames[t.Kind()], example)
+	}
+	for r.PeekKind() != jsontext.KindEndArray && r.PeekKind() != jsontext.KindEndObject {
 		if err := read(); err != nil {
 			return err
 		}
 	}
-	_, err := r.Token()
+	_, err = r.ReadToken()
 	return err
-}
-
-func kindOf(t json.Token) string {
-	switch t {
-	case json.Delim('['):
-		return "array"
-	case json.Delim('{'):
-		return "object"
-	case true, false:
-		return "bool"
-	}
-	if _, ok := t.(string); ok {
-		return "string"
-	}
-	return "number"
 }
 
 // members calls read with each key of the object that comes next.
 func (r *jsonReader) members(read func(key string) error) error {
-	return r.each('{', func() error {
-		t, err := r.Token()
+	return r.each(jsontext.KindBeginObject, func() error {
+		key, err := r.ReadToken()
 		if err != nil {
 			return err
 		}
-		key, _ := t.(string)
-		return read(key)
+		return read(key.String())
 	})
 }
 
@@ -113,7 +95,7 @@ func (r *jsonReader) group() error {
 		case key == "labels":
 			return r.labels(&g)
 		}
-		return r.Decode(new(ignored))
+		return r.SkipValue()
 	})
 	if err != nil {
 		return err
@@ -122,50 +104,38 @@ func (r *jsonReader) group() error {
 }
 
 func (r *jsonReader) targets(g *group) error {
-	t, err := r.Token()
-	if one, ok := t.(string); ok {
-		r.addTarget(g, one)
-		return nil
-	}
-	if err != nil || t == nil {
+	add := func() error {
+		target, err := r.value()
+		r.addTarget(g, target)
 		return err
 	}
-	if t != json.Delim('[') {
-		return &json.UnmarshalTypeError{Value: kindOf(t)}
+	if r.PeekKind() == jsontext.KindString {
+		return add()
 	}
-	var target value
-	return r.rest(func() error {
-		err := r.Decode(&target)
-		r.addTarget(g, string(target))
-		return err
-	})
+	return r.each(jsontext.KindBeginArray, add)
 }
 
 func (r *jsonReader) labels(g *group) error {
 	return r.members(func(text string) error {
 		name, err := r.label(g, text, false)
 		if err != nil || name == "" {
-			return cmp.Or(err, r.Decode(new(ignored)))
+			return cmp.Or(err, r.SkipValue())
 		}
-		var v value
-		err = r.Decode(&v)
-		g.setLabel(name, string(v))
+		value, err := r.value()
+		g.setLabel(name, value)
 		return err
 	})
 }
 
-// ignored is any value.
-type ignored struct{}
-
-func (*ignored) UnmarshalJSON([]byte) error { return nil }
-
-// value is a short string, or the beginning of any other JSON. null is empty.
-type value string
-
-func (v *value) UnmarshalJSON(text []byte) error {
-	*v = ""
-	if len(text) > maxText || json.Unmarshal(text, (*string)(v)) != nil {
-		*v = value(bytes.TrimPrefix(text[:min(len(text), maxText)], []byte(`"`)))
+// value reads a short string, or the beginning of any other JSON. null is empty.
+func (r *jsonReader) value() (string, error) {
+	text, err := r.ReadValue()
+	switch {
+	case err != nil || text.Kind() == jsontext.KindNull:
+		return "", err
+	case text.Kind() == jsontext.KindString && len(text) <= maxText:
+		unquoted, _ := jsontext.AppendUnquote(nil, text) // it replaces invalid UTF-8
+		return string(unquoted), nil
 	}
-	return nil
+	return string(bytes.TrimPrefix(text[:min(len(text), maxText)], []byte(`"`))), nil
 }

@@ -1,9 +1,7 @@
 // A module of its own, so that ipvsd doesn't depend on what only builds its image.
 module github.com/ipvsd/ipvsd/deploy/container/oci
 
-go 1.27.0
-
-toolchain go1.27.5
+go 1.27.5
 
 require (
 	github.com/google/go-containerregistry v0.22.1 // layers, manifests and the OCI layout without a daemon

@@ -43,8 +43,10 @@ func TestGoInstall(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(info.String(), "x509negativeserial=1") {
-			t.Errorf("%s lacks godebug of go.mod:\n%v", program, info.Settings)
+		for _, setting := range []string{"x509negativeserial=1", "tlsdemote256ecc=0"} {
+			if !strings.Contains(info.String(), setting) {
+				t.Errorf("%s lacks godebug %s of go.mod:\n%v", program, setting, info.Settings)
+			}
 		}
 	}
 

@@ -1,8 +1,6 @@
 module github.com/ipvsd/ipvsd/test/servers/grpcserver
 
-go 1.27.0
-
-toolchain go1.27.5
+go 1.27.5
 
 require google.golang.org/grpc v1.86.0 // the server that most users of gRPC have
 
