@@ -67,9 +67,12 @@ func (s *schedule) tryOtherSource(o outcome) (withheld bool) {
 		}
 		return false
 	}
-	if !j.mayRunExtra() {
-		return false
-	}
+	return j.mayRunExtra() && s.repeatFromOtherSource(o)
+}
+
+// repeatFromOtherSource is a function of its own, so that only the outcomes that it keeps need memory on the heap.
+func (s *schedule) repeatFromOtherSource(o outcome) (withheld bool) {
+	j, choice := o.job, o.job.source
 	other := choice.Other
 	if choice.from == other {
 		other = netip.Addr{}

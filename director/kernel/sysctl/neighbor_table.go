@@ -58,9 +58,9 @@ func (n network) neighborTables(cfg *config.Config, limits func(table.Family) Ne
 		for _, r := range withFallback(v) {
 			addr := r.Addr.Addr()
 			if !seen[addr] && len(n.subnetsWith(addr)) > 0 {
+				seen[addr] = true
 				servers[table.FamilyOf(addr)]++
 			}
-			seen[addr] = true
 		}
 	}
 	for _, family := range []table.Family{table.IPv4, table.IPv6} {
