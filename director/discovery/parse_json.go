@@ -13,7 +13,7 @@ import (
 
 // parseJSON reads a list in JSON with at most most real servers. Its errors name the line.
 func parseJSON(data []byte, most int) ([]Server, details, error) {
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(ignored))); ok {
 		return nil, details{}, fmt.Errorf("line %d: %s", lineAt(data, syntax.Offset), causeOf(syntax, data))
 	}
 	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
@@ -24,6 +24,11 @@ func parseJSON(data []byte, most int) ([]Server, details, error) {
 	}
 	return r.result(err)
 }
+
+// ignored is any value. Unlike json.RawMessage, it makes no copy.
+type ignored struct{}
+
+func (*ignored) UnmarshalJSON([]byte) error { return nil }
 
 // causeOf names what people write although JSON forbids it.
 func causeOf(syntax *json.SyntaxError, data []byte) string {
