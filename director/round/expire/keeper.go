@@ -187,10 +187,10 @@ func (k *Keeper) SwitchOn() {
 	}
 }
 
-// Stop leaves no shield, because that would let new clients in for good. Sessions that stay do so until the next start.
+// Stop leaves no shield, because that would let new clients in for good. Without shields, all sessions stay or all leave.
 // Call it before deleting virtual services, or the kernel forgets their connections.
-func (k *Keeper) Stop(ctx context.Context, ours func(table.ServiceKey) bool) error {
-	if k.mode == manages && (len(k.Sessions.Stay) == 0 || k.shared) {
+func (k *Keeper) Stop(ctx context.Context, forGood bool, ours func(table.ServiceKey) bool) error {
+	if k.mode == manages && k.movesAllAtStop(ctx, forGood) {
 		k.expireSessions.Unforce()
 	} else {
 		k.Sessions, k.connectionsMove = Sessions{}, false
@@ -200,6 +200,14 @@ func (k *Keeper) Stop(ctx context.Context, ours func(table.ServiceKey) bool) err
 		return nil
 	}
 	return unshield(ctx, k.kernel, ours)
+}
+
+// movesAllAtStop is false if some sessions should stay, unless other users would then stay on a dead server for good.
+func (k *Keeper) movesAllAtStop(ctx context.Context, forGood bool) bool {
+	if len(k.Sessions.Stay) == 0 || k.shared {
+		return true
+	}
+	return forGood && k.Sessions.Leave != nil && hasUsers(ctx, k.Sessions.Leave)
 }
 
 // CleanUp does for a killed director what Stop would have done, and turns off what it has borrowed.

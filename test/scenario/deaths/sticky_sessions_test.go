@@ -3,6 +3,7 @@ package deaths
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -123,6 +124,33 @@ func TestNoShieldOutlivesTheDirector(t *testing.T) {
 	scenario.StartNamed(t, f.Host, "ldirectord") // so clean leaves the table
 	f.WantExit(0, "clean", "--state-dir", f.StateDir())
 	scenario.Says(t, f.Table(), scenario.RealLine(scenario.Web1, 0))
+}
+
+// The dead server's users have not clicked yet when the daemon ends. Without a shield, they can only move with the drained server's.
+func TestStopStrandsNobody(t *testing.T) {
+	f := newStickyFarm(t)
+	f.WantExit(0, "drain", scenario.Web1)
+	f.Webs[2].Close()
+	awaitShield := func() {
+		lab.Eventually(t, "the drained server has a shield", func() bool { return scenario.Shielded(f.Host) != "" })
+	}
+	awaitShield()
+
+	f.StopWith(syscall.SIGUSR2, 10*time.Second)
+	for i, home := range f.users.Homes {
+		if home != "web1" {
+			continue
+		}
+		if got, _ := f.users.Hosts[i].Get("http://"+farm.VIP4+"/", time.Second); strings.TrimSpace(got) != home {
+			t.Errorf("during a restart, a user of the drained server reaches %q", got)
+		}
+	}
+	f.StartReady(f.file)
+	awaitShield()
+
+	f.Stop()
+	f.wantShields("after a stop", "")
+	f.users.WantLeft("after a stop", "web1", "web3")
 }
 
 func TestSessionsLeaveOnlyAfterALongerFailure(t *testing.T) {
