@@ -233,6 +233,7 @@ func TestMySQLReady(t *testing.T) {
 		{name: "asks for a clear password", serve: mysqlAnswers("\xfemysql_clear_password\x00", refused), ok: true, reason: ready},
 		{name: "asks for an unknown method", serve: mysqlAnswers("\xfedialog\x00"), ok: true, reason: ready},
 		{name: "asks for two methods", serve: mysqlAnswers(native, native, refused), ok: true, reason: ready},
+		{name: "asks for six methods", serve: mysqlAnswers(native, native, native, native, native, native), ok: true, reason: ready},
 		{name: "only over TLS", serve: mysqlAnswers("\xff\x57\x0c#HY000Connections using insecure transport are prohibited"), ok: true, reason: ready},
 		{name: "half a greeting", serve: hangsUp(string(mysqlPacket(0, "\x0a8.0.99\x00\x07"))), reason: "malformed packet"},
 		{name: "accepts any user", serve: mysqlAnswers(mysqlOK), ok: true, reason: "login"},
