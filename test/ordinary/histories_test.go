@@ -30,6 +30,7 @@ var failures = []chore{
 		if proxy := f.holder().proxy; proxy != nil {
 			proxy.Close()
 		} else {
+			f.servers[1].health.Close() // otherwise the server keeps its weight, and the outage of any farm has no end
 			f.servers[1].stop()
 		}
 	}},
