@@ -138,8 +138,10 @@ func (p managedPair) takeOver(d *director) (release func()) {
 	if !p.clone {
 		p.daemons(d, "start")
 	}
-	f.awaitAnswer(f.vip, f.servers[0].Name)
-	f.awaitAnswer(f.vip, f.servers[1].Name)
+	for range 2 { // before its first checks, Debian's ldirectord gives each server its weight for a moment
+		f.awaitAnswer(f.vip, f.servers[0].Name)
+		f.awaitAnswer(f.vip, f.servers[1].Name)
+	}
 	return func() {
 		if !p.clone {
 			p.daemons(d, "stop")
