@@ -118,8 +118,7 @@ func noneEstablished(pages iter.Seq2[[]conns.Entry, error], p table.Pair, counte
 
 // mayBelong reports whether an entry may be a connection of a real server. The list doesn't show firewall marks.
 func mayBelong(e conns.Entry, p table.Pair) bool {
-	isTemplate := e.Client.Port() == 0
-	if isTemplate || e.Real.Addr() != p.Real.Addr() {
+	if e.IsTemplate() || e.Real.Addr() != p.Real.Addr() {
 		return false
 	}
 	if p.Service.FWMark != 0 {

@@ -40,6 +40,9 @@ type Entry struct {
 	Engine bool // it has data of a persistence engine; only List sets it
 }
 
+// IsTemplate reports whether the entry has no client port. That is also true of a data connection that FTP has only announced.
+func (e Entry) IsTemplate() bool { return e.Client.Port() == 0 }
+
 // Entries is a list of entries. An error is its last element and means that the list is incomplete.
 type Entries = iter.Seq2[Entry, error]
 
@@ -126,7 +129,7 @@ func Parse(line string) (e Entry, ok bool) {
 	}
 	endpoint := func(i int) netip.AddrPort { return ParseEndpoint([]byte(f[i] + ":" + f[i+1])) }
 	e.Client, e.Virtual, e.Real = endpoint(1), endpoint(3), endpoint(5)
-	if e.Client.Port() == 0 && e.Real.Port() == InvalidPort {
+	if e.IsTemplate() && e.Real.Port() == InvalidPort {
 		e.Virtual = netip.AddrPortFrom(e.Virtual.Addr(), InvalidPort)
 	}
 	e.State, f = f[7], f[8:]
