@@ -202,7 +202,8 @@ func (k *Keeper) Stop(ctx context.Context, forGood bool, ours func(table.Service
 	return unshield(ctx, k.kernel, ours)
 }
 
-// movesAllAtStop is false if some sessions should stay, unless other users would then stay on a dead server for good.
+// movesAllAtStop reports whether the sysctl stays on after a stop. Sessions that should stay are given up if the stop is
+// no restart, and other users would otherwise remain on a dead server.
 func (k *Keeper) movesAllAtStop(ctx context.Context, forGood bool) bool {
 	if len(k.Sessions.Stay) == 0 || k.shared {
 		return true
