@@ -33,7 +33,6 @@ func expectFactsArrive(t *testing.T, version string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now.Facts.Reals = nil // see TestFactsOf012
 	arrived := map[string]string{}
 	listFields(arrived, "Now", reflect.ValueOf(now))
 	sent := strings.TrimSpace(string(readStoredFacts(t, version, ".txt")))

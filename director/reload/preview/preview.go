@@ -47,8 +47,7 @@ func Start(cfg *config.Config, have table.Have, verdicts Verdicts, overrides ove
 // DecodeFacts reads the result of Director.Facts in another process.
 func DecodeFacts(encoded []byte) (*gate.Now, error) {
 	now := &gate.Now{Facts: decide.NewFacts()} // gob leaves out empty maps
-	err := cmp.Or(gob.NewDecoder(bytes.NewReader(encoded)).Decode(now), addFactsOf012(&now.Facts, encoded))
-	if err != nil {
+	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(now); err != nil {
 		return nil, fmt.Errorf("read the running director's state: %v", err)
 	}
 	for key, e := range now.Hashed {
