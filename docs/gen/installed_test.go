@@ -120,3 +120,24 @@ func TestLinksToNoCommit(t *testing.T) {
 		}
 	})
 }
+
+// A pager shows comments, and some have steps of tests that no reader may follow, such as switching a director off.
+func TestInstalledPagesLackOnlyComments(t *testing.T) {
+	comment := regexp.MustCompile(`(?s)<!--.*?-->\n`)
+	eachFile(t, installed(t), ".", func(name, text string) {
+		if path.Ext(name) != ".md" {
+			return
+		}
+		source, err := os.ReadFile("../../" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(text, "<!--") {
+			t.Errorf("%s has a comment", name)
+		}
+		got, want := strings.Count(text, "\n"), strings.Count(comment.ReplaceAllString(string(source), ""), "\n")
+		if got != want {
+			t.Errorf("%s has %d lines, want %d", name, got, want)
+		}
+	})
+}
