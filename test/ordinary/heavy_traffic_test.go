@@ -1,6 +1,7 @@
 package ordinary
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ipvsd/ipvsd/test/lab"
@@ -30,11 +31,26 @@ func (f *testFarm) startOtherClients() (expectServed func()) {
 	udp := f.client.Load("udp://"+hostPort(f.vip, webPort), lab.Every(f.pace))
 	return func() {
 		f.t.Helper()
-		f.expectLoss(udp.Stop(), f.outage)
+		f.expectLoss(f.withoutAnswerUnderWay(udp.Stop()), f.outage)
 		for _, c := range long {
 			f.expectUnbroken(c)
 		}
 	}
+}
+
+// withoutAnswerUnderWay excuses the UDP query that was between the director and its server when the VIP moved. With nat, its
+// answer reaches the new director before the flow's record does. A query takes less than the pace, so there is at most one.
+func (f *testFarm) withoutAnswerUnderWay(r lab.Report) lab.Report {
+	if f.forward != "nat" || f.active[0] == f.directors[0] {
+		return r
+	}
+	moved := f.active[0].Status().Cluster.Groups[0].Since
+	i := slices.IndexFunc(r.Failed, func(query lab.Failure) bool { return query.Time.Sub(moved).Abs() < f.pace })
+	if i >= 0 {
+		f.t.Logf("the answer to a query %v before the move was under way", moved.Sub(r.Failed[i].Time))
+		r.Failed = slices.Delete(r.Failed, i, i+1)
+	}
+	return r
 }
 
 func (f *testFarm) expectUnbroken(c *lab.Hold) {
