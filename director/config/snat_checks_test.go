@@ -2,14 +2,22 @@ package config
 
 import "testing"
 
-func TestMySQLCheckKnowsOfSNAT(t *testing.T) {
-	const db = "[[virtual]]\naddress = \"192.0.2.10:3306\"\nforward = \"nat\"\ncheck = { type = \"mysql\" }\n" +
-		"real = [{ address = \"192.0.2.11\" }, { address = \"192.0.2.12\", forward = \"dr\" }]\n"
-	for line, want := range map[string][2]bool{"": {}, "snat = true": {true, false}, `snat = "192.0.2.10"`: {true, false}} {
-		cfg, _ := mustParse(t, db+line)
-		reals := cfg.Virtuals[0].Reals
-		if got := [2]bool{reals[0].Check.SNAT, reals[1].Check.SNAT}; got != want {
-			t.Errorf("%q: got %v, want %v", line, got, want)
+func TestWhichChecksKnowOfSNAT(t *testing.T) {
+	for keys, want := range map[string]bool{
+		"snat = true\nprotocol = 'udp'":           true,
+		"snat = true\ncheck = { type = 'mysql' }": true,
+		"snat = true": false,
+		"snat = true\nprotocol = 'udp'\ncheck = { type = 'dns', request = 'example.com' }": false,
+
+		"protocol = 'udp'": false,
+	} {
+		const service = "[[virtual]]\naddress = '192.0.2.10:514'\nforward = 'nat'\nreal = ['10.0.0.1']\n"
+		cfg, _, err := Parse("ipvsd.toml", []byte(service+keys))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.Virtuals[0].Reals[0].Check.SNAT; got != want {
+			t.Errorf("%q: got %t, want %t", keys, got, want)
 		}
 	}
 }
