@@ -21,7 +21,8 @@ func AnswersFromTarget(ctx context.Context, spec Spec, forward Forwarder) bool {
 	defer env.close()
 	compiled, _ := compile(&spec, env, nil) // the scheduled check reports an error
 	p, ok := compiled.(datagramProbe)
-	if !ok {
+	passesOnSilence := spec.Type == UDP && spec.Expect == ""
+	if !ok || passesOnSilence {
 		return false
 	}
 	s, err := env.open(ctx, unix.IPPROTO_UDP, &spec, spec.Target, time.Now().Add(2*spec.Timeout))
