@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
+	"os"
+	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -23,6 +26,7 @@ const (
 type tableFacts struct {
 	counters.Size
 	share float64 // of the memory that would be available without it
+	limit uint64  // of the buckets; 0: unknown
 }
 
 func readTableFacts(ctx context.Context, proc string, kernel table.Kernel) (t tableFacts, err error) {
@@ -46,9 +50,20 @@ func (s Sources) connectionTable(ctx context.Context, f *Facts) {
 		return
 	}
 	f.table = t
+	f.table.limit = readBucketLimit()
+}
+
+func readBucketLimit() uint64 {
+	text, _ := os.ReadFile("/sys/module/ip_vs/parameters/conn_tab_bits")
+	n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 6)
+	if err != nil {
+		return 0
+	}
+	return 1 << n
 }
 
 // growsItself reports whether the kernel adapts the number of buckets to the entries, as Linux does since 7.1.
+// conn_tab_bits is then the limit.
 func (f *Facts) growsItself() bool { return f.Sysctls["net/ipv4/vs/conn_lfactor"] != "" }
 
 func longChains(f *Facts) []Finding {
@@ -60,10 +75,14 @@ func longChains(f *Facts) []Finding {
 }
 
 func smallHashTable(f *Facts) []Finding {
-	if t := f.table; t.Buckets == 0 || t.Buckets > usualBuckets || t.Chain() >= longChain || f.growsItself() {
+	most, enough := f.table.Buckets, "that is enough now"
+	if f.growsItself() {
+		most, enough = f.table.limit, fmt.Sprintf("it can grow to %d buckets", f.table.limit)
+	}
+	if most == 0 || most > usualBuckets || f.table.Chain() >= longChain {
 		return nil
 	}
-	effect := fmt.Sprintf("that is enough now, but forwarding slows down above about %d connections", longChain*f.table.Buckets)
+	effect := fmt.Sprintf("%s, but forwarding slows down above about %d connections", enough, longChain*most)
 	return []Finding{f.table.resize(effect)}
 }
 

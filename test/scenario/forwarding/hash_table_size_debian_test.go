@@ -28,9 +28,9 @@ func TestDebianHashTableSize(t *testing.T) {
 	} {
 		f.Host.Run("sh", "-ec", "mkdir -p /etc/modprobe.d; "+tt.change+"; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
 		proc := f.LaunchReady()
-		head := f.Host.Run("head", "-n1", "/proc/net/ip_vs")
-		if !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.bits)) && !strings.Contains(head, fmt.Sprintf("size=%d)", 1<<tt.least)) {
-			t.Errorf("%s: %s, want 2^%d", tt.name, head, tt.bits)
+		bits := strings.TrimSpace(f.Host.Run("cat", "/sys/module/ip_vs/parameters/conn_tab_bits"))
+		if bits != fmt.Sprint(tt.bits) && bits != fmt.Sprint(tt.least) {
+			t.Errorf("%s: %s bits, want %d", tt.name, bits, tt.bits)
 		}
 		if small := scenario.ExamineDirector(f.Director).Reports("hash-size"); small != (tt.bits == 12) {
 			t.Errorf("%s: the doctor reports a small table: %t", tt.name, small)
