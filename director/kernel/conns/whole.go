@@ -1,6 +1,7 @@
 package conns
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"hash/maphash"
@@ -19,11 +20,26 @@ import (
 // itself has no gap, and the order of the entries stays. So Whole reads the list through two files, half a page apart:
 // a page that shares an entry with the gapless beginning extends it. If neither page does, both files go back.
 // It never ends if entries are added faster than the kernel lists them.
+//
+// Since Linux 7.1, the hash table resizes itself, which changes the order. Whole reads the list again after that, and
+// returns only the entries that it has missed.
 func Whole(ctx context.Context) iter.Seq2[[]Entry, error] {
-	return whole(ctx, func() (io.ReadSeekCloser, error) { return os.Open(procNet + "ip_vs_conn") })
+	return whole(ctx, func() (io.ReadSeekCloser, error) { return os.Open(procNet + "ip_vs_conn") }, readTableSize)
 }
 
-func whole(ctx context.Context, open func() (io.ReadSeekCloser, error)) iter.Seq2[[]Entry, error] {
+// readTableSize returns the line in which the kernel names the size of the hash table, or "" if it can't be read.
+func readTableSize() string {
+	file, err := os.Open(procNet + "ip_vs")
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	lines := bufio.NewScanner(file)
+	lines.Scan()
+	return lines.Text()
+}
+
+func whole(ctx context.Context, open func() (io.ReadSeekCloser, error), size func() string) iter.Seq2[[]Entry, error] {
 	return func(yield func([]Entry, error) bool) {
 		w := walk{seed: maphash.MakeSeed(), gapless: map[uint64]bool{}, text: make([]byte, pageSize), back: pageSize}
 		for i := range w.cursors {
@@ -35,16 +51,12 @@ func whole(ctx context.Context, open func() (io.ReadSeekCloser, error)) iter.Seq
 			defer file.Close()
 			w.cursors[i] = &cursor{pages: pages{ctx: ctx, file: file}, seeker: file}
 		}
-		w.moveTo(0)
-		for !w.done {
-			fresh, err := w.step()
-			if err != nil {
-				yield(nil, err)
+		for before := size(); w.readAll(yield); {
+			after := size()
+			if after == before {
 				return
 			}
-			if len(fresh) > 0 && !yield(fresh, nil) {
-				return
-			}
+			before = after
 		}
 	}
 }
@@ -70,6 +82,26 @@ type cursor struct {
 	ahead  bool     // its last page isn't joined to the beginning yet
 	first  bool     // that page is the first one
 	hashes []uint64 // of that page's entries
+}
+
+// readAll reads the list from its beginning, and reports whether it got to the end.
+func (w *walk) readAll(yield func([]Entry, error) bool) bool {
+	for hash := range w.gapless {
+		w.gapless[hash] = false
+	}
+	w.done = false
+	w.moveTo(0)
+	for !w.done {
+		fresh, err := w.step()
+		if err != nil {
+			yield(nil, err)
+			return false
+		}
+		if len(fresh) > 0 && !yield(fresh, nil) {
+			return false
+		}
+	}
+	return true
 }
 
 // step reads a page, and returns its new entries.

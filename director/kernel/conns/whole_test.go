@@ -81,7 +81,7 @@ func TestWhole(t *testing.T) {
 				}
 			}
 			got := map[netip.Addr]bool{}
-			for page, err := range whole(t.Context(), l.open) {
+			for page, err := range whole(t.Context(), l.open, func() string { return "4096" }) {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -95,5 +95,28 @@ func TestWhole(t *testing.T) {
 				t.Errorf("seed %d: %d of %d entries in %d reads", seed, len(got), lasting, l.reads)
 			}
 		})
+	}
+}
+
+func TestWholeDuringResize(t *testing.T) {
+	const entries = 1000
+	for seed := range seed.Series(20) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		l, size, at := &changingList{entries: r.Perm(entries)}, "256", 2+r.IntN(20)
+		l.change = func() {
+			if l.reads == at {
+				l.entries, size = r.Perm(entries), "1024"
+			}
+		}
+		got := 0
+		for page, err := range whole(t.Context(), l.open, func() string { return size }) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got += len(page)
+		}
+		if got != entries {
+			t.Errorf("seed %d: got %d entries, want %d", seed, got, entries)
+		}
 	}
 }
