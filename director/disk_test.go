@@ -17,6 +17,7 @@ import (
 func TestStateNotSaved(t *testing.T) {
 	for _, file := range []state.File{
 		state.Overrides, state.Services, state.Writers, state.Addresses, state.Discovered, state.Sysctls, state.FailedMoves,
+		state.DrainStatus,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()

@@ -34,9 +34,10 @@ const (
 	Sysctls     File = "sysctls.json"
 	FailedMoves File = "failed-moves.json"
 	Timeouts    File = "timeouts.json"
+	DrainStatus File = "drain-status.json"
 )
 
-var files = []File{Overrides, Services, Writers, Addresses, Discovered, Sysctls, FailedMoves, Timeouts}
+var files = []File{Overrides, Services, Writers, Addresses, Discovered, Sysctls, FailedMoves, Timeouts, DrainStatus}
 
 // readOptions has the size limit of each file, and whether it must not be a symbolic link.
 var readOptions = map[File]safefile.ReadOptions{
@@ -48,6 +49,7 @@ var readOptions = map[File]safefile.ReadOptions{
 	Sysctls:     {Limit: 4096, NoLink: true},
 	FailedMoves: {Limit: 1 << 20},
 	Timeouts:    {Limit: 4096, NoLink: true},
+	DrainStatus: {Limit: 16 << 20, NoLink: true},
 }
 
 // Content returns the text of a file. It may run later and in another goroutine, so its value must not change any more.

@@ -11,6 +11,7 @@ func TestSizeLimits(t *testing.T) {
 	limits := map[File]int64{
 		Overrides: 256 << 20, Services: 256 << 20, Discovered: 256 << 20,
 		Writers: config.MaxFile, Addresses: 16 << 20, FailedMoves: 1 << 20, Sysctls: 4096, Timeouts: 4096,
+		DrainStatus: 16 << 20,
 	}
 	dir := t.TempDir()
 	for _, f := range files {

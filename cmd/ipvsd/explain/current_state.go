@@ -103,6 +103,9 @@ func (s *explainer) realNow(virtual, addr string) {
 	}
 	if c := r.Check.Last; c != nil {
 		result := map[bool]string{true: "succeeded", false: "failed"}[c.OK]
+		if c.AsksDrain {
+			result = "got a request for a drain"
+		}
 		s.say("Its last check, at %s, %s: %s.", s.when(c.At), result, open(c.Reason))
 	}
 	s.next(r)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
@@ -49,11 +50,11 @@ func (rec *Recorder) Drains(f *facts.Collector) {
 func (rec *Recorder) drainEvent(f *facts.Collector, pair table.Pair) event.Event {
 	st, _ := f.Checker.Status(rec.run.Checks[pair])
 	cause, until := checker.AskedForDrain, f.Reals[pair].DrainUntil
-	if st.LastFailure != nil {
-		cause += " (" + st.LastFailure.Reason + ")"
+	if st.Last.AsksDrain { // after a restart, the server may have stopped
+		cause += " (" + strings.TrimPrefix(st.Last.Reason, cause+"; ") + ")"
 	}
 	return event.Event{
-		Kind: event.Weight, Pair: pair, Time: st.Since, After: status.StateDraining, Cause: cause,
+		Kind: event.Weight, Pair: pair, Time: st.Last.Start, After: status.StateDraining, Cause: cause,
 		Level: slog.LevelInfo, Message: "real server is draining", Attrs: []any{"until", until},
 		Text: fmt.Sprintf("%s %s, and is draining; %s", rec.run.Describe(pair), cause, drainEnd(until)),
 	}
