@@ -150,5 +150,6 @@ type Status struct {
 	Announced   int       // number of announcements since the address is held
 	Repaired    int       // how often it was added again after another program had removed it
 	Unrenewed   bool      // the last attempt to renew its lifetime failed; Err has the reason
+	Foreign     bool      // another program has added it, so the keeper never adds it again
 	Err         string    // "" if there is no problem; may also be set for a held address
 }

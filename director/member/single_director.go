@@ -87,7 +87,7 @@ func addressStatus(list []vip.Status) []status.Address {
 		case vip.Holding:
 			a.State = status.AddressAdded
 		case vip.Own:
-			a.State = status.AddressOwn
+			a.State, a.NotRestored = status.AddressOwn, s.Foreign
 		case vip.Here:
 			a.State, a.Unmanaged = status.AddressOwn, true
 		case vip.Away:

@@ -223,6 +223,9 @@ func (r *renderer) addresses(list []status.Address) {
 			text = "not here, managed by another program"
 		case a.State == status.AddressAdded:
 			text = "added by ipvsd " + r.age(a.Since) + " ago"
+		case a.NotRestored:
+			text = "this machine's own address, which ipvsd won't restore; " +
+				`before you retire whatever adds it, run "ipvsd adopt"`
 		case a.State == status.AddressOwn:
 			text = "this machine's own address"
 		case a.Holder != "":

@@ -50,3 +50,13 @@ func TestVIPOnLoopback(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptIsNamedBesideVIPThatIsNotRestored(t *testing.T) {
+	for _, want := range []bool{true, false} {
+		var r renderer
+		r.addresses([]status.Address{{Interface: "eth0", State: status.AddressOwn, NotRestored: want}})
+		if got := strings.Contains(r.out.String(), "ipvsd adopt"); got != want {
+			t.Errorf("not restored: %t; got %q", want, r.out.String())
+		}
+	}
+}

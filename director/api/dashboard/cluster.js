@@ -150,7 +150,9 @@ class Address {
     this.holder = el("span", { class: "holder" });
     this.since = time();
     this.error = el("p", { class: "fault" });
-    this.node = el("li", {}, el("p", { class: "title" }, this.badge.node, " ", this.holder, " ", el("span", { class: "small" }, this.since)), this.error);
+    this.advice = el("p", { class: "small" });
+    const title = el("p", { class: "title" }, this.badge.node, " ", this.holder, " ", el("span", { class: "small" }, this.since));
+    this.node = el("li", {}, title, this.error, this.advice);
   }
 
   update(a) {
@@ -160,5 +162,7 @@ class Address {
     setText(this.holder, "on " + a.by + (a.interface ? ", " + a.interface : "") + (a.state === "own" ? ", added by the host's own configuration" : ""));
     setTime(this.since, a.since);
     setLine(this.error, a.error ?? "");
+    const adopt = "ipvsd won't restore it; before you retire whatever adds it, run “ipvsd adopt”";
+    setLine(this.advice, a.not_restored ? adopt : "");
   }
 }

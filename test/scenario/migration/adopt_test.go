@@ -81,6 +81,22 @@ func namesAdopt(d *farm.Director) bool {
 	return strings.Contains(out, "ipvsd adopt")
 }
 
+// TestAdoptedVIPOutlivesItsScript follows the advice of the status, and then retires the script that added the VIP.
+func TestAdoptedVIPOutlivesItsScript(t *testing.T) {
+	d, _ := farm.NewDR(t, 1)
+	d.Host.AddAddr("eth0", farm.VIP4+"/32")
+	d.StartReady(farm.WebFile("", farm.Real1))
+	scenario.Says(t, d.WantExit(0, "status"), "ipvsd adopt")
+
+	adoptVIPs(d.Director, 0, "marked "+farm.VIP4)
+	lab.Eventually(t, "the status drops its advice", func() bool { return !namesAdopt(d.Director) })
+	d.Host.DelAddr("eth0", farm.VIP4+"/32")
+	lab.Within(t, time.Second, "the VIP is back", d.HoldsVIP)
+	load := d.Client.Load("http://" + farm.VIP4 + "/")
+	time.Sleep(time.Second)
+	scenario.NoneFailed(t, load.Stop())
+}
+
 func TestAdoptWithTraffic(t *testing.T) {
 	for i, kind := range []string{"single", "cluster", "cluster by subnet"} {
 		for j, when := range []string{"before the start", "beside ipvsd"} {
@@ -113,8 +129,8 @@ func adoptWithTraffic(t *testing.T, left leftVIP, kind, when string) {
 		if got := markedVIPs(one.Host); got != 0 {
 			t.Errorf("the daemon has marked %d VIPs by itself", got)
 		}
-		if got := namesAdopt(one); got != (kind != "single") {
-			t.Errorf("the status names ipvsd adopt: %v", got)
+		if !namesAdopt(one) {
+			t.Error("the status doesn't name ipvsd adopt")
 		}
 	}
 	adoptVIPs(one, 0, "marked 192.168.0.105/")

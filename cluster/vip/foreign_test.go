@@ -1,0 +1,36 @@
+package vip
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestForeignSaysWhetherRemovedAddressReturns(t *testing.T) {
+	for _, c := range []struct {
+		name, on string
+		lifetime time.Duration
+		foreign  bool
+	}{
+		{"a single director", "eth0", 0, true},
+		{"a real server's loopback", "lo", 0, false},
+		{"a cluster", "eth0", time.Hour, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newFake(eth(1, "eth0"), Link{Name: "lo", Index: 2, Loopback: true, Up: true, Carrier: true})
+			k.own("192.0.2.10/32", c.on)
+			r := newRig(t, k)
+			w := want("192.0.2.10/32", c.on)
+			w.Lifetime = c.lifetime
+			r.Set([]Want{w})
+			if got := r.wantStatus(t, "192.0.2.10", Own, "").Foreign; got != c.foreign {
+				t.Errorf("%s: foreign: got %t, want %t", c.name, got, c.foreign)
+			}
+			k.lose("192.0.2.10/32")
+			time.Sleep(time.Minute)
+			if got := r.Snapshot()[0].State == Holding; got == c.foreign {
+				t.Errorf("%s: restored: got %t, want %t", c.name, got, !c.foreign)
+			}
+		})
+	}
+}
