@@ -43,27 +43,32 @@ type View struct {
 	Filter string    // show only rows that contain this text; case-insensitive
 }
 
+// listed is a whole virtual service, and those of its real servers that the table shows.
+type listed struct {
+	*status.Virtual
+	shown []status.Real
+}
+
 // arrange returns the virtual services to show. It does not change its argument.
-func (a View) arrange(all []status.Virtual) []status.Virtual {
-	var out []status.Virtual
+func (a View) arrange(all []status.Virtual) []listed {
+	var out []listed
 	filter := strings.ToLower(a.Filter)
 	for _, v := range all {
+		reals := slices.Clone(v.Reals)
 		if !contains(filter, v.Name, v.Service, v.Comment, v.Scheduler) {
-			var reals []status.Real
-			for _, r := range v.Reals {
-				if contains(filter, r.Name, r.Address, r.ShownState(), r.Forward, r.Reason, r.WeightReason) {
-					reals = append(reals, r)
-				}
-			}
+			reals = slices.DeleteFunc(reals, func(r status.Real) bool {
+				return !contains(filter, r.Name, r.Address, r.ShownState(), r.Forward, r.Reason, r.WeightReason)
+			})
 			if len(reals) == 0 {
 				continue
 			}
-			v.Reals = reals
 		}
-		v.Reals = slices.SortedStableFunc(slices.Values(v.Reals), func(x, y status.Real) int { return a.Order.compare(rankOf(&x), rankOf(&y)) })
-		out = append(out, v)
+		slices.SortStableFunc(reals, func(x, y status.Real) int { return a.Order.compare(rankOf(&x), rankOf(&y)) })
+		out = append(out, listed{&v, reals})
 	}
-	slices.SortStableFunc(out, func(x, y status.Virtual) int { return a.Order.compare(serviceRank(&x), serviceRank(&y)) })
+	slices.SortStableFunc(out, func(x, y listed) int {
+		return a.Order.compare(serviceRank(x.Virtual), serviceRank(y.Virtual))
+	})
 	return out
 }
 

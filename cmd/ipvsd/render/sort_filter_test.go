@@ -40,7 +40,7 @@ func TestArrange(t *testing.T) {
 		var got []string
 		for _, v := range (View{tc.order, tc.filter}).arrange(all) {
 			line := v.Name
-			for _, r := range v.Reals {
+			for _, r := range v.shown {
 				host, _, _ := strings.Cut(strings.TrimPrefix(r.Address, "192.0.2."), ":")
 				line += " " + host
 			}
@@ -87,5 +87,23 @@ func TestScreenKeys(t *testing.T) {
 	s.typing = true
 	if !s.handleKey("\x03") {
 		t.Error("Ctrl-C doesn't quit while a filter is typed")
+	}
+}
+
+func TestFilterChangesNoStateOfVirtualService(t *testing.T) {
+	web := status.Virtual{Name: "web", Up: true, Serving: true, Reals: []status.Real{
+		{Name: "r1", State: status.StateDown},
+		{Name: "r2", State: status.StateUp, ClientsFail: true},
+		{Name: "r3", State: status.StateUp},
+	}}
+	for filter, want := range map[string]string{
+		"r1":     "up, 2 of 3, clients fail",
+		"nobody": "nothing matches the filter",
+	} {
+		r := renderer{opts: Options{Arranged: View{Filter: filter}}}
+		r.table(&status.Status{Virtuals: []status.Virtual{web}})
+		if got := r.out.String(); !strings.Contains(got, want) || strings.Contains(got, "r3") {
+			t.Errorf("%s: got\n%s\nwant %q, and no r3", filter, got, want)
+		}
 	}
 }

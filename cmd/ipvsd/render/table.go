@@ -24,27 +24,30 @@ func number(n uint32) cell { return cell{text: strconv.FormatUint(uint64(n), 10)
 // table writes a line for each virtual service, with its real servers below it. All of them
 // share the same columns.
 func (r *renderer) table(st *status.Status) {
-	shown := r.opts.Arranged.arrange(st.Virtuals)
-	if len(shown) == 0 {
+	if len(st.Virtuals) == 0 {
 		r.out.WriteString("no virtual services\n")
+		return
+	}
+	list := r.opts.Arranged.arrange(st.Virtuals)
+	if len(list) == 0 {
+		r.out.WriteString("nothing matches the filter\n")
 		return
 	}
 	virtuals := [][]cell{heading("VIRTUAL", "SERVICE", "SCHEDULER", "STATE")}
 	reals := [][]cell{heading("REAL SERVER", "FWD", "STATE", "WEIGHT", "ACTIVE", "INACT", "SINCE", "CHECK", "WHY")}
-	for i := range shown {
-		v := &shown[i]
-		virtuals = append(virtuals, r.virtualRow(v))
-		for j := range v.Reals {
-			reals = append(reals, r.realRow(&v.Reals[j], st.Kernel.ReadError == ""))
+	for _, v := range list {
+		virtuals = append(virtuals, r.virtualRow(v.Virtual))
+		for j := range v.shown {
+			reals = append(reals, r.realRow(&v.shown[j], st.Kernel.ReadError == ""))
 		}
 	}
 	virtualWidths, realWidths := r.fit(0, virtuals), r.fit(2, reals)
 	r.row(0, virtuals[0], virtualWidths)
 	r.row(2, reals[0], realWidths)
 	next := 1
-	for i := range shown {
+	for i, v := range list {
 		r.row(0, virtuals[i+1], virtualWidths)
-		for range shown[i].Reals {
+		for range v.shown {
 			r.row(2, reals[next], realWidths)
 			next++
 		}
