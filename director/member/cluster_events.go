@@ -240,7 +240,8 @@ func syncChanges(old, now cluster.Sync) []event.Event {
 func roleEntry(name string, e cluster.RoleChange) event.Event {
 	return event.Event{
 		Kind: event.Role, Time: e.Time, Group: e.Group, Before: string(e.From), After: string(e.To), Cause: e.Reason,
-		Text: fmt.Sprintf("%s is %s for group %s (was %s): %s.", name, e.To, e.Group, e.From, e.Reason),
+		Text: fmt.Sprintf("%s is %s for group %s (was %s): %s.",
+			name, status.RoleText(string(e.To)), e.Group, status.RoleText(string(e.From)), e.Reason),
 	}
 }
 

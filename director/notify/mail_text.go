@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -113,7 +114,7 @@ func (l digest) subject() string {
 	case first.isRole():
 		var roles []string
 		for _, w := range l.changes {
-			roles = append(roles, w.state()+" for "+w.what())
+			roles = append(roles, status.RoleText(w.Role.To)+" for "+w.what())
 		}
 		return shorten("now " + strings.Join(roles, ", "))
 	case len(l.changes) == 1 && first.Real.IsValid():

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -86,7 +87,7 @@ func (w queuedChange) chatLine(director string) string {
 	case w.Rollback:
 		line += ": " + rolledBack
 	case w.isRole():
-		line += fmt.Sprintf(" is now %s for group %s", w.state(), verbatim(w.Role.Group))
+		line += fmt.Sprintf(" is now %s for group %s", status.RoleText(w.Role.To), verbatim(w.Role.Group))
 	case w.Real.IsValid():
 		line += fmt.Sprintf(": real server %s of %s is %s", verbatim(w.realLabel()), verbatim(w.Name), w.state())
 	default:

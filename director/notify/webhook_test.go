@@ -197,7 +197,7 @@ func TestRoleMail(t *testing.T) {
 		second.Role = RoleChange{Group: "mail", From: "active", To: "fault"}
 		b.Enqueue(second, first)
 		time.Sleep(time.Minute)
-		b.want(t, "5s ops@example.org now active for group default, fault for group mail")
+		b.want(t, "5s ops@example.org now active for group default, in the fault state for group mail")
 		want := "The role of the director lb1 has changed.\n\n  group default: active\n    why: lb2 is silent\n    before: standby\n"
 		if got := strings.ReplaceAll(body(t, b.last), "\r", ""); !strings.HasPrefix(got, want) {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
