@@ -55,7 +55,7 @@ func (h hold) status() status.Override {
 	m := h.override
 	user, keep := strings.CutSuffix(" "+m.By, status.KeepSuffix)
 	out := status.Override{
-		Wish: string(m.Wish), By: strings.TrimSpace(user), Keep: keep, Director: m.Version.Director, Reason: m.Reason, Since: m.Version.At(),
+		Wish: string(m.Wish), By: strings.TrimSpace(user), Keep: keep, Director: m.Version.Director, Reason: m.typedReason(), Since: m.Version.At(),
 	}
 	out.MoveSessions = m.MoveSessions
 	if !m.Deadline.IsZero() {

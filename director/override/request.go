@@ -64,7 +64,7 @@ const (
 // because it may be urgent.
 func ReasonWarnings(reasons ...string) []string {
 	for _, reason := range reasons {
-		if len(Clean(reason, len(reason))) > MaxReason {
+		if len(storedReason(reason, len(reason))) > MaxReason {
 			return []string{fmt.Sprintf("the reason is too long, so only its first %d bytes are kept", MaxReason)}
 		}
 	}
@@ -218,7 +218,7 @@ func awaitedCheck(r *status.Real) string {
 // NewOverride returns an override with its texts and deadline in the form in
 // which they are stored.
 func NewOverride(k Key, v Version, w Action, deadline time.Time, by, reason string) Override {
-	m := Override{Key: k, Version: v, Wish: w, By: Clean(by, MaxBy), Reason: Clean(reason, MaxReason)}
+	m := Override{Key: k, Version: v, Wish: w, By: Clean(by, MaxBy), Reason: storedReason(reason, MaxReason)}
 	m.Version.Director = Clean(v.Director, maxName)
 	if w == Drain {
 		m.Deadline = truncateTime(deadline)
