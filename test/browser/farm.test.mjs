@@ -29,6 +29,13 @@ test("two holds are listed, and the server is out until both have ended", async 
   await shows(page, "h1", /^All 3 real servers are up/);
 });
 
+test("a weight that an operator has set names the operator, with the reason as typed", async (t) => {
+  await farm.begin(t, often);
+  const page = await look(t, browser, farm);
+  await farm.ipvsd("real set web web1 --weight 0 --reason 'به\u200cروز linux'");
+  await shows(page, row("web1"), /^(?![^]*discovered)[^]*ipvsd real set by [^:]*: به\u200cروز linux, (just now|.* ago)/);
+});
+
 test("a suspended server isn't green, and isn't down", async (t) => {
   await farm.begin(t, `interval = "10m", timeout = "20s", fall = 3`);
   const page = await look(t, browser, farm);
@@ -95,6 +102,6 @@ test("a leaving node is draining in the page, the journal, the log and the comma
   assert.equal((await (await fetch(farm.url + "metrics")).text()).match(/^ipvsd_real_server_up\{.*} 1$/gm).length, 3);
 
   await farm.answer(2, 200);
-  await shows(page, row("web2"), /^up/);
+  await shows(page, row("web2"), /^up(?![^]*fail)/);
   await shows(page, "#entries", /web2 .* no longer asks for a drain, and is up: status 200; weight 0 to 1/);
 });

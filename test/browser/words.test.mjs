@@ -61,6 +61,12 @@ const cases = [
     ["bad|web|2 real servers are down: web1, web2|why"],
   ],
   [
+    "several with one name are",
+    status([virtual("web", ["1", "2", "3"].map((n) => real(n === "3" ? "up" : "down", { address: "127.0.0.1:8" + n, name: "localhost" })))]),
+    "2 of 3 real servers are down.", "affected: web",
+    ["bad|web|2 real servers are down: localhost (127.0.0.1:81), localhost (127.0.0.1:82)|why"],
+  ],
+  [
     "no real server is active", status([up(), virtual("mail", [real("down")])]), "mail has no real server in service.", "1 of 3 real servers is down",
     [/^bad\|mail\|no real server is up\|new clients are refused/, "bad|mail|10.0.0.1:80 is down|why"],
   ],
@@ -248,6 +254,76 @@ test("a reason in Hebrew keeps its brackets, numbers and Latin words", async () 
       assert.ok([reason, `(${reason})`].includes(isolated.join("|")), `${text}: ${isolated.join("|")}`);
     }
   }
+});
+
+test("an operator's reason in Hebrew keeps a Latin word at its end, and a name takes none", async () => {
+  const reason = "שדרוג ליבה linux 6.1";
+  for (const [text, want] of [
+    [`drain by anna on lb1: ${reason}; 77 connections left`, reason],
+    [`web2 (10.0.0.2:80) of web is disabled: disable by anna: ${reason}.`, reason],
+    [`ipvsd real set by anna: ${reason}`, reason],
+    ["web: שרת is down", "שרת"],
+  ]) {
+    const isolated = await visit.page.evaluate(async (text) => {
+      const line = document.createElement("p");
+      (await import("/dashboard/dom.js")).setText(line, text);
+      return [line.textContent, ...[...line.querySelectorAll("bdi")].map((e) => e.textContent)];
+    }, text);
+    assert.deepEqual(isolated, [text, want]);
+  }
+});
+
+test("a countdown only falls", async () => {
+  const rises = await visit.page.evaluate(async () => {
+    const { span } = await import("/dashboard/dom.js");
+    const read = (s) => {
+      const [n, unit] = span(s * 1000).split(" ");
+      return n * { s: 1, min: 60, h: 3600, d: 86400 }[unit];
+    };
+    return Array.from({ length: 3 * 86400 }, (_, s) => s).filter((s) => read(s) > read(s + 1));
+  });
+  assert.deepEqual(rises, []);
+});
+
+test("the bar of a sticky drain fills as the wait passes", async () => {
+  const barAfter = (seconds, more) => visit.page.evaluate(async ([st, now]) => {
+    const { Model } = await import("/dashboard/model.js");
+    const drains = new (await import("/dashboard/drains.js")).Drains(Object.assign(new Model(), { status: st }));
+    (await import("/dashboard/dom.js")).setClock(now);
+    Object.assign(drains, { list: document.createElement("ul") }).render();
+    return Math.round(drains.list.querySelector("progress").value * 10) / 10;
+  }, [status([virtual("web", [real("draining", { holds: [{ wish: "drain", since: at }], ...more })])]),
+    new Date(Date.parse(at) + seconds * 1000).toISOString()]);
+  const sticky = { sticky_sessions: 3, sticky_sessions_until: "2026-03-01T12:20:00Z" };
+  assert.equal(await barAfter(1, sticky), 0);
+  assert.equal(await barAfter(600, sticky), 0.5);
+  assert.equal(await barAfter(600, { ...sticky, active_connections: 2 }), 0);
+  assert.equal(await barAfter(1, {}), 1);
+});
+
+test("a browser in another time zone shows the director's, and its name", async (t) => {
+  const tokyo = await Visit.open(browser, director, { timezoneId: "Asia/Tokyo", locale: "en-GB" });
+  t.after(() => tokyo.close());
+  const shownWith = (clock) => tokyo.page.evaluate(async ([clock, at]) => {
+    const { setClock, setTime, time, zoneNote } = await import("/dashboard/dom.js");
+    const node = time();
+    setClock(clock);
+    setTime(node, at);
+    return [node.title.replace(/.* at /, ""), zoneNote()];
+  }, [clock, at]);
+  assert.deepEqual(await shownWith("2026-03-01T12:00:00.5Z"), ["12:00:00 UTC", "times are in UTC"]);
+  assert.deepEqual(await shownWith("2026-03-01T08:30:00-03:30"), ["08:30:00 UTC-03:30", "times are in UTC-03:30"]);
+  assert.deepEqual(await shownWith("2026-03-01T21:00:00+09:00"), ["21:00:00 UTC+09:00", ""]);
+});
+
+test("a VIP that ipvsd won't restore has the command for that", async () => {
+  const addresses = [{ address: "192.0.2.1/32", state: "own", not_restored: true }, { address: "192.0.2.2/32", state: "own" }];
+  const named = await visit.page.evaluate(async (st) => {
+    const list = document.createElement("ul");
+    Object.assign(new (await import("/dashboard/cluster.js")).Cluster(), { addresses: list }).renderAddresses(st);
+    return [...list.children].map((row) => row.textContent.includes("ipvsd adopt"));
+  }, status([up()], { addresses }));
+  assert.deepEqual(named, [true, false]);
 });
 
 test("a cure inside of a reason is not shown as the cause", async () => {

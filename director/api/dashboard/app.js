@@ -1,7 +1,7 @@
 // Connects the parts of the page: the stream updates the model, the views show it.
 
 import { Cluster } from "./cluster.js";
-import { count, el, icon, keyed, now, setAttr, setClock, setHidden, setIcon, setLine, setText, setTime, span, tick, time } from "./dom.js";
+import { count, el, icon, keyed, now, setAttr, setClock, setHidden, setIcon, setLine, setText, setTime, span, tick, time, zoneNote } from "./dom.js";
 import { Drains } from "./drains.js";
 import { Stream } from "./stream.js";
 import { label, Model, stateOf } from "./model.js";
@@ -68,7 +68,7 @@ function showVerdict() {
   setAttr(at("tab-icon"), "href", tabIcon(level));
   setAttr(at("summary"), "data-level", level);
   setText(at("headline"), text);
-  setLine(at("subline"), st && !contact.stale ? [sub, role(st)].filter(Boolean).join(" · ") : "");
+  setLine(at("subline"), st && !contact.stale ? [sub, role(st), zoneNote()].filter(Boolean).join(" · ") : "");
   showContact(contact);
 }
 

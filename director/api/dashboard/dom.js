@@ -51,7 +51,10 @@ const ownDigit = "\\d(?![\\d.:]*\\s*[a-z])"; // it isn't one of "77 connections"
 const first = `${letter}|(?=[(\\[][^a-z()[\\]]*${letter})${bracketed}`;
 const inner = `${bracketed}|${latin}|[^a-z;()[\\]]`;
 const last = `${letter}|${bracketed}|${ownDigit}`;
-const rightToLeft = new RegExp(`((?:${first})(?:(?:${inner})*(?:${last}))?)`, "i");
+const phrase = `(?:${first})(?:(?:${inner})*(?:${last}))?`;
+// The end of an operator's reason is known, so it may have Latin words there, too.
+const reason = `(?<=\\b(?:drain|disable|enable|real \\w+) by [^:;]*: )(?=${first})[^;]*?(?=;|\\.?$)`;
+const rightToLeft = new RegExp(`(${reason}|${phrase})`, "i");
 
 // The setters change the document only if the value is new.
 export function setText(node, text) {
@@ -99,7 +102,7 @@ export function keyed(parent, items, key, make) {
   if (focused !== document.activeElement && parent.contains(focused)) focused.focus({ preventScroll: true });
 }
 
-const exact = new Intl.DateTimeFormat(undefined, { dateStyle: "full", timeStyle: "long" });
+const exact = new Intl.DateTimeFormat(undefined, { dateStyle: "full", timeStyle: "medium", timeZone: "UTC" });
 
 // time creates a <time> that shows how long ago it was; tick updates it.
 export function time() { return el("time"); }
@@ -114,17 +117,25 @@ export function setTime(node, at) {
   }
   const date = new Date(ms);
   node.setAttribute("datetime", date.toISOString());
-  node.title = exact.format(date);
+  node.title = exact.format(ms + zone.minutes * 60e3) + " " + zone.name;
   setText(node, ago(now() - ms));
 }
 
 // known reports whether a time is set, that is, not Go's zero time.
 export function known(ms) { return ms > 0; }
 
-// Ages are computed with the director's clock, not the browser's.
+// The page uses the director's clock and time zone, not the browser's, because the director's own texts have times, too.
 let offset = 0;
+let zone = { minutes: 0, name: "UTC" };
 
-export function setClock(at) { offset = Date.parse(at) - Date.now(); }
+export function setClock(at) {
+  offset = Date.parse(at) - Date.now();
+  const [suffix = "", sign = "+", hours = 0, minutes = 0] = at.match(/([+-])(\d\d):(\d\d)$/) ?? [];
+  zone = { minutes: Number(sign + (hours * 60 + Number(minutes))), name: "UTC" + suffix };
+}
+
+// zoneNote names the director's time zone if the browser has another.
+export function zoneNote() { return zone.minutes === -new Date().getTimezoneOffset() ? "" : "times are in " + zone.name; }
 
 export function now() { return Date.now() + offset; }
 
@@ -140,12 +151,12 @@ function ago(ms) {
   return ms < 1000 ? "just now" : span(ms) + " ago";
 }
 
-// span formats a duration in its largest suitable unit.
+// span formats a duration in its largest suitable unit. A longer one never reads as less.
 export function span(ms) {
   const s = Math.round(ms / 1000);
-  if (s < 100) return s + " s";
+  if (s < 120) return s + " s";
   const m = Math.floor(s / 60);
-  if (m < 100) return m + " min";
+  if (m < 120) return m + " min";
   const h = Math.floor(m / 60);
   return h < 49 ? h + " h" : Math.floor(h / 24) + " d";
 }

@@ -44,12 +44,20 @@ class Drain {
     this.most = Math.max(this.most, n);
     setText(this.title, label(r) + " of " + v.name);
     setAttr(this.bar, "aria-label", "drain of " + label(r) + " of " + v.name);
-    setAttr(this.bar, "value", (this.most ? 1 - n / this.most : 1).toFixed(3));
+    setAttr(this.bar, "value", Math.min(this.most ? 1 - n / this.most : 1, waited(r)).toFixed(3));
     const until = Date.parse(r.sticky_sessions_until);
     const sessions = known(until) ? ", " + count(r.sticky_sessions, "sticky session") + " for " + timeUntil(until) : "";
     setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + sessions + ending(r));
     showHolds(this.holds, r.holds ?? []);
   }
+}
+
+// waited returns which part of a drain's wait for sticky sessions has passed. It is 1 without such a wait.
+function waited(r) {
+  const until = Date.parse(r.sticky_sessions_until);
+  if (!known(until)) return 1;
+  const began = Math.min(...r.holds.map((h) => Date.parse(h.since)));
+  return until > began ? Math.max(now() - began, 0) / (until - began) : 1;
 }
 
 function timeUntil(ms) { return span(Math.max(ms - now(), 0)); }

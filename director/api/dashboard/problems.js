@@ -2,6 +2,7 @@
 // place, a text, a cause, advice, its start, and a link to the part of the page with the details.
 
 import { some } from "./dom.js";
+import { label } from "./model.js";
 
 const aboutDirector = new Set([
   "director_lost", "director_stopped", "director_degraded", "would_not_serve", "problems_unknown",
@@ -30,7 +31,7 @@ function line(st, key, group) {
   const elsewhere = st.cluster && p.director !== st.cluster.name;
   let what = p.reason ? p.text.slice(0, -(p.reason.length + 2)) : p.text;
   if (p.virtual) what = what.slice(p.virtual.length + 2);
-  if (group.length > 1) what = group.length + " real servers are down: " + some(group, (q) => realOf(st, q)?.name ?? q.real);
+  if (group.length > 1) what = group.length + " real servers are down: " + some(group, (q) => shortName(st, q));
   let place = p.virtual ?? (elsewhere ? p.director : "this director");
   if (aboutDirector.has(p.code)) place = elsewhere ? "cluster, as " + p.director + " sees it" : "cluster";
   return {
@@ -51,7 +52,16 @@ function emphasize(p, what) {
   return { what, why, advice: [...remarks, p.cure].filter(Boolean).join("; ") };
 }
 
-function realOf(st, p) { return st.virtuals.find((v) => v.name === p.virtual)?.reals.find((r) => r.address === p.real); }
+function realsOf(st, p) { return st.virtuals.find((v) => v.name === p.virtual)?.reals ?? []; }
+
+function realOf(st, p) { return realsOf(st, p).find((r) => r.address === p.real); }
+
+// shortName tells the real server of a problem from the others of its virtual service.
+function shortName(st, p) {
+  const real = realOf(st, p);
+  if (!real?.name) return p.real;
+  return realsOf(st, p).some((r) => r !== real && r.name === real.name) ? label(real) : real.name;
+}
 
 // times returns when the first and the last problem of a line began, and the words before each time.
 function times(st, group) {
