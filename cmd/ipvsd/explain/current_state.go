@@ -104,7 +104,7 @@ func (s *explainer) realNow(virtual, addr string) {
 	if c := r.Check.Last; c != nil {
 		result := map[bool]string{true: "succeeded", false: "failed"}[c.OK]
 		if c.AsksDrain {
-			result = "got a request for a drain"
+			result = "was answered"
 		}
 		s.say("Its last check, at %s, %s: %s.", s.when(c.At), result, open(c.Reason))
 	}
