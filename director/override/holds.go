@@ -25,6 +25,23 @@ func Holder(user string, keep bool) string {
 	return Clean(user, MaxBy)
 }
 
+// isOf reports whether the record belongs to a user, with or without --keep.
+func (m Override) isOf(user string) bool {
+	return m.By == Holder(user, false) || m.By == Holder(user, true)
+}
+
+// HeldByOthers returns the users who hold the real server, unless one of them is among users.
+func (c Cause) HeldByOthers(users []string) (others []string) {
+	for _, h := range c.holds {
+		if slices.ContainsFunc(users, h.override.isOf) {
+			return nil
+		}
+		others = append(others, h.user())
+	}
+	slices.Sort(others)
+	return slices.Compact(others)
+}
+
 // hasHolder reports whether the record begins or ends the hold of one holder.
 func (m Override) hasHolder() bool { return m.Wish == Drain || m.Wish == Disable || m.Wish == Release }
 
@@ -36,6 +53,9 @@ type hold struct {
 
 // isOut reports whether the hold waits for no connection.
 func (h hold) isOut() bool { return h.override.Wish == Disable || h.drained != nil }
+
+// user names the holder in a sentence.
+func (h hold) user() string { return cmp.Or(h.status().By, "a user without a name") }
 
 // compare puts the hold that decides first: a disable, else the drain that was over first, else the newest drain.
 func (h hold) compare(o hold) int {

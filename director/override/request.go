@@ -2,6 +2,7 @@ package override
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -40,12 +41,23 @@ type Batch struct {
 	Running  []Request `json:"running,omitempty"` // drains that stay as they are; Keep applies to their virtual services, too
 
 	// Keep refuses the batch if one of its virtual services would have fewer real servers that serve.
-	// Without it, only a drain is refused, if it takes the last one while another one fails its check.
+	// Without it, only a drain is refused, if it takes the last one while another one fails its check,
+	// or is held only by other users.
 	Keep *uint16 `json:"keep,omitempty"`
 }
 
 // Keeps reports whether the batch demands that real servers stay in service.
 func (b Batch) Keeps() bool { return b.Keep != nil && *b.Keep > 0 }
+
+// Users returns those who make the requests, each once.
+func (b Batch) Users() (users []string) {
+	for _, r := range b.Requests {
+		if !slices.Contains(users, r.By) {
+			users = append(users, r.By)
+		}
+	}
+	return users
+}
 
 // Serving says whether the real servers of a Batch get clients.
 type Serving struct {

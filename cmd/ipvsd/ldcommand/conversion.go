@@ -80,8 +80,12 @@ func (c *conversion) addOverrides(f convert.File, stateDir string) error {
 	}
 	for i, v := range running.Virtuals {
 		c.addRealChanges(f.Name, file.Virtuals[i], v)
+		holdsOf := func(r config.Real) []override.Override {
+			return set.Holds(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr})
+		}
+		severalUsers := slices.ContainsFunc(v.Reals, func(r config.Real) bool { return len(holdsOf(r)) > 1 })
 		for _, r := range v.Reals {
-			holds := set.Holds(table.Pair{Service: v.Service.ServiceKey, Real: r.Addr})
+			holds := holdsOf(r)
 			if holds == nil {
 				continue
 			}
@@ -92,6 +96,9 @@ func (c *conversion) addOverrides(f convert.File, stateDir string) error {
 				command := overrideCommand(o, v, r)
 				if len(holds) > 1 && o.By != "" { // anybody can end a single hold
 					command += " --by " + escape.ShellWord(o.By)
+				}
+				if severalUsers && o.Wish == override.Drain { // the holds of the others must not refuse it
+					command += " --keep 0"
 				}
 				c.commands = append(c.commands, command)
 			}
