@@ -218,11 +218,12 @@ func TestJoinDrains(t *testing.T) {
 		{override.Request{Virtual: "web"}, "watch web"},
 		{override.Request{}, "[mail 10.0.0.1:25 0s ] watch web"},
 		{override.Request{Virtual: "mail"}, "[mail 10.0.0.1 0s ]"},
-		{override.Request{Virtual: "web", Reason: "fan"}, "[web 10.0.0.1:80 1m0s fan]"},
+		{override.Request{Virtual: "web", Reason: "fan"}, "[web 10.0.0.1:80 1m0s fan] joins"},
+		{override.Request{Virtual: "web", Reason: "new disk"}, "watch web"},
 		{override.Request{Virtual: "web", Deadline: time.Hour}, "[web 10.0.0.1:80 1h0m0s new disk]"},
 		{override.Request{Deadline: time.Hour, Reason: "fan"}, "[ 10.0.0.1 1h0m0s fan]"},
-		{override.Request{Virtual: "web", MoveSessions: true}, "[web 10.0.0.1:80 1m0s new disk] move"},
-		{override.Request{By: "ben"}, "[web 10.0.0.1:80 1m0s ] [mail 10.0.0.1:25 0s ]"},
+		{override.Request{Virtual: "web", MoveSessions: true}, "[web 10.0.0.1:80 1m0s new disk] move joins"},
+		{override.Request{By: "ben"}, "[web 10.0.0.1:80 1m0s ] joins [mail 10.0.0.1:25 0s ]"},
 		{override.Request{By: "ben", Deadline: time.Hour}, "[ 10.0.0.1 1h0m0s ]"},
 	} {
 		tt.request.Real = "10.0.0.1"
@@ -236,12 +237,34 @@ func TestJoinDrains(t *testing.T) {
 			if r.MoveSessions {
 				got = append(got, "move")
 			}
+			if r.Joins {
+				got = append(got, "joins")
+			}
 		}
 		for _, r := range running {
 			got = append(got, "watch "+r.Virtual)
 		}
 		if strings.Join(got, " ") != tt.want {
 			t.Errorf("%+v: %q, want %q", tt.request, got, tt.want)
+		}
+	}
+}
+
+func TestChangesDrain(t *testing.T) {
+	own := &status.Override{Reason: "new disk", MoveSessions: true}
+	for _, tt := range []struct {
+		name           string
+		request        override.Request
+		draining, want bool
+	}{
+		{"a new reason after the end", override.Request{Reason: "fan"}, false, true},
+		{"the same reason", override.Request{Reason: "new disk"}, false, false},
+		{"a deadline after the end", override.Request{Deadline: time.Hour}, false, false},
+		{"a deadline before the end", override.Request{Deadline: time.Hour}, true, true},
+		{"the sessions have moved", override.Request{MoveSessions: true}, true, false},
+	} {
+		if got := changesDrain(tt.request, own, tt.draining); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
 }

@@ -23,6 +23,7 @@ type Request struct {
 	All      bool          `json:"all,omitempty"` // an enable ends the holds of all users
 
 	MoveSessions bool `json:"move_sessions,omitempty"` // a drain moves sticky sessions at once
+	Joins        bool `json:"joins,omitempty"`         // Deadline is what is left of a running drain's deadline
 }
 
 func (r Request) override(key Key, version Version, now time.Time) Override {
