@@ -116,7 +116,7 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 func awaitTables(ctx context.Context, e *env, client *api.Client, to string) (last cluster.Status, warnings map[string]string) {
 	wait := status.ConnectionWait{To: to, Limit: tableWait, Every: 250 * time.Millisecond}
 	wait.Cluster = func() cluster.Status {
-		st, err := client.Status(ctx)
+		st, err := client.StatusOf(ctx, status.Part{Director: true})
 		if err != nil || st.Cluster == nil {
 			return cluster.Status{}
 		}

@@ -23,12 +23,12 @@ func IsClosed(socket string) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// Having returns the sockets of the directors whose status passes the test. Those that don't answer stay, so that the command
-// reports them.
-func Having(ctx context.Context, list []string, test func(*status.Status) bool) []string {
+// Having returns the sockets of the directors whose part of the status passes the test.
+// Those that don't answer stay, so that the command reports them.
+func Having(ctx context.Context, list []string, part status.Part, test func(*status.Status) bool) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(socket string) bool {
 		client := NewClient(socket)
-		st, err := client.Status(ctx)
+		st, err := client.StatusOf(ctx, part)
 		return err == nil && !test(&st)
 	})
 }
@@ -37,7 +37,7 @@ func Having(ctx context.Context, list []string, test func(*status.Status) bool) 
 // the new file. The status counts a reload only after that.
 func ReloadBySignal(ctx context.Context, socket string, signal func(syscall.Signal) error) error {
 	client := NewClient(socket)
-	before, err := client.Status(ctx)
+	before, err := client.StatusOf(ctx, status.Part{})
 	if err := signal(syscall.SIGHUP); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func ReloadBySignal(ctx context.Context, socket string, signal func(syscall.Sign
 			return fmt.Errorf("the director has not reloaded its configuration within %v, but may still do so; see \"ipvsd explain reload\"", reload.Timeout)
 		}
 		time.Sleep(pause)
-		now, err = client.Status(ctx)
+		now, err = client.StatusOf(ctx, status.Part{})
 	}
 	return fmt.Errorf("sent SIGHUP, but can't ask for the result: %w", err)
 }

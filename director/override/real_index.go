@@ -14,6 +14,15 @@ type realIndex struct {
 	byAddr map[netip.Addr][]table.Pair
 }
 
+// indexOfSome returns an index that has only some of the real servers.
+func indexOfSome(cfg *config.Config, pairs []table.Pair) realIndex {
+	x := realIndex{cfg: cfg, byAddr: map[netip.Addr][]table.Pair{}}
+	for _, p := range pairs {
+		x.byAddr[p.Real.Addr()] = append(x.byAddr[p.Real.Addr()], p)
+	}
+	return x
+}
+
 // covered returns the real servers that a key covers.
 func (x *realIndex) covered(k Key) []table.Pair {
 	if x.byAddr == nil {

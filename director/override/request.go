@@ -36,6 +36,17 @@ func (r Request) override(key Key, version Version, now time.Time) Override {
 	return m
 }
 
+// PartFor returns the part of the status that requests are about.
+func PartFor(requests []Request) (part status.Part) {
+	for _, r := range requests {
+		part.Reals = append(part.Reals, r.Real)
+		if r.Virtual != "" {
+			part.Virtuals = append(part.Virtuals, r.Virtual)
+		}
+	}
+	return part
+}
+
 // Batch has several requests for the same action. Either all are carried out, or none.
 type Batch struct {
 	Requests []Request `json:"requests"`

@@ -43,10 +43,14 @@ func (s *explainer) problemsNow(match func(status.Problem) bool) {
 
 // concerns reports whether a problem is about a real server.
 func (s *explainer) concerns(p status.Problem, at place) bool {
-	if r := FindReal(s.status, at.virtual, at.real); r != nil && p.Code == "clients_fail" {
-		return p.Virtual == at.virtual && r.ClientsFail
+	if p.Virtual != at.virtual {
+		return false
 	}
-	return p.Virtual == at.virtual && p.Real == at.real
+	if p.Code == "clients_fail" {
+		r := FindReal(s.status, at.virtual, at.real)
+		return r != nil && r.ClientsFail
+	}
+	return p.Real == at.real
 }
 
 // farmNow explains the virtual services and the cluster. A brief answer only counts many virtual services.

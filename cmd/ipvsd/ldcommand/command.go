@@ -393,5 +393,6 @@ func socketOfDaemon(ctx context.Context, expected string, pid int) string {
 		return expected
 	}
 	open := slices.DeleteFunc(instance.Sockets(), api.IsClosed)
-	return append(api.Having(ctx, open, func(st *status.Status) bool { return st.PID == pid }), expected)[0]
+	hasPID := func(st *status.Status) bool { return st.PID == pid }
+	return append(api.Having(ctx, open, status.Part{}, hasPID), expected)[0]
 }

@@ -1,5 +1,5 @@
 // Package pair recognizes a director whose VIPs another program moves: heartbeat, Pacemaker or keepalived.
-// [MayBeStandby] and [ActsAlone] guess, so they choose only the wording of a command, never an action or an exit status.
+// [MayBeStandby] guesses, so it chooses only the wording of a command, never an action or an exit status.
 package pair
 
 import (
@@ -11,7 +11,6 @@ import (
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/rights"
 	"github.com/ipvsd/ipvsd/director/api"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/convert/ldirectord"
 	"github.com/ipvsd/ipvsd/director/doctor"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/realserver"
@@ -48,9 +47,7 @@ func ActsAlone(st *status.Status) bool {
 	if len(st.Addresses) > 0 {
 		return st.Addresses[0].Unmanaged
 	}
-	// With firewall marks, the status has no address.
-	head, _, _ := rights.ReadAsAuthor(st.Config.File, safefile.ReadOptions{Limit: 1 << 20, Head: true}) // without the text, the name decides
-	return ldirectord.IsFile(st.Config.File, head) || leavesAddresses(parse(st.Config.File))
+	return st.Config.Unmanaged // with firewall marks, the status has no address
 }
 
 // usesLdirectord reports whether ipvsd is the command ldirectord, or has run as that command.

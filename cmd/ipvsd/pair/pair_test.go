@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"testing"
 	"testing/fstest"
 
@@ -61,21 +60,18 @@ func TestMayBeStandby(t *testing.T) {
 }
 
 func TestActsAlone(t *testing.T) {
-	root := machine(t, file("own.toml", ""), file("leaves.toml", leaves), file("marks.cf", "virtual=1\n"))
 	for _, tt := range []struct {
-		file      string
-		addresses []status.Address
-		want      bool
+		name string
+		st   status.Status
+		want bool
 	}{
-		{"gone.toml", []status.Address{{Unmanaged: true}}, true},
-		{"leaves.toml", []status.Address{{}}, false}, // not loaded yet
-		{"own.toml", nil, false},
-		{"leaves.toml", nil, true},
-		{"marks.cf", nil, true},
+		{"another program's VIP", status.Status{Addresses: []status.Address{{Unmanaged: true}}}, true},
+		{"its own VIP", status.Status{Addresses: []status.Address{{}}}, false},
+		{"only marks", status.Status{}, false},
+		{"only marks, with manage_addresses = false", status.Status{Config: status.Config{Unmanaged: true}}, true},
 	} {
-		st := status.Status{Addresses: tt.addresses, Config: status.Config{File: filepath.Join(root, tt.file)}}
-		if got := ActsAlone(&st); got != tt.want {
-			t.Errorf("%s with %v: got %t, want %t", tt.file, tt.addresses, got, tt.want)
+		if got := ActsAlone(&tt.st); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
 }

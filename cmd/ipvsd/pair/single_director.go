@@ -22,7 +22,7 @@ func SingleDirector(ctx context.Context) func(vip netip.Addr) bool {
 			return nil
 		}
 		client := api.NewClient(api.DefaultSocket)
-		st, err := client.Status(ctx)
+		st, err := client.StatusOf(ctx, status.Part{Director: true})
 		if err != nil {
 			return nil
 		}

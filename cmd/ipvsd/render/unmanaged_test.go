@@ -1,8 +1,6 @@
 package render
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,28 +9,18 @@ import (
 )
 
 func TestRoleWithOnlyMarks(t *testing.T) {
-	const (
-		marks   = "[[virtual]]\nfwmark = 1\nfamily = \"ipv4\"\nreal = [{ address = \"192.0.2.1\" }]\ncheck = { type = \"ping\" }\n"
-		managed = "VIPs managed by another program"
-	)
 	for _, c := range []struct {
-		name, text string
-		st         status.Status
-		want       string
+		st   status.Status
+		want string
 	}{
-		{"ipvsd.toml", marks, status.Status{Active: true}, "active"},
-		{"ipvsd.toml", "[director]\nmanage_addresses = false\n" + marks, status.Status{Active: true}, managed},
-		{"ldirectord.cf", "virtual=1\n\treal=192.0.2.1 gate\n", status.Status{Active: true}, managed},
-		{"ipvsd.toml", marks, status.Status{Active: true, Addresses: []status.Address{{State: status.AddressAdded}}}, "active"},
-		{"ipvsd.toml", marks, status.Status{Cluster: &cluster.Status{}}, "standby"},
+		{status.Status{Active: true}, "active"},
+		{status.Status{Active: true, Config: status.Config{Unmanaged: true}}, "VIPs managed by another program"},
+		{status.Status{Active: true, Addresses: []status.Address{{State: status.AddressAdded}}}, "active"},
+		{status.Status{Cluster: &cluster.Status{}}, "standby"},
 	} {
 		c.st.Virtuals = []status.Virtual{{Service: "fwmark 1/ipv4"}}
-		c.st.Config.File = filepath.Join(t.TempDir(), c.name)
-		if err := os.WriteFile(c.st.Config.File, []byte(c.text), 0o600); err != nil {
-			t.Fatal(err)
-		}
 		if got := Role(&c.st); got != c.want {
-			t.Errorf("%s with %q: got %q, want %q", c.name, c.text, got, c.want)
+			t.Errorf("%+v: got %q, want %q", c.st, got, c.want)
 		}
 	}
 }

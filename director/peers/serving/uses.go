@@ -11,6 +11,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/round/decide"
+	"github.com/ipvsd/ipvsd/director/round/facts"
 	"github.com/ipvsd/ipvsd/director/round/report"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -31,15 +32,12 @@ const usesPerMessage = 128
 // Uses has a use for each member.DrainID.
 type Uses map[uint64]use
 
-// Own returns what this director does with the real servers of the virtual services whose addresses it holds.
-func Own(v report.Snapshot, states map[checker.ID]checker.State, have table.State, holds func(table.ServiceKey) bool) Uses {
+// Own returns what this director does with the real servers of some virtual services whose addresses it holds.
+func Own(v report.Snapshot, states map[checker.ID]checker.State, have table.State, held map[table.ServiceKey]bool) Uses {
 	uses := Uses{}
-	for key, virtual := range v.Virtuals {
-		if !holds(key) {
-			continue
-		}
+	for key := range held {
 		writer := v.Decision.Of(key).Writer
-		for _, r := range virtual.Reals {
+		for _, r := range v.Virtuals[key].Reals {
 			pair := table.Pair{Service: key, Real: r.Addr}
 			known := v.Reals[pair]
 			weight := have[key].Reals[r.Addr].Weight
@@ -64,6 +62,20 @@ func Own(v report.Snapshot, states map[checker.ID]checker.State, have table.Stat
 		}
 	}
 	return uses
+}
+
+// Asked returns the running real servers that a question is about.
+func Asked(run facts.Running, question []byte) (pairs []table.Pair) {
+	asked := map[uint64]bool{}
+	for ; len(question) >= 8; question = question[8:] {
+		asked[binary.BigEndian.Uint64(question)] = true
+	}
+	for p := range run.Checks {
+		if asked[member.DrainID(p)] {
+			pairs = append(pairs, p)
+		}
+	}
+	return pairs
 }
 
 // Answer returns a use for each member.DrainID in the question.

@@ -36,6 +36,9 @@ func (s *stage) Connections(ctx context.Context) status.ConnectionCounts {
 	return status.ConnectionsOf(&st)
 }
 
+// StatusOf implements api.Source.
+func (s *stage) StatusOf(ctx context.Context, _ status.Part) status.Status { return s.Status(ctx) }
+
 // Status implements api.Source. What it returns shares nothing with the stage.
 func (s *stage) Status(ctx context.Context) status.Status {
 	s.mu.Lock()
