@@ -40,10 +40,20 @@ type Settings struct {
 	Family       table.Family // of any virtual service: IPVS looks only at the packets of such a family
 }
 
+// Loss says where records may have been lost.
+type Loss int
+
+// The losses.
+const (
+	ToBackup   Loss = iota // only on the way into the kernel
+	FromMaster             // on the way out as well, because of something on this machine
+	Overflow               // the master has sent more than the relay could read
+)
+
 // Relay is made with New. The functions in its fields must not block.
 type Relay struct {
 	Read    func(records []byte) // gets the connections of this kernel; it must not keep the slice
-	Lost    func()               // records may have been lost, in either direction
+	Lost    func(Loss)           // records may have been lost
 	Changed func()               // the result of Status may have changed
 	Serves  func() bool          // whether this director has connections that others wait for
 
@@ -53,6 +63,7 @@ type Relay struct {
 	sockets atomic.Pointer[sockets]
 	pusher  pusher
 	started worker.Signal // the master has started, so the next check is due
+	down    atomic.Bool   // lo was down at the last look
 
 	failure, omits, unread, unguarded, unpushed atomic.Pointer[string]
 }
@@ -90,7 +101,7 @@ func (r *Relay) run(ctx context.Context, s Settings) error {
 	tasks.Go(func() { r.keeper.Run(ctx, want) })
 	tasks.Go(func() { r.read(ctx, so) })
 	tasks.Go(func() { r.push(ctx, so, s.Family) })
-	nat := &natWatch{log: r.log, lost: r.Lost, probe: probeSources, setNotrack: setNotrack}
+	nat := &natWatch{log: r.log, lost: func() { r.Lost(FromMaster) }, probe: probeSources, setNotrack: setNotrack}
 	var quiet silence
 	for ctx.Err() == nil && r.check(so, nat, &quiet) {
 		select {
@@ -318,6 +329,9 @@ func (d daemons) Read() (syncd.Have, error) {
 	d.relay.note(&d.relay.unguarded, guard())
 	d.relay.note(&d.relay.omits, checkSysctls())
 	have, err := d.Linux.Read()
+	if d.relay.down.Swap(have.Down) != have.Down {
+		d.relay.Lost(FromMaster)
+	}
 	if so := d.relay.sockets.Load(); so != nil {
 		seen, _ := so.inspect() // check reports the error
 		if source := seen.source.Addr(); !source.IsUnspecified() {

@@ -41,7 +41,7 @@ type sockets struct {
 	from           *os.File     // from the master. It stays out of Go's poller, which would wake a thread for each message
 	to             *net.UDPConn // to the backup
 	toInode        uint32
-	lost           func()
+	lost           func(Loss)
 	blocked        atomic.Bool // the last message to the backup didn't arrive
 
 	received, discarded atomic.Bool // since the last check: a message from the master, and one from another source
@@ -53,7 +53,7 @@ type sockets struct {
 	last       atomic.Pointer[seen]
 }
 
-func openSockets(syncID uint8, lost func()) (*sockets, error) {
+func openSockets(syncID uint8, lost func(Loss)) (*sockets, error) {
 	so := &sockets{syncID: syncID, lost: lost}
 	so.last.Store(&seen{})
 	var err error
@@ -142,7 +142,7 @@ func (so *sockets) write(message []byte) error {
 		_, err = so.to.Read(make([]byte, 1))
 	}
 	if so.blocked.Swap(err != nil) != (err != nil) {
-		so.lost() // the master's messages have met the same firewall
+		so.lost(FromMaster) // the master's messages have met the same firewall
 	}
 	if err != nil {
 		return errors.New("messages to the kernel's IPVS sync daemon (backup) don't arrive; " +
@@ -189,6 +189,17 @@ type continuity struct {
 	backupDrops, readerDrops uint32
 }
 
+// lossSince returns what a change may have lost.
+func (c continuity) lossSince(before continuity) Loss {
+	switch {
+	case c.readerDrops > before.readerDrops:
+		return Overflow
+	case c.source != before.source:
+		return FromMaster
+	}
+	return ToBackup
+}
+
 func (s seen) complete() bool { return s.source.IsValid() && s.backup != 0 }
 
 // inspect reads the state of the sockets. It follows a new master, and reports a loss.
@@ -204,8 +215,8 @@ func (so *sockets) inspect() (now seen, err error) {
 			return now, nil
 		}
 	}
-	so.last.Store(new(now))
-	so.lost()
+	before := so.last.Swap(new(now))
+	so.lost(now.lossSince(before.continuity))
 	return now, nil
 }
 

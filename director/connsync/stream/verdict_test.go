@@ -135,7 +135,7 @@ func TestAwait(t *testing.T) {
 		{"acknowledged", &sender{ack: ack{Number: 1}}, true},
 		{"only an earlier report is acknowledged", &sender{last: report{Number: 1}, ack: ack{Number: 1}}, false},
 		{"a table is missing", &sender{ack: ack{Number: 1, Wants: []string{"web"}}}, false},
-		{"the kernel's list is on its way", &sender{ack: ack{Number: 1, Wants: []string{"web"}, List: true}}, true},
+		{"the kernel's list is on its way", &sender{ack: ack{Number: 1, Wants: []string{"web"}, Audit: true}}, true},
 		{"no session", nil, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
