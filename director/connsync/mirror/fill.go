@@ -137,6 +137,7 @@ func (t *Table) tryFill(ctx context.Context, job fillJob) error {
 	return t.readShortList(ctx, t.everything(), t.addOlder)
 }
 
+// longestTimeout never decreases, because an entry keeps the time that it was given.
 func (t *Table) longestTimeout(ctx context.Context) (time.Duration, error) {
 	timeouts, err := t.Kernel.Timeouts(ctx)
 	if err != nil {
@@ -147,7 +148,10 @@ func (t *Table) longestTimeout(ctx context.Context) (time.Duration, error) {
 	for _, e := range state {
 		longest = max(longest, e.Service.Timeout)
 	}
-	return time.Duration(longest) * time.Second, err
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.longest = max(t.longest, time.Duration(longest)*time.Second)
+	return t.longest, err
 }
 
 // addOlder takes records from the kernel's list. One that has been reported meanwhile is newer.

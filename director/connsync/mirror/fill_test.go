@@ -97,6 +97,7 @@ func TestGapClosesWithoutALongList(t *testing.T) {
 	}{
 		{"nothing happens", func(*Table, *kernel) {}, longest},
 		{"the table shrinks", func(_ *Table, k *kernel) { k.closed.Store(100) }, sweepInterval * time.Second},
+		{"the timeouts are shortened", func(_ *Table, k *kernel) { k.hasty.Store(true) }, longest},
 		{"a table comes", func(mirror *Table, _ *kernel) {
 			_ = mirror.Repair(context.Background(), Arrival{Groups: web, Mark: mirror.Mark()})
 		}, 0},

@@ -9,5 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	scenario.Main(m, lab.Suite{Long: []string{"TestSlowHandshakesInLargeTable"}})
+	small := map[string]string{"TestTableAfterFlood": "320M"} // it fills the memory
+	scenario.Main(m, lab.Suite{Mem: small, Long: []string{"TestSlowHandshakesInLargeTable"}})
 }

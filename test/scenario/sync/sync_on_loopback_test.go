@@ -40,8 +40,8 @@ func awaitQuiet(l *farm.Director, when string, want uint32) {
 	})
 }
 
-// forgeMasterMessages sends one message a second to the master's group, as any local user can.
-func forgeMasterMessages(l *farm.Director, n int) {
+// masterSocket returns a socket that can send to the master's group, as any local user can.
+func masterSocket(l *farm.Director) (net.PacketConn, net.Addr) {
 	l.T.Helper()
 	port := regexp.MustCompile(`group=239\.255\.81\.1, port=(\d+)`).FindStringSubmatch(shell(l, "ipvsadm -L --daemon"))[1]
 	group, _ := net.ResolveUDPAddr("udp4", "239.255.81.1:"+port)
@@ -49,6 +49,13 @@ func forgeMasterMessages(l *farm.Director, n int) {
 	if err != nil {
 		l.T.Fatal(err)
 	}
+	return socket, group
+}
+
+// forgeMasterMessages sends one message a second to the master's group.
+func forgeMasterMessages(l *farm.Director, n int) {
+	l.T.Helper()
+	socket, group := masterSocket(l)
 	defer socket.Close()
 	for range n {
 		if _, err := socket.WriteTo(lab.SyncMessage(0, 1, "192.168.0.105:9", "192.168.0.101:9"), group); err != nil {
