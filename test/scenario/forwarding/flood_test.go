@@ -59,7 +59,7 @@ func TestFlood(t *testing.T) {
 	flood(lab.ACK, 0)
 	scenario.NoneFailed(t, load.Stop())
 	for _, l := range c.Directors {
-		// The table is crowded from 0.25 until 0.2, and at 0.25 the directors free their copies of it.
+		// The table is crowded from 0.25 until 0.2.
 		if ratio := gauge(l, "ipvsd_connection_table_memory_ratio"); ratio < 0.2 || ratio > 0.7 {
 			t.Errorf("after the ACKs, the table of %s has %.2f of the memory", l.Name, ratio)
 		}
