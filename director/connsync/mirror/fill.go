@@ -18,7 +18,7 @@ type gap int
 const (
 	noGap       gap = iota
 	interrupted     // this process has started, or something on this machine has stopped the master's messages
-	overloaded      // traffic has caused more records than the relay could read, or many stale entries
+	overloaded      // traffic has caused more records than the relay or the machine could take, or many stale entries
 	tooLarge        // the entries have exceeded the memory limit
 )
 
@@ -36,7 +36,7 @@ func (t *Table) Overflowed() {
 	t.forget(overloaded)
 }
 
-// Overloaded reports whether the mirror still lacks entries because of that. Send waits then, unless the list is short.
+// Overloaded reports whether the mirror still lacks entries because of traffic. A large table must wait then.
 func (t *Table) Overloaded() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

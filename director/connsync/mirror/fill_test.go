@@ -72,7 +72,8 @@ func TestWhenTheListIsRead(t *testing.T) {
 		{"an interruption", large, restart, false, result{true, large, 0}},
 		{
 			"entries that the kernel doesn't count", 0,
-			func(mirror *Table, k *kernel) { k.unbound.Store(large); mirror.Overflowed() }, false, result{true, 41_000, 14},
+			func(mirror *Table, k *kernel) { k.unbound.Store(large); mirror.Overflowed() },
+			false, result{true, 41_000, 14},
 		},
 	} {
 		running(t, func(t *testing.T, mirror *Table, k *kernel) {

@@ -22,14 +22,22 @@ type machine interface {
 	list(ctx context.Context) iter.Seq2[[]conns.Entry, error]
 	countEntries(ctx context.Context) (int, error) // leaves out those without a real server
 	isCrowded() bool                               // the entries take much of the memory, as in a flood
+	availableMemory() uint64                       // in bytes
 	addresses() (map[netip.Addr]bool, error)
 }
 
 type linux struct{ kernel table.Kernel }
 
 func (linux) list(ctx context.Context) iter.Seq2[[]conns.Entry, error] { return conns.Whole(ctx) }
-func (linux) isCrowded() bool                                          { return conns.ReadPressure(host.ProcSys) != conns.Normal }
-func (linux) addresses() (map[netip.Addr]bool, error)                  { return host.Addresses() }
+
+func (linux) isCrowded() bool { return conns.ReadPressure(host.ProcSys) != conns.Normal }
+
+func (linux) addresses() (map[netip.Addr]bool, error) { return host.Addresses() }
+
+func (linux) availableMemory() uint64 {
+	memory, _ := conns.ReadMemory("/proc") // the guard against floods reports the error; none counts as available
+	return memory.Available
+}
 
 func (l linux) countEntries(ctx context.Context) (int, error) {
 	size, err := counters.ReadSize(ctx, l.kernel)

@@ -40,7 +40,9 @@ func (p largePair) standbyHasAll() bool {
 // sendSYNs begins handshakes that never finish.
 func (p largePair) sendSYNs(first, n int) {
 	to := netip.MustParseAddrPort(farm.VIP4 + ":80")
-	p.Client.Flood(lab.Flood{Via: p.active.Host.MAC(), To: to, Flags: lab.SYN, First: largeTable + first, N: n, Packets: n})
+	p.Client.Flood(lab.Flood{
+		Via: p.active.Host.MAC(), To: to, Flags: lab.SYN, First: largeTable + first, N: n, Packets: n,
+	})
 }
 
 // wait fails if a director reads the kernel's whole list meanwhile, for which it opens two files.
