@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/clients/locate"
-	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -32,5 +31,5 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 	s.ExpireQuiesced = sysctl.IsOn(d.opts.SysctlRoot, sysctl.ExpireSessions)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return s.Run(conns.List(ctx)), nil
+	return s.Run(d.opts.Conns.List(ctx)), nil
 }

@@ -6,6 +6,10 @@ type Client struct {
 	Others     int             `json:"others"`               // number of virtual services of the client's family that are left out
 	Read       int             `json:"read"`                 // number of entries of the kernel's table that were searched
 	Incomplete string          `json:"incomplete,omitempty"` // why the other entries were not
+
+	// Approximate says that the kernel's list was too slow, so entries came from connection sync. That has no
+	// handshakes, and may have connections that have ended.
+	Approximate bool `json:"approximate,omitempty"`
 }
 
 // What decides where a client's next connection goes.

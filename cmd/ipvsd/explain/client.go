@@ -71,7 +71,8 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 	if err != nil {
 		return fmt.Errorf("explain: look for the client %s: %w", s.about, err)
 	}
-	if len(found.Services) == 0 && found.Incomplete == "" {
+	exact := found.Incomplete == "" && !found.Approximate
+	if len(found.Services) == 0 && exact {
 		return fmt.Errorf("explain: nothing is known of %q%s\nAs a client it has no connection and no persistence on this director (%s): "+
 			"it has been idle, a proxy or NAT changes its address, or its packets don't arrive here", s.about, hint, render.Role(s.status))
 	}
@@ -82,6 +83,15 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 	if found.Incomplete != "" {
 		s.say("The search ended after %d entries of the connection table (%s), so connections and persistence may be missing; "+
 			"--timeout gives it more time.", found.Read, found.Incomplete)
+	}
+	if found.Approximate {
+		s.say("The connection table is too large to search in time, so this is what connection sync knows. " +
+			"Handshakes may be missing, and connections that were cut or reset may appear; " +
+			"--timeout gives the search more time.")
+	}
+	if len(found.Services) == 0 && found.Approximate {
+		s.say("The client %s has no established connection and no persistence.", s.about)
+		return nil
 	}
 	for _, v := range found.Services {
 		s.clientConnections(v)

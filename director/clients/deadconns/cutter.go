@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 const (
-	// cutDelay limits the reading of the kernel's list before a cut. Afterwards, the kernel has forgotten the connections.
-	cutDelay = time.Second
+	// CutDelay limits the reading of the connections before a cut. Afterwards, the kernel has forgotten them.
+	CutDelay = time.Second
 
 	// tellEvery lets the last round come after the 3.5 s in which a director that has just taken over sends no resets.
 	tellEvery = 2 * time.Second
@@ -43,7 +44,8 @@ type Cutter struct {
 	own     func() (map[netip.Addr]bool, error)
 	members func() []Member
 	destroy func(port uint16, selects func(local, remote netip.AddrPort) bool) (int, error)
-	list    func(context.Context, time.Duration, *records.Filter) ([]records.Conn, error)
+	source  conns.Source
+	list    func(context.Context, conns.Source, time.Duration, *records.Filter) ([]records.Conn, error)
 	log     *slog.Logger
 
 	cuts    map[table.Pair]*progress
@@ -64,12 +66,12 @@ type endpoints struct{ virtual, client netip.AddrPort }
 
 // NewCutter returns a Cutter. holds reports whether this director holds the address of a virtual service, and own
 // returns the addresses of this machine. members returns the real servers that stay, in all virtual services.
-func NewCutter(holds func(table.ServiceKey) bool, own func() (map[netip.Addr]bool, error),
+func NewCutter(source conns.Source, holds func(table.ServiceKey) bool, own func() (map[netip.Addr]bool, error),
 	members func() []Member, log *slog.Logger,
 ) *Cutter {
 	return &Cutter{
 		holds: holds, own: own, members: members, log: log,
-		list: listEstablished, destroy: destroySockets, cuts: map[table.Pair]*progress{},
+		source: source, list: listEstablished, destroy: destroySockets, cuts: map[table.Pair]*progress{},
 	}
 }
 
@@ -127,7 +129,7 @@ func (c *Cutter) retrySpared() {
 	}
 }
 
-// listBefore reads the connections that are about to be cut from the kernel. They are needed to notify the clients of a former
+// listBefore reads the connections that are about to be cut. They are needed to notify the clients of a former
 // writer, and to find the local sockets of a virtual service without a port.
 func (c *Cutter) listBefore(ctx context.Context, cuts []Cut, have table.Have) (list []records.Conn) {
 	pick := filterOf(cuts, func(cut Cut) bool {
@@ -136,7 +138,7 @@ func (c *Cutter) listBefore(ctx context.Context, cuts []Cut, have table.Have) (l
 	if pick == nil {
 		return nil
 	}
-	list, err := c.list(ctx, cutDelay, pick)
+	list, err := c.list(ctx, c.source, CutDelay, pick)
 	if err != nil {
 		c.log.Warn("cannot list all connections of a removed real server, some clients may hang until they time out",
 			"found", len(list), "err", err)

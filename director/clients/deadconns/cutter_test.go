@@ -36,7 +36,7 @@ func TestWhichSocketsAreReset(t *testing.T) {
 		{name: "the kernel has not deleted it", cut: local, stays: remote, fails: true},
 	} {
 		own := func() (map[netip.Addr]bool, error) { return map[netip.Addr]bool{web1.Real.Addr(): true}, nil }
-		c := NewCutter(func(table.ServiceKey) bool { return !tt.standby }, own, func() []Member { return nil }, nil)
+		c := NewCutter(nil, func(table.ServiceKey) bool { return !tt.standby }, own, func() []Member { return nil }, nil)
 		reset := false
 		c.destroy = func(_ uint16, selects func(local, remote netip.AddrPort) bool) (int, error) {
 			reset = selects(key.Addr, remote.Addr) && !selects(web1.Real, remote.Addr)

@@ -17,6 +17,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -29,6 +30,7 @@ const (
 // Finder is made with New.
 type Finder struct {
 	kernel table.Kernel
+	source conns.Source
 	mayAsk func(table.ServiceKey) bool
 	log    *slog.Logger
 
@@ -40,9 +42,9 @@ type Finder struct {
 }
 
 // New returns a Finder. mayAsk reports whether this director may send to the clients of a virtual service now.
-func New(kernel table.Kernel, mayAsk func(table.ServiceKey) bool, log *slog.Logger) *Finder {
+func New(kernel table.Kernel, source conns.Source, mayAsk func(table.ServiceKey) bool, log *slog.Logger) *Finder {
 	return &Finder{
-		kernel: kernel, mayAsk: mayAsk, log: log,
+		kernel: kernel, source: source, mayAsk: mayAsk, log: log,
 		away: map[table.Pair]bool{}, back: map[table.Pair]bool{}, wake: worker.NewSignal(),
 	}
 }
@@ -99,7 +101,7 @@ func (f *Finder) round(ctx context.Context) error {
 	if pick == nil {
 		return nil
 	}
-	list, incomplete := listEstablished(ctx, listTime, pick)
+	list, incomplete := listEstablished(ctx, f.source, listTime, pick)
 	if len(list) == 0 {
 		return incomplete
 	}

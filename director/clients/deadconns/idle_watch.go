@@ -2,7 +2,6 @@ package deadconns
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,12 +21,13 @@ const (
 )
 
 // IdleWatch finds the drained real servers that have no established connection, although the kernel counts some. The kernel
-// counts a handshake as active, and only its list shows the difference. That list is slow, so it is read in the background.
+// counts a handshake as active, and only the entries show the difference. They are read in the background.
 // Only the director's loop may use an IdleWatch.
 type IdleWatch struct {
 	Changed worker.Signal // Idle has another result
 
 	kernel   table.Kernel
+	source   conns.Source
 	searches map[table.Pair]*search
 	running  sync.WaitGroup
 }
@@ -38,8 +38,8 @@ type search struct {
 }
 
 // NewIdleWatch returns an IdleWatch without real servers.
-func NewIdleWatch(kernel table.Kernel) *IdleWatch {
-	return &IdleWatch{Changed: worker.NewSignal(), kernel: kernel, searches: map[table.Pair]*search{}}
+func NewIdleWatch(kernel table.Kernel, source conns.Source) *IdleWatch {
+	return &IdleWatch{Changed: worker.NewSignal(), kernel: kernel, source: source, searches: map[table.Pair]*search{}}
 }
 
 // Set replaces the watched real servers.
@@ -90,24 +90,21 @@ func (w *IdleWatch) isIdle(ctx context.Context, p table.Pair) bool {
 	if err != nil || have.State[p.Service].Reals[p.Real].Weight > 0 {
 		return false
 	}
-	return have.Open(p) == 0 || noneEstablished(conns.Whole(ctx), p, have.Open(p))
+	return have.Open(p) == 0 || noneEstablished(w.source.Whole(ctx), p, have.Open(p))
 }
 
 // noneEstablished reads only as much of the list as it needs. counted is the kernel's number of open connections.
-func noneEstablished(pages iter.Seq2[[]conns.Entry, error], p table.Pair, counted uint32) bool {
+func noneEstablished(entries conns.Entries, p table.Pair, counted uint32) bool {
 	var handshakes uint32
-	for page, err := range pages {
-		if err != nil {
+	for e, err := range entries {
+		switch {
+		case err != nil:
 			return false
-		}
-		for _, e := range page {
-			switch {
-			case !mayBelong(e, p):
-			case e.Protocol != table.TCP || e.State == "ESTABLISHED":
-				return false
-			case e.State == "SYN_RECV" && e.Virtual == p.Service.Addr && e.Real == p.Real:
-				handshakes++
-			}
+		case !mayBelong(e, p):
+		case e.Protocol != table.TCP || e.State == "ESTABLISHED":
+			return false
+		case e.State == "SYN_RECV" && e.Virtual == p.Service.Addr && e.Real == p.Real:
+			handshakes++
 		}
 		if handshakes >= counted {
 			return true

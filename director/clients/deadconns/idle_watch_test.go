@@ -36,20 +36,20 @@ func TestNoneEstablished(t *testing.T) {
 		{"a mark with a UDP flow", mark, 1, []string{handshake, flow}, false},
 		{"a mark without one", mark, 2, []string{template, handshake, closed}, true},
 	} {
-		pages := func(yield func([]conns.Entry, error) bool) {
+		entries := func(yield func(conns.Entry, error) bool) {
 			for _, line := range tt.lines {
 				var err error
 				e, ok := conns.Parse(line)
 				if !ok {
 					err = context.DeadlineExceeded
 				}
-				if !yield([]conns.Entry{e}, err) {
+				if !yield(e, err) {
 					return
 				}
 			}
 		}
 		pair := table.Pair{Service: tt.service, Real: netip.MustParseAddrPort("192.168.0.101:80")}
-		if got := noneEstablished(pages, pair, tt.counted); got != tt.want {
+		if got := noneEstablished(entries, pair, tt.counted); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}

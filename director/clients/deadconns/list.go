@@ -3,7 +3,6 @@ package deadconns
 import (
 	"context"
 	"fmt"
-	"iter"
 	"net/netip"
 	"slices"
 	"time"
@@ -33,33 +32,34 @@ func filterOf(reals []Cut, wanted func(Cut) bool) *records.Filter {
 	return records.NewFilter(services, slices.Compact(vips))
 }
 
-// listEstablished reads the kernel's list for a limited time.
-func listEstablished(ctx context.Context, limit time.Duration, pick *records.Filter) ([]records.Conn, error) {
+// listEstablished reads the connections for a limited time.
+func listEstablished(
+	ctx context.Context, source conns.Source, limit time.Duration, pick *records.Filter,
+) ([]records.Conn, error) {
 	own, err := host.Addresses() // a standby of keepalived lacks the VIPs, and a firewall mark can select any address
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return established(conns.Whole(ctx), pick, own)
+	return established(source.Whole(ctx), pick, own)
 }
 
 // established returns the open TCP connections to own addresses that pick selects. With an error, they are only some.
-func established(pages iter.Seq2[[]conns.Entry, error], pick *records.Filter, own map[netip.Addr]bool) (list []records.Conn, err error) {
-	for page, err := range pages {
+func established(entries conns.Entries, pick *records.Filter, own map[netip.Addr]bool) ([]records.Conn, error) {
+	var list []records.Conn
+	for e, err := range entries {
 		if err != nil {
 			return list, fmt.Errorf("read the connection table: %w", err)
 		}
-		for _, e := range page {
-			c, _ := records.ConnOf(e) // the addresses are enough
-			if e.Protocol != table.TCP || e.State != "ESTABLISHED" || !own[e.Virtual.Addr()] || !pick.Selects(c) {
-				continue
-			}
-			if len(list) == maxClients {
-				return list, fmt.Errorf("only the first %d clients are probed", maxClients)
-			}
-			list = append(list, c)
+		c, _ := records.ConnOf(e) // the addresses are enough
+		if e.Protocol != table.TCP || e.State != "ESTABLISHED" || !own[e.Virtual.Addr()] || !pick.Selects(c) {
+			continue
 		}
+		if len(list) == maxClients {
+			return list, fmt.Errorf("only the first %d clients are probed", maxClients)
+		}
+		list = append(list, c)
 	}
 	return list, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/connsync/records"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -65,8 +66,8 @@ func TestSparedSockets(t *testing.T) {
 			open, members := slices.Clone(both), []Member{tt.stays}
 			own := func() (map[netip.Addr]bool, error) { return map[netip.Addr]bool{here: true}, nil }
 			standby := func(table.ServiceKey) bool { return false } // it sends the clients nothing
-			c := NewCutter(standby, own, func() []Member { return members }, slog.New(slog.DiscardHandler))
-			c.list = func(context.Context, time.Duration, *records.Filter) (list []records.Conn, _ error) {
+			c := NewCutter(nil, standby, own, func() []Member { return members }, slog.New(slog.DiscardHandler))
+			c.list = func(context.Context, conns.Source, time.Duration, *records.Filter) (list []records.Conn, _ error) {
 				for _, p := range open {
 					var conn records.Conn
 					conn.Protocol, conn.Client = table.TCP, client

@@ -61,3 +61,10 @@ func TestUnknownLastWeight(t *testing.T) {
 		t.Errorf("a guess: %+v", v)
 	}
 }
+
+func TestApproximateListIsComplete(t *testing.T) {
+	got := search(table.Service{Scheduler: "rr"}, 1).Run(conns.Scan(iotest.ErrReader(conns.ErrApproximate)))
+	if diff := cmp.Diff(status.Client{Approximate: true, Others: 1}, got); diff != "" {
+		t.Error(diff)
+	}
+}
