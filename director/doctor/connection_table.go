@@ -51,6 +51,7 @@ func (s Sources) connectionTable(ctx context.Context, f *Facts) {
 	}
 	f.table = t
 	f.table.limit = readBucketLimit()
+	f.timeList(ctx, conns.Kernel{})
 }
 
 func readBucketLimit() uint64 {

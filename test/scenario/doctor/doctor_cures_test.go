@@ -495,6 +495,7 @@ var curesWithoutCase = map[string]string{
 
 	"nat-gateway":      "it needs two directors: TestGatewayStays",
 	"nat-gateway-note": "it has the cure of nat-gateway",
+	"writer-clients":   "it needs two directors: TestPairBesideLargeTable",
 
 	"redirects-ipv6 IPv4": "IPv4 has the check redirects",
 	"gateway IPv6":        "IPv6 accepts packets from an own address",
