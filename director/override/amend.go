@@ -33,7 +33,7 @@ func (b Set) amend(t Target, key Key, isOut func(table.Pair) bool) (records []Ov
 			return nil, false
 		}
 		m := own.override
-		m.Reason = cmp.Or(Clean(t.Reason, MaxReason), m.Reason)
+		m.Reason = cmp.Or(storedReason(t.Reason, MaxReason), m.Reason)
 		if !isOut(p) {
 			m.MoveSessions = m.MoveSessions || t.MoveSessions
 		}
