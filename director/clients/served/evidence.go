@@ -71,6 +71,12 @@ func (c change) flooded() bool {
 	return !c.unanswered && c.in > c.conns && 2*c.in < 3*c.conns && c.bytesIn%c.in != 0
 }
 
+// crowded reports whether so many clients connect and send data that a few unfinished handshakes say nothing about them.
+func (c change) crowded(f table.Family) bool {
+	const crowd = 1000 // new connections of one real server in one round
+	return c.conns >= crowd && !c.small(f)
+}
+
 func (c change) cause() Cause {
 	if c.unanswered {
 		return NoAnswer
@@ -224,6 +230,8 @@ func (j *judge) collect(r round) map[path]evidence {
 			e.failed, e.cause = append(e.failed, f.from), Refused
 		case conn.state == "SYN_RECV" && sampled && c.flooded():
 			e.served, e.flooded = 1, true
+		case conn.state == "SYN_RECV" && !r.table.whole && c.crowded(pair.Service.Family):
+			continue // the counters decide
 		case conn.state == "SYN_RECV":
 			e.failed = append(e.failed, f.from)
 		default:

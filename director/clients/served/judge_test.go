@@ -168,7 +168,7 @@ func TestJudge(t *testing.T) {
 	scanned.scanning, largeNAT.hidden, busyNAT.busy = true, true, true
 	largeSpread := large
 	largeSpread.spread = true
-	const never = ""
+	const never, crowdFails = "", "XXXXXXXXXX"
 	for _, tt := range []struct {
 		name         string
 		sim          simulation
@@ -197,6 +197,9 @@ func TestJudge(t *testing.T) {
 		{"nat, large table, older connections", largeNAT, "O/X+ O/X+ O/X+ O/X+ O/O", "- - - 1 -", NoAnswer},
 		{"nat, large table, patient clients", largeNAT, "yy++ yy++ yy++ yy++ yy++", "- - - 0 0", NoAnswer},
 		{"nat, busy, older connections", busyNAT, "O/X+ O/X+ O/X+ O/X+ O/O", "- - - 1 -", NoAnswer},
+		{"a crowd fails, older connections close", large, strings.Repeat(crowdFails+"?. ", 4), "- - - 0", Incomplete},
+		{"a crowd fails in a small table", dr, strings.Repeat(crowdFails+strings.Repeat("+", 600)+" ", 4), "- - - 0", Incomplete},
+		{"a crowd fails, and the sample misses it", large, strings.Repeat(crowdFails+" ", 4), "- - - 0", Incomplete},
 		{"nat refuses", nat, "o/r o/r o/r o/r o/o", "- - - 1 -", Refused},
 		{"closed port", dr, "o d d d d o", "- - - - ! -", NotScheduled},
 		{"the packets lose their mark", mark, "o o d d d d o", "- - - - - ! -", NotScheduled},
@@ -217,6 +220,7 @@ func TestJudge(t *testing.T) {
 		{"flood beside few clients", dr, "Xo/X Xo/X Xo/X Xo/X X/X Xo/X Xo/X", never, 0},
 		{"flood beside one client in 4 s", dr, "X Xo X Xo X Xo X Xo", never, 0},
 		{"flood beside clients, large table", large, "Xo/X Xo/X Xo/X Xo/X Xo/X Xo/X", never, 0},
+		{"unfinished handshakes beside a served crowd", large, strings.Repeat("OOO"+crowdFails+"?? ", 8), never, 0},
 		{"flood beside clients, nat, large table", largeNAT, "Bo/B Bo/B Bo/B Bo/B Bo/B Bo/B", never, 0},
 		{"nat, large table, a server drops scans", largeNAT, "o/g o/g o/g o/g o/g o/g", never, 0},
 		{"quiet connections, nat, large table", largeNAT, "qq qq qq qq qq qq", never, 0},
