@@ -12,6 +12,7 @@ type Traits struct {
 	KeepsHashBuckets   bool // a hash scheduler gets the weights and the order of the file, so that no client moves
 	KeepsManualChanges bool // a change by ipvsadm lasts until the next reload, or until the real server changes its state
 	KeepsVanished      bool // a real server whose machine is gone stays in the table
+	IgnoresMissingVIP  bool // a real server that lacks the VIP keeps its weight
 
 	// LoadsAnyFile lets a reload refuse a file only for a changed check that fails. Such a file is not tried again.
 	LoadsAnyFile bool

@@ -23,6 +23,15 @@ func failingClients(f *Facts) (out []Finding) {
 		if c := v.ClientsFail; c != nil {
 			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: c.Repair})
 		}
+		for _, r := range v.Reals {
+			if r.MissingVIP != "" {
+				out = append(out, Finding{
+					Object: v.Name + " " + r.Address,
+					Reason: "it answers pings at its own address, but not at the VIP " + r.MissingVIP,
+					Fix:    `run "ipvsd realserver setup --vip ` + r.MissingVIP + `" on that server`,
+				})
+			}
+		}
 	}
 	return out
 }

@@ -204,6 +204,11 @@ var problemDescriptions = map[string]problemDescription{
 			"flapping: more than {5} failures within {10m0s}, out until it is stable for {10m0s} ({3m20s} left)",
 		},
 	},
+	"real_lacks_vip": {
+		meaning: "A real server with `dr` [doesn't answer at the VIP](pool.md#a-server-without-the-vip).",
+		args:    []any{"web", "{web1 (192.0.2.11:80)}", "{192.0.2.10}"},
+		reason:  "it is suspended, so other servers get its clients",
+	},
 	"real_unknown": {
 		meaning: "The first check of a real server has not ended, or the director can't run it.",
 		args:    []any{"web", "{web1 (192.0.2.11:80)}"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 const (
@@ -189,7 +190,7 @@ func ownAddresses(kernel vip.KernelState, l vip.Link, vips map[netip.Addr]string
 func (n *neighbors) machines() map[netip.Addr][]string {
 	out := map[netip.Addr][]string{}
 	known := sync.OnceValue(func() []netlink.Neigh {
-		list, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // the names are only a help
+		list, _ := host.Neighbors() // the names are only a help
 		return list
 	})
 	for addr, c := range n.conflicts {

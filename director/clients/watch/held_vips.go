@@ -7,12 +7,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/member"
 	"github.com/ipvsd/ipvsd/director/status"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // heldVIPs are the VIPs that this machine has.
@@ -57,7 +56,7 @@ func serverNeighbors(cfg *config.Config) (servers []vip.Announcement) {
 	for _, l := range links {
 		names[l.Index] = l.Name
 	}
-	entries, _ := netlink.NeighList(0, netlink.FAMILY_ALL)
+	entries, _ := host.Neighbors()
 	for _, n := range entries {
 		addr, _ := netip.AddrFromSlice(n.IP)
 		if addr = addr.Unmap(); isServer[addr] && len(n.HardwareAddr) == 6 {

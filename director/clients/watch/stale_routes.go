@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // renewInterval leaves the time to see that clients are served again.
@@ -20,7 +21,7 @@ const renewInterval = 5 * time.Second
 // and all packets are lost (__ip_vs_get_out_rt in ip_vs_xmit.c). Nothing else makes a director ask for its own address.
 func withStaleRoutes(failures map[table.ServiceKey]served.Failure) map[table.ServiceKey]served.Failure {
 	const inUse = netlink.NUD_INCOMPLETE | netlink.NUD_REACHABLE | netlink.NUD_DELAY | netlink.NUD_PROBE
-	neighbors, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // the next round tries again
+	neighbors, _ := host.Neighbors() // the next round tries again
 	stale := map[table.ServiceKey]served.Failure{}
 	for key, f := range failures {
 		isVIP := func(n netlink.Neigh) bool { return n.State&inUse != 0 && n.IP.Equal(f.To.Addr().AsSlice()) }

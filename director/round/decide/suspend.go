@@ -30,7 +30,11 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 	}
 	for _, addr := range s.dispensable(suspended) {
 		failure := in.Reals.of(v, addr).Unresponsive
-		s.zero(addr, Suspended, "suspended, it accepts no connections: "+failure.Reason)
+		why := "suspended, it accepts no connections: " + failure.Reason
+		if failure.NoVIP {
+			why = "suspended, it seems to lack the VIP"
+		}
+		s.zero(addr, Suspended, why)
 	}
 }
 

@@ -25,6 +25,8 @@ type Header struct {
 	Protocol byte
 	From, To netip.AddrPort // the ports have a meaning only with TCP, UDP and SCTP
 
+	EchoID uint16 // only with ICMP: the identifier, if the message is an echo
+
 	// Only with TCP:
 	Flags   byte
 	Seq     uint32
@@ -50,6 +52,9 @@ func Parse(b []byte) (h Header, ok bool) {
 	}
 	b = b[size:]
 	h.From, h.To = netip.AddrPortFrom(from, be.Uint16(b)), netip.AddrPortFrom(to, be.Uint16(b[2:]))
+	if h.Protocol == ICMPProtocol(from.Is6()) && len(b) >= 8 {
+		h.EchoID = be.Uint16(b[4:])
+	}
 	if h.Protocol == unix.IPPROTO_TCP && len(b) >= TCPHeaderSize {
 		h.Flags, h.Seq = b[13], be.Uint32(b[4:])
 		h.Options = 4*int(b[12]>>4) - TCPHeaderSize
