@@ -72,7 +72,7 @@ func (f *Facts) askUDPServers(ctx context.Context) {
 	if len(servers) == 0 {
 		return
 	}
-	neighbors, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // the health checks keep them there
+	neighbors, _ := host.Neighbors() // the health checks keep them there
 	wrong, errs := make([]bool, len(servers)), make([]error, len(servers))
 	var asking sync.WaitGroup
 	for i, s := range servers {
@@ -97,11 +97,11 @@ func (f *Facts) askUDPServers(ctx context.Context) {
 }
 
 // send forwards an IP packet to the server as IPVS does. With dr, it sends nothing unless the server is a known neighbor.
-func (s udpServer) send(packet []byte, neighbors []netlink.Neigh) error {
+func (s udpServer) send(ip []byte, neighbors []netlink.Neigh) error {
 	to := s.check.Target.Addr()
-	tunnel, etherType := "ip4:4", uint16(unix.ETH_P_IP)
+	tunnel := "ip4:4"
 	if to.Is6() {
-		tunnel, etherType = "ip6:41", unix.ETH_P_IPV6
+		tunnel = "ip6:41"
 	}
 	if s.forward == table.Tun {
 		conn, err := net.Dial(tunnel, to.String())
@@ -109,21 +109,19 @@ func (s udpServer) send(packet []byte, neighbors []netlink.Neigh) error {
 			return err
 		}
 		defer conn.Close()
-		_, err = conn.Write(packet)
+		_, err = conn.Write(ip)
 		return err
 	}
-	i := slices.IndexFunc(neighbors, func(n netlink.Neigh) bool { return n.IP.Equal(to.AsSlice()) && len(n.HardwareAddr) == len(MAC{}) })
-	if i < 0 {
+	neighbor, known := packet.FindNeighbor(neighbors, to)
+	if !known {
 		return nil
 	}
-	socket, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	socket, err := packet.Listen(0, packet.Filter{packet.Reject}, 0) // it only sends
 	if err != nil {
 		return err
 	}
-	defer unix.Close(socket)
-	link := &unix.SockaddrLinklayer{Protocol: host.NetworkOrder(etherType), Ifindex: neighbors[i].LinkIndex, Halen: uint8(len(MAC{}))}
-	copy(link.Addr[:], neighbors[i].HardwareAddr)
-	return unix.Sendto(socket, packet, 0, link)
+	defer packet.Close(socket)
+	return socket.Send(neighbor, ip)
 }
 
 func udpSources(f *Facts) (out []Finding) {
