@@ -213,6 +213,11 @@ var problemDescriptions = map[string]problemDescription{
 		meaning: "The first check of a real server has not ended, or the director can't run it.",
 		args:    []any{"web", "{web1 (192.0.2.11:80)}"},
 	},
+	"checks_void": {
+		meaning: "A check has had only [void results](checks.md#void-checks) for 45 s. Its last verdict stays.",
+		args:    []any{"web", "{2 real servers}"},
+		reason:  "its source {192.0.2.5} is not an address of this director",
+	},
 	"check_overdue": {
 		meaning: "The last result of a check is older than `interval` + 2 × `timeout` + 5 s.",
 		args:    []any{"web", "{web1 (192.0.2.11:80)}"},
