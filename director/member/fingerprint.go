@@ -76,9 +76,6 @@ func hashedVirtualOf(v config.Virtual) hashedVirtual {
 	h.SNAT.Enabled, h.SNAT.Address = v.SNAT.Enabled, v.SNAT.Address
 	if v.Fallback != nil {
 		h.Fallback = new(hashedDestinationOf(*v.Fallback))
-		if v.NATDefault {
-			h.Fallback.Forward = table.DR
-		}
 	}
 	if d := v.Discover; d != nil {
 		h.Discover = &hashedSource{

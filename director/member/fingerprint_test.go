@@ -119,22 +119,3 @@ func TestFingerprintOfOnePacket(t *testing.T) {
 		t.Error("the default scheduler doesn't count as wlc")
 	}
 }
-
-// Until release 0.13, a fallback had dr by default, also beside nat.
-func TestFingerprintOfFallbackBesideNAT(t *testing.T) {
-	of := func(keys string) uint64 {
-		const service = "[[virtual]]\naddress = '192.0.2.10:80'\nforward = 'nat'\nreal = ['10.0.0.1']\n"
-		cfg, _, err := config.Parse("ipvsd.toml", []byte(service+"fallback = { address = '10.0.0.9'"+keys+" }"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return fingerprint(cfg)
-	}
-	old := of(", forward = 'dr'")
-	if got := of(""); got != old {
-		t.Errorf("without the key: got %#x, want %#x", got, old)
-	}
-	if of(", forward = 'nat'") == old {
-		t.Error("nat has the fingerprint of dr, want another one")
-	}
-}
