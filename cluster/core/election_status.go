@@ -38,7 +38,6 @@ type PeerStatus struct {
 	Groups []GroupState // must not be changed
 	Digest uint64       // of its Abilities
 	MACs   []MAC        // of its interfaces with VIPs; must not be changed
-	TooOld bool         // it is alive, and runs a release before 0.11
 	Deaf   bool         // its last advert says that it doesn't hear this director
 }
 
@@ -56,15 +55,8 @@ func (c *Core) Status() Status {
 	for _, p := range c.peers {
 		s.Peers = append(s.Peers, PeerStatus{
 			Name: p.name, Alive: c.alive(p), Left: p.left, Skew: p.skew, Groups: p.adv.Groups, Digest: p.adv.Digest, MACs: p.adv.MACs,
-			TooOld: c.alive(p) && p.tooOld(), Deaf: p.notHeardBy,
+			Deaf: p.notHeardBy,
 		})
 	}
 	return s
-}
-
-// tooOld reports whether the advert of a director's current process is that of a release before 0.11. That release added
-// waitsLonger. The first releases used the same bit for another purpose, but had no SignsAnswers.
-func (p *peer) tooOld() bool {
-	const required = SignsAnswers | waitsLonger
-	return p.advSeq > 0 && p.adv.Flags&required != required
 }

@@ -56,7 +56,7 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. 8 and 64 are always set, see peer.tooOld. 0.12 also sets 2 and 32, which nothing reads.
+// The flags of an advert. 8 and 64 are always set, because release 0.13 calls a director without them too old.
 const (
 	Leaving         Flags = 1  // the process is about to end
 	WitnessesSilent Flags = 4  // no witness answers

@@ -52,10 +52,6 @@ var problemDescriptions = map[string]problemDescription{
 		args:    []any{"lb2"},
 		reason:  "{haproxy} isn't running {}(it can't be active)",
 	},
-	"director_too_old": {
-		meaning: "Only the previous release is supported beside this one.",
-		args:    []any{"lb2"},
-	},
 	"files_differ": {
 		meaning: "Another director's configuration differs in parts that must be equal.",
 		args:    []any{"lb2"},

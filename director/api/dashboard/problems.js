@@ -6,7 +6,7 @@ import { label } from "./model.js";
 
 const aboutDirector = new Set([
   "director_lost", "director_stopped", "director_degraded", "would_not_serve", "problems_unknown",
-  "director_too_old", "files_differ", "names_differ", "hash_tables_differ", "lists_differ",
+  "files_differ", "names_differ", "hash_tables_differ", "lists_differ",
 ]); // their text names the director
 const rank = { critical: 0, warning: 1, info: 2 };
 
