@@ -135,7 +135,7 @@ func TestFailingClientsAreNotGreen(t *testing.T) {
 			}
 		}
 	}
-	if shown := (View{Filter: "WEB2"}).arrange(active.Virtuals); len(shown) != 1 || len(shown[0].Reals) != 1 {
+	if shown := (View{Filter: "WEB2"}).arrange(active.Virtuals); len(shown) != 1 || len(shown[0].shown) != 1 {
 		t.Errorf("the filter finds %v", shown)
 	}
 }
