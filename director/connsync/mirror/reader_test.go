@@ -41,6 +41,8 @@ type counting struct {
 
 func (m counting) countEntries(context.Context) (int, error) { return m.size, nil }
 
+func (counting) isCrowded() bool { return false }
+
 // wholeReader reads a mirror without a gap, beside a kernel that counts size entries.
 func wholeReader(list conns.Source, size int) *Reader {
 	mirror, _ := newTable()
