@@ -191,6 +191,18 @@ func TestNewReasonForSomePorts(t *testing.T) {
 	}
 }
 
+func TestNewReasonThatOnePortHas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, start := allUp(t, parseIn(t, t.TempDir(), edited(deployFile, ":80", ":80,443"))), time.Now()
+		b.request(override.Request{Wish: override.Drain, Reason: "old"})
+		b.request(override.Request{Wish: override.Drain, Real: "web1:443", Reason: "new"})
+		b.request(override.Request{Wish: override.Drain, Reason: "new"})
+		if got := b.holdOfWeb1(start); strings.Contains(got, "old") {
+			t.Errorf("got %s, want the new reason on both ports", got)
+		}
+	})
+}
+
 // The results of the drain need several messages here, and no director puts the real server back meanwhile.
 func TestNewReasonInCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -246,7 +258,7 @@ func TestSecondUsersDrain(t *testing.T) {
 				tt.second.Wish = override.Drain
 				notes := strings.Join(b.request(tt.second).Notes, "\n")
 				want := fmt.Sprintf("web1: the deadline of the drain by anna, %s, %s", override.ClockText(start.Add(tt.annas)), tt.note)
-				if got := strings.Contains(notes, want); got != (tt.note != "") {
+				if tt.note == "" && notes != "" || tt.note != "" && !strings.Contains(notes, want) {
 					t.Errorf("got the notes %q, want the effect %q", notes, tt.note)
 				}
 				if got := b.holdOfWeb1(start); got != tt.want {
