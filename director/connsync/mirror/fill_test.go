@@ -65,7 +65,8 @@ func TestWhenTheListIsRead(t *testing.T) {
 		{"an overflow with a small table", short, overflow, false, result{false, 2 * short, 0}},
 		{
 			"an overflow, and then an interruption", large,
-			func(mirror *Table, _ *kernel) { mirror.Overflowed(); mirror.Forget() }, false, result{true, 0, 14},
+			func(mirror *Table, _ *kernel) { mirror.Overflowed(); mirror.Forget() }, false,
+			result{true, 0, 14},
 		},
 		{"the memory limit", large, exceedLimit, false, result{true, 0, 14}},
 		{"the memory limit, and a director starts", large, exceedLimit, true, result{false, large, 0}},
@@ -73,7 +74,8 @@ func TestWhenTheListIsRead(t *testing.T) {
 		{
 			"entries that the kernel doesn't count", 0,
 			func(mirror *Table, k *kernel) { k.unbound.Store(large); mirror.Overflowed() },
-			false, result{true, 41_000, 14},
+			false,
+			result{true, 41_000, 14},
 		},
 	} {
 		running(t, func(t *testing.T, mirror *Table, k *kernel) {
