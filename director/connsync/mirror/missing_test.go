@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/connsync/compare"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -137,5 +138,31 @@ func TestCounted(t *testing.T) {
 		if got := counted(have, Scope{Others: []netip.Addr{other.Addr()}})[web1.Addr()]; got != want {
 			t.Errorf("%v: got %v, want %v", service, got, want)
 		}
+	}
+}
+
+// The kernel still has the first real server, and ignores an ending that names another one.
+func TestFlowThatKeepsMovingIsReplacedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mirror, k := newTable()
+		other := udp(web2)
+		_ = mirror.Write(encode(udp(web1), other, udp(web1), other))
+		time.AfterFunc(time.Second/2, func() { _ = mirror.Write(encode(udp(web1), other)) })
+		_, _ = mirror.Missing(t.Context(), web, 0)
+		if got, want := k.living(), []conns.Entry{other}; !slices.Equal(got, want) {
+			t.Errorf("the kernel has %v, want %v", got, want)
+		}
+		if got := len(mirror.moved); got != 0 {
+			t.Errorf("%d flows wait to be replaced again, want none", got)
+		}
+	})
+}
+
+func TestSecondMoveKeepsTheKernelsServer(t *testing.T) {
+	mirror, _ := newTable()
+	_ = mirror.Write(encode(udp(web1), udp(web2), udp(web1)))
+	hash := mirror.hash(records.KeyOf(encode(udp(web1))))
+	if got := mirror.moved[hash].Real; got != web1 {
+		t.Errorf("the ending would name %v, want %v", got, web1)
 	}
 }
