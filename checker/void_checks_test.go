@@ -12,11 +12,10 @@ import (
 func TestStaysVoid(t *testing.T) {
 	for results, want := range map[string]bool{"vvv": false, "vvvv": true, "gvvvv": true, "vvvvg": false, "vvbvvv": false} {
 		w := &watch{}
-		w.status.Store(&Status{})
 		for i, kind := range results {
 			apply(w, Result{Void: kind == 'v', OK: kind == 'g', Start: time.Unix(int64(1+15*i), 0)})
 		}
-		if got := w.status.Load().StaysVoid(); got != want {
+		if got := w.status.StaysVoid(); got != want {
 			t.Errorf("%s, one each 15 s: got %t, want %t", results, got, want)
 		}
 	}

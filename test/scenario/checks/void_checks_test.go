@@ -2,6 +2,7 @@ package checks
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,8 +28,10 @@ func TestChecksLoseTheirSource(t *testing.T) {
 	f.Host.Run("ip", "address", "del", "192.168.0.50/24", "dev", "eth0")
 	time.Sleep(40 * time.Second)
 	f.WantExit(0, "status")
-	f.Await("there is a problem", func(s status.Status) bool { return len(s.Problems) > 0 })
-	scenario.Says(t, f.Status().Problems[0].Text, "can't check 2 real servers", "source 192.168.0.50 is not an address")
+	f.Await("a problem counts both servers", func(s status.Status) bool {
+		return len(s.Problems) == 1 && strings.Contains(s.Problems[0].Text, "can't check 2 real servers")
+	})
+	scenario.Says(t, f.Status().Problems[0].Text, "source 192.168.0.50 is not an address")
 	scenario.NoneFailed(t, load.Report())
 
 	f.Host.Run("ip", "address", "add", "192.168.0.50/24", "dev", "eth0")
