@@ -2,7 +2,7 @@ package doctor
 
 const clientsCheck, changesCheck = "clients", "changes"
 
-const handshakeCheck = "handshake"
+const handshakeCheck, missingVIPCheck = "handshake", "missing-vip"
 
 // failingChanges repeats why the running director can't give the kernel what the configuration says.
 func failingChanges(f *Facts) []Finding {
@@ -23,6 +23,13 @@ func failingClients(f *Facts) (out []Finding) {
 		if c := v.ClientsFail; c != nil {
 			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: c.Repair})
 		}
+	}
+	return out
+}
+
+// missingVIPs repeats which real servers the running director has found to lack the VIP.
+func missingVIPs(f *Facts) (out []Finding) {
+	for _, v := range f.running {
 		for _, r := range v.Reals {
 			if r.MissingVIP != "" {
 				out = append(out, Finding{

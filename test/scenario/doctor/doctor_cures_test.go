@@ -484,6 +484,7 @@ func outsideOfHosts(f *faultyFarm, script string) {
 var curesWithoutCase = map[string]string{
 	"kernel":      "the cure is another kernel",
 	"script":      "TestScriptStopsKeepalived follows it",
+	"missing-vip": "TestServerWithoutVIP follows it for both families",
 	"script-note": "the cure is to read the script",
 	"estimator":   "the cure is another kernel, or another command line for it",
 	"clock":       "the cure needs a time server, and the lab has no way out",
