@@ -191,13 +191,21 @@ func TestKeepKnowsFailingClients(t *testing.T) {
 		f.Must("enable", server, "--wait", "--timeout", "11s")
 	}
 	scan.Stop()
+	time.Sleep(15 * time.Second) // the problem ends 30 s after the last client
 	f.Await("no clients fail", func(s status.Status) bool { return s.Virtuals[0].ClientsFail == nil })
 
-	f.Nodes[1].Run("ip", "address", "flush", "to", farm.VIP4)
+	scenario.DropInput(f.Nodes[1], "-d", farm.VIP4, "-p", "tcp")
 	load := visit(f.Network)
 	defer load.Stop()
 	failing(1)
 	scenario.Says(t, f.WantExit(1, "drain", scenario.Web1, "--keep", "1"), "the clients of "+scenario.Web2+":80 fail")
+
+	f.Nodes[1].Run("ip", "address", "flush", "to", farm.VIP4)
+	f.Await("the server without the VIP is suspended", func(s status.Status) bool {
+		return s.Virtuals[0].ClientsFail == nil && s.Virtuals[0].Reals[1].Suspended
+	})
+	scenario.Says(t, f.WantExit(1, "drain", scenario.Web1, "--keep", "1"), "fewer than 1")
+	scenario.Says(t, f.WantExit(1, "drain", scenario.Web1), "the VIP seems to be missing on "+scenario.Web2)
 	f.Must("drain", scenario.Web2, "--keep", "1")
 }
 
