@@ -155,8 +155,9 @@ func (e evidence) judge(before, after, behind tally, at []served.Destination) fa
 	earlier := fmt.Sprintf("%d of %d in the %.1f s before", before.Served, before.Served+before.Failed, e.before.Length.Seconds())
 	stopped := after.Served == 0 && e.chanceOfSilence(before) < silenceByChance/float64(len(e.Destinations))
 	udp := len(at) == 1 && at[0].UDP
+	moreFail := worse(before, after) && !slices.ContainsFunc(at, e.move.expectsFailures)
 	switch {
-	case after.Failed > 0 && stopped, worse(before, after):
+	case after.Failed > 0 && stopped, moreFail:
 		return failure{at: at, text: fmt.Sprintf("%d of %d new connections got an answer, compared with %s",
 			after.Served, after.Served+after.Failed, earlier)}
 	case !stopped || before.moments < minMoments:

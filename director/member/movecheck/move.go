@@ -18,6 +18,9 @@ type Move struct {
 	virtuals []config.Virtual
 	slow     bool   // a program or the routers have to follow the VIPs, which takes time
 	ready    func() // lets it begin
+
+	// SuspendsForVIP reports whether the former holder keeps out a real server that lacks the VIP. It may be nil.
+	SuspendsForVIP func(table.ServiceKey) bool
 }
 
 // MoveOf describes the move of a group away from a director that has these addresses. ready lets it begin.
@@ -39,6 +42,12 @@ func (m Move) allowance() time.Duration {
 		return followTime
 	}
 	return 0
+}
+
+// expectsFailures reports whether some clients of a destination fail on any successor, until it has found
+// the real server that lacks the VIP, too.
+func (m Move) expectsFailures(to served.Destination) bool {
+	return m.SuspendsForVIP != nil && m.SuspendsForVIP(table.ByAddr(table.TCP, to.Addr))
 }
 
 // forwards reports whether IPVS passes the clients of a destination on. Any move breaks the connections to a program on

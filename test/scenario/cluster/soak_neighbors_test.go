@@ -52,13 +52,12 @@ var hiddenFaults = []struct {
 	name string
 	hurt func(s *soak, r *rand.Rand) (heal func())
 }{
-	{"a real server loses the VIP", func(s *soak, r *rand.Rand) func() {
+	{"a real server closes its port at the VIP", func(s *soak, r *rand.Rand) func() {
 		i := r.IntN(len(s.Nodes))
 		if soakReals[i] == s.model.heldWeb() {
 			i = (i + 1) % len(s.Nodes)
 		}
-		s.Nodes[i].DelAddr("lo", farm.VIP4+"/32")
-		return func() { s.Nodes[i].AddAddr("lo", farm.VIP4+"/32") }
+		return scenario.DropInput(s.Nodes[i], "-d", farm.VIP4, "-p", "tcp", "--dport", "80")
 	}},
 	{"the firewalls close the port", func(s *soak, _ *rand.Rand) func() { return s.dropOnAll("--dport", "80") }},
 	{"the firewalls drop what follows a SYN", func(s *soak, _ *rand.Rand) func() { return s.dropOnAll("--dport", "80", "!", "--syn") }},

@@ -45,9 +45,10 @@ func TestServerWithoutVIP(t *testing.T) {
 			oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 			scenario.Says(t, oneLine(f.WantExit(2, "status")), real+" seems to lack the VIP", repair)
 			scenario.Says(t, oneLine(f.Must("explain", real)), "seems to lack the VIP", repair)
-			if _, cure := scenario.ExamineDirector(f.Director, "--fix").Finding("clients"); !strings.Contains(cure, repair) {
+			if _, cure := scenario.ExamineDirector(f.Director, "--fix").Finding("missing-vip"); !strings.Contains(cure, repair) {
 				t.Errorf("the doctor's cure is %q, want %q", cure, repair)
 			}
+			scenario.Says(t, f.WantExit(1, "status", "--nagios"), "WARNING")
 			scenario.Says(t, f.Proc.Output(), `msg="real server seems to lack the VIP"`)
 
 			broken.Run(farm.Binary(), "realserver", "setup", "--vip", f.vip)
@@ -101,4 +102,30 @@ func TestServerWithVIPKeepsItsWeight(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestTrialAddsServerWithoutVIP: the suspension must not hide from a trial that clients have failed.
+func TestTrialAddsServerWithoutVIP(t *testing.T) {
+	f, _ := farm.NewDR(t, 2)
+	f.Nodes[1].Run("ip", "address", "flush", "to", farm.VIP4)
+	f.StartReady(farm.WebFile(`scheduler = "rr"`, farm.Real1))
+	f.Client.Load("http://"+farm.VIP4+"/", lab.Every(300*time.Millisecond))
+	f.Write(farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2))
+	f.Must("apply", "--confirm", "1h")
+	lab.Within(t, time.Minute, "the trial ends by itself", func() bool { return f.Status().Config.Trial == nil })
+	scenario.Says(t, f.WantExit(1, "confirm"), "the unconfirmed configuration failed")
+}
+
+// TestFailoverBesideServerWithoutVIP: the clients that fail until the successor has found that server don't undo the move.
+func TestFailoverBesideServerWithoutVIP(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	c.StartServices(farm.WebFile(`scheduler = "rr"`, farm.Real1, farm.Real2))
+	one, two := c.Directors[0], c.Directors[1]
+	suspends := func(s status.Status) bool { return farm.FindReal(s, "web", scenario.Web2+":80").Suspended }
+	c.Nodes[1].Run("ip", "address", "flush", "to", farm.VIP4)
+	c.Client.Load("http://"+farm.VIP4+"/", lab.Every(50*time.Millisecond))
+	one.Await("the server is suspended", suspends)
+	time.Sleep(15 * time.Second) // its clients have given up
+	one.Must("failover")
+	two.Await("the successor suspends it, too", suspends)
 }

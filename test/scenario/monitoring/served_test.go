@@ -135,9 +135,10 @@ func TestClientsFail(t *testing.T) {
 		f.Nodes[0].Run("ip", "address", "flush", "to", f.vip)
 		return func() { f.Nodes[0].Run(farm.Binary(), "realserver", "setup", "--vip", f.vip) }
 	}
+	closedAtVIP := firewall(0, "INPUT -d VIP -p tcp -j DROP")
 	frozen := func(f *servedFarm) func() {
 		f.Host.SetSysctl("net.ipv4.vs.run_estimation", "0")
-		return noVIP(f)
+		return closedAtVIP(f)
 	}
 	noWayBack := func(f *servedFarm) func() {
 		client := f.Client.Addr(map[bool]string{false: "4", true: "6"}[f.ipv6]).String()
@@ -153,7 +154,7 @@ func TestClientsFail(t *testing.T) {
 		reason                 string
 		reals                  []int
 	}{
-		{"one lacks the VIP, few impatient clients", "dr", "", false, time.Second, 300 * time.Millisecond, noVIP, incomplete, []int{0}},
+		{"few impatient clients", "dr", "", false, time.Second, 300 * time.Millisecond, closedAtVIP, incomplete, []int{0}},
 		{"frozen counters", "dr", "", false, 500 * time.Millisecond, time.Second, frozen, incomplete, []int{0}},
 		{
 			"one refuses on the VIP", "dr", "", true, 100 * time.Millisecond, time.Second,
@@ -216,7 +217,7 @@ func TestClientsFailInLargeTable(t *testing.T) {
 	load := f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
 	time.Sleep(3 * time.Second)
 	load.Stop() // with dr, a request that is on its way can hide the failure: see exceptions.go of package farm
-	f.iptables(f.Nodes[0], "-I INPUT -d "+farm.VIP4+" -j DROP")
+	f.iptables(f.Nodes[0], "-I INPUT -d "+farm.VIP4+" -p tcp -j DROP")
 	f.Client.Load(f.url(), lab.Every(100*time.Millisecond))
 	awaitClientFailure(f.Farm, "handshake", f.Node(0, false))
 	f.iptables(f.Nodes[0], "-F")
