@@ -86,6 +86,7 @@ func TestStatusOfAgreesWithStatus(t *testing.T) {
 		b := allUp(t, parseIn(t, t.TempDir(), "manage_addresses = false\n"+deployFile))
 		b.keepWeb1Busy()
 		b.request(override.Request{Wish: override.Drain, Deadline: time.Hour})
+		synctest.Wait() // for the round that is due now
 		whole := b.d.Status(t.Context())
 		web := whole.Virtuals[0]
 		want := status.Status{
