@@ -7,6 +7,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // While an interface lacks its own address, the machine sends health checks and ARP requests from a VIP. Real servers with
@@ -58,7 +60,10 @@ func (k *Keeper) trackGap(kernel KernelState, lacking, corrected []string) {
 
 // RetryNeighbors removes the entries of neighbors that have not answered yet. The kernel would ask again only after a second.
 func (k *linux) RetryNeighbors(l Link) error {
-	list, err := bothFamilies(func(family int) ([]netlink.Neigh, error) { return netlink.NeighList(l.Index, family) })
+	list, err := host.NeighborsOn(l.Index)
+	if errors.Is(err, netlink.ErrDumpInterrupted) {
+		err = nil // those that the list lacks only wait longer
+	}
 	for _, n := range list {
 		if n.State != netlink.NUD_INCOMPLETE {
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/member/ability"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // askSegments finds out whether this director is on the segment of its VIPs. A standby asks for one VIP of each interface.
@@ -64,7 +65,7 @@ func (f *Facts) knownNeighbors(l vip.Link) (list []netip.Addr) {
 			add(d.Gateway)
 		}
 	}
-	entries, _ := netlink.NeighList(l.Index, netlink.FAMILY_ALL) // then the gateways must do
+	entries, _ := host.NeighborsOn(l.Index) // then the gateways must do
 	for _, state := range []int{netlink.NUD_REACHABLE, netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE} {
 		for _, n := range entries {
 			if addr, _ := netip.AddrFromSlice(n.IP); n.State&state != 0 {

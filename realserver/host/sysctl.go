@@ -93,6 +93,21 @@ func (s Sysctl) Set(procSys, value string) error {
 	return os.WriteFile(s.Path(procSys), []byte(value+"\n"), 0)
 }
 
+// CheckWritable returns why this process can't change the value, or nil.
+// The error is [unix.EROFS] if the folder is mounted read-only, as in a container.
+func (s Sysctl) CheckWritable(procSys string) error {
+	path := s.Path(procSys)
+	var mount unix.Statfs_t
+	if unix.Statfs(path, &mount) == nil && mount.Flags&unix.ST_RDONLY != 0 {
+		return unix.EROFS // open would tell a process without privileges only that it lacks them
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return file.Close()
+}
+
 // Sysctls returns the values of all settings that match one of the patterns of
 // [filepath.Match]. It leaves out settings that can only be written. With an
 // error, it returns the values that it could read.

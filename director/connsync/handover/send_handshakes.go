@@ -6,12 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 const (
@@ -128,7 +127,7 @@ func (h *handshakeSender) candidates(c *served.Handshake) (list []netip.AddrPort
 func (h *handshakeSender) addressesOf(mac [6]byte) []netip.Addr {
 	if h.neighbors[mac] == nil && time.Since(h.neighborsRead) > neighborsPause {
 		h.neighbors, h.neighborsRead = map[[6]byte][]netip.Addr{}, time.Now()
-		list, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // a part of it helps, too
+		list, _ := host.Neighbors() // a part of it helps, too
 		for _, n := range list {
 			if a, _ := netip.AddrFromSlice(n.IP); len(n.HardwareAddr) == len(mac) && h.pick.Knows(a.Unmap()) {
 				h.neighbors[[6]byte(n.HardwareAddr)] = append(h.neighbors[[6]byte(n.HardwareAddr)], a.Unmap())

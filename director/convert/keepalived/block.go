@@ -227,7 +227,7 @@ func escaped(text string) []string {
 		c := text[i]
 		switch {
 		case c == '\\' && i+1 < len(text):
-			n, r := escape(text[i+1:])
+			n, r := unescape(text[i+1:])
 			i += n
 			word.WriteString(r)
 			began = true
@@ -252,8 +252,8 @@ func escaped(text string) []string {
 	return words
 }
 
-// escape decodes the text after a backslash, such as n or x41. n is its length.
-func escape(s string) (n int, r string) {
+// unescape decodes the text after a backslash, such as n or x41. n is its length.
+func unescape(s string) (n int, r string) {
 	s = s[:min(8, len(s))]
 	c, multibyte, left, err := strconv.UnquoteChar(`\`+s, 0)
 	if err != nil { // any other character stands for itself

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // alerts has the defaults of smtp_alert for blocks that do not set it.
@@ -182,7 +183,7 @@ func (v *virtual) realHook(reals []*real, key, word string) {
 		if of[text] == nil {
 			programs = append(programs, text)
 		}
-		of[text] = append(of[text], quoted(netip.AddrPortFrom(r.addr, r.port).String()))
+		of[text] = append(of[text], escape.ShellWord(netip.AddrPortFrom(r.addr, r.port).String()))
 		direct = argv
 	}
 	switch {

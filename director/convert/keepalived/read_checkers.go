@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // pages reads HTTP_GET and SSL_GET. It returns a check for each URL.
@@ -249,13 +250,13 @@ func script(argv []string, r *real) string {
 	for i, w := range argv {
 		switch {
 		case i == 0 || r.bad != "":
-			words = append(words, quoted(w))
+			words = append(words, escape.ShellWord(w))
 		case r.port != 0 && w == strconv.Itoa(int(r.port)):
 			words = append(words, `"$4"`)
 		default:
 			parts := cutAt(w, r.addr.String())
 			for i, p := range parts {
-				if parts[i] = quoted(p); p == "" && len(parts) > 1 {
+				if parts[i] = escape.ShellWord(p); p == "" && len(parts) > 1 {
 					parts[i] = ""
 				}
 			}
@@ -263,14 +264,6 @@ func script(argv []string, r *real) string {
 		}
 	}
 	return strings.Join(words, " ")
-}
-
-// quoted quotes a word for a shell.
-func quoted(w string) string {
-	if w != "" && strings.Trim(w, alphanumeric+"_-./:=,@%+") == "" {
-		return w
-	}
-	return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
 }
 
 // cutAt splits a text at each occurrence of an address that is not part of a

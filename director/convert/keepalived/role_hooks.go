@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/convert"
+	"github.com/ipvsd/ipvsd/realserver/host/escape"
 )
 
 // roleProgram is a notify program of an instance or a sync group.
@@ -105,7 +106,7 @@ func roleCommand(list []roleProgram) (argv []string, together bool) {
 		if g == "" {
 			return []string{"/bin/sh", "-c", script}, together
 		}
-		cases = append(cases, quoted(g)+") "+script+";;")
+		cases = append(cases, escape.ShellWord(g)+") "+script+";;")
 	}
 	return []string{"/bin/sh", "-c", "case $IPVSD_GROUP in " + strings.Join(cases, " ") + " esac"}, together
 }
@@ -114,7 +115,7 @@ func roleCommand(list []roleProgram) (argv []string, together bool) {
 func shellLine(argv []string) string {
 	words := make([]string, len(argv))
 	for i, w := range argv {
-		words[i] = quoted(w)
+		words[i] = escape.ShellWord(w)
 	}
 	return strings.Join(words, " ")
 }

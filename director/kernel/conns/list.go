@@ -9,10 +9,7 @@ package conns
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
-	"encoding/hex"
 	"io"
 	"iter"
 	"net/netip"
@@ -21,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 const procNet = "/proc/thread-self/net/"
@@ -127,7 +125,7 @@ func Parse(line string) (e Entry, ok bool) {
 	if e.Protocol, ok = protocols[f[0]]; !ok {
 		return Entry{}, false
 	}
-	endpoint := func(i int) netip.AddrPort { return ParseEndpoint([]byte(f[i] + ":" + f[i+1])) }
+	endpoint := func(i int) netip.AddrPort { return host.ParseIPVSEndpoint([]byte(f[i] + ":" + f[i+1])) }
 	e.Client, e.Virtual, e.Real = endpoint(1), endpoint(3), endpoint(5)
 	if e.IsTemplate() && e.Real.Port() == InvalidPort {
 		e.Virtual = netip.AddrPortFrom(e.Virtual.Addr(), InvalidPort)
@@ -142,24 +140,4 @@ func Parse(line string) (e Entry, ok bool) {
 	}
 	e.Engine = len(f) > 1
 	return e, err == nil && e.Client.IsValid() && e.Virtual.IsValid() && e.Real.IsValid()
-}
-
-// ParseEndpoint parses C0A80065:0050 and [fd00:0000:…:0101]:0050, with or without the brackets. It returns an invalid
-// value for other text.
-func ParseEndpoint(text []byte) netip.AddrPort {
-	colon := bytes.LastIndexByte(text, ':')
-	var raw [4]byte
-	port, err := hex.AppendDecode(raw[:0], text[colon+1:])
-	if colon < 0 || err != nil || len(port) != 2 {
-		return netip.AddrPort{}
-	}
-	p := binary.BigEndian.Uint16(port)
-	if b, err := hex.AppendDecode(raw[:0], text[:colon]); err == nil && len(b) == 4 {
-		return netip.AddrPortFrom(netip.AddrFrom4([4]byte(b)), p)
-	}
-	a, err := netip.ParseAddr(string(bytes.Trim(text[:colon], "[]")))
-	if err != nil || !a.Is6() || a.Zone() != "" {
-		return netip.AddrPort{}
-	}
-	return netip.AddrPortFrom(a, p)
 }

@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/realserver/host"
 )
 
 // Server is a real server of one virtual service, with the numbers of its connections.
@@ -47,7 +47,7 @@ func parseServers(text []byte) iter.Seq[Server] {
 			endpoint, line, _ := bytes.Cut(line, []byte(" "))
 			s.Inactive, line = lastNumber(line)
 			s.Active, _ = lastNumber(line)
-			if s.Addr = conns.ParseEndpoint(endpoint); s.Addr.IsValid() && !yield(s) {
+			if s.Addr = host.ParseIPVSEndpoint(endpoint); s.Addr.IsValid() && !yield(s) {
 				return
 			}
 		}
