@@ -104,7 +104,7 @@ func StopSync(stateDir string, out io.Writer) error {
 	if record.SyncID == 0 {
 		return nil
 	}
-	steps, err := relay.Clean(record.SyncID)
+	steps, err := relay.Clean()
 	for _, step := range steps {
 		fmt.Fprintln(out, step)
 	}

@@ -26,7 +26,7 @@ type Multicast struct {
 func OpenMulticast(link int, syncID uint8) (*Multicast, error) {
 	socket, _, err := listenGroup(networkGroup, link, func(fd int) error {
 		return errors.Join(enlargeBuffer(fd, 1<<20),
-			unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), // the backup of an earlier release may still run
+			unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), // keepalived's backup daemon may still run
 			unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BINDTOIFINDEX, link),
 			unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_LOOP, 0))
 	})

@@ -114,7 +114,7 @@ func (r *Relay) run(ctx context.Context, s Settings) error {
 	r.sockets.Store(nil)
 	so.close()
 	tasks.Wait()
-	if _, err := clean(isOurs); err != nil {
+	if _, err := Clean(); err != nil {
 		r.log.Warn("cleanup failed; the IPVS sync daemons or their rules may remain", "err", err)
 	}
 	return nil
@@ -353,16 +353,11 @@ func (d daemons) Do(s syncd.Step) error {
 	return err
 }
 
-// Clean removes what a relay has left in the kernel, and returns the steps that stopped daemons. It also stops those
-// that an earlier release has run on the network with this sync ID.
-func Clean(syncID uint8) ([]syncd.Step, error) {
-	return clean(func(d syncd.Daemon) bool { return isOurs(d) || d.SyncID == syncID && d.HasDefaults() })
-}
-
 func isOurs(d syncd.Daemon) bool { return d.Group == masterGroup || d.Group == backupGroup }
 
-func clean(which func(syncd.Daemon) bool) ([]syncd.Step, error) {
-	steps, err := stopDaemons(which)
+// Clean removes what a relay has left in the kernel, and returns the steps that stopped daemons.
+func Clean() ([]syncd.Step, error) {
+	steps, err := stopDaemons(isOurs)
 	if err != nil {
 		return steps, err // the guard stays as long as the backup
 	}

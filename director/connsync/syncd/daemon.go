@@ -58,14 +58,6 @@ func (d Daemon) String() string {
 	return s
 }
 
-// HasDefaults reports whether the daemon was started with nothing but an interface and a sync ID.
-func (d Daemon) HasDefaults() bool {
-	if d.Role == Backup { // its buffer follows the MTU
-		d.MaxLen = min(d.MaxLen, defaultMaxLen)
-	}
-	return d == d.withDefaults()
-}
-
 func (d Daemon) withDefaults() Daemon {
 	return Daemon{d.Role, d.Interface, d.SyncID, defaultMaxLen, netip.AddrFrom4([4]byte{224, 0, 0, 81}), 8848, defaultTTL}
 }

@@ -74,23 +74,6 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestHasDefaults(t *testing.T) {
-	group := netip.MustParseAddr("224.0.0.81")
-	for d, defaults := range map[Daemon]bool{
-		{Master, "eth0", 1, 1472, group, 8848, 1}:        true,
-		{Backup, "eth0", 1, 8972, group, 8848, 1}:        true,
-		{Master, "eth0", 1, 8972, group, 8848, 1}:        false,
-		{Backup, "eth0", 1, 1024, group, 8848, 1}:        false,
-		{Master, "eth0", 1, 1472, group.Next(), 8848, 1}: false,
-		{Master, "eth0", 1, 1472, group, 8849, 1}:        false,
-		{Master, "eth0", 1, 1472, group, 8848, 2}:        false,
-	} {
-		if d.HasDefaults() != defaults {
-			t.Errorf("%s: got %t", d, !defaults)
-		}
-	}
-}
-
 // FuzzDecode: an answer of any form is an error or a daemon.
 func FuzzDecode(f *testing.F) {
 	seed := func(d Daemon) []byte {

@@ -19,10 +19,9 @@ func EgressAt(link int, priority, protocol uint16) netlink.FilterAttrs {
 // It reports whether it has tried to change a filter.
 func SetEgress(link int, qdisc string, want []*netlink.U32, priorities ...uint16) (changed bool, _ error) {
 	if qdisc != "" && qdisc != "clsact" && len(want) > 0 {
-		// It would accept the filters, and apply them to incoming packets. Earlier versions left them there.
-		_, err := SetEgress(link, qdisc, nil, priorities...)
-		return false, errors.Join(err,
-			fmt.Errorf("it has the qdisc %s, which can't filter outgoing packets; use clsact for your filters instead", qdisc))
+		// It would accept the filters, and apply them to incoming packets.
+		return false, fmt.Errorf(
+			"it has the qdisc %s, which can't filter outgoing packets; use clsact for your filters instead", qdisc)
 	}
 	surplus, missing, err := CompareEgress(link, qdisc, want, priorities...)
 	if err != nil {

@@ -68,11 +68,10 @@ func TestAsIpvsadm(t *testing.T) {
 
 func TestDefaultsOfTheKernel(t *testing.T) {
 	h := lab.New(t).Host("director", "192.0.2.11/24")
-	for _, role := range []string{"master", "backup"} {
-		h.Run("ipvsadm", "--start-daemon", role, "--mcast-interface", "lo") // which has a large MTU
-	}
-	if got := daemons(t, h); len(got) != 2 || !got[0].HasDefaults() || !got[1].HasDefaults() {
-		t.Errorf("got %v", got)
+	h.Run("ipvsadm", "--start-daemon", "master", "--mcast-interface", "lo") // which has a large MTU
+	const want = "master --mcast-interface lo --syncid 0"
+	if got := daemons(t, h); len(got) != 1 || got[0].String() != want {
+		t.Errorf("want only %q, got %v", want, got)
 	}
 }
 

@@ -64,16 +64,6 @@ func besideClient(f *faultyFarm) {
 	f.run(scenario.WebBy("nat", "192.168.0.101", ""))
 }
 
-// followOldAdvice runs the commands that release 0.12 printed for local clients. local_clients can't work beside them.
-func followOldAdvice(f *faultyFarm) {
-	ip := map[bool]string{false: "ip", true: "ip -6"}[f.ipv6]
-	f.sh(f.Host, ip+" rule add pref 1 lookup local protocol kernel && "+ip+" rule del pref 0 lookup local\n"+
-		ip+" route replace local 192.168.0.105 dev eth0 src 192.168.0.103 table 4950\n"+
-		ip+" rule add pref 0 iif lo to 192.168.0.105 dport 80 lookup 4950")
-	f.DirectorKeys = "local_clients = true\n"
-	f.run(scenario.WebByDR)
-}
-
 // addVIP does what the manager of the addresses would. With IPv6, the health checks must not get the VIP as their source.
 const addVIP = "ip address add 192.168.0.105/24 dev eth0 preferred_lft 0"
 
@@ -304,10 +294,6 @@ var cureCases = []cureCase{
 	}, apply: func(f *faultyFarm, cure string) {
 		f.DirectorKeys = f.quoted(cure, `set (.*) in \[director\]`) + "\n"
 		f.Reload(f.config)
-	}},
-	{checks: "local-rules", cause: followOldAdvice, apply: func(f *faultyFarm, cure string) {
-		f.paste(f.Host, cure)
-		f.served = func() error { return errors.Join(f.get(f.Host), f.get(f.Client)) }
 	}},
 
 	{checks: "udp-source", only: "IPv6", hurts: true, cause: func(f *faultyFarm) { f.wildcardUDP("dr") }, apply: listenOnBoth},

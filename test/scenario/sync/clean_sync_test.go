@@ -33,11 +33,7 @@ func TestCleanStopsSyncDaemons(t *testing.T) {
 	if clean(); left() {
 		t.Error("ipvsd clean left a sync daemon or a filter")
 	}
-	lb.Host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "1") // as an earlier release left it
-	if clean(); left() {
-		t.Error("ipvsd clean left the daemon of an earlier release")
-	}
-	lb.Host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "99")
+	lb.Host.Run("ipvsadm", "--start-daemon", "backup", "--mcast-interface", "eth0", "--syncid", "1")
 	if clean(); daemons() != 1 {
 		t.Error("ipvsd clean stopped the daemon of another program")
 	}

@@ -132,8 +132,6 @@ func TestResetFiltersBesideOthers(t *testing.T) {
 		return strings.Contains(fmt.Sprint(standby.Status().Cluster.Problems), "eth0: it has the qdisc ingress")
 	}
 	standby.Host.Run("tc", "qdisc", "add", "dev", "eth0", "ingress")
-	standby.Host.Run("tc", "filter", "add", "dev", "eth0", "ingress", "pref", "7760", "protocol", "ip", "u32", "match", "ip", "src", farm.VIP4,
-		"action", "drop") // as an earlier version left it
 	file := c.Head(1, farm.Witnessed) + scenario.OnBothNodes("echo", scenario.EchoService)
 	c.StartServices(scenario.OnBothNodes("echo", scenario.EchoService))
 	lab.Eventually(t, "status reports the qdisc", reported)
