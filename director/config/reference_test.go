@@ -28,7 +28,7 @@ address = "192.0.2.12"
 		compareAddresses,
 		cmpopts.IgnoreFields(Config{}, "Hash", "Text"),
 		cmpopts.IgnoreUnexported(Config{}, Virtual{}),
-		cmpopts.IgnoreFields(Virtual{}, "Line", "QuiescentDefault"),
+		cmpopts.IgnoreFields(Virtual{}, "Line"),
 		cmpopts.IgnoreFields(Real{}, "Line"),
 	}
 	if diff := cmp.Diff(least, cfg, ignore); diff != "" {

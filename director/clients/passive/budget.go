@@ -25,6 +25,7 @@ func runsPerWindow(interval time.Duration) int {
 }
 
 // attemptsPerWindow returns how many attempts fit into a window in which the active checks connect checkRuns times.
+// An interval above 6 s and up to 7.5 s leaves none.
 func attemptsPerWindow(checkRuns int) int {
 	if checkRuns > limitConnections { // the server has no such limit, or fails its checks anyway
 		return maxAttemptsUnlimited
