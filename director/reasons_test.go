@@ -101,23 +101,28 @@ func TestRepeatedCommand(t *testing.T) {
 		{"a drain without flags", running, request{Wish: override.Drain}, `draining for "" since 10s`},
 		{"sessions go on moving", moving, drain, `draining for "new" since 0s, moves`},
 		{
-			"a new deadline", running, request{Wish: override.Drain, Reason: "new", Deadline: time.Minute},
+			"a new deadline", running,
+			request{Wish: override.Drain, Reason: "new", Deadline: time.Minute},
 			`draining for "new" since 10s until 1m10s`,
 		},
 		{
-			"a new deadline after the end", over, request{Wish: override.Drain, Reason: "new", Deadline: time.Minute},
+			"a new deadline after the end", over,
+			request{Wish: override.Drain, Reason: "new", Deadline: time.Minute},
 			`drained for "new" since 0s until 0s, cut 1 at 0s`,
 		},
 		{
-			"with --wait", running, request{Wish: override.Drain, Reason: "new", Deadline: time.Minute, Joins: true},
+			"with --wait", running,
+			request{Wish: override.Drain, Reason: "new", Deadline: time.Minute, Joins: true},
 			`draining for "new" since 0s until 1h0m0s`,
 		},
 		{
-			"with --move-sessions", running, request{Wish: override.Drain, Reason: "new", MoveSessions: true},
+			"with --move-sessions", running,
+			request{Wish: override.Drain, Reason: "new", MoveSessions: true},
 			`draining for "new" since 0s until 1h0m0s, moves`,
 		},
 		{
-			"a disable moves no sessions", disable, request{Wish: override.Drain, Reason: "new", MoveSessions: true},
+			"a disable moves no sessions", disable,
+			request{Wish: override.Drain, Reason: "new", MoveSessions: true},
 			`disabled for "new" since 0s`,
 		},
 	} {
@@ -243,7 +248,8 @@ func TestSecondUsersDrain(t *testing.T) {
 		{"no deadline", time.Hour, request{By: "ben"}, replaced, `draining for "" since 10s`},
 		{"a deadline", time.Hour, request{By: "ben", Deadline: time.Minute}, replaced, `draining for "" since 10s until 1m10s`},
 		{
-			"with --wait", time.Minute, request{By: "ben", Deadline: 50 * time.Second, Joins: true},
+			"with --wait", time.Minute,
+			request{By: "ben", Deadline: 50 * time.Second, Joins: true},
 			shared, `draining for "" since 10s until 1m0s`,
 		},
 		{"the first has none", 0, request{By: "ben"}, "", `draining for "" since 10s`},
