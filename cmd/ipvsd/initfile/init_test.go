@@ -78,6 +78,28 @@ func TestInitRecommendsCheck(t *testing.T) {
 	}
 }
 
+func TestInitChoosesScheduler(t *testing.T) {
+	for _, tt := range []struct{ port, join, want string }{
+		{port: "80", want: "wrr"},
+		{port: "443", want: "wrr"},
+		{port: "8080", want: "wrr"},
+		{port: "5432", want: "wlc"},
+		{port: "80", join: "192.168.0.104", want: "mh"},
+	} {
+		f := newFarm()
+		if _, err := f.answer("vip=192.168.0.105:"+tt.port+"|real=192.168.0.101|join="+tt.join, ""); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _, err := config.Parse("f", f.text())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.Virtuals[0].Service.Scheduler; got != tt.want {
+			t.Errorf("port %s, join %q: got %s, want %s", tt.port, tt.join, got, tt.want)
+		}
+	}
+}
+
 func TestInitAnswers(t *testing.T) {
 	const web, pair = "vip=N.105:80|real=N.101", "; [.103:7946 .104:7946]"
 	for _, tt := range []struct{ flags, input, file, said string }{

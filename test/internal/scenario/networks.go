@@ -42,7 +42,6 @@ func TwoMachinesFile(c *farm.Cluster, i int) string {
 	example := farm.ReadFile(c.T, "../../../deploy/examples/two-servers.toml")
 	file := strings.NewReplacer(
 		"192.168.0.103", "192.168.0.101", "192.168.0.104", "192.168.0.102", "/etc/ipvsd/cluster.key", c.Key,
-		`scheduler = "wlc"`, `scheduler = "rr"`, // so that both answer in a short time, whatever happened before
 		"[cluster]\n", fmt.Sprintf("[director]\nstate_dir = %q\n\n[cluster]\nname = %q\nwitnesses = [\"192.168.0.1\"]\n",
 			c.Directors[i].StateDir(), c.Directors[i].Name),
 	).Replace(example)
