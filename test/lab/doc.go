@@ -46,7 +46,8 @@
 //   - Starting a process costs 20 to 200 ms, a netlink request or an HTTP request 1 to 3 ms. Ask from the test's own process
 //     what is asked again and again. [Web], [Echo] and [Load] run there, too.
 //   - The first connection through a fresh net pays for ARP or NDP; the first frames after a [Host.Heal] may be lost.
-//   - The lab kernel (6.1) lacks the scheduler twos and FOU/GUE on the sending side of ip tunnels; conn_tab_bits is 12.
+//   - The lab kernel (6.1) lacks the scheduler twos and FOU/GUE on the sending side of ip tunnels; conn_tab_bits is 12
+//     until a test calls [EnlargeHashTable].
 //   - After a loss of ARP requests the kernel asks again after 1 s: wait with [Eventually] after a Heal.
 //   - All hosts share the file system, the process numbers and the sysctls outside of net.*. A daemon with a fixed path
 //     that runs on two hosts wants [Host.Private]; [Host.Own] gives a host what is as good as its own disk.
@@ -62,6 +63,7 @@
 //   - netem.go: broken cables, loss and delay; routed.go: a router that spreads clients over directors
 //   - load.go, report.go: clients and what they noticed; web.go, echo.go: servers; connection.go, dial.go: single
 //     connections
+//   - site.go and site_*.go: the traffic of a busy web site, as raw frames
 //   - capture.go: packets as tcpdump sees them; fill_tables.go: many connections in the kernel's table
 //   - modprobe.go: kernel modules; race.go, norace.go: whether the race detector is on
 package lab

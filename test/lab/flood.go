@@ -35,13 +35,8 @@ type Flood struct {
 // forwards each packet before it sends the next, so this time includes the work of the next hops.
 func (h *Host) Flood(f Flood) time.Duration {
 	h.t.Helper()
-	socket, err := h.packetSocket("eth0", 0)
+	fd, err := h.blockingPacketSocket("eth0")
 	if err != nil {
-		h.t.Fatalf("lab: %s: flood: %v", h.Name, err)
-	}
-	// A copy that blocks: Go's poller would wake a thread for each packet that has left.
-	fd, err := unix.FcntlInt(socket.Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	if err := errors.Join(err, socket.Close(), unix.SetNonblock(fd, false)); err != nil {
 		h.t.Fatalf("lab: %s: flood: %v", h.Name, err)
 	}
 	defer unix.Close(fd)
@@ -50,10 +45,7 @@ func (h *Host) Flood(f Flood) time.Duration {
 	const batch, size, stride = 100, 14 + 20 + 20, 15485863 // the stride is a prime, so each client has its turn
 	var frames [batch][size]byte
 	var vectors [batch]unix.Iovec
-	var messages [batch]struct {
-		unix.Msghdr
-		sent uint32
-	}
+	var messages [batch]message
 	be, from := binary.BigEndian, h.MAC()
 	for i := range frames {
 		b := append(append(frames[i][:0], f.Via...), from...)
@@ -69,7 +61,7 @@ func (h *Host) Flood(f Flood) time.Duration {
 			frames[i][14+20+13] = flags
 		}
 		for rest := messages[:]; len(rest) > 0; {
-			sent, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), 0, 0, 0)
+			sent, errno := sendMessages(fd, rest)
 			if errno == 0 {
 				rest = rest[sent:]
 			} else if errno != unix.EINTR {
@@ -98,4 +90,26 @@ func (h *Host) Flood(f Flood) time.Duration {
 		}
 	}
 	return time.Since(began) - paused
+}
+
+// blockingPacketSocket opens a raw socket that Go's poller doesn't know. That would wake a thread for each packet.
+func (h *Host) blockingPacketSocket(ifname string) (fd int, _ error) {
+	socket, err := h.packetSocket(ifname, 0)
+	if err != nil {
+		return -1, err
+	}
+	fd, err = unix.FcntlInt(socket.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	return fd, errors.Join(err, socket.Close(), unix.SetNonblock(fd, false))
+}
+
+// message is the kernel's struct mmsghdr.
+type message struct {
+	unix.Msghdr
+	sent uint32
+}
+
+// sendMessages is sendmmsg(2).
+func sendMessages(fd int, list []message) (sent int, _ unix.Errno) {
+	n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&list[0])), uintptr(len(list)), 0, 0, 0)
+	return int(n), errno
 }
