@@ -13,6 +13,9 @@ import (
 // siteClients has the clients of a Site. It is reserved for benchmarks.
 var siteClients = netip.MustParsePrefix("198.18.0.0/15")
 
+// RushRate is a rate of connections that fills a table within seconds.
+const RushRate = 20_000
+
 // tick is the time between two batches of packets. Each batch costs system calls.
 const tick = 10 * time.Millisecond
 
@@ -103,15 +106,13 @@ func (s *Site) SetRate(perSecond int) {
 	s.rate = perSecond
 }
 
-// Rush sends so many connections of the usual kinds at a high rate, and sets the former rate again.
-// That fills a director's table sooner.
+// Rush sends so many connections of the usual kinds at the [RushRate], and sets the former rate again.
 func (s *Site) Rush(connections int) {
-	const perSecond = 20_000
 	s.mu.Lock()
 	former := s.rate
-	s.rate = perSecond
+	s.rate = RushRate
 	s.mu.Unlock()
-	time.Sleep(time.Duration(connections) * time.Second / perSecond)
+	time.Sleep(time.Duration(connections) * time.Second / RushRate)
 	s.SetRate(former)
 }
 

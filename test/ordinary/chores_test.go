@@ -24,13 +24,13 @@ type chore struct {
 const noticeTime = 5 * time.Second
 
 var chores = []chore{
-	{name: "idle-hour", prepare: beCalm, do: func(*testFarm) { time.Sleep(time.Hour) }},
+	{name: "idle-hour", needs: cheapHour, prepare: beCalm, do: func(*testFarm) { time.Sleep(time.Hour) }},
 	{name: "failover", needs: standby, do: func(f *testFarm) {
 		f.directors[0].Must("failover")
 		f.expectMove()
 	}},
-	{name: "restart", do: restartInTurn},
-	{name: "restart-together", do: restartTogether},
+	{name: "restart", prepare: allowListOnHolder, do: restartInTurn},
+	{name: "restart-together", prepare: allowListOnHolder, do: restartTogether},
 	{name: "reboot", needs: standby | ownMachines, do: reboot},
 	{name: "add-server", needs: realServers | otherServer, do: func(f *testFarm) { f.useServers(0, 1, 2) }},
 	{name: "replace-server", needs: realServers | otherServer, do: func(f *testFarm) {
@@ -205,6 +205,7 @@ func killServer(f *testFarm) {
 	f.resting.Forget(s.Name)
 	f.killed = s.Name
 	sh(s.Host, "%s -A INPUT ! -p ipv6-icmp -j DROP", iptables)
+	f.tellSite(s, lab.Silent)
 	time.Sleep(2 * noticeTime)
 	f.expectUnused(s)
 	others := func(p status.Problem) bool { return p.Code != "real_down" }
@@ -214,6 +215,7 @@ func killServer(f *testFarm) {
 		f.t.Errorf("want the server to be down, and nothing critical: %q", reported)
 	}
 	f.active[0].expectNoExcuse()
+	f.tellSite(s, lab.Serving)
 	sh(s.Host, "%s -F INPUT", iptables)
 	f.expectUsed(s)
 }

@@ -56,6 +56,9 @@ func (f *testFarm) startAll() {
 	f.awaitHolders()
 	f.awaitAnswer(f.vip, "")
 	time.Sleep(3 * time.Second) // for the first verdicts, and the first look at the machine
+	if f.busy {
+		f.startSite()
+	}
 }
 
 // undoFirstElection restarts a director that has won against a higher priority, because it was ready first.

@@ -46,7 +46,8 @@ type testFarm struct {
 	directorsMade  int
 	equipment      []func(*director)
 	servers        []*server
-	vip, nextVIP   string // the second is not in the file at first
+	site           *lab.Site // the clients of a busy farm
+	vip, nextVIP   string    // the second is not in the file at first
 
 	// For the file:
 	vips, reals                      []string
@@ -66,6 +67,8 @@ type testFarm struct {
 	outage  time.Duration
 	resting *lab.Resting
 	killed  string // the server whose connections may break
+
+	readsList *director // of a busy farm: the one whose daemon may read the kernel's list of connections
 
 	manyStarts bool // a history has the chores of years within minutes, so the warning of a crash loop is true
 }
@@ -117,6 +120,9 @@ func (f *testFarm) machine(name string, n int, segments ...int) *lab.Host {
 }
 
 func newFarm(t *testing.T, s setup, prepare func(*testFarm)) *testFarm {
+	if s.busy {
+		lab.EnlargeHashTable(t)
+	}
 	f := &testFarm{setup: s, t: t, dir: t.TempDir(), net: lab.New(t), pace: 100 * time.Millisecond}
 	f.check = checkKeys{port: checkPort, fall: 2, interval: 2 * time.Second, timeout: time.Second}
 	f.forward = cmp.Or(f.forward, "dr")

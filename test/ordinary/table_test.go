@@ -50,7 +50,7 @@ func columns() (list []column) {
 // tableCells has no cell for a set-up that lacks what a column needs.
 func tableCells() (cells []cell) {
 	for _, c := range columns() {
-		for _, s := range setups {
+		for _, s := range slices.Concat(setups, busySetups) {
 			if c.needs&s.lacks == 0 {
 				cells = append(cells, cell{s, c, slices.Contains(strings.Fields(s.sample), c.name)})
 			}
@@ -69,14 +69,14 @@ func selectCells() (cells []cell, _ error) {
 	if _, err := fmt.Sscanf(*part, "%d/%d", &nth, &parts); err != nil || nth < 1 || nth > parts {
 		return nil, fmt.Errorf("-part %s: write it like 2/3", *part)
 	}
-	for _, s := range setups {
-		for name := range strings.SplitSeq(s.sample, " ") {
+	for _, s := range slices.Concat(setups, busySetups) {
+		for name := range strings.FieldsSeq(s.sample) {
 			if !slices.ContainsFunc(columns(), func(c column) bool { return c.name == name && c.needs&s.lacks == 0 }) {
 				return nil, fmt.Errorf("the set-up %s has no chore %q", s.name, name)
 			}
 		}
 	}
-	for _, c := range slices.Concat(tableCells(), handmadeCells(), managedCells(), historyCells(), lastingCells()) {
+	for _, c := range slices.Concat(tableCells(), handmadeCells(), managedCells(), historyCells(), lastingCells(), busyCells()) {
 		sampled := *pattern == "sample" && c.inCI
 		if !sampled && !wanted.MatchString(c.String()) {
 			continue
@@ -133,6 +133,14 @@ const (
 	mostGrowth = 10
 )
 
+// memoryLimit returns the megabytes that a director may have after a chore.
+func (f *testFarm) memoryLimit(before int) int {
+	if f.busy && len(f.directors) > 1 {
+		return mostMemory + busyMemory
+	}
+	return min(mostMemory, before+mostGrowth)
+}
+
 func (c chore) run(t *testing.T, s setup) {
 	f := newFarm(t, s, c.prepare)
 	f.startAll()
@@ -149,6 +157,10 @@ func (c chore) run(t *testing.T, s setup) {
 
 	f.expectLoss(load.Stop(), f.outage)
 	expectOthersServed()
+	if f.busy {
+		f.expectSiteServed()
+		f.expectStandbysComplete()
+	}
 	if f.ftp {
 		if _, err := f.visitor(f.client)(); err != nil {
 			t.Errorf("a new FTP user: %v", err)
@@ -160,7 +172,7 @@ func (c chore) run(t *testing.T, s setup) {
 	if holders := f.holders(f.vip); !slices.Equal(holders, f.active) {
 		t.Errorf("the VIP is on %v, want %v", holders, f.active)
 	}
-	if now := f.megabytes(); now > min(mostMemory, memory+mostGrowth) {
+	if now := f.megabytes(); now > f.memoryLimit(memory) {
 		t.Errorf("a director has %d MB, and had %d", now, memory)
 	}
 }
