@@ -106,19 +106,22 @@ func (d *director) warmUp() time.Duration {
 	return d.setup.interval + 2*time.Second
 }
 
-// weights returns the weight of each real server in the kernel's table.
-func (d *director) weights(t *testing.T) map[netip.Addr]int {
+// kernelServer is a real server in the kernel's table.
+type kernelServer struct{ weight, entries int }
+
+func (d *director) servers(t *testing.T) map[netip.Addr]kernelServer {
 	var text [1024]byte
 	n, err := unix.Pread(d.table, text[:], 0)
 	must(t, err)
-	weights := map[netip.Addr]int{}
+	servers := map[netip.Addr]kernelServer{}
 	for line := range strings.Lines(string(text[:n])) {
 		var addr []byte
-		var serverPort, weight int
+		var serverPort, weight, active, inactive int
 		var method string
-		if _, err := fmt.Sscanf(line, " -> %X:%X %s %d", &addr, &serverPort, &method, &weight); err == nil {
-			weights[netip.AddrFrom4([4]byte(addr))] = weight
+		_, err := fmt.Sscanf(line, " -> %X:%X %s %d %d %d", &addr, &serverPort, &method, &weight, &active, &inactive)
+		if err == nil {
+			servers[netip.AddrFrom4([4]byte(addr))] = kernelServer{weight: weight, entries: active + inactive}
 		}
 	}
-	return weights
+	return servers
 }

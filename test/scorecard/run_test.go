@@ -17,6 +17,7 @@ type run struct {
 	director *director
 	servers  []*server
 	clients  clients
+	site     *lab.Site // in place of the clients' sockets, on a busy farm
 	users    users
 	sockets  sockets
 	random   *rand.Rand
@@ -33,6 +34,9 @@ type run struct {
 // playOnce builds a farm, and plays the cell's story on it. The run's number chooses the moment and the sequence of pages.
 func playOnce(t *testing.T, c cell, number int, withRetry bool) outcome {
 	r := &run{t: t, setup: c.setup, users: users{}, random: rand.New(rand.NewPCG(uint64(number), 0))}
+	if c.setup.traffic.busy {
+		lab.EnlargeHashTable(t)
+	}
 	net := lab.New(t)
 	t.Cleanup(r.sockets.close)
 	clientHost, sources := addClientHost(net, c.setup)
@@ -44,6 +48,9 @@ func playOnce(t *testing.T, c cell, number int, withRetry bool) outcome {
 	}
 	r.director = startDirector(t, addDirectorHost(net, c.setup), c.setup, withRetry)
 	defer func() { t.Logf("the director's log:\n%s", r.director.proc.Output()) }()
+	if c.setup.traffic.busy {
+		r.addSite(clientHost, number)
+	}
 
 	must(t, clientHost.Do(func() error {
 		r.idleUntil(time.Now().Add(r.director.warmUp()))
@@ -87,6 +94,10 @@ func (r *run) leadIn(start time.Time) {
 		r.page = fixedPage(400 * time.Millisecond)
 		r.sendUntil(start.Add(-1500*time.Millisecond), 3)
 		r.sendUntil(start.Add(-time.Second), 0)
+	}
+	if r.site != nil {
+		r.fillTable()
+		defer r.expectFullTable()
 	}
 	r.page = r.setup.traffic.page
 	r.sendUntil(start, r.setup.rate)
@@ -132,6 +143,9 @@ func (r *run) settle() {
 	for r.clients.waiting > 0 {
 		r.step(0)
 	}
+	if r.site != nil {
+		r.settleSite()
+	}
 	if r.setup.connectionLimit() > 0 {
 		r.idleUntil(time.Now().Add(r.setup.interval)) // the next check may be the one that exceeds the limit
 	}
@@ -161,7 +175,14 @@ func (r *run) sendUntil(end time.Time, rate int) {
 func (r *run) step(rate int) {
 	r.sockets.now = time.Now()
 	length := stepLength(rate)
-	for r.owed += float64(rate) * length.Seconds(); r.owed > 0.999; r.owed-- {
+	if r.site != nil {
+		length = 50 * time.Millisecond // the site has its own steps
+		r.site.SetRate(rate)
+		r.countSite()
+	} else {
+		r.owed += float64(rate) * length.Seconds()
+	}
+	for ; r.owed > 0.999; r.owed-- {
 		r.clients.request()
 	}
 	r.sockets.poll(0)
@@ -200,11 +221,11 @@ func (r *run) burst() {
 
 func (r *run) readWeights() {
 	now := time.Now()
-	weights := r.director.weights(r.t)
+	table := r.director.servers(r.t)
 	for _, s := range r.servers {
-		if weighted := weights[s.addr] > 0; weighted != s.weighted {
+		if weighted := table[s.addr].weight > 0; weighted != s.weighted {
 			s.weighted = weighted
-			r.logf("%s has weight %d; %d requests have failed", s.addr, weights[s.addr], r.clients.failed)
+			r.logf("%s has weight %d; %d requests have failed", s.addr, table[s.addr].weight, r.clients.failed)
 		}
 		if !s.weighted && !s.sick() && !s.takenOut {
 			r.unweighted += now.Sub(r.weightsRead)

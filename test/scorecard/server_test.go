@@ -65,6 +65,7 @@ func (s *server) start() {
 	))
 	s.listener = s.run.sockets.add(fd)
 	s.listener.readable = s.accept
+	s.tellSite()
 	if s.run.setup.has(udp) {
 		s.datagrams = s.run.sockets.add(s.newSocket(unix.SOCK_DGRAM))
 		must(s.run.t, unix.Bind(s.datagrams.fd, &unix.SockaddrInet4{Addr: s.run.setup.vip().As4(), Port: port}))
@@ -85,6 +86,7 @@ func (s *server) answerDatagrams() {
 func (s *server) kill() {
 	s.accept() // the kernel has accepted these for the program
 	s.listener.close()
+	s.tellSite()
 	s.hasFailed = true
 	if s.datagrams != nil {
 		s.datagrams.close()
@@ -106,6 +108,7 @@ func (s *server) deploy(startup time.Duration) {
 
 func (s *server) setSilent(silent bool) {
 	s.silent = silent
+	s.tellSite()
 	var percent float64
 	if silent {
 		percent, s.hasFailed = 100, true

@@ -13,6 +13,7 @@ type traffic struct {
 	hold      time.Duration // a connection stays open so long after its answer
 	keepAlive bool          // a connection has ten requests on average, a second apart
 	bursts    bool          // about every 3 s, 100 more requests for slow pages come at once
+	busy      bool          // the clients are those of a lab.Site, which also has its own pages
 }
 
 var traffics = map[string]traffic{
@@ -22,6 +23,7 @@ var traffics = map[string]traffic{
 	"long":      {page: fixedPage(0), lead: 9 * time.Second, hold: 8 * time.Second},
 	"keepalive": {page: mixedPage, lead: 6 * time.Second, keepAlive: true},
 	"bursts":    {page: fixedPage(0), lead: time.Second, bursts: true},
+	"busy":      {lead: 40 * time.Second, busy: true},
 }
 
 // pageTime returns how long a server needs for the next answer.
