@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// siteClients has the clients of a Site. It is reserved for benchmarks.
-var siteClients = netip.MustParsePrefix("198.18.0.0/15")
+// SiteClients has the clients of a Site. It is reserved for benchmarks.
+var SiteClients = netip.MustParsePrefix("198.18.0.0/15")
 
 // RushRate is a rate of connections that fills a table within seconds.
 const RushRate = 20_000
@@ -86,7 +86,7 @@ func (h *Host) Site(config SiteConfig) *Site {
 		s.servers[host] = newSiteServer(s, host)
 	}
 	// The router's kernel would answer the packets for the clients with ICMP errors.
-	if err := h.space.nl.RouteReplace(&netlink.Route{Dst: ipNet(siteClients), Type: unix.RTN_BLACKHOLE}); err != nil {
+	if err := h.space.nl.RouteReplace(&netlink.Route{Dst: ipNet(SiteClients), Type: unix.RTN_BLACKHOLE}); err != nil {
 		h.t.Fatalf("lab: %s: site: %v", h.Name, err)
 	}
 	done := make(chan struct{})

@@ -66,7 +66,7 @@ func (s *Site) nextClient() netip.AddrPort {
 	const addresses = 1 << 17
 	s.clients++
 	n := s.clients % addresses
-	addr := siteClients.Addr().As4()
+	addr := SiteClients.Addr().As4()
 	addr[1] += byte(n >> 16)
 	addr[2], addr[3] = byte(n>>8), byte(n)
 	return netip.AddrPortFrom(netip.AddrFrom4(addr), uint16(10_000+n%30_011+s.clients/addresses))

@@ -50,7 +50,7 @@ func (s *siteServer) close(c *siteConnection, flags byte) {
 }
 
 func (s *siteServer) handle(p segment) {
-	if !siteClients.Contains(p.from.Addr()) || p.flags&(SYN|psh|FIN) == 0 {
+	if !SiteClients.Contains(p.from.Addr()) || p.flags&(SYN|psh|FIN) == 0 {
 		return
 	}
 	c := s.site.connections[p.from]

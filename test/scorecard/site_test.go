@@ -19,7 +19,7 @@ func (r *run) addSite(router *lab.Host, seed int) {
 	for _, s := range r.servers {
 		config.Servers = append(config.Servers, s.host)
 	}
-	r.director.host.Route("default", r.setup.front(1).String())
+	r.director.host.Route(lab.SiteClients.String(), r.setup.front(1).String())
 	r.site = router.Site(config)
 }
 
