@@ -10,6 +10,7 @@ type connStats struct {
 	sum        counts // collects the counts during a read
 	accepted   int32  // this many active connections are no reason for a suspicion
 	unanswered int32  // new connections since the server last made progress
+	graceReads int32  // further reads without progress, before the unanswered connections are a symptom
 	ended      int64  // connections that have ended since reset or addRefusal
 	completed  int32  // connections that have ended with progress since reset, up to shortLivedFrom
 	suspicious bool   // a read has been suspicious since the server last made progress
@@ -23,17 +24,28 @@ const (
 	shortLivedFrom = 5 // completed connections
 	stalledFrom    = 2 // unanswered connections
 	maxUsual       = 30
+
+	// On a busy server, a single read often shows no progress: by chance, or because expired entries hide those that end.
+	stalledReads = 2
 )
 
 // shortLived reports whether the server's connections normally end soon, so that an open one is a symptom.
 func (c *connStats) shortLived() bool { return c.completed >= shortLivedFrom }
 
 // stalled reports whether short-lived connections have stopped ending, for longer than slow pages explain.
-func (c *connStats) stalled() bool { return c.shortLived() && c.unanswered >= c.tooMany() }
+func (c *connStats) stalled() bool { return c.shortLived() && c.waiting() >= c.tooMany() }
 
 // pilesUp is like stalled, for a server whose connections may never have ended. It needs one connection more,
 // because the first two pages are often slow by chance.
-func (c *connStats) pilesUp() bool { return c.unanswered > c.tooMany() }
+func (c *connStats) pilesUp() bool { return c.waiting() > c.tooMany() }
+
+// waiting returns the unanswered connections, once enough reads have shown them.
+func (c *connStats) waiting() int32 {
+	if c.graceReads > 0 {
+		return 0
+	}
+	return c.unanswered
+}
 
 func (c *connStats) tooMany() int32 { return 2*c.usual + stalledFrom }
 
@@ -60,6 +72,7 @@ func (c *connStats) update(now counts) (suspicious bool) {
 		return false
 	}
 	c.unanswered += growth
+	c.graceReads = max(c.graceReads-1, 0)
 	if stayedOpen || getsWorse {
 		c.suspicious = true
 		return true
@@ -73,12 +86,14 @@ func (c *connStats) addProgress(ended int32) {
 	}
 	c.completed = min(c.completed+ended, shortLivedFrom)
 	c.unanswered = 0
+	c.graceReads = stalledReads
 	c.suspicious = false
 }
 
 // addRefusal makes the server count as stalled. The counts can't show a refusal: it is a connection that has ended.
 func (c *connStats) addRefusal() {
 	c.unanswered += c.tooMany()
+	c.graceReads = 0
 	c.completed = shortLivedFrom
 	c.ended = 0
 	c.suspicious = true

@@ -77,3 +77,37 @@ func TestFalseAlarmRaisesUsual(t *testing.T) {
 		}
 	}
 }
+
+// One read is no symptom, because a false alarm costs a test connection that a later failure needs.
+func TestBusyServerStalls(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		reads []counts
+		want  bool
+	}{
+		{"few have ended by chance", []counts{{5020, 40_010}}, false},
+		{"expired entries hide those that end", []counts{{5020, 39_000}}, false},
+		{"it happens again after progress", []counts{{5020, 39_000}, {5020, 39_025}, {5040, 38_000}}, false},
+		{"none end in two reads", []counts{{5025, 40_000}, {5050, 40_000}}, true},
+	} {
+		stats := connStats{counts: counts{5000, 39_975}}
+		for _, c := range append([]counts{{5000, 40_000}}, tt.reads...) {
+			stats.update(c)
+		}
+		if got := stats.stalled(); got != tt.want {
+			t.Errorf("%s: stalled is %t, want %t", tt.name, got, tt.want)
+		}
+		if got := stats.pilesUp(); got != tt.want {
+			t.Errorf("%s: pilesUp is %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestRefusalCountsAtOnce(t *testing.T) {
+	var stats connStats
+	stats.update(counts{0, 9})
+	stats.addRefusal()
+	if !stats.stalled() {
+		t.Error("a server that has refused a client right after progress isn't stalled")
+	}
+}
