@@ -110,6 +110,7 @@ type message struct {
 
 // sendMessages is sendmmsg(2).
 func sendMessages(fd int, list []message) (sent int, _ unix.Errno) {
-	n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&list[0])), uintptr(len(list)), 0, 0, 0)
+	first := unsafe.Pointer(&list[0])
+	n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(first), uintptr(len(list)), 0, 0, 0)
 	return int(n), errno
 }

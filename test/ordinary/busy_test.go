@@ -159,8 +159,8 @@ func hasListOpen(pid int) bool {
 	return false
 }
 
-// expectSiteServed judges the clients of a busy farm after a chore. Only those of a killed server may fail, and new ones
-// only during the outage.
+// expectSiteServed judges the clients of a busy farm after a chore. Only those of a killed server may fail,
+// and new ones only during the outage.
 func (f *testFarm) expectSiteServed() {
 	f.t.Helper()
 	r := f.site.Report()

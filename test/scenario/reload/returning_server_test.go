@@ -10,7 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// The kernel counts vanished clients until tcp_timeout, and a server that returns from a rolling update has none of them.
+// The kernel counts vanished clients until tcp_timeout, and a server that returns from a drain has none of them.
 // It gets its share with the file of "ipvsd init". The other cases show what docs/schedulers.md says about wlc.
 func TestReturningServerGetsItsShare(t *testing.T) {
 	for _, tt := range []struct {
