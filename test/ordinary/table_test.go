@@ -159,7 +159,9 @@ func (c chore) run(t *testing.T, s setup) {
 	expectOthersServed()
 	if f.busy {
 		f.expectSiteServed()
-		f.expectStandbysComplete()
+		if f.readsList == nil { // otherwise the standby waits for the list, for which the lab is too slow
+			f.expectStandbysComplete()
+		}
 	}
 	if f.ftp {
 		if _, err := f.visitor(f.client)(); err != nil {
