@@ -196,6 +196,23 @@ func TestNewReasonForSomePorts(t *testing.T) {
 	}
 }
 
+func TestWiderCommandWithReasonCoversNewPorts(t *testing.T) {
+	for _, wish := range []override.Action{override.Disable, override.Drain} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir()
+			b := allUp(t, parseIn(t, dir, deployFile))
+			b.keepWeb1Busy()
+			b.request(override.Request{Wish: wish, Real: "web1:80", Reason: "old"})
+			b.request(override.Request{Wish: wish, Reason: "new"})
+			_ = b.stop()
+			got := allUp(t, parseIn(t, dir, edited(deployFile, ":80", ":80,443"))).holdOfWeb1(time.Now())
+			if strings.Count(got, `for "new"`) != 2 {
+				t.Errorf("%s: got %s, want the new reason on both ports", wish, got)
+			}
+		})
+	}
+}
+
 func TestNewReasonThatOnePortHas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, start := allUp(t, parseIn(t, t.TempDir(), edited(deployFile, ":80", ":80,443"))), time.Now()

@@ -14,13 +14,19 @@ import (
 // amended returns the version of a record that amends one with version v.
 func (v Version) amended() Version { return Version{Time: v.Time + 1, Director: v.Director} }
 
-// amends reports whether a request continues its user's hold on a real server, instead of replacing it.
-func (r Request) amends(own hold, isOut bool) bool {
+// amends reports whether a request for a key continues its user's hold on a real server, instead of replacing it.
+func (r Request) amends(key Key, own hold, isOut bool) bool {
+	if r.Wish == Drain && isOut { // a disable stays one
+		return true
+	}
+	if !own.override.Key.includes(key) { // the request also covers real servers that are added later
+		return false
+	}
 	onlyReason := r.Reason != "" && r.Deadline == 0
 	if r.Wish == Disable {
 		return onlyReason && own.override.Wish == Disable
 	}
-	return isOut || onlyReason || r.Joins // a disable stays one
+	return onlyReason || r.Joins
 }
 
 // amend returns the records that carry out a request for a key by amending its user's holds. There are none if the
@@ -29,7 +35,7 @@ func (b Set) amend(t Target, key Key, isOut func(table.Pair) bool) (records []Ov
 	var changed bool
 	for _, p := range t.covered(key) {
 		own, isHeld := holdOf(b.holdsOf(p), Clean(t.By, MaxBy))
-		if !isHeld || !t.amends(own, isOut(p)) {
+		if !isHeld || !t.amends(key, own, isOut(p)) {
 			return nil, false
 		}
 		m := own.override
