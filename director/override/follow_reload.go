@@ -59,11 +59,12 @@ func (b Set) Follow(before []status.Virtual, file *config.Config) (_ Set, warnin
 			now := server{service: service, virtual: v.Name, addr: r.Addr, name: cfg.RealNames.Of(r.Addr)}
 			old, existed := known[place{service, r.Addr}]
 			stays := b.Holds(pair) != nil
-			if existed && stays || old.isRequested() || existed && old.hold == nil && old.name == now.name {
+			served := existed && !old.isOut()
+			if existed && stays || old.isRequested() || served && old.name == now.name {
 				continue
 			}
 			related := slices.DeleteFunc(slices.Clone(out), func(s server) bool {
-				return !s.is(now, cfg) || existed && old.hold == nil && s.addr.Addr() == now.addr.Addr()
+				return !s.is(now, cfg) || served && s.addr.Addr() == now.addr.Addr()
 			})
 			var from []server
 			if !existed && len(related) > 0 {
