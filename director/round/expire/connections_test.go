@@ -34,6 +34,7 @@ func TestConnectionsMustMove(t *testing.T) {
 		{"quiescent: dead, and no SYN is repeated any more", []server{quiet(2 * time.Minute)}, none},
 		{"quiescent: maintenance", []server{{}}, none},
 		{"quiescent: dead for long beside one failed check", []server{quiet(time.Hour), quiet(oneCheck)}, connections},
+		{"quiescent: one failed check beside dead for long", []server{quiet(oneCheck), quiet(time.Hour)}, connections},
 		{"quiescent: dead beside a removed server", []server{quiet(twoChecks), {state: removed}}, none},
 		{"quiescent: all are dead", []server{{outage: lasting(twoChecks)}}, none},
 

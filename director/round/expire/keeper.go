@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/round/decide"
@@ -40,6 +41,7 @@ type Keeper struct {
 	Sessions Sessions // as last decided
 
 	kernel   table.Kernel
+	list     func(context.Context) conns.Entries
 	root     string
 	shadow   bool // it switches nothing
 	writable bool // false: /proc/sys is read-only, so a shield would only let new clients in
@@ -57,7 +59,7 @@ type Keeper struct {
 // NewKeeper returns a Keeper for the sysctls below root, which is /proc/sys.
 func NewKeeper(kernel table.Kernel, checks facts.Checker, root string, shadow bool, log *slog.Logger) *Keeper {
 	return &Keeper{
-		kernel: kernel, root: root, shadow: shadow, tracker: tracker{checks: checks},
+		kernel: kernel, list: conns.List, root: root, shadow: shadow, tracker: tracker{checks: checks},
 		expireSessions:    sysctl.Switch{Key: sysctl.ExpireSessions, Root: root, Log: log},
 		expireConnections: sysctl.Switch{Key: sysctl.ExpireConnections, Root: root, Log: log},
 	}
@@ -208,7 +210,7 @@ func (k *Keeper) movesAllAtStop(ctx context.Context, forGood bool) bool {
 	if len(k.Sessions.Stay) == 0 || k.shared {
 		return true
 	}
-	return forGood && k.Sessions.Leave != nil && hasUsers(ctx, k.Sessions.Leave)
+	return forGood && k.Sessions.Leave != nil && k.hasUsers(ctx, k.Sessions.Leave)
 }
 
 // CleanUp does for a killed director what Stop would have done, and turns off what it has borrowed.

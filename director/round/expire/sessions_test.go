@@ -93,6 +93,7 @@ func TestDecideSessions(t *testing.T) {
 		{"cf", "broken others-return", "off stay"},
 		{"cf", "idle, dead, paused, broken", "on shield leave shield leave"},
 		{"cf", "idle unshieldable, dead", "off stay stay"},
+		{"cf", "idle unshieldable, idle, dead", "off stay stay stay"},
 		{"cf shared", "dead", "off stay"},
 	} {
 		t.Run(tt.settings+": "+tt.servers, func(t *testing.T) {
