@@ -16,11 +16,16 @@ func TestNoneEstablished(t *testing.T) {
 		closed      = "TCP C0A80001 0003 C0A80069 0050 C0A80065 0050 FIN_WAIT 100"
 		otherVIP    = "TCP C0A80001 0004 C0A8006A 0050 C0A80065 0050 ESTABLISHED 800"
 		otherServer = "TCP C0A80001 0005 C0A80069 0050 C0A80066 0050 ESTABLISHED 800"
+		otherPort   = "TCP C0A80001 0007 C0A80069 01BB C0A80065 01BB ESTABLISHED 800"
+		twin        = "TCP C0A80001 0008 C0A80069 0050 C0A80065 0051 SYN_RECV 59"
 		flow        = "UDP C0A80001 0006 C0A80069 0050 C0A80065 0050 UDP 100"
 		template    = "IP C0A80001 0000 00000005 0000 C0A80065 0000 NONE 100"
 		timeout     = ""
 	)
 	port := table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.105:80"))
+	onPort := func(n uint16) table.ServiceKey {
+		return table.ByAddr(table.TCP, netip.AddrPortFrom(port.Addr.Addr(), n))
+	}
 	mark := table.ServiceKey{FWMark: 5}
 	for _, tt := range []struct {
 		name    string
@@ -33,6 +38,10 @@ func TestNoneEstablished(t *testing.T) {
 		{"they don't", port, 2, []string{handshake, closed, timeout}, false},
 		{"a connection", port, 2, []string{handshake, open}, false},
 		{"connections of others", port, 2, []string{otherVIP, otherServer, flow, handshake}, true},
+		{"a connection to another port", port, 1, []string{otherPort}, true},
+		{"all ports", onPort(0), 1, []string{otherPort}, false},
+		{"data of FTP", onPort(21), 1, []string{otherPort}, false},
+		{"a handshake of the machine's other server", port, 1, []string{twin, open}, false},
 		{"a mark with a UDP flow", mark, 1, []string{handshake, flow}, false},
 		{"a mark without one", mark, 2, []string{template, handshake, closed}, true},
 	} {
