@@ -73,10 +73,7 @@ func (k *Keeper) Keep(cfg *config.Config, d decide.Decision) {
 		virtuals = cfg.Virtuals
 		k.needed.Set()
 	}
-	stale := k.stale.Swap(false) || time.Since(k.time) >= compareEvery
-	sameWeights := maps.Equal(k.onlyHere, k.machine.servedOnlyHere(virtuals, d))
-	mayDiffer := stale && (len(virtuals) > 0 || k.failed)
-	if cfg == k.cfg && sameWeights && !mayDiffer {
+	if k.isUpToDate(cfg, virtuals, d) {
 		return
 	}
 	err := k.compare(virtuals, d)
@@ -85,6 +82,14 @@ func (k *Keeper) Keep(cfg *config.Config, d decide.Decision) {
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")) // a problem has one line
 	}
 	duty.Report(err)
+}
+
+// isUpToDate reports whether the last comparison still counts. It clears stale.
+func (k *Keeper) isUpToDate(cfg *config.Config, virtuals []config.Virtual, d decide.Decision) bool {
+	stale := k.stale.Swap(false) || time.Since(k.time) >= compareEvery
+	sameWeights := maps.Equal(k.onlyHere, k.machine.servedOnlyHere(virtuals, d))
+	mayDiffer := stale && (len(virtuals) > 0 || k.failed)
+	return cfg == k.cfg && sameWeights && !mayDiffer
 }
 
 func (k *Keeper) compare(virtuals []config.Virtual, d decide.Decision) (err error) {

@@ -102,12 +102,12 @@ func (m machine) servedOnlyHere(virtuals []config.Virtual, d decide.Decision) ma
 		if key.Protocol != table.TCP || key.Family != table.IPv4 || !m.own[key.Addr.Addr()] {
 			continue
 		}
-		here, elsewhere := false, false
+		anywhere, elsewhere := false, false
 		for _, r := range d.Of(key).Entry.Reals {
-			here = here || r.Weight > 0 && m.isLocal(r)
+			anywhere = anywhere || r.Weight > 0
 			elsewhere = elsewhere || r.Weight > 0 && !m.isLocal(r)
 		}
-		result[key] = here && !elsewhere
+		result[key] = anywhere && !elsewhere
 	}
 	return result
 }

@@ -91,7 +91,7 @@ func apply(family table.Family, want routing) (changed bool, _ error) {
 	case err != nil:
 		return false, fmt.Errorf("read the %s routing rules: %w", family, err)
 	}
-	if want.rules == nil && !slices.ContainsFunc(have, IsOurs) && !needsKernelsRule(have) {
+	if want.rules == nil && isRestored(have) {
 		return false, nil
 	}
 	var obstacle error
@@ -129,7 +129,7 @@ func stepsFor(family table.Family, have, want []netlink.Rule) (steps []step) {
 		steps = append(steps, step{add: true, rule: newRule(family, front, unix.RT_TABLE_LOCAL)})
 	}
 	// The kernel deletes the first rule that fits, and ours fits its own. So ours must come second.
-	if len(want) > 0 && len(have) > 1 && IsOurs(have[0]) && isKernels(have[1]) {
+	if len(have) > 1 && IsOurs(have[0]) && isKernels(have[1]) {
 		steps, have = append(steps, step{rule: have[0]}), have[1:]
 	}
 	for _, r := range want {
@@ -143,6 +143,11 @@ func stepsFor(family table.Family, have, want []netlink.Rule) (steps []step) {
 		}
 	}
 	return steps
+}
+
+// isRestored reports whether nothing is left of a Keeper's changes.
+func isRestored(have []netlink.Rule) bool {
+	return !slices.ContainsFunc(have, IsOurs) && !needsKernelsRule(have)
 }
 
 // needsKernelsRule is false if the kernel has its rule, or if someone has moved it, as one does for a VRF.
