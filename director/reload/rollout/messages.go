@@ -87,7 +87,7 @@ func (r *Rollout) request(ctx context.Context, name string, s reload.Step) (none
 			return none, gossip.ErrUnreadable
 		}
 		switch {
-		case reply.Done && reply.Error != "":
+		case reply.Error != "":
 			return none, errors.New(reply.Error)
 		case reply.Done:
 			reply.sum = sum[:8]
