@@ -1,0 +1,21 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestWarningAboutRefusingScheduler(t *testing.T) {
+	const service = "[[virtual]]\naddress = '192.0.2.10:80'\nscheduler = 'dh'\nreal = ['10.0.0.1', '10.0.0.2']\n"
+	for keys, want := range map[string]bool{
+		"":                        true,
+		"quiescent = false":       false,
+		"check = { type = 'on' }": false,
+	} {
+		_, warnings := mustParse(t, service+keys)
+		if got := strings.Contains(fmt.Sprint(warnings), "refuses the clients"); got != want {
+			t.Errorf("%q: got the warning: %t, want %t", keys, got, want)
+		}
+	}
+}
