@@ -30,7 +30,8 @@ func TestDrainAtStartWithTwoChecks(t *testing.T) {
 
 func TestFirstDrainHasNoEarlierOne(t *testing.T) {
 	w, now := &watch{fromStart: true}, time.Now()
-	if got, want := (checks{w}).drainFor(w, Result{AsksDrain: true, Start: now}), now.Add(DrainLimit); !got.Equal(want) {
+	got := checks{w}.drainFor(w, Result{AsksDrain: true, Start: now})
+	if want := now.Add(DrainLimit); !got.Equal(want) {
 		t.Errorf("got a drain until %v, want %v", got, want)
 	}
 }

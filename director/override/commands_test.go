@@ -28,14 +28,30 @@ func TestRepeatedCommand(t *testing.T) {
 	}{
 		{"a drain", drain, drain, false, "new drain"},
 		{"a reason", drain, Request{Wish: Drain, Reason: "disk"}, false, "old drain disk"},
-		{"a reason and a deadline", drain, Request{Wish: Drain, Reason: "disk", Deadline: time.Hour}, false, "new drain disk"},
+		{
+			"a reason and a deadline", drain,
+			Request{Wish: Drain, Reason: "disk", Deadline: time.Hour},
+			false,
+			"new drain disk",
+		},
 		{"it joins", drain, Request{Wish: Drain, Deadline: time.Hour, Joins: true}, false, "old drain"},
 		{"a drain that is over", drain, drain, true, "old drain"},
 		{"a disable", disable, disable, false, "new disable"},
 		{"a disable with a reason", disable, Request{Wish: Disable, Reason: "disk"}, false, "old disable disk"},
 		{"a disable after a drain", drain, Request{Wish: Disable, Reason: "disk"}, false, "new disable disk"},
-		{"sessions move now", drain, Request{Wish: Drain, Reason: "disk", MoveSessions: true}, false, "old drain disk moves"},
-		{"they still move", Request{Wish: Drain, MoveSessions: true}, Request{Wish: Drain, Reason: "disk"}, false, "old drain disk moves"},
+		{
+			"sessions move now", drain,
+			Request{Wish: Drain, Reason: "disk", MoveSessions: true},
+			false,
+			"old drain disk moves",
+		},
+		{
+			"they still move",
+			Request{Wish: Drain, MoveSessions: true},
+			Request{Wish: Drain, Reason: "disk"},
+			false,
+			"old drain disk moves",
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newDirector(t, farmOf(t, "1"))
@@ -55,7 +71,8 @@ func TestRepeatedCommand(t *testing.T) {
 
 func TestReasonReachesAllPorts(t *testing.T) {
 	d := newDirector(t, farmOf(t, "1", "1"))
-	d.do(Request{Wish: Drain}, Request{Wish: Drain, Virtual: "tls", Reason: "disk"}, Request{Wish: Drain, Reason: "disk"})
+	d.do(Request{Wish: Drain}, Request{Wish: Drain, Virtual: "tls", Reason: "disk"})
+	d.do(Request{Wish: Drain, Reason: "disk"})
 	wantEqual(t, "the reason in web", d.set.Holds(webNode)[0].Reason, "disk")
 }
 
@@ -92,16 +109,41 @@ func TestWhichHoldAnEnableEnds(t *testing.T) {
 		want    string
 	}{
 		{"a colleague's", []Request{drain("ben", "web")}, enable("anna"), false, ""},
-		{"one of two others", []Request{drain("ben", "web"), drain("carl", "web")}, enable("anna"), true, "1:80/ben 1:80/carl"},
-		{"all", []Request{drain("ben", ""), drain("anna", "")}, Request{Wish: Enable, By: "anna", All: true}, false, ""},
-		{"twice", []Request{drain("ben", "web"), drain("anna", "web"), enable("anna")}, enable("anna"), true, "1:80/ben"},
-		{"after another's enable", []Request{drain("ben", ""), drain("carl", ""), enable("carl")}, enable("anna"), false, ""},
+		{
+			"one of two others",
+			[]Request{drain("ben", "web"), drain("carl", "web")},
+			enable("anna"), true,
+			"1:80/ben 1:80/carl",
+		},
+		{
+			"all",
+			[]Request{drain("ben", ""), drain("anna", "")},
+			Request{Wish: Enable, By: "anna", All: true},
+			false, "",
+		},
+		{
+			"twice",
+			[]Request{drain("ben", "web"), drain("anna", "web"), enable("anna")},
+			enable("anna"), true,
+			"1:80/ben",
+		},
+		{
+			"after another's enable",
+			[]Request{drain("ben", ""), drain("carl", ""), enable("carl")},
+			enable("anna"),
+			false, "",
+		},
 		{
 			"after an enable before that hold",
 			[]Request{drain("carl", ""), drain("anna", ""), enable("anna"), drain("ben", ""), enable("carl")},
 			enable("anna"), false, "",
 		},
-		{"--keep in one service only", []Request{drain(keep, "web"), drain("ben", "tls")}, enable("anna"), false, "1:443/ben"},
+		{
+			"--keep in one service only",
+			[]Request{drain(keep, "web"), drain("ben", "tls")},
+			enable("anna"), false,
+			"1:443/ben",
+		},
 		{"--keep first", []Request{drain("anna", "web"), drain(keep, "web")}, enable("anna"), false, "1:80/anna"},
 		{"--keep in one service", []Request{drain("anna", "tls"), drain(keep, "web")}, enable("anna"), false, ""},
 	} {
@@ -251,7 +293,8 @@ func TestWhichServerRealChanges(t *testing.T) {
 		{AddReal, "web", "2001:db8::3", "is ipv6"},
 	} {
 		d := newDirector(t, parseFarm(t, dualStackFarm))
-		pairs, err := d.ChangeReals(RealRequest{Action: c.action, Virtual: c.virtual, Real: c.real, MayAdd: true}, "lb1")
+		q := RealRequest{Action: c.action, Virtual: c.virtual, Real: c.real, MayAdd: true}
+		pairs, err := d.ChangeReals(q, "lb1")
 		wantText(t, c.real, fmt.Sprint(pairs, err), c.want)
 	}
 }
@@ -291,7 +334,11 @@ func TestRealCommands(t *testing.T) {
 
 func TestEventOfResetBesideOtherChanges(t *testing.T) {
 	d := newDirector(t, farmOf(t, "1:80 2:80", "1:80"))
-	for _, q := range []RealRequest{{Virtual: "web", Real: "10.0.0.1:80"}, {Virtual: "web", Real: "10.0.0.2:80"}, {Virtual: "tls", Real: "10.0.0.1:80"}} {
+	for _, q := range []RealRequest{
+		{Virtual: "web", Real: "10.0.0.1:80"},
+		{Virtual: "web", Real: "10.0.0.2:80"},
+		{Virtual: "tls", Real: "10.0.0.1:80"},
+	} {
 		q.Action, q.Weight = SetReal, new(uint32(5))
 		if _, err := d.ChangeReals(q, "lb1"); err != nil {
 			t.Fatal(err)
@@ -311,7 +358,8 @@ func TestDrainWithoutPersistenceKeepsNoSessions(t *testing.T) {
 func TestRealCommandsWithPercentages(t *testing.T) {
 	cfg := farmOf(t, "1")
 	cfg.Virtuals[0].Reals[0].Percent = true
-	_, err := newDirector(t, cfg).ChangeReals(RealRequest{Action: SetReal, Virtual: "web", Real: "10.0.0.1", Weight: new(uint32(5))}, "lb1")
+	q := RealRequest{Action: SetReal, Virtual: "web", Real: "10.0.0.1", Weight: new(uint32(5))}
+	_, err := newDirector(t, cfg).ChangeReals(q, "lb1")
 	wantText(t, "error", fmt.Sprint(err), "percentages")
 }
 

@@ -89,7 +89,8 @@ func (d *testDirector) do(requests ...Request) (output string) {
 // changeReal carries out `ipvsd real` for the virtual service web.
 func (d *testDirector) changeReal(action Action, real string) {
 	d.t.Helper()
-	if _, err := d.ChangeReals(RealRequest{Action: action, Virtual: "web", Real: real, MayAdd: true}, "lb1"); err != nil {
+	q := RealRequest{Action: action, Virtual: "web", Real: real, MayAdd: true}
+	if _, err := d.ChangeReals(q, "lb1"); err != nil {
 		d.t.Fatal(err)
 	}
 }

@@ -28,8 +28,14 @@ func TestInvalidRecords(t *testing.T) {
 		{"announce with all ports", announce, func(m *Override) { m.AllPorts = true }, "about a director"},
 		{"announce with a service", announce, func(m *Override) { m.Service = web }, "about a director"},
 		{"no address", drain, func(m *Override) { m.Real = netip.AddrPort{} }, "not an address"},
-		{"mapped", drain, func(m *Override) { m.Real = netip.MustParseAddrPort("[::ffff:10.0.0.1]:80") }, "not an address"},
-		{"a zone", drain, func(m *Override) { m.Real = netip.MustParseAddrPort("[fe80::1%eth0]:80") }, "not an address"},
+		{
+			"mapped", drain, func(m *Override) { m.Real = netip.MustParseAddrPort("[::ffff:10.0.0.1]:80") },
+			"not an address",
+		},
+		{
+			"a zone", drain, func(m *Override) { m.Real = netip.MustParseAddrPort("[fe80::1%eth0]:80") },
+			"not an address",
+		},
 		{"no time", drain, func(m *Override) { m.Version.Time = 0 }, "version:"},
 		{"the end of time", drain, func(m *Override) { m.Version.Time = maxTime }, "version:"},
 		{"an escape in the version", drain, func(m *Override) { m.Version.Director = "lb\x1b1" }, "version:"},
@@ -47,7 +53,10 @@ func TestInvalidRecords(t *testing.T) {
 		{"a drain with an end", drain, func(m *Override) { m.Done = soon }, "done:"},
 		{"a drain with a cut", drain, func(m *Override) { m.Cut = 1 }, "done:"},
 		{"a set without a service", set, func(m *Override) { m.Service = table.ServiceKey{} }, "not one real server"},
-		{"a set of a machine", set, func(m *Override) { m.Real, m.AllPorts = realAt("1:0"), true }, "not one real server"},
+		{
+			"a set of a machine", set, func(m *Override) { m.Real, m.AllPorts = realAt("1:0"), true },
+			"not one real server",
+		},
 		{"a large weight", set, func(m *Override) { m.Weight = maxWeight + 1 }, "weight:"},
 	} {
 		c.change(&c.record)

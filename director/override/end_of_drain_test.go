@@ -66,7 +66,8 @@ func (h vipHolders) DrainedElsewhere(table.Pair) bool   { return h.drainedElsewh
 
 func TestCheckDrains(t *testing.T) {
 	with := table.State{web: {Reals: map[netip.AddrPort]table.Real{node: {Addr: node}}}}
-	idle, busy := table.Have{State: with}, table.Have{State: with, Reals: map[table.Pair]table.Counters{webNode: {Active: 1}}}
+	idle := table.Have{State: with}
+	busy := table.Have{State: with, Reals: map[table.Pair]table.Counters{webNode: {Active: 1}}}
 	for _, c := range []struct {
 		name    string
 		have    table.Have

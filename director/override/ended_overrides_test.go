@@ -37,8 +37,16 @@ func TestWhichEnableCancels(t *testing.T) {
 		records []Override
 		want    bool
 	}{
-		{"a tombstone of another key", []Override{mark(port, 1, "a", Drain), mark(whole, 2, "a", Drain).tombstone()}, true},
-		{"the newer of two", []Override{mark(Key{Real: node}, 2, "a", Drain), mark(port, 3, "a", Enable), mark(whole, 1, "a", Enable)}, false},
+		{
+			"a tombstone of another key",
+			[]Override{mark(port, 1, "a", Drain), mark(whole, 2, "a", Drain).tombstone()},
+			true,
+		},
+		{
+			"the newer of two",
+			[]Override{mark(Key{Real: node}, 2, "a", Drain), mark(port, 3, "a", Enable), mark(whole, 1, "a", Enable)},
+			false,
+		},
 	} {
 		b, _ := Set{}.Merge(c.records)
 		wantEqual(t, c.name+": held", b.holds(webNode), c.want)
@@ -47,7 +55,8 @@ func TestWhichEnableCancels(t *testing.T) {
 
 func TestAddedServerEndsWithItsService(t *testing.T) {
 	d := newDirector(t, farmOf(t, "1", "1"))
-	if _, err := d.ChangeReals(RealRequest{Action: AddReal, Virtual: "tls", Real: "10.0.0.2", MayAdd: true}, "lb1"); err != nil {
+	q := RealRequest{Action: AddReal, Virtual: "tls", Real: "10.0.0.2", MayAdd: true}
+	if _, err := d.ChangeReals(q, "lb1"); err != nil {
 		t.Fatal(err)
 	}
 	d.reload(farmOf(t, "1"))
@@ -75,7 +84,8 @@ func TestNewerSettingOfOtherDirector(t *testing.T) {
 
 func TestLossIsReportedUnlessFileHasAddedServer(t *testing.T) {
 	d := newDirector(t, farmOf(t, "1", "1"))
-	if _, err := d.ChangeReals(RealRequest{Action: AddReal, Virtual: "tls", Real: "10.0.0.2", MayAdd: true}, "lb1"); err != nil {
+	q := RealRequest{Action: AddReal, Virtual: "tls", Real: "10.0.0.2", MayAdd: true}
+	if _, err := d.ChangeReals(q, "lb1"); err != nil {
 		t.Fatal(err)
 	}
 	d.reload(farmOf(t, "1"))
@@ -168,7 +178,8 @@ func TestWhatHidesADrain(t *testing.T) {
 func TestWhatTheLimitSpares(t *testing.T) {
 	key := Key{Service: web, Real: node}
 	drain, enable := mark(key, 1, "lb1", Drain), mark(machine(node), 2, "lb1", Enable)
-	newerDrain, newerEnable := mark(Key{Real: realAt("8:80")}, 8, "lb1", Drain), mark(Key{Real: realAt("9:80")}, 9, "lb1", Enable)
+	newerDrain := mark(Key{Real: realAt("8:80")}, 8, "lb1", Drain)
+	newerEnable := mark(Key{Real: realAt("9:80")}, 9, "lb1", Enable)
 	only, ended := map[Key]bool{key: true}, map[Key]ending{key: {Version: drain.Version}}
 	for _, c := range []struct {
 		name    string
@@ -180,11 +191,21 @@ func TestWhatTheLimitSpares(t *testing.T) {
 		{"it was configured", Set{inConfig: only}, []Override{drain, newerDrain}, true},
 		{"a director is away", Set{held: only}, []Override{drain, newerDrain}, true},
 		{"its result", Set{inConfig: only}, []Override{done(webNode, 1, "lb1"), drain, newerDrain}, true},
-		{"the result of a machine's drain", Set{}, []Override{done(webNode, 1, "lb1"), mark(machine(node), 1, "lb1", Drain)}, true},
+		{
+			"the result of a machine's drain",
+			Set{},
+			[]Override{done(webNode, 1, "lb1"), mark(machine(node), 1, "lb1", Drain)},
+			true,
+		},
 		{"a tombstone", Set{}, []Override{drain.tombstone(), newerEnable}, true},
 		{"an enable of a drain", Set{}, []Override{enable, drain, newerEnable}, true},
 		{"that drain has ended", Set{ended: ended}, []Override{enable, drain, newerEnable}, false},
-		{"it may apply on a director that is away", Set{ended: ended, held: only}, []Override{enable, drain, newerEnable}, true},
+		{
+			"it may apply on a director that is away",
+			Set{ended: ended, held: only},
+			[]Override{enable, drain, newerEnable},
+			true,
+		},
 		{"an enable of a release", Set{}, []Override{enable, mark(key, 1, "lb1", Release), newerEnable}, false},
 	} {
 		b, _ := c.local.Merge(c.records)

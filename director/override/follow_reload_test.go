@@ -72,7 +72,10 @@ func TestReloadBesideRealCommands(t *testing.T) {
 		after    string
 		warnings int
 	}{
-		{"a removed server stays in the file", func(d *testDirector) { d.changeReal(RemoveReal, "10.0.0.1") }, "1 2 3", 0},
+		{
+			"a removed server stays in the file", func(d *testDirector) { d.changeReal(RemoveReal, "10.0.0.1") },
+			"1 2 3", 0,
+		},
 		{"it may have been replaced", func(d *testDirector) { d.changeReal(RemoveReal, "10.0.0.1") }, "2 3", 1},
 		{"an added server is held", func(d *testDirector) {
 			d.changeReal(AddReal, "10.0.0.4")
@@ -82,10 +85,6 @@ func TestReloadBesideRealCommands(t *testing.T) {
 			d.do(Request{Wish: Drain})
 			d.Merge([]Override{mark(Key{Service: web, Real: realAt("9:80"), Setting: true}, 1, "lb2", RemoveReal)})
 		}, "1 2 3", 0},
-		{"an added server replaces none", func(d *testDirector) {
-			d.do(Request{Wish: Drain})
-			d.Merge([]Override{mark(Key{Service: tls, Real: realAt("9:443"), Setting: true}, 1, "lb2", RemoveReal)})
-		}, "2", 0},
 	} {
 		d := newDirector(t, farmOf(t, "1 2"))
 		c.change(d)

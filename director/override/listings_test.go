@@ -54,7 +54,7 @@ func TestWhichServersAreRemembered(t *testing.T) {
 		{"it has left", func(f *listingFarm) { f.list("2:80") }, 1, 1},
 		{"it is enabled then", func(f *listingFarm) {
 			f.list("2:80")
-			f.Merge([]Override{mark(Key{Real: node}, time.Now().UnixNano()+1, "lb2", Enable)})
+			f.Merge([]Override{mark(Key{Real: node}, f.set.newestTime()+1, "lb2", Enable)})
 		}, 0, 0},
 		{"it is in the file now", func(f *listingFarm) {
 			cfg, _ := f.file.WithReals([]config.RealChange{{Service: web, Addr: node, Weight: 1}})
@@ -172,7 +172,8 @@ func TestRealCommandsOfUnlistedServer(t *testing.T) {
 		f := newListingFarm(t)
 		f.list("1:80=a")
 		virtual := f.file.Virtuals[0].Name
-		if _, err := f.ChangeReals(RealRequest{Action: SetReal, Virtual: virtual, Real: "10.0.0.1", Weight: five}, "lb1"); err != nil {
+		q := RealRequest{Action: SetReal, Virtual: virtual, Real: "10.0.0.1", Weight: five}
+		if _, err := f.ChangeReals(q, "lb1"); err != nil {
 			t.Fatal(err)
 		}
 		f.list("")
@@ -187,7 +188,8 @@ func TestAddOfUnlistedServerIsNoLoss(t *testing.T) {
 	f.list("1:80=a")
 	f.disable("1:80")
 	f.list("")
-	if _, err := f.ChangeReals(RealRequest{Action: AddReal, Virtual: f.file.Virtuals[0].Name, Real: "10.0.0.1", By: "ben", MayAdd: true}, "lb1"); err != nil {
+	q := RealRequest{Action: AddReal, Virtual: f.file.Virtuals[0].Name, Real: "10.0.0.1", By: "ben", MayAdd: true}
+	if _, err := f.ChangeReals(q, "lb1"); err != nil {
 		t.Fatal(err)
 	}
 	wantEqual(t, "added servers", len(f.RealChanges()), 1)

@@ -80,7 +80,8 @@ func withPair(t *testing.T, test func(t *testing.T, lb1, lb2 *member)) {
 		for _, m := range []*member{lb1, lb2} {
 			m.testDirector = newDirector(t, farmOf(t, "1 2"))
 			merge := func(_ context.Context, records []Override) error { m.Merge(records); return nil }
-			m.r = NewReplicator(m, m.Manager, merge, slog.New(slog.NewTextHandler(&m.logged, &slog.HandlerOptions{Level: slog.LevelDebug})))
+			log := slog.New(slog.NewTextHandler(&m.logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			m.r = NewReplicator(m, m.Manager, merge, log)
 			m.r.Resume = func(_ context.Context, records []Override) error { m.Resume(records); return nil }
 		}
 		test(t, lb1, lb2)
@@ -127,7 +128,8 @@ func TestExclusively(t *testing.T) {
 			lb2.do(Request{Wish: Drain, By: "anna"})
 			c.prepare(lb1, lb2)
 			got, began := "", time.Now()
-			if err := lb1.r.Exclusively(t.Context(), "lb1", func(context.Context) { got = "holds: " + lb1.held() }); err != nil {
+			do := func(context.Context) { got = "holds: " + lb1.held() }
+			if err := lb1.r.Exclusively(t.Context(), "lb1", do); err != nil {
 				got = err.Error()
 			}
 			wantText(t, c.name, got, c.want)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,17 +29,21 @@ type testCutter struct {
 	logged             strings.Builder
 }
 
-var localClient = netip.MustParseAddrPort("127.0.0.1:40000")
+var (
+	localClient = netip.MustParseAddrPort("127.0.0.1:40000")
+	connToWeb1  = records.Conn{Protocol: table.TCP, Client: localClient, Virtual: web1.Service.Addr, Real: web1.Real}
+)
 
 func newTestCutter() *testCutter {
 	c := &testCutter{isHolder: true, active: 1, sockets: 1}
 	c.cut = Cut{Service: web1.Service, Real: table.Real{Addr: web1.Real, Forward: table.DR}, Confirmed: true}
 	holds := func(table.ServiceKey) bool { return c.isHolder }
 	own := func() (map[netip.Addr]bool, error) { return map[netip.Addr]bool{web1.Real.Addr(): true}, c.ownErr }
-	c.Cutter = NewCutter(nil, holds, own, func() []Member { return c.stays }, slog.New(slog.NewTextHandler(&c.logged, nil)))
+	log := slog.New(slog.NewTextHandler(&c.logged, nil))
+	c.Cutter = NewCutter(nil, holds, own, func() []Member { return c.stays }, log)
 	c.list = func(context.Context, conns.Source, time.Duration, *records.Filter) ([]records.Conn, error) {
 		c.lists++
-		return []records.Conn{{Protocol: table.TCP, Client: localClient, Virtual: web1.Service.Addr, Real: web1.Real}}, nil
+		return []records.Conn{connToWeb1}, nil
 	}
 	c.destroy = func(_ uint16, selects func(local, remote netip.AddrPort) bool) (int, error) {
 		c.scans++
@@ -59,7 +62,9 @@ func newTestCutter() *testCutter {
 
 var (
 	withoutWeb1 = table.State{web1.Service: {Service: table.Service{ServiceKey: web1.Service}}}
-	deleteWeb1  = table.Step{Op: table.DeleteReal, Service: withoutWeb1[web1.Service].Service, Real: table.Real{Addr: web1.Real}}
+	deleteWeb1  = table.Step{
+		Op: table.DeleteReal, Service: withoutWeb1[web1.Service].Service, Real: table.Real{Addr: web1.Real},
+	}
 )
 
 // remove deletes web1 from the table. Its context has ended, so that no packet is sent.
@@ -196,7 +201,10 @@ func TestWhichMemberClaimsTheAddress(t *testing.T) {
 	}{
 		{"a mark with that port", func(*Member) {}, true},
 		{"with another port", func(m *Member) { m.Real.Addr = netip.AddrPortFrom(web1.Real.Addr(), 143) }, false},
-		{"on another machine", func(m *Member) { m.Real.Addr = netip.AddrPortFrom(web1.Real.Addr().Next(), 80) }, false},
+		{
+			"on another machine", func(m *Member) { m.Real.Addr = netip.AddrPortFrom(web1.Real.Addr().Next(), 80) },
+			false,
+		},
 		{"of IPv6", func(m *Member) { m.Service.Family = table.IPv6 }, false},
 		{"no mark", func(m *Member) { m.Service.ServiceKey = table.ByAddr(table.TCP, localClient) }, false},
 	} {
@@ -207,14 +215,14 @@ func TestWhichMemberClaimsTheAddress(t *testing.T) {
 		wantEqual(t, tt.name, c.sockets > 0, tt.want)
 	}
 	allPorts := table.ByAddr(table.TCP, netip.AddrPortFrom(web1.Service.Addr.Addr(), 0))
-	wantEqual(t, "a mark covers all ports", mayCover(markOnPort80().Service.ServiceKey, table.Real{}, 0, allPorts), false)
+	mark := markOnPort80().Service.ServiceKey
+	wantEqual(t, "a mark covers all ports", mayCover(mark, table.Real{}, 0, allPorts), false)
 }
 
 // TestClaimsOfShortList has a list that lacks some of the connections that the kernel counts for a mark.
 func TestClaimsOfShortList(t *testing.T) {
 	mark, port := markOnPort80(), markOnPort80()
 	port.Name, port.Service.ServiceKey = "web", web1.Service
-	listed := []records.Conn{{Protocol: table.TCP, Client: localClient, Virtual: web1.Service.Addr, Real: web1.Real}}
 	for _, tt := range []struct {
 		name      string
 		exclusive bool
@@ -227,7 +235,7 @@ func TestClaimsOfShortList(t *testing.T) {
 	} {
 		allPorts := table.Real{Addr: netip.AddrPortFrom(web1.Real.Addr(), 0)}
 		cut := Cut{Service: mark.Service.ServiceKey, Real: allPorts, CheckPort: tt.checkPort, Exclusive: tt.exclusive}
-		p := progress{Cut: cut, listed: slices.Clone(listed), active: 5}
+		p := progress{Cut: cut, listed: []records.Conn{connToWeb1}, active: 5}
 		wantEqual(t, tt.name, len(p.unclaimed([]Member{port})) == 0, tt.spared)
 	}
 }

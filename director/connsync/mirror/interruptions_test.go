@@ -48,7 +48,8 @@ func TestKnownListAwaitsNoRecords(t *testing.T) {
 	mirror.gap, mirror.machine = noGap, listOf{k, []conns.Entry{tcp(1, web1)}}
 	mirror.Add(encode(tcp(1, web1)))
 	k.flush = func() { t.Error("got a flush, want none") }
-	if _, err := mirror.sendShortList(t.Context(), Scope{VIPs: []netip.Addr{vip.Addr()}}, func([]byte) error { return nil }); err != nil {
+	scope := Scope{VIPs: []netip.Addr{vip.Addr()}}
+	if _, err := mirror.sendShortList(t.Context(), scope, func([]byte) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -48,11 +48,19 @@ func TestTargets(t *testing.T) {
 		virtuals []config.Virtual
 		want     string
 	}{
-		{"the first server shows the way", []config.Virtual{web(dr, realOn(remoteAddr.Next(), table.DR, 1))}, "192.0.2.11"},
+		{
+			"the first server shows the way",
+			[]config.Virtual{web(dr, realOn(remoteAddr.Next(), table.DR, 1))},
+			"192.0.2.11",
+		},
 		{"a fallback on loopback", []config.Virtual{withFallback(sorry)}, "192.0.2.11 local"},
 		{"a fallback with tun", []config.Virtual{withFallback(tun)}, "192.0.2.11 tunnel"},
 		{"tun in one of two services", []config.Virtual{web(tun), mail}, "192.0.2.11 tunnel"},
-		{"a local server in one of two", []config.Virtual{web(dr, realOn(ownAddr, table.DR, 1)), mail}, "192.0.2.11 local"},
+		{
+			"a local server in one of two",
+			[]config.Virtual{web(dr, realOn(ownAddr, table.DR, 1)), mail},
+			"192.0.2.11 local",
+		},
 		{"the other family", []config.Virtual{serviceAt("[2001:db8::100]:80", dr)}, ""},
 		{"a VIP on loopback", []config.Virtual{serviceAt("127.0.0.2:80", dr)}, ""},
 		{"all ports", []config.Virtual{serviceAt("192.0.2.100:0", dr)}, "obstacle"},
@@ -130,7 +138,8 @@ func TestServedOnlyHere(t *testing.T) {
 	} {
 		v := serviceAt(tt.address)
 		v.Service.Protocol = tt.protocol
-		d := decisionWith(v.Service.ServiceKey, realOn(ownAddr, table.DR, tt.here), realOn(remoteAddr, table.DR, tt.elsewhere))
+		local, remote := realOn(ownAddr, table.DR, tt.here), realOn(remoteAddr, table.DR, tt.elsewhere)
+		d := decisionWith(v.Service.ServiceKey, local, remote)
 		for range 100 { // the servers are in a map
 			if got := holder.servedOnlyHere([]config.Virtual{v}, d)[v.Service.ServiceKey]; got != tt.want {
 				t.Fatalf("%s: got %t, want %t", tt.name, got, tt.want)
@@ -157,7 +166,10 @@ func TestWhenTheKernelIsRead(t *testing.T) {
 		{"the clean-up has failed", nil, func(k *Keeper) { k.failed = true; networkChanges(k) }, true},
 	} {
 		cfg, d := new(config.Config), decisionWith(webKey)
-		k := &Keeper{cfg: cfg, machine: holder, onlyHere: holder.servedOnlyHere(tt.virtuals, d), time: time.Now().Add(time.Minute)}
+		k := &Keeper{
+			cfg: cfg, machine: holder, onlyHere: holder.servedOnlyHere(tt.virtuals, d),
+			time: time.Now().Add(time.Minute),
+		}
 		tt.change(k)
 		if got := !k.isUpToDate(cfg, tt.virtuals, d); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)

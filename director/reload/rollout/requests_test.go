@@ -3,7 +3,6 @@ package rollout
 import (
 	"context"
 	"crypto/rand"
-
 	"errors"
 	"fmt"
 	"log/slog"
@@ -73,7 +72,8 @@ func TestUnreadableSteps(t *testing.T) {
 // fixedPeer is a director that always gives the same reply.
 type fixedPeer string
 
-func (fixedPeer) Peers() []override.Peer                                    { return []override.Peer{{Name: "lb2", Alive: true}} }
+func (fixedPeer) Peers() []override.Peer { return []override.Peer{{Name: "lb2", Alive: true}} }
+
 func (fixedPeer) HandleRequests(byte, func(context.Context, []byte) []byte) {}
 
 func (p fixedPeer) Request(ctx context.Context, _ string, _ []byte) ([]byte, error) {
@@ -121,7 +121,8 @@ func TestTooLargeFiles(t *testing.T) {
 
 func TestWhatAnotherStateMeans(t *testing.T) {
 	now := time.Now()
-	trial, expired := reload.State{File: "new", Change: "c", Deadline: now}, reload.State{File: "old", Rejected: "new", Expired: true}
+	trial := reload.State{File: "new", Change: "c", Deadline: now}
+	expired := reload.State{File: "old", Rejected: "new", Expired: true}
 	for _, tt := range []struct {
 		name         string
 		mine, theirs reload.State
@@ -130,15 +131,36 @@ func TestWhatAnotherStateMeans(t *testing.T) {
 		note         string
 	}{
 		{name: "the same trial", mine: trial, theirs: trial},
-		{name: "kept there", mine: trial, theirs: reload.State{Ended: "c", Kept: true}, step: reload.Keep, note: "does not have"},
-		{name: "restored there", mine: trial, theirs: reload.State{Ended: "c"}, step: reload.Restore, note: "does not have"},
-		{name: "an earlier change was kept", mine: trial, theirs: reload.State{Ended: "b", Kept: true}, note: "does not have"},
-		{name: "another trial", mine: trial, theirs: reload.State{Change: "d", Deadline: now.Add(time.Hour)}, note: "does not have"},
-		{name: "confirmed meanwhile", mine: expired, theirs: reload.State{File: "new"}, undo: true, note: "this director has rolled back"},
-		{name: "rolled back on purpose", mine: reload.State{File: "old", Rejected: "new"}, theirs: reload.State{File: "new"}, note: "this director has rolled back"},
+		{
+			name: "kept there", mine: trial, theirs: reload.State{Ended: "c", Kept: true}, step: reload.Keep,
+			note: "does not have",
+		},
+		{
+			name: "restored there", mine: trial, theirs: reload.State{Ended: "c"}, step: reload.Restore,
+			note: "does not have",
+		},
+		{
+			name: "an earlier change was kept", mine: trial, theirs: reload.State{Ended: "b", Kept: true},
+			note: "does not have",
+		},
+		{
+			name: "another trial", mine: trial, theirs: reload.State{Change: "d", Deadline: now.Add(time.Hour)},
+			note: "does not have",
+		},
+		{
+			name: "confirmed meanwhile", mine: expired, theirs: reload.State{File: "new"}, undo: true,
+			note: "this director has rolled back",
+		},
+		{
+			name: "rolled back on purpose", mine: reload.State{File: "old", Rejected: "new"},
+			theirs: reload.State{File: "new"}, note: "this director has rolled back",
+		},
 		{name: "a third file", mine: expired, theirs: reload.State{File: "third"}},
 		{name: "on trial again there", mine: expired, theirs: trial},
-		{name: "the same file was tried", mine: reload.State{File: "old", Rejected: "old", Expired: true}, theirs: reload.State{File: "old"}},
+		{
+			name: "the same file was tried", mine: reload.State{File: "old", Rejected: "old", Expired: true},
+			theirs: reload.State{File: "old"},
+		},
 	} {
 		step, _ := follow(tt.mine, tt.theirs)
 		wantEqual(t, tt.name+": step", step.Do, tt.step)

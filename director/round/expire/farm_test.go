@@ -40,14 +40,17 @@ func newTestFarm(t *testing.T, settings string) *testFarm {
 		r := f.virtual.Reals[i]
 		*p = table.Pair{Service: key, Real: r.Addr}
 		f.service.Entry.Reals[r.Addr], checks[*p] = r.Real, checker.ID(r.Addr.String())
-		f.statuses[checks[*p]] = checker.Status{State: checker.Up, Since: time.Unix(1, 0), Last: checker.Result{OK: true}, Streak: 1}
+		f.statuses[checks[*p]] = checker.Status{
+			State: checker.Up, Since: time.Unix(1, 0), Last: checker.Result{OK: true}, Streak: 1,
+		}
 	}
 	f.run = facts.Running{Config: cfg, Checks: checks, Virtuals: map[table.ServiceKey]config.Virtual{key: *f.virtual}}
 	if f.virtual.Exclusive {
 		f.run.Exclusive = []*config.Virtual{f.virtual}
 	}
 	f.facts = decide.Facts{
-		Checks: checks, Verdicts: map[checker.ID]checker.State{}, Reals: decide.RealServers{}, Last: decide.Decision{key: f.service},
+		Checks: checks, Verdicts: map[checker.ID]checker.State{}, Reals: decide.RealServers{},
+		Last: decide.Decision{key: f.service},
 	}
 	return f
 }

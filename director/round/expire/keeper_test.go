@@ -103,14 +103,15 @@ func TestShields(t *testing.T) {
 		{"cf on", true, false, false},
 		{"cf read-only", true, false, true},
 	} {
-		for range 20 { // the servers are in a map
-			f := newTestFarm(t, stickyService)
-			f.quiesce(f.a, decide.Suspended)
-			if tt.evicts {
-				f.evict(f.b)
-			}
-			k, _ := f.newKeeper(t, tt.words)
-			wantEqual(t, tt.words+": shielded", f.decide(t, k, false)[f.a.Service].Reals[f.a.Real].Shielded, tt.shielded)
+		f := newTestFarm(t, stickyService)
+		f.quiesce(f.a, decide.Suspended)
+		if tt.evicts {
+			f.evict(f.b)
+		}
+		k, _ := f.newKeeper(t, tt.words)
+		for range 50 { // the servers are in a map
+			a := f.decide(t, k, false)[f.a.Service].Reals[f.a.Real]
+			wantEqual(t, tt.words+": shielded", a.Shielded, tt.shielded)
 			wantEqual(t, tt.words+": borrows", k.Borrows(), tt.borrows)
 		}
 	}
@@ -157,7 +158,10 @@ func TestSysctlAfterStop(t *testing.T) {
 		{name: "some stay", stays: true, forGood: true},
 		{name: "beside another program", stays: true, shared: true, on: true},
 		{name: "a restart", stays: true, leaves: true, entry: session},
-		{name: "users would remain on a dead server", stays: true, leaves: true, forGood: true, entry: session, on: true},
+		{
+			name: "users would remain on a dead server", stays: true, leaves: true, forGood: true, entry: session,
+			on: true,
+		},
 		{name: "they may", stays: true, leaves: true, forGood: true, entry: unreadable, on: true},
 		{name: "they have moved", stays: true, leaves: true, forGood: true, entry: elsewhere},
 		{name: "only a connection is left", stays: true, leaves: true, forGood: true, entry: connection},
@@ -201,7 +205,10 @@ func TestWhichDrainsKeepSessions(t *testing.T) {
 		{"nothing", func(*testFarm, *decide.RealServer) {}, true},
 		{"a standby", func(f *testFarm, _ *decide.RealServer) { f.service.Standby = true }, false},
 		{"weight 0 in the file", func(f *testFarm, _ *decide.RealServer) { f.virtual.Reals[0].Weight = 0 }, false},
-		{"it is down", func(f *testFarm, _ *decide.RealServer) { f.facts.Verdicts[f.run.Checks[f.a]] = checker.Down }, false},
+		{
+			"it is down",
+			func(f *testFarm, _ *decide.RealServer) { f.facts.Verdicts[f.run.Checks[f.a]] = checker.Down }, false,
+		},
 		{"it accepts nothing", func(_ *testFarm, r *decide.RealServer) { r.Unresponsive.Refused = true }, false},
 		{"its check fails after enable", func(_ *testFarm, r *decide.RealServer) { r.Return.Failed = true }, false},
 		{"its agent says 0 %", func(_ *testFarm, r *decide.RealServer) { r.PercentChange = -100 }, false},

@@ -12,7 +12,9 @@ import (
 )
 
 func TestWhichFailuresAreOutages(t *testing.T) {
-	silent, refused, wrong := checker.Result{NoAnswer: true}, checker.Result{Refused: true}, checker.Result{Sample: "no"}
+	silent := checker.Result{NoAnswer: true}
+	refused := checker.Result{Refused: true}
+	wrong := checker.Result{Sample: "no"}
 	checkBy := func(kind checker.Type) func(*testFarm) {
 		return func(f *testFarm) { f.virtual.Reals[0].Check = &checker.Spec{Type: kind, Target: f.a.Real} }
 	}

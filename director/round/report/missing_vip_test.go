@@ -38,7 +38,9 @@ func TestStatusNamesMissingVIP(t *testing.T) {
 		{"it has it", checker.Up, false, ""},
 		{"it is down anyway", checker.Down, true, ""},
 	} {
-		s := Snapshot{Running: facts.Running{Config: cfg}, Reals: decide.RealServers{}, Checker: sameVerdict(c.verdict)}
+		s := Snapshot{
+			Running: facts.Running{Config: cfg}, Reals: decide.RealServers{}, Checker: sameVerdict(c.verdict),
+		}
 		s.Reals.Change(pair, func(r *decide.RealServer) { r.Unresponsive.NoVIP = c.noVIP })
 		if got := s.Virtual(v, table.Have{}, time.Now()).Reals[0].MissingVIP; got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
