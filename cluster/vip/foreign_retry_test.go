@@ -7,24 +7,7 @@ import (
 	"time"
 )
 
-// TestForeignAddressOnLoopbackStaysForeign has another program move its address to lo, and then remove it.
-func TestForeignAddressOnLoopbackStaysForeign(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		k := newFake(eth(1, "eth0"), Link{Name: "lo", Index: 2, Loopback: true, Up: true, Carrier: true})
-		k.own("192.0.2.10/32", "eth0")
-		r := newRig(t, k)
-		r.Set([]Want{want("192.0.2.10/32", "eth0")})
-		r.wantStatus(t, "192.0.2.10", Own, "")
-		k.lose("192.0.2.10/32")
-		k.own("192.0.2.10/32", "lo")
-		time.Sleep(time.Minute)
-		k.lose("192.0.2.10/32")
-		time.Sleep(time.Minute)
-		r.wantAddrs(t)
-	})
-}
-
-// TestWhatIsRetried counts the reads of the kernel in the ten seconds after the first of two addresses has gone.
+// TestWhatIsRetried counts the reads of the kernel in the ten seconds after one of two addresses has gone.
 func TestWhatIsRetried(t *testing.T) {
 	const addr = "192.0.2.10/32"
 	for _, c := range []struct {

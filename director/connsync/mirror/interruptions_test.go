@@ -74,8 +74,8 @@ func TestWalkStopsAfterPart(t *testing.T) {
 	mirror, _ := newTable()
 	addMany(mirror, 2*entriesPerLock+1, 900)
 	got := 0
-	mirror.parts(func([]stored) bool { got++; return false })
-	if got != 1 {
-		t.Errorf("got %d parts, want 1", got)
+	mirror.parts(func(part []stored) bool { got += len(part); return false })
+	if got != entriesPerLock {
+		t.Errorf("got %d entries, want %d", got, entriesPerLock)
 	}
 }
