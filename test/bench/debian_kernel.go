@@ -26,6 +26,9 @@ func onDebianKernel(ctx context.Context, results string, m measurement) error {
 	if m.long {
 		cmd.Env = append(cmd.Env, "GUEST_MEGABYTES=6144") // in less, two tables of a million count as crowded
 	}
+	if m.fast {
+		cmd.Env = append(cmd.Env, "GUEST_FAST=1")
+	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) } // qemu, too

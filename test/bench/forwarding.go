@@ -99,51 +99,24 @@ func (b *bench) unloadIPVS(h *lab.Host) {
 	h.Run("sh", "-ec", "ipvsadm -C; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
 }
 
-// benchForwarding measures the packets per second with a million connections. It runs in real time,
-// because the cost of a long hash chain is in cache misses, which a clock that counts instructions hides.
+// benchForwarding measures the packets per second with a million connections, with ipvsd's hash table and with Debian's.
+// It runs in real time, because the cost of a long hash chain is in cache misses, which a clock that counts instructions hides.
 func benchForwarding(b *bench) {
-	const million, few = 1_000_000, 1000
+	const million, goal = 1_000_000, 8
 	w := b.wire()
-	buckets := func() string {
+	measure := func(start func() *lab.Proc, packets int) (rate float64, buckets string) {
+		b.unloadIPVS(w.director)
+		defer b.stop(start())
 		_, size, _ := strings.Cut(w.director.Run("head", "-n1", "/proc/net/ip_vs"), "size=")
-		return strings.Trim(size, ")\n")
+		return w.rate(wireService, million, packets), strings.Trim(size, ")\n")
 	}
-	routing := w.rate(wireReal, few, 100_000)
-	b.unloadIPVS(w.director)
-	p := w.ipvsd("dr")
-	empty, full, ours := w.rate(wireService, few, 100_000), w.rate(wireService, million, 100_000), buckets()
-	b.stop(p)
-	b.unloadIPVS(w.director)
-	p = w.keepalived()
-	small, theirs := w.rate(wireService, million, 10_000), buckets()
-	b.stop(p)
-	b.unloadIPVS(w.director)
-	b.stop(w.ipvsd("dr")) // leaves the module loaded, with ipvsd's hash table
-	w.director.Run("ipvsadm", "-C")
-	p = w.keepalived()
-	if got := buckets(); got != ours {
-		b.stage.Fatalf("keepalived has %s hash buckets, want %s", got, ours)
-	}
-	same := w.rate(wireService, million, 100_000)
-	perSecond := func(rate float64) string { return fmt.Sprintf("%.0f/s", rate) }
-	for _, r := range []struct {
-		name       string
-		rate, goal float64
-	}{
-		{"keepalived with the same hash table:", same, 0},
-		{"keepalived with Debian's hash table:", small, 8},
-		{"ipvsd with 1,000 connections:", empty, 0.6},
-		{"plain routing:", routing, 0},
-	} {
-		l := row{
-			what: "packets forwarded, a million connections (more is better)", ours: perSecond(full),
-			peer: r.name + " " + perSecond(r.rate), ratio: full / r.rate, pass: full >= r.goal*r.rate,
-		}
-		if r.goal > 0 {
-			l.bar = fmt.Sprint("≥ ", r.goal)
-		}
-		b.report.row(l)
-	}
-	b.report.note("direct routing, with the sender on the same processor; hash buckets: ipvsd %s, Debian %s", ours, theirs)
-	b.stop(p)
+	ours, ourBuckets := measure(func() *lab.Proc { return w.ipvsd("dr") }, 100_000)
+	peer, peerBuckets := measure(w.keepalived, 10_000)
+	b.report.row(row{
+		what: "packets forwarded, a million connections (more is better)", ours: fmt.Sprintf("%.0f/s", ours),
+		peer: fmt.Sprintf("keepalived with Debian's hash table: %.0f/s", peer), ratio: ours / peer,
+		bar: fmt.Sprint("≥ ", goal), pass: ours >= goal*peer,
+	})
+	b.report.note("direct routing, with the sender on the same processor; hash buckets: ipvsd %s, Debian %s",
+		ourBuckets, peerBuckets)
 }

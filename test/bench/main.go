@@ -15,7 +15,9 @@
 // The files with the measurements: table.go (changes of a large table), start.go, memory.go, cpu.go, idle.go,
 // scrape.go, commands.go, detection.go (a dead web server), mixed_checks.go, thousands_of_checks.go, failover.go and faults.go (a
 // dead director), partition.go, loss.go (a bad network or a busy machine), connections.go, scale.go (several active
-// directors), sync_cpu.go, standby.go (a large table for a standby), traffic.go, sticky_sessions.go, https.go, small_farm.go. The others help them:
+// directors), sync_cpu.go, standby.go (a large table for a standby), traffic.go, sticky_sessions.go, https.go, small_farm.go,
+// instructions.go (what a packet, a connection and a query cost). The others help them:
+//   - busy_pair.go: two directors with many clients; frames.go: their packets
 //   - meter.go: the CPU time and memory of a daemon that checks; certificates.go: chains for HTTPS
 //   - topology.go: a director with thousands of servers; pair.go: two directors, ours or keepalived's; wire_pair.go: two under a flood
 //   - serve.go, fakeserver.go: the servers that are checked; addresswatch.go: who has an address, and when
@@ -45,6 +47,7 @@ type measurement struct {
 	run     func(*bench)
 	clocked bool   // by the lab's virtual clock, which doesn't depend on how fast the lab is
 	debian  bool   // on Debian's own kernel, whose clock counts instructions
+	fast    bool   // there, an instruction takes 1 ns instead of 2
 	needs   string // more packages there
 	long    bool   // it takes more than ten minutes, so it runs only if it is named
 }
@@ -75,6 +78,8 @@ func measurements() []measurement {
 		{name: "scale", run: benchScale, clocked: true},
 		{name: "connections", run: benchConnections, clocked: true},
 		{name: "survival", run: benchSurvival, clocked: true},
+		{name: "instructions/dr", run: forwardingMethod("dr").bench, debian: true, fast: true},
+		{name: "instructions/nat", run: forwardingMethod("nat").bench, debian: true, fast: true},
 		{name: "forwarding", run: benchForwarding},
 		{name: "path/packets", run: benchPacketPath, debian: true},
 		{name: "path/stream", run: benchStreamCost, debian: true},

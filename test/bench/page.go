@@ -23,7 +23,8 @@ var questions = map[string][]string{
 	"How long do clients wait in a failover?":     {"haproxy", "failover/clean-stop", "failover/machine-dead", "failover/process-killed"},
 	"How much CPU time and memory does it need?":  {"cpu", "sticky", "https/ecdsa", "small", "memory"},
 	"What does connection sync cost and achieve?": {"sync", "survival"},
-	"How many packets does it forward?":           {"forwarding"},
+	"What does forwarding cost?":                  {"instructions/dr", "instructions/nat"},
+	"What does the larger hash table achieve?":    {"forwarding"},
 	"How long do commands and scrapes take?":      {"scrape", "commands"},
 }
 

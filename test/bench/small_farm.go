@@ -70,7 +70,9 @@ func (b *bench) smallPair(s *site) {
 		b.report.row(r)
 	}
 	fast := measure(kind{name: "keepalived", advert: "0.1"})
-	b.report.row(effortRows("a director of a pair with 20 real servers", ours, "keepalived with `advert_int 0.1`:", fast)[0])
+	r := effortRows("a director of a pair with 20 real servers", ours, "keepalived with `advert_int 0.1`:", fast)[0]
+	r.bar, r.pass = "≤ 11 ×", ours.share <= 11*fast.share
+	b.report.row(r)
 	b.report.note("%.2f checks a second from each director, keepalived %.2f", ours.rate, peer.rate)
 }
 

@@ -1,0 +1,240 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
+	"github.com/ipvsd/ipvsd/test/lab"
+)
+
+// frame is one packet of an exchange.
+type frame struct {
+	reply    bool // from the real server; only with nat does it pass the director
+	flags    byte
+	seq, ack uint32
+	payload  int
+}
+
+// exchange is the packets of one client, with sequence numbers that a stateful firewall accepts.
+type exchange struct {
+	protocol byte
+	port     uint16
+	frames   []frame
+	known    bool // it reuses the last knownClients clients
+}
+
+const (
+	tcpPush      = 0x08
+	knownClients = 1000
+	batchClients = 50 // send their first frames together, then their second ones, and so on
+
+	frameClients = "198.18.0.0/15" // reserved for benchmarks
+)
+
+var (
+	shortConnection = exchange{protocol: unix.IPPROTO_TCP, port: 80, frames: []frame{
+		{flags: lab.SYN, seq: 1000},
+		{reply: true, flags: lab.SYN | lab.ACK, seq: 5000, ack: 1001},
+		{flags: lab.ACK, seq: 1001, ack: 5001},
+		{flags: tcpPush | lab.ACK, seq: 1001, ack: 5001, payload: 100},
+		{reply: true, flags: tcpPush | lab.ACK, seq: 5001, ack: 1101, payload: 200},
+		{flags: lab.ACK, seq: 1101, ack: 5201},
+		{flags: lab.FIN | lab.ACK, seq: 1101, ack: 5201},
+		{reply: true, flags: lab.FIN | lab.ACK, seq: 5201, ack: 1102},
+		{flags: lab.ACK, seq: 1102, ack: 5202},
+	}}
+	openConnection = exchange{protocol: unix.IPPROTO_TCP, port: 80, frames: shortConnection.frames[:4]}
+	laterPacket    = exchange{protocol: unix.IPPROTO_TCP, port: 80, known: true, frames: []frame{
+		{flags: lab.ACK, seq: 1101, ack: 5001},
+	}}
+	udpQuery = exchange{protocol: unix.IPPROTO_UDP, port: 53, frames: []frame{{payload: 40}, {reply: true, payload: 100}}}
+)
+
+// synOptions are those of a real client: MSS, SACK and window scaling.
+var synOptions = []byte{2, 4, 5, 180, 1, 1, 4, 2, 1, 3, 3, 7}
+
+// firstPackets is a socket filter for the clients' SYNs and UDP packets, which show the scheduler's choice.
+var firstPackets = []unix.SockFilter{
+	{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 14 + 12},
+	{Code: unix.BPF_ALU | unix.BPF_AND, K: 0xfffe0000},
+	{Code: unix.BPF_JMP | unix.BPF_JEQ, K: 198<<24 | 18<<16, Jf: 5},
+	{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 14 + 9},
+	{Code: unix.BPF_JMP | unix.BPF_JEQ, K: unix.IPPROTO_UDP, Jt: 2},
+	{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 14 + 20 + 13},
+	{Code: unix.BPF_JMP | unix.BPF_JEQ, K: lab.SYN, Jf: 1},
+	{Code: unix.BPF_RET, K: 64},
+	{Code: unix.BPF_RET},
+}
+
+// frameSender writes the frames of many clients, and with nat those of their real servers. Its cost must be steady, so that
+// it can be subtracted. So it allocates nothing, and hides its system calls and pauses from Go's scheduler.
+type frameSender struct {
+	clients, servers outlet
+	nat              bool
+	next             int // the number of the next new client
+
+	buffers  [batchClients][400]byte
+	vectors  [batchClients]unix.Iovec
+	messages [batchClients]struct {
+		unix.Msghdr
+		size uint32
+	}
+}
+
+// outlet is a packet socket with the addresses for its frames.
+type outlet struct {
+	fd       int
+	from, to net.HardwareAddr
+}
+
+// flow is a client and its real server.
+type flow struct {
+	client netip.AddrPort
+	server netip.Addr
+}
+
+// outlet opens a socket on eth0 that Go's poller doesn't know. With a filter, it also receives.
+func (b *bench) outlet(h *lab.Host, filter []unix.SockFilter) outlet {
+	o := outlet{from: h.MAC()}
+	b.stage.must(h.Do(func() error {
+		link, err := net.InterfaceByName("eth0")
+		if err != nil {
+			return err
+		}
+		if o.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0); err != nil {
+			return err
+		}
+		b.stage.Cleanup(func() { unix.Close(o.fd) })
+		at := unix.SockaddrLinklayer{Ifindex: link.Index}
+		if filter != nil {
+			at.Protocol = unix.ETH_P_ALL << 8 // in network byte order
+			program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+			err = unix.SetsockoptSockFprog(o.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
+		}
+		bypass := unix.SetsockoptInt(o.fd, unix.SOL_PACKET, unix.PACKET_QDISC_BYPASS, 1)
+		return errors.Join(err, bypass, unix.Bind(o.fd, &at))
+	}))
+	return o
+}
+
+// send plays an exchange for n clients, a multiple of batchClients.
+func (s *frameSender) send(e exchange, n, perSecond int) error {
+	began, vip := time.Now(), netip.MustParseAddr(shared)
+	var flows [batchClients]flow
+	for done := 0; done < n; {
+		for i := range flows {
+			flows[i] = flow{s.client(e, done), vip}
+			done++
+		}
+		for i, f := range e.frames {
+			if err := s.sendAll(e, f, &flows, vip); err != nil {
+				return err
+			}
+			if i == 0 && s.nat {
+				if err := s.learnServers(&flows); err != nil {
+					return err
+				}
+			}
+		}
+		pauseUntil(began.Add(time.Duration(done) * time.Second / time.Duration(perSecond)))
+	}
+	return nil
+}
+
+// client returns the i-th client of an exchange. Each address has four connections, like a browser.
+func (s *frameSender) client(e exchange, i int) netip.AddrPort {
+	k := s.next - knownClients + i%knownClients
+	if !e.known {
+		k = s.next
+		s.next++
+	}
+	host := k / 4 * 40503 & 0x1ffff // an odd factor, so each address has its turn
+	addr := netip.AddrFrom4([4]byte{198, byte(18 + host>>16), byte(host >> 8), byte(host)})
+	return netip.AddrPortFrom(addr, uint16(1024+host%256*200+k>>19*4+k%4))
+}
+
+// learnServers reads which real servers got the first packets.
+func (s *frameSender) learnServers(flows *[batchClients]flow) error {
+	for i := range flows {
+		s.vectors[i].SetLen(len(s.buffers[i]))
+	}
+	err := s.transfer(unix.SYS_RECVMMSG, s.servers)
+	for i := range flows {
+		ip := s.buffers[i][14:]
+		client := netip.AddrPortFrom(netip.AddrFrom4([4]byte(ip[12:])), binary.BigEndian.Uint16(ip[20:]))
+		flows[i] = flow{client, netip.AddrFrom4([4]byte(ip[16:]))}
+	}
+	return err
+}
+
+func (s *frameSender) sendAll(e exchange, f frame, flows *[batchClients]flow, vip netip.Addr) error {
+	out := s.clients
+	if f.reply {
+		if !s.nat {
+			return nil
+		}
+		out = s.servers
+	}
+	for i, flow := range flows {
+		from, to := flow.client, netip.AddrPortFrom(vip, e.port)
+		if f.reply {
+			from, to = netip.AddrPortFrom(flow.server, e.port), flow.client
+		}
+		ethernet := append(append(append(s.buffers[i][:0], out.to...), out.from...), 8, 0)
+		s.vectors[i].SetLen(len(f.appendTo(ethernet, e.protocol, from, to)))
+	}
+	return s.transfer(unix.SYS_SENDMMSG, out)
+}
+
+// transfer sends or receives all buffers.
+func (s *frameSender) transfer(call uintptr, o outlet) error {
+	for i := range s.messages {
+		s.vectors[i].Base, s.messages[i].Iov = &s.buffers[i][0], &s.vectors[i]
+		s.messages[i].SetIovlen(1)
+	}
+	n, _, errno := unix.RawSyscall6(call, uintptr(o.fd), uintptr(unsafe.Pointer(&s.messages)), batchClients, 0, 0, 0)
+	if n != batchClients {
+		return fmt.Errorf("%d of %d frames have passed: %w", int(n), batchClients, errno)
+	}
+	return nil
+}
+
+// pauseUntil is time.Sleep without Go's scheduler.
+func pauseUntil(end time.Time) {
+	for left := time.Until(end); left > 0; left = time.Until(end) {
+		span := unix.NsecToTimespec(int64(left))
+		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&span)), 0, 0) // a signal only ends it early
+	}
+}
+
+// appendTo appends the IPv4 packet, without the checksum of TCP or UDP. The payload is whatever the buffer holds.
+func (f frame) appendTo(b []byte, protocol byte, from, to netip.AddrPort) []byte {
+	be, source, destination := binary.BigEndian, from.Addr().As4(), to.Addr().As4()
+	start := len(b)
+	b = append(b, 0x45, 0, 0, 0, 0, 0, 0x40, 0, 64, protocol, 0, 0)
+	b = append(append(b, source[:]...), destination[:]...)
+	b = be.AppendUint16(be.AppendUint16(b, from.Port()), to.Port())
+	if protocol == unix.IPPROTO_UDP {
+		b = append(be.AppendUint16(b, uint16(8+f.payload)), 0, 0)
+	} else {
+		var options []byte
+		if f.flags&lab.SYN != 0 {
+			options = synOptions
+		}
+		b = be.AppendUint32(be.AppendUint32(b, f.seq), f.ack)
+		b = append(append(b, byte(20+len(options))<<2, f.flags, 0xff, 0xff, 0, 0, 0, 0), options...)
+	}
+	b = b[:len(b)+f.payload]
+	ip := b[start:]
+	be.PutUint16(ip[2:], uint16(len(ip)))
+	be.PutUint16(ip[10:], packet.Checksum(ip[:20]))
+	return b
+}
