@@ -79,9 +79,9 @@ func (p *busyPair) start(k kind, firewall bool) {
 			d.write(l, d.keepalivedFile(i)+p.keepalivedServices())
 		}
 		l.start()
+		p.b.stage.Cleanup(func() { p.b.stop(l.proc) })
 		lab.Within(p.b.stage, time.Minute, "the first director has the VIP", p.active.holds.has)
 	}
-	p.b.stage.Cleanup(d.stop)
 	if active, _ := d.settled(); active != p.active {
 		p.b.stage.Fatalf("%s is active, want %s", active.name, p.active.name)
 	}

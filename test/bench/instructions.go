@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 )
@@ -59,6 +60,7 @@ type forwardingMethod string
 // It subtracts the idle machine and the cost of sending and dropping the frames. One pass through veth and the bridge
 // remains, in place of a network card's driver. No entry expires meanwhile.
 func (m forwardingMethod) bench(b *bench) {
+	debug.SetGCPercent(-1) // this program's garbage collector would count
 	floors := map[string]cost{}
 	for i, c := range m.costs(b, nil, false, plainWorkloads) {
 		floors[plainWorkloads[i].String()] = c
@@ -116,9 +118,6 @@ func (m forwardingMethod) costs(outer *bench, k *kind, firewall bool, workloads 
 	}
 	for _, w := range workloads {
 		span := time.Duration(w.rounds) * round
-		if k == nil {
-			span = time.Second / 2
-		}
 		within := func(d time.Duration) int { return int(float64(w.rate) * d.Seconds()) }
 		b.stage.must(p.sender.send(w.exchange, within(warmUp), w.rate))
 		n, before := within(span), p.arrived()
