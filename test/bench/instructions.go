@@ -14,7 +14,7 @@ type workload struct {
 	name     string
 	exchange exchange
 	rate     int     // exchanges a second
-	rounds   int     // of the daemons' periodic work, for which it is measured
+	rounds   int     // of ipvsd's periodic work; several even out its garbage collections
 	goal     float64 // the highest ratio to keepalived; 0: none
 }
 
@@ -23,14 +23,14 @@ var (
 	plainWorkloads = []workload{
 		{"a packet", laterPacket, 12_000, 1, 0},
 		{"a packet", laterPacket, 36_000, 1, 0},
-		{"a connection", shortConnection, 2000, 2, 1.10},
-		{"a connection", shortConnection, 6000, 1, 1.10},
+		{"a connection", shortConnection, 2000, 4, 1.10},
+		{"a connection", shortConnection, 6000, 2, 1.10},
 		{"a UDP query", udpQuery, 12_000, 1, 1.15},
 		{"a UDP query", udpQuery, 36_000, 1, 1.15},
 	}
 	firewallWorkloads = []workload{
-		{"a connection", shortConnection, 2000, 2, 1.15},
-		{"a connection", shortConnection, 6000, 1, 1.15},
+		{"a connection", shortConnection, 2000, 4, 1.15},
+		{"a connection", shortConnection, 6000, 2, 1.15},
 	}
 )
 
@@ -79,6 +79,18 @@ func (m forwardingMethod) bench(b *bench) {
 
 func (w workload) String() string { return fmt.Sprintf("%s, %s a second", w.name, withComma(float64(w.rate))) }
 
+// span returns how long to measure a kind of pair, or the sender alone. Emulation is slow, so it is short for steady work.
+func (w workload) span(k *kind) time.Duration {
+	const round = 2 * time.Second // also the interval of the checks
+	switch {
+	case k == nil:
+		return time.Second
+	case k.ours():
+		return time.Duration(w.rounds) * round
+	}
+	return round
+}
+
 func (m forwardingMethod) report(b *bench, w workload, firewall bool, ours, peer, floor cost) {
 	whole, peerWhole := ours.machine-floor.machine, peer.machine-floor.machine
 	what, our, their := fmt.Sprintf("`%s`, %s", m, w), whole, peerWhole
@@ -109,15 +121,15 @@ func (m forwardingMethod) costs(outer *bench, k *kind, firewall bool, workloads 
 	if k != nil {
 		p.start(*k, firewall)
 	}
-	idle, idleTime := p.use(func() { time.Sleep(4 * time.Second) })
+	idle, idleTime := p.use(func() { time.Sleep(time.Minute) })
 
-	const round, warmUp = 2 * time.Second, time.Second / 4
+	const warmUp = time.Second / 4
 	b.stage.must(p.sender.send(openConnection, knownClients, knownClients))
 	if k != nil && k.ours() {
 		b.stage.must(p.sender.send(laterPacket, 48_000, 12_000)) // until it has noticed the load
 	}
 	for _, w := range workloads {
-		span := time.Duration(w.rounds) * round
+		span := w.span(k)
 		within := func(d time.Duration) int { return int(float64(w.rate) * d.Seconds()) }
 		b.stage.must(p.sender.send(w.exchange, within(warmUp), w.rate))
 		n, before := within(span), p.arrived()
