@@ -47,14 +47,11 @@ func (b *bench) busyPair(forward string) *busyPair {
 		tc filter add dev eth0 parent ffff: protocol ip u32 match ip "$0" "$1" action drop`
 	p.client.Run("sh", "-ec", sink, "dst", frameClients)
 	p.farm.Run("sh", "-ec", sink, "src", frameClients)
-	_, err := p.client.Get("http://"+busyReals[0]+"/", time.Second) // the bridge learns both
-	b.stage.must(err)
 
-	p.sender = frameSender{clients: b.outlet(p.client, nil), nat: forward == "nat"}
+	p.sender = frameSender{clients: b.outlet(p.client, p.farm), servers: b.outlet(p.farm, p.client), nat: forward == "nat"}
 	if p.sender.nat {
-		p.sender.servers = b.outlet(p.farm, firstPackets)
+		p.sender.listener = b.listener(p.farm)
 	}
-	p.sender.clients.to, p.sender.servers.to = p.farm.MAC(), p.client.MAC()
 	return p
 }
 
@@ -88,7 +85,7 @@ func (p *busyPair) start(k kind, firewall bool) {
 	for _, l := range d.directors {
 		l.holds.stop() // each renewal of the VIP would wake this program
 	}
-	p.sender.clients.to, p.sender.servers.to = p.active.host.MAC(), p.active.host.MAC()
+	p.sender.clients, p.sender.servers = p.b.outlet(p.client, p.active.host), p.b.outlet(p.farm, p.active.host)
 	time.Sleep(15 * time.Second) // ipvsd runs its doctor
 }
 

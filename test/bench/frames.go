@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -78,6 +77,7 @@ var firstPackets = []unix.SockFilter{
 // it can be subtracted. So it allocates nothing, and hides its system calls and pauses from Go's scheduler.
 type frameSender struct {
 	clients, servers outlet
+	listener         int // a socket for the firstPackets that reach the real servers
 	nat              bool
 	next             int // the number of the next new client
 
@@ -101,28 +101,43 @@ type flow struct {
 	server netip.Addr
 }
 
-// outlet opens a socket on eth0 that Go's poller doesn't know. With a filter, it also receives.
-func (b *bench) outlet(h *lab.Host, filter []unix.SockFilter) outlet {
-	o := outlet{from: h.MAC()}
-	b.stage.must(h.Do(func() error {
-		link, err := net.InterfaceByName("eth0")
-		if err != nil {
+// outlet returns a way for frames from one host to another. They skip the bridge, which would almost double their cost.
+func (b *bench) outlet(from, to *lab.Host) outlet {
+	o := outlet{from: from.MAC(), to: to.MAC()}
+	b.stage.must(to.DoAtBridge(func(ifindex int) (err error) {
+		if o.fd, err = b.packetSocket(unix.SockaddrLinklayer{Ifindex: ifindex}); err != nil {
 			return err
 		}
-		if o.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0); err != nil {
-			return err
-		}
-		b.stage.Cleanup(func() { unix.Close(o.fd) })
-		at := unix.SockaddrLinklayer{Ifindex: link.Index}
-		if filter != nil {
-			at.Protocol = unix.ETH_P_ALL << 8 // in network byte order
-			program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-			err = unix.SetsockoptSockFprog(o.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
-		}
-		bypass := unix.SetsockoptInt(o.fd, unix.SOL_PACKET, unix.PACKET_QDISC_BYPASS, 1)
-		return errors.Join(err, bypass, unix.Bind(o.fd, &at))
+		return unix.SetsockoptInt(o.fd, unix.SOL_PACKET, unix.PACKET_QDISC_BYPASS, 1)
 	}))
 	return o
+}
+
+// listener returns a socket for the firstPackets that reach a host.
+func (b *bench) listener(h *lab.Host) (fd int) {
+	b.stage.must(h.Do(func() (err error) {
+		const allProtocols = unix.ETH_P_ALL << 8 // in network byte order
+		if fd, err = b.packetSocket(unix.SockaddrLinklayer{Protocol: allProtocols}); err != nil {
+			return err
+		}
+		program := unix.SockFprog{Len: uint16(len(firstPackets)), Filter: &firstPackets[0]}
+		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
+	}))
+	for {
+		if _, err := unix.Read(fd, make([]byte, 1)); err != nil { // what came before the filter
+			return fd
+		}
+	}
+}
+
+// packetSocket opens a socket that Go's poller doesn't know.
+func (b *bench) packetSocket(at unix.SockaddrLinklayer) (int, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return -1, err
+	}
+	b.stage.Cleanup(func() { unix.Close(fd) })
+	return fd, unix.Bind(fd, &at)
 }
 
 // send plays an exchange for n clients, a multiple of batchClients.
@@ -138,7 +153,7 @@ func (s *frameSender) send(e exchange, n, perSecond int) error {
 			if err := s.sendAll(e, f, &flows, vip); err != nil {
 				return err
 			}
-			if i == 0 && s.nat {
+			if i == 0 && s.nat && !e.known {
 				if err := s.learnServers(&flows); err != nil {
 					return err
 				}
@@ -166,7 +181,7 @@ func (s *frameSender) learnServers(flows *[batchClients]flow) error {
 	for i := range flows {
 		s.vectors[i].SetLen(len(s.buffers[i]))
 	}
-	err := s.transfer(unix.SYS_RECVMMSG, s.servers)
+	err := s.transfer(unix.SYS_RECVMMSG, s.listener)
 	for i := range flows {
 		ip := s.buffers[i][14:]
 		client := netip.AddrPortFrom(netip.AddrFrom4([4]byte(ip[12:])), binary.BigEndian.Uint16(ip[20:]))
@@ -191,16 +206,16 @@ func (s *frameSender) sendAll(e exchange, f frame, flows *[batchClients]flow, vi
 		ethernet := append(append(append(s.buffers[i][:0], out.to...), out.from...), 8, 0)
 		s.vectors[i].SetLen(len(f.appendTo(ethernet, e.protocol, from, to)))
 	}
-	return s.transfer(unix.SYS_SENDMMSG, out)
+	return s.transfer(unix.SYS_SENDMMSG, out.fd)
 }
 
 // transfer sends or receives all buffers.
-func (s *frameSender) transfer(call uintptr, o outlet) error {
+func (s *frameSender) transfer(call uintptr, fd int) error {
 	for i := range s.messages {
 		s.vectors[i].Base, s.messages[i].Iov = &s.buffers[i][0], &s.vectors[i]
 		s.messages[i].SetIovlen(1)
 	}
-	n, _, errno := unix.RawSyscall6(call, uintptr(o.fd), uintptr(unsafe.Pointer(&s.messages)), batchClients, 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&s.messages)), batchClients, 0, 0, 0)
 	if n != batchClients {
 		return fmt.Errorf("%d of %d frames have passed: %w", int(n), batchClients, errno)
 	}

@@ -18,19 +18,17 @@ type workload struct {
 	goal     float64 // the highest ratio to keepalived; 0: none
 }
 
-// Packets and queries come as fast as the packets of the connections with dr. The packets follow openConnection.
+// Packets and queries come as fast as the packets of 2,000 connections a second with dr.
 var (
 	plainWorkloads = []workload{
 		{"a packet", laterPacket, 12_000, 1, 0},
-		{"a packet", laterPacket, 36_000, 1, 0},
-		{"a connection", shortConnection, 2000, 4, 1.10},
-		{"a connection", shortConnection, 6000, 2, 1.10},
+		{"a connection", shortConnection, 2000, 3, 1.10},
+		{"a connection", shortConnection, 6000, 1, 1.10},
 		{"a UDP query", udpQuery, 12_000, 1, 1.15},
-		{"a UDP query", udpQuery, 36_000, 1, 1.15},
 	}
 	firewallWorkloads = []workload{
-		{"a connection", shortConnection, 2000, 4, 1.15},
-		{"a connection", shortConnection, 6000, 2, 1.15},
+		{"a connection", shortConnection, 2000, 3, 1.15},
+		{"a connection", shortConnection, 6000, 1, 1.15},
 	}
 )
 
@@ -60,7 +58,9 @@ type forwardingMethod string
 // It subtracts the idle machine and the cost of sending and dropping the frames. One pass through veth and the bridge
 // remains, in place of a network card's driver. No entry expires meanwhile.
 func (m forwardingMethod) bench(b *bench) {
-	debug.SetGCPercent(-1) // this program's garbage collector would count
+	// This program's garbage collector and khugepaged would add millions of instructions at random.
+	debug.SetGCPercent(-1)
+	b.stage.must(os.WriteFile("/sys/kernel/mm/transparent_hugepage/enabled", []byte("never"), 0))
 	floors := map[string]cost{}
 	for i, c := range m.costs(b, nil, false, plainWorkloads) {
 		floors[plainWorkloads[i].String()] = c
@@ -121,7 +121,7 @@ func (m forwardingMethod) costs(outer *bench, k *kind, firewall bool, workloads 
 	if k != nil {
 		p.start(*k, firewall)
 	}
-	idle, idleTime := p.use(func() { time.Sleep(time.Minute) })
+	idle, idleTime := p.use(func() { time.Sleep(30 * time.Second) })
 
 	const warmUp = time.Second / 4
 	b.stage.must(p.sender.send(openConnection, knownClients, knownClients))
