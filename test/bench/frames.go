@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -101,43 +102,50 @@ type flow struct {
 	server netip.Addr
 }
 
-// outlet returns a way for frames from one host to another. They skip the bridge, which would almost double their cost.
+// outlet returns a way for frames from one host to another. They skip the bridge, which makes them cheaper.
 func (b *bench) outlet(from, to *lab.Host) outlet {
 	o := outlet{from: from.MAC(), to: to.MAC()}
 	b.stage.must(to.DoAtBridge(func(ifindex int) (err error) {
-		if o.fd, err = b.packetSocket(unix.SockaddrLinklayer{Ifindex: ifindex}); err != nil {
+		if o.fd, err = b.packetSocket(); err != nil {
 			return err
 		}
-		return unix.SetsockoptInt(o.fd, unix.SOL_PACKET, unix.PACKET_QDISC_BYPASS, 1)
+		return errors.Join(
+			unix.SetsockoptInt(o.fd, unix.SOL_PACKET, unix.PACKET_QDISC_BYPASS, 1),
+			unix.Bind(o.fd, &unix.SockaddrLinklayer{Ifindex: ifindex}),
+		)
 	}))
 	return o
 }
 
-// listener returns a socket for the firstPackets that reach a host.
+// listener returns a socket for the firstPackets that reach a host. It is bound to eth0, because a socket for all
+// interfaces would add to the cost of each packet in each namespace.
 func (b *bench) listener(h *lab.Host) (fd int) {
-	b.stage.must(h.Do(func() (err error) {
-		const allProtocols = unix.ETH_P_ALL << 8 // in network byte order
-		if fd, err = b.packetSocket(unix.SockaddrLinklayer{Protocol: allProtocols}); err != nil {
+	b.stage.must(h.Do(func() error {
+		link, err := net.InterfaceByName("eth0")
+		if err != nil {
 			return err
 		}
-		program := unix.SockFprog{Len: uint16(len(firstPackets)), Filter: &firstPackets[0]}
-		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
-	}))
-	for {
-		if _, err := unix.Read(fd, make([]byte, 1)); err != nil { // what came before the filter
-			return fd
+		if fd, err = b.packetSocket(); err != nil {
+			return err
 		}
-	}
+		const allProtocols = unix.ETH_P_ALL << 8 // in network byte order
+		program := unix.SockFprog{Len: uint16(len(firstPackets)), Filter: &firstPackets[0]}
+		return errors.Join(
+			unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program),
+			unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 1}),
+			unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: allProtocols, Ifindex: link.Index}),
+		)
+	}))
+	return fd
 }
 
-// packetSocket opens a socket that Go's poller doesn't know.
-func (b *bench) packetSocket(at unix.SockaddrLinklayer) (int, error) {
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return -1, err
+// packetSocket opens a blocking socket that Go's poller doesn't know.
+func (b *bench) packetSocket() (int, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
+	if err == nil {
+		b.stage.Cleanup(func() { unix.Close(fd) })
 	}
-	b.stage.Cleanup(func() { unix.Close(fd) })
-	return fd, unix.Bind(fd, &at)
+	return fd, err
 }
 
 // send plays an exchange for n clients, a multiple of batchClients.
@@ -215,9 +223,13 @@ func (s *frameSender) transfer(call uintptr, fd int) error {
 		s.vectors[i].Base, s.messages[i].Iov = &s.buffers[i][0], &s.vectors[i]
 		s.messages[i].SetIovlen(1)
 	}
-	n, _, errno := unix.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&s.messages)), batchClients, 0, 0, 0)
-	if n != batchClients {
-		return fmt.Errorf("%d of %d frames have passed: %w", int(n), batchClients, errno)
+	for rest := s.messages[:]; len(rest) > 0; {
+		n, _, errno := unix.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), 0, 0, 0)
+		if errno == 0 {
+			rest = rest[n:]
+		} else if errno != unix.EINTR {
+			return fmt.Errorf("%d of %d frames are missing: %w", len(rest), batchClients, errno)
+		}
 	}
 	return nil
 }
