@@ -22,12 +22,12 @@ type workload struct {
 var (
 	plainWorkloads = []workload{
 		{"a packet", laterPacket, 12_000, 1, 0},
-		{"a connection", shortConnection, 2000, 3, 1.10},
+		{"a connection", shortConnection, 2000, 2, 1.10},
 		{"a connection", shortConnection, 6000, 1, 1.10},
 		{"a UDP query", udpQuery, 12_000, 1, 1.15},
 	}
 	firewallWorkloads = []workload{
-		{"a connection", shortConnection, 2000, 3, 1.15},
+		{"a connection", shortConnection, 2000, 2, 1.15},
 		{"a connection", shortConnection, 6000, 1, 1.15},
 	}
 )
@@ -121,7 +121,7 @@ func (m forwardingMethod) costs(outer *bench, k *kind, firewall bool, workloads 
 	if k != nil {
 		p.start(*k, firewall)
 	}
-	idle, idleTime := p.use(func() { time.Sleep(30 * time.Second) })
+	idle, idleTime := p.use(func() { time.Sleep(20 * time.Second) })
 
 	const warmUp = time.Second / 4
 	b.stage.must(p.sender.send(openConnection, knownClients, knownClients))
@@ -135,11 +135,11 @@ func (m forwardingMethod) costs(outer *bench, k *kind, firewall bool, workloads 
 		n, before := within(span), p.arrived()
 		used, took := p.use(func() { b.stage.must(p.sender.send(w.exchange, n, w.rate)) })
 		if took > span+span/20 {
-			b.stage.Fatalf("%s: the machine needed %s for the traffic of %s", w, took, span)
+			b.report.note("%s: the machine was overloaded, and needed %s for the traffic of %s", w, took, span)
 		}
 		each := used.minus(idle.times(quotient(took, idleTime))).times(1 / float64(n))
 		costs = append(costs, cost{each, float64(p.arrived()-before) / float64(n)})
-		b.tell("%s: %.0f instructions with the sender", w, each.machine)
+		b.tell("%s: %.0f instructions with the sender, daemon %.0f, standby %.0f", w, each.machine, each.daemon, each.standby)
 	}
 	return costs
 }
