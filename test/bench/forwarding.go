@@ -99,8 +99,8 @@ func (b *bench) unloadIPVS(h *lab.Host) {
 	h.Run("sh", "-ec", "ipvsadm -C; rmmod $(grep -o '^ip_vs_[a-z_]*' /proc/modules) ip_vs")
 }
 
-// benchForwarding measures the packets per second with a million connections, with ipvsd's hash table and with Debian's.
-// It runs in real time, because the cost of a long hash chain is in cache misses, which a clock that counts instructions hides.
+// benchForwarding measures the packets per second with a million connections, with ipvsd's hash table and Debian's.
+// It runs in real time: a long hash chain costs cache misses, which a clock that counts instructions hides.
 func benchForwarding(b *bench) {
 	const million, goal = 1_000_000, 8
 	w := b.wire()

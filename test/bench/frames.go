@@ -74,8 +74,8 @@ var firstPackets = []unix.SockFilter{
 	{Code: unix.BPF_RET},
 }
 
-// frameSender writes the frames of many clients, and with nat those of their real servers. Its cost must be steady, so that
-// it can be subtracted. So it allocates nothing, and hides its system calls and pauses from Go's scheduler.
+// frameSender writes the frames of many clients, and with nat those of their real servers.
+// Its cost must be steady to be subtracted, so it allocates nothing, and hides its system calls from Go's scheduler.
 type frameSender struct {
 	clients, servers outlet
 	listener         int // a socket for the firstPackets that reach the real servers

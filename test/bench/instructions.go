@@ -77,9 +77,11 @@ func (m forwardingMethod) bench(b *bench) {
 	}
 }
 
-func (w workload) String() string { return fmt.Sprintf("%s, %s a second", w.name, withComma(float64(w.rate))) }
+func (w workload) String() string {
+	return fmt.Sprintf("%s, %s a second", w.name, withComma(float64(w.rate)))
+}
 
-// span returns how long to measure a kind of pair, or the sender alone. Emulation is slow, so it is short for steady work.
+// span returns how long to measure a kind of pair, or the sender alone. Steady work needs little time.
 func (w workload) span(k *kind) time.Duration {
 	const round = 2 * time.Second // also the interval of the checks
 	switch {
@@ -95,7 +97,8 @@ func (m forwardingMethod) report(b *bench, w workload, firewall bool, ours, peer
 	whole, peerWhole := ours.machine-floor.machine, peer.machine-floor.machine
 	what, our, their := fmt.Sprintf("`%s`, %s", m, w), whole, peerWhole
 	if firewall {
-		what = fmt.Sprintf("`%s` with a firewall, a packet that arrives, %s connections a second", m, withComma(float64(w.rate)))
+		rate := withComma(float64(w.rate))
+		what = fmt.Sprintf("`%s` with a firewall, a packet that arrives, %s connections a second", m, rate)
 		our, their = whole/ours.arrived, peerWhole/peer.arrived
 	} else if peer.arrived < 0.99*floor.arrived {
 		b.stage.Fatalf("%s: keepalived forwards %.2f packets, want %.2f", w, peer.arrived, floor.arrived)
