@@ -18,6 +18,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/daemon"
 	"github.com/ipvsd/ipvsd/director/discovery"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
+	"github.com/ipvsd/ipvsd/director/kernel/marks"
 	"github.com/ipvsd/ipvsd/director/kernel/retry"
 	"github.com/ipvsd/ipvsd/director/kernel/snat"
 	"github.com/ipvsd/ipvsd/director/override"
@@ -70,7 +71,7 @@ run, 1 error, or the director would refuse the configuration.`,
 			case p.Refused != "":
 				fmt.Fprintln(e.stderr, p.Refused)
 				err = &exitError{code: 1}
-			case len(p.Steps) > 0 || p.SNAT != "" || p.Retry != "" || p.checkFails() || p.untried:
+			case len(p.Steps) > 0 || len(p.ruleChanges()) > 0 || p.checkFails() || p.untried:
 				err = &exitError{code: 2}
 			}
 			return err
@@ -86,6 +87,7 @@ run, 1 error, or the director would refuse the configuration.`,
 type plan struct {
 	Steps []planStep `json:"steps"`
 	SNAT  string     `json:"snat,omitempty"`  // how the nftables rules for snat change; "": they don't
+	Marks string     `json:"marks,omitempty"` // the same for firewall marks
 	Retry string     `json:"retry,omitempty"` // the same for the filters for retry
 
 	Checks  []planCheck `json:"checks,omitempty"`  // those that differ from the running director's
@@ -102,6 +104,11 @@ type plan struct {
 	untried bool             // a check that has changed, or may have, wasn't tried
 }
 
+// ruleChanges returns a sentence for each kind of rule that changes.
+func (p plan) ruleChanges() []string {
+	return slices.DeleteFunc([]string{p.SNAT, p.Marks, p.Retry}, func(text string) bool { return text == "" })
+}
+
 type planStep struct {
 	Step      string `json:"step"`    // arguments of ipvsadm
 	Service   string `json:"service"` // "" for a step that is about all of them
@@ -114,6 +121,8 @@ type planStep struct {
 type machineNow struct {
 	have     table.Have
 	timeouts table.Timeouts
+	marks    []string       // see marks.Installed
+	marksErr error          // it matters only to a director that has firewall marks
 	status   *status.Status // nil: no director is running
 	facts    []byte         // see director.Director.Facts; nil: the director doesn't send them
 	warning  string         // why there are no facts, and what that means
@@ -126,6 +135,7 @@ func readMachineNow(ctx context.Context, kernel *ipvs.Table, socket string) (now
 	if err != nil {
 		return now, fmt.Errorf("read the IPVS table and the director's state: %v", err)
 	}
+	now.marks, now.marksErr = marks.Installed()
 	err = now.askDirector(ctx, socket)
 	return now, err
 }
@@ -273,8 +283,34 @@ func makePlan(file *config.Config, now machineNow, state storedState, outdated f
 	if want := preview.Timeouts(cfg, now.timeouts, now.have.State, state.owned); want != now.timeouts {
 		p.Steps = append(p.Steps, planStep{Step: want.String()})
 	}
+	if p.Marks, err = previewMarks(cfg, now, state.owned); err != nil {
+		return plan{}, err
+	}
 	p.SNAT, err = previewSNAT(cfg, outdated)
 	return p, err
+}
+
+// previewMarks describes how the nftables rules for firewall marks would change, or returns "".
+func previewMarks(cfg *config.Config, now machineNow, owned map[table.ServiceKey]bool) (string, error) {
+	want := textsOf(marks.Rules(cfg))
+	if len(want) == 0 && !reconcile.MayHaveMarks(owned) {
+		return "", nil
+	}
+	if slices.Equal(want, now.marks) {
+		return "", now.marksErr
+	}
+	return newRules("firewall marks", want), now.marksErr
+}
+
+func textsOf[Rule fmt.Stringer](rules []Rule) (texts []string) {
+	for _, r := range rules {
+		texts = append(texts, r.String())
+	}
+	return texts
+}
+
+func newRules(purpose string, texts []string) string {
+	return "The new nftables rules for " + purpose + " are: " + cmp.Or(strings.Join(texts, ", "), "none") + "."
 }
 
 // previewSNAT describes how the nftables rules for snat would change, or
@@ -288,20 +324,13 @@ func previewSNAT(cfg *config.Config, isOutdated func([]snat.Rule) (bool, error))
 	if err != nil || !outdated {
 		return "", err
 	}
-	var list []string
-	for _, r := range rules {
-		list = append(list, r.String())
-	}
-	return "The new nftables rules for snat are: " + cmp.Or(strings.Join(list, ", "), "none") + ".", nil
+	return newRules("snat", textsOf(rules)), nil
 }
 
 func writePlan(w io.Writer, cfg *config.Config, p plan) {
 	writeChecks(w, p.Checks)
-	if p.SNAT != "" {
-		fmt.Fprintln(w, p.SNAT)
-	}
-	if p.Retry != "" {
-		fmt.Fprintln(w, p.Retry)
+	for _, text := range p.ruleChanges() {
+		fmt.Fprintln(w, text)
 	}
 	if p.changed {
 		fmt.Fprintln(w, "# The plan includes the changes made with \"ipvsd real\"; \"ipvsd status\" shows them.")
@@ -310,7 +339,7 @@ func writePlan(w io.Writer, cfg *config.Config, p plan) {
 		fmt.Fprintln(w, "# This director is a standby and a real server, so only its own real server has weight here.")
 	}
 	if len(p.Steps) == 0 {
-		if p.SNAT == "" && p.Retry == "" && len(p.Checks) == 0 {
+		if len(p.ruleChanges()) == 0 && len(p.Checks) == 0 {
 			fmt.Fprintln(w, "Nothing to do: the IPVS table is in sync.")
 		}
 		return

@@ -27,7 +27,7 @@ func withPortList(text string) string {
 	asRange := regexp.MustCompile(`\s*(?:[-–]|\.\.|to)\s*|(\d{4}):`).ReplaceAllString(ports, "$1-")
 	for _, list := range []string{asRange, ports} {
 		list = regexp.MustCompile(`[\s,;:/|+]+`).ReplaceAllString(list, ",")
-		if all, _ := parsePorts("", list); len(all) > 1 {
+		if _, problem := parsePortRanges("", list); problem == "" && strings.ContainsAny(list, ",-") {
 			return m[1] + ":" + list
 		}
 	}

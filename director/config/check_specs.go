@@ -22,19 +22,20 @@ func (v Virtual) CheckSpecs() (specs []checker.Spec) {
 	return specs
 }
 
-// DirectVIPs returns the VIPs of the virtual services with dr or tun. A firewall mark may stand for any [[vip]].
+// DirectVIPs returns the VIPs of the virtual services with dr or tun. A mark without an address may stand for any [[vip]].
 func (c *Config) DirectVIPs() checker.VIPs {
 	vips := checker.VIPs{}
 	for _, v := range c.Virtuals {
 		if !slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Forward != table.NAT }) {
 			continue
 		}
-		if v.Service.Protocol != 0 {
-			vips[v.Service.Addr.Addr()] = true
-			continue
+		for _, addr := range v.VIPs() {
+			vips[addr] = true
 		}
-		for _, vip := range c.VIPs {
-			vips[vip.Address.Addr()] = true
+		if v.HandMarked() {
+			for _, vip := range c.VIPs {
+				vips[vip.Address.Addr()] = true
+			}
 		}
 	}
 	return vips

@@ -41,7 +41,10 @@ func (b *checkReader) goesToVIP(c *check) bool {
 	switch {
 	case path != viaVIP:
 		b.keyErrorf(c.raw, "path", "%q is not known; %s", path, didYouMean(path, []string{direct, viaVIP}))
-	case identified(b.virtual.Service) && b.virtual.Service.Protocol == 0:
+	case len(b.virtual.Marked) > 0:
+		b.keyErrorf(c.raw, "path", "a check can't go through the VIP of a firewall mark; "+
+			"remove fwmark from virtual service %q, or %s", b.virtual.Name, instead)
+	case b.virtual.HandMarked():
 		b.keyErrorf(c.raw, "path", "virtual service %q is a firewall mark and has no address to check; %s", b.virtual.Name, instead)
 	case !c.spec.Connects() && c.spec.Type == checker.Connect:
 		b.keyErrorf(c.raw, "path", "a check of type \"connect\" is a ping for udp, as in virtual service %q, "+

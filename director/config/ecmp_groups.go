@@ -24,8 +24,13 @@ func checkSharedGroups(r *diagnostics, raw *rawFile, cfg *Config) {
 	}
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
-		if group, ok := shared[v.Service.Addr.Addr()]; ok {
+		addrs := v.VIPs()
+		if v.HandMarked() {
+			addrs = []netip.Addr{{}}
+		}
+		if j := slices.IndexFunc(addrs, func(a netip.Addr) bool { return shared[a] != "" }); j >= 0 {
 			v.HeldByAll = true
+			group := shared[addrs[j]]
 			s := sharedService{r, tables[v.Line], *v, fmt.Sprintf("all directors have this VIP (group %q)", group)}
 			s.checkHashing()
 			s.checkForwarding(cfg.Cluster)
@@ -33,8 +38,8 @@ func checkSharedGroups(r *diagnostics, raw *rawFile, cfg *Config) {
 	}
 }
 
-// sharedGroups returns the name of the group for each address that all directors have. A firewall mark has the
-// zero address; it belongs to the first group if all groups have the same holders.
+// sharedGroups returns the name of the group for each address that all directors have. A mark without an address has
+// the zero address; it belongs to the first group if all groups have the same holders.
 func sharedGroups(groups []Group) map[netip.Addr]string {
 	names := make(map[netip.Addr]string)
 	for _, g := range groups {

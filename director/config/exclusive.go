@@ -21,7 +21,7 @@ func (b *virtualReader) validateExclusive() {
 func checkOneService(r *diagnostics, raw *rawVirtual, services int) {
 	if raw.Exclusive && services > 1 {
 		r.keyErrorf(raw, "exclusive", "needs a single address, port and protocol, but this [[virtual]] has %d combinations; "+
-			"write one, or mark the packets of all in the firewall and write fwmark", services)
+			"write one, or add fwmark = 1, which makes them one virtual service", services)
 	}
 }
 
@@ -32,12 +32,9 @@ func checkWritersInCluster(r *diagnostics, cfg *Config) {
 		if !v.Exclusive || cfg.Cluster == nil || !identified(v.Service) {
 			continue
 		}
-		groups := slices.DeleteFunc(slices.Clone(cfg.Groups), func(g Group) bool {
-			return v.Service.FWMark == 0 && !slices.Contains(g.VIPs, v.Service.Addr.Addr())
-		})
-		if len(groups) != 1 || groups[0].Holders == AllHolders {
+		if groups := cfg.GroupsOf(v); len(groups) != 1 || groups[0].Holders == AllHolders {
 			r.errorf(v.Line, "exclusive: several directors can get the clients of this virtual service, and each would choose its own writer; "+
-				"put its VIP in a group with holders = \"one\". With fwmark, that must be the only group")
+				"put its VIP in a group with holders = \"one\". For a fwmark without address, that must be the only group")
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,27 +14,38 @@ import (
 // service on it also covers the data connections (ip_vs_service_find, ip_vs_sched_persist).
 const FTPPort = 21
 
+// firstDataPort is the lowest port that FTP servers use for passive data connections.
+const firstDataPort = 1024
+
 // FTPService is a virtual service for FTP whose data connections have no virtual service of
 // their own. Passive FTP then needs persistence, or with nat the kernel module ip_vs_ftp.
 type FTPService struct {
 	Virtual
-	NAT, Direct bool // it has real servers with nat; with dr or tun
+	Control     netip.AddrPort // where clients log in
+	NAT, Direct bool           // it has real servers with nat; with dr or tun
 }
 
 // Persistent reports whether persistence sends the data connections to the real server of
 // the control connection.
 func (s FTPService) Persistent() bool {
-	return s.Service.Timeout > 0 && s.Service.Addr.Port() == FTPPort
+	return s.Service.Timeout > 0 && (s.Service.Addr.Port() == FTPPort || s.hasDataPorts())
+}
+
+// hasDataPorts reports whether the director marks a range of ports that may be that of the data connections.
+func (v Virtual) hasDataPorts() bool {
+	return slices.ContainsFunc(v.Marked, func(p Ports) bool { return p.isRange() && p.Last >= firstDataPort })
 }
 
 // FTPServices returns the FTP services of the configuration.
 func (c *Config) FTPServices() (list []FTPService) {
 	hasData := c.dataServices()
 	for _, v := range c.Virtuals {
-		if !v.isFTP() || hasData(v) {
+		control, isFTP := v.ftpControl()
+		if !isFTP || len(v.Marked) == 0 && hasData(v) { // only one persistence can keep a mark's data on its server
 			continue
 		}
-		list = append(list, FTPService{v, v.forwardsBy(table.NAT), v.forwardsBy(table.DR) || v.forwardsBy(table.Tun)})
+		direct := v.forwardsBy(table.DR) || v.forwardsBy(table.Tun)
+		list = append(list, FTPService{v, control, v.forwardsBy(table.NAT), direct})
 	}
 	return list
 }
@@ -46,6 +58,9 @@ func (c *Config) FTPWithoutModule() (list []Virtual) {
 	for _, v := range c.Virtuals {
 		port := v.Service.Addr.Port() // 0 also for a firewall mark
 		if v.Service.Family != table.IPv4 || !v.forwardsBy(table.NAT) || v.Service.Protocol != table.TCP && v.Service.Protocol != 0 {
+			continue
+		}
+		if len(v.Marked) > 0 && !v.Overlaps(Ports{v.FirstVIP(), table.TCP, FTPPort, FTPPort}) {
 			continue
 		}
 		if port == 0 || port == FTPPort && (v.Service.Timeout > 0 || hasData(v)) {
@@ -75,15 +90,25 @@ func (v Virtual) forwardsBy(method table.Forward) bool {
 	return v.Discover != nil && v.method == method || slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Forward == method })
 }
 
-// isFTP reports whether the service has FTP's port, or a check of type ftp on its own port.
-func (v Virtual) isFTP() bool {
-	port := v.Service.Addr.Port()
-	if v.Service.Protocol != table.TCP || port == 0 {
+// ftpControl returns the address and port on which clients log in, if the service is for FTP.
+func (v Virtual) ftpControl() (control netip.AddrPort, isFTP bool) {
+	for _, at := range v.SinglePorts(table.TCP) {
+		if v.isFTP(at.Port()) {
+			return at, true
+		}
+	}
+	return control, false
+}
+
+// isFTP reports whether one of the service's ports is FTP's, or has a check of type ftp.
+func (v Virtual) isFTP(port uint16) bool {
+	if port == 0 {
 		return false
 	}
 	return port == FTPPort || slices.ContainsFunc(v.Reals, func(r Real) bool {
 		return r.AnyCheck(func(s checker.Spec) bool {
-			return s.Type == checker.FTP && (s.Target.Port() == r.Addr.Port() || s.Via.IsValid() && s.Target.Port() == port)
+			realPort := cmp.Or(r.Addr.Port(), port)
+			return s.Type == checker.FTP && (s.Target.Port() == realPort || s.Via.IsValid() && s.Target.Port() == port)
 		})
 	})
 }
@@ -92,8 +117,8 @@ func (v Virtual) isFTP() bool {
 // this one: it leads to the same real servers, from a firewall mark, all ports or a high port.
 func (v Virtual) mayLeaveDataTo(other Virtual) bool {
 	key, port := other.Service.ServiceKey, other.Service.Addr.Port()
-	marked := key.Protocol == 0 && key.Family == v.Service.Family
-	high := key.Protocol == table.TCP && key.Addr.Addr() == v.Service.Addr.Addr() && (port == 0 || port >= 1024)
+	marked := other.HandMarked() && key.Family == v.Service.Family || other.hasDataPorts() && other.MayHaveVIP(v.FirstVIP())
+	high := key.Protocol == table.TCP && key.Addr.Addr() == v.Service.Addr.Addr() && (port == 0 || port >= firstDataPort)
 	if key == v.Service.ServiceKey || !marked && !high {
 		return false
 	}

@@ -176,7 +176,7 @@ func dump(cfg *Config, warnings []Warning) string {
 				}
 			}
 		}
-		print("  ", virtualSettings(v))
+		print("  ", unusual(virtualSettings(v), []setting{{"address", "none"}}))
 		print("  ", unusual(poolSettings(v), poolSettings(Virtual{Pool: pool.Policy{MinUp: 1}})))
 		print("  ", unusual(discoverSettings(v), discoverSettings(Virtual{})))
 		print("  ", unusual(notificationSettings(v, cfg), notificationSettings(Virtual{}, empty)))

@@ -28,9 +28,12 @@ func (b *virtualReader) retry(reals *realReader) bool {
 		b.fail("retry", onlyNAT, reals.method, "real servers")
 	case direct >= 0:
 		b.fail("retry", onlyNAT, b.Reals[direct].Forward, "the real server in "+b.at(b.Reals[direct].Line))
+	case len(b.Marked) > 0:
+		b.fail("retry", "replies have no firewall mark, so the director can't recognize them; "+
+			"leave it out, or remove fwmark")
 	case key.Protocol == 0:
 		b.fail("retry", `replies have no firewall mark, so the director can't recognize them; leave it out, `+
-			`or write an address with its ports, such as "192.0.2.10:80,443"`)
+			`or replace fwmark with an address and its ports, such as "192.0.2.10:80,443"`)
 	case key.Addr.Port() == 0:
 		b.fail("retry", `with all ports, clients of a port that is always closed would hang; leave it out, `+
 			`or list the ports in address, such as "192.0.2.10:80,443"`)

@@ -60,7 +60,7 @@ func (v *Virtual) hidesSSHClients() bool {
 	if !v.SNAT.Enabled || v.Service.Protocol == table.UDP {
 		return false
 	}
-	return v.Service.Addr.Port() == sshPort || slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Port() == sshPort })
+	return v.HasTCPPort(sshPort) || slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Port() == sshPort })
 }
 
 func hangsUpOnMySQL(r Real) bool {

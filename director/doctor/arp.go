@@ -158,7 +158,7 @@ func (f *Facts) setupCommand(vip netip.Addr, server []string) string {
 func (f *Facts) methodFlag(vip netip.Addr, server []string) string {
 	for _, v := range f.Config.Virtuals {
 		for _, r := range v.Reals {
-			if v.Service.Addr.Addr() == vip && r.Forward != table.DR && slices.Contains(server, r.Addr.Addr().String()) {
+			if slices.Contains(v.VIPs(), vip) && r.Forward != table.DR && slices.Contains(server, r.Addr.Addr().String()) {
 				return watch.MethodFlag(r.Real)
 			}
 		}

@@ -1,5 +1,7 @@
 package doctor
 
+import "github.com/ipvsd/ipvsd/director/kernel/marks"
+
 const clientsCheck, changesCheck = "clients", "changes"
 
 const handshakeCheck, missingVIPCheck = "handshake", "missing-vip"
@@ -13,6 +15,9 @@ func failingChanges(f *Facts) []Finding {
 	if f.kernelErrorKind == "snat" {
 		x.Object, x.Fix = "snat", "snat needs a kernel with nftables and NAT (modprobe nft_chain_nat); or do without snat, "+
 			"and make the director the gateway of the real servers"
+	}
+	if f.kernelErrorKind == "marks" {
+		x.Object, x.Fix = "firewall marks", marks.Cure
 	}
 	return []Finding{x}
 }

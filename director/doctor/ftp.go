@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,7 +64,7 @@ func (s Sources) ftp(ctx context.Context, f *Facts) {
 	for _, v := range services {
 		for _, r := range v.Reals {
 			if key := v.Service.ServiceKey; f.ftp.announces[key] == announcesUnknown {
-				f.ftp.announces[key] = askPassiveAddress(ctx, r)
+				f.ftp.announces[key] = askPassiveAddress(ctx, r, v.Control.Port())
 			}
 		}
 	}
@@ -71,6 +72,9 @@ func (s Sources) ftp(ctx context.Context, f *Facts) {
 
 // highPortIsOpen reports whether the firewall accepts an arbitrary high port of the VIP, or can't be read.
 func highPortIsOpen(s config.FTPService) bool {
+	if len(s.Marked) > 0 {
+		return true // the file names its data ports, so the check of the firewall tries them
+	}
 	data := s.Virtual
 	data.Service.Addr = netip.AddrPortFrom(data.Service.Addr.Addr(), 65000)
 	report, _ := firewall.Inspect(&config.Config{Virtuals: []config.Virtual{data}}, false) // readFirewall reports the error
@@ -84,7 +88,7 @@ func ftpDataPorts(f *Facts) (out []Finding) {
 			Object: s.Name,
 			Reason: "the firewall closes high ports of the VIP: passive FTP works only if those of its data connections are open",
 			Fix: fmt.Sprintf("give the FTP servers a port range (vsftpd: pasv_min_port, pasv_max_port) and open it, "+
-				"as with `ufw allow proto tcp to %s port 50000:50999`", s.Service.Addr.Addr()),
+				"as with `ufw allow proto tcp to %s port 50000:50999`", s.Control.Addr()),
 		})
 	}
 	return out
@@ -106,8 +110,8 @@ var passiveAddress = regexp.MustCompile(`((?:\d+,){3}\d+),\d+,\d+`)
 
 // askPassiveAddress logs in and sends PASV, if the real server's health check logs in anonymously
 // and without TLS. It reads no password file: the doctor runs as root, and the director's user
-// may be able to change the file's name in the configuration.
-func askPassiveAddress(ctx context.Context, r config.Real) announced {
+// may be able to change the file's name in the configuration. port is for a real server that has none.
+func askPassiveAddress(ctx context.Context, r config.Real, port uint16) announced {
 	anonymous := func(s checker.Spec) bool {
 		return s.Type == checker.FTP && s.PasswordFile == "" && !s.TLS && !s.StartTLS
 	}
@@ -115,7 +119,8 @@ func askPassiveAddress(ctx context.Context, r config.Real) announced {
 		return announcesUnknown
 	}
 	const limit = time.Second // for connecting, and again for the dialog
-	conn, err := (&net.Dialer{Timeout: limit}).DialContext(ctx, "tcp", r.Addr.String())
+	server := netip.AddrPortFrom(r.Addr.Addr(), cmp.Or(r.Addr.Port(), port))
+	conn, err := (&net.Dialer{Timeout: limit}).DialContext(ctx, "tcp", server.String())
 	if err != nil {
 		return announcesUnknown
 	}
@@ -160,10 +165,16 @@ func announceVIP(vip netip.Addr) string {
 // passiveFTP reports the virtual services with nat whose data connections fail.
 func passiveFTP(f *Facts) (out []Finding) {
 	for _, s := range f.ftp.services {
-		vip, port, announces := s.Service.Addr.Addr(), s.Service.Addr.Port(), f.ftp.announces[s.Service.ServiceKey]
+		vip, port, announces := s.Control.Addr(), s.Control.Port(), f.ftp.announces[s.Service.ServiceKey]
 		helped := slices.Contains(f.ftp.ports, port)
+		marked := len(s.Marked) > 0
 		var x Finding
 		switch {
+		case marked && !s.Persistent(): // the file has a warning
+			continue
+		case marked && !helped && announces == announcesItself:
+			x.Reason = "PASV fails: clients get the real server's own address for their data connections"
+			x.Fix = announceVIP(vip)
 		case encrypted(s) && s.Persistent():
 			continue
 		case encrypted(s):
@@ -176,8 +187,8 @@ func passiveFTP(f *Facts) (out []Finding) {
 			x.Reason = "PASV fails: the real servers announce an address that is not their own, and " +
 				ftpModule + " sends the data connections there"
 			x.Fix = "let the FTP servers announce their own address (vsftpd: remove pasv_address)"
-		case helped && port != config.FTPPort && f.PID != 0 && f.Sysctls["net/netfilter/nf_conntrack_count"] == "0":
-			x.Reason = "passive FTP fails: " + ftpModule + " needs connection tracking, which the kernel turns on by itself only for port 21"
+		case helped && s.Service.Addr.Port() != config.FTPPort && f.PID != 0 && f.Sysctls["net/netfilter/nf_conntrack_count"] == "0":
+			x.Reason = "passive FTP fails: " + ftpModule + " needs connection tracking, which the kernel turns on by itself only for port 21 without fwmark"
 			x.Fix = trackConnections(vip)
 		case helped:
 			continue
@@ -218,11 +229,11 @@ func (f *Facts) loadFTPModule(s config.FTPService, reason string) Finding {
 	}
 	ports := append([]uint16{config.FTPPort}, f.ftp.ports...)
 	for _, other := range f.ftp.services {
-		ports = append(ports, other.Service.Addr.Port())
+		ports = append(ports, other.Control.Port())
 	}
 	slices.Sort(ports)
 	switch ports = slices.Compact(ports); {
-	case s.Service.Addr.Port() != config.FTPPort || len(f.ftp.ports) > 0:
+	case s.Control.Port() != config.FTPPort || len(f.ftp.ports) > 0:
 		list := strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ",")
 		x.Fix = fmt.Sprintf("echo 'options %s ports=%s' >> /etc/modprobe.d/%[1]s.conf\n", ftpModule, list)
 		if len(f.ftp.ports) > 0 {
@@ -239,7 +250,7 @@ func (f *Facts) loadFTPModule(s config.FTPService, reason string) Finding {
 // ftpAddress notes the virtual services whose PASV depends on an answer that the doctor couldn't ask for.
 func ftpAddress(f *Facts) (out []Finding) {
 	for _, s := range f.ftp.services {
-		vip := s.Service.Addr.Addr()
+		vip := s.Control.Addr()
 		if !s.Persistent() || !vip.Is4() || f.ftp.announces[s.Service.ServiceKey] != announcesUnknown {
 			continue
 		}

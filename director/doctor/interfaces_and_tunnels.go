@@ -134,7 +134,7 @@ func ipv6Redirects(f *Facts) (out []Finding) {
 // natVIP6 returns an IPv6 VIP with nat, or a placeholder for that of a firewall mark. Without one, the setup covers only IPv4.
 func (f *Facts) natVIP6() string {
 	for _, v := range f.config().Virtuals {
-		if addr := v.Service.Addr.Addr(); addr.Is6() && len(sysctl.RoutedServers(v)) > 0 {
+		if addr := v.FirstVIP(); addr.Is6() && len(sysctl.RoutedServers(v)) > 0 {
 			return addr.String()
 		}
 	}
@@ -182,7 +182,7 @@ func tunnelMTU(f *Facts) (out []Finding) {
 		for _, r := range v.Reals {
 			addr := r.Addr.Addr()
 			route := f.Routes[addr]
-			in := cmp.Or(f.places[v.Service.Addr.Addr()], route.Interface) // a firewall mark has no interface
+			in := cmp.Or(f.places[v.FirstVIP()], route.Interface) // a mark without an address has no interface
 			need := f.MTU[in] + overhead(addr, r.Tunnel)
 			w := way{in, route.Interface, need, route.MTU, ipv6}
 			if r.Forward != table.Tun || f.MTU[in] == 0 || route.MTU == 0 || need <= route.MTU || told[w] {
@@ -228,7 +228,7 @@ func directorIsReal(f *Facts) (out []Finding) {
 					continue
 				}
 				methods[r.Forward] = append(methods[r.Forward], v.Name)
-				if a := v.Service.Addr.Addr(); r.Forward == table.DR && a.IsValid() && f.holds(d) && !f.onLoopback(a) {
+				if a := v.FirstVIP(); r.Forward == table.DR && a.IsValid() && f.holds(d) && !f.onLoopback(a) {
 					missing[a] = true
 				}
 			}

@@ -77,7 +77,7 @@ func (f *Facts) hasVIPIn(own vip.Held) bool {
 
 func (f *Facts) isActiveFor(v config.Virtual) bool {
 	return slices.ContainsFunc(f.Net.Held, func(h vip.Held) bool {
-		return h.Managed && (h.Addr.Addr() == v.Service.Addr.Addr() || v.Service.FWMark != 0) // a mark may be for any VIP
+		return h.Managed && v.MayHaveVIP(h.Addr.Addr())
 	})
 }
 

@@ -132,9 +132,9 @@ func clientRoutes(f *Facts) (out []Finding) {
 	for _, addr := range f.missing.cutOff {
 		link, balanced, answers := f.places[addr], false, false
 		for _, v := range f.Config.Virtuals {
-			if v.Service.Addr.Addr() == addr || v.Service.Protocol == 0 { // a firewall mark may be for any VIP
+			if v.MayHaveVIP(addr) {
 				balanced = true
-				answers = answers || usesNAT(v) && v.Service.Protocol != 0
+				answers = answers || usesNAT(v) && !v.HandMarked()
 			}
 		}
 		filtered := addr.Is4() && f.rpFilter(link) > 0
@@ -156,7 +156,7 @@ func clientRoutes(f *Facts) (out []Finding) {
 // director can't see their routes; if clients fail for this reason, the check "clients" says so.
 func natBypass(f *Facts) (out []Finding) {
 	for _, v := range f.config().Virtuals {
-		addr := v.Service.Addr.Addr()
+		addr := v.FirstVIP()
 		for _, h := range f.Net.Held {
 			beside := func(r config.Real) bool {
 				return r.Forward == table.NAT && h.Addr.Contains(r.Addr.Addr()) && !f.holds(r.Addr.Addr())

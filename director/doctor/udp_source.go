@@ -40,29 +40,36 @@ func udpServers(cfg *config.Config) (list []udpServer) {
 	var quic []udpServer
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
-		if v.Service.Protocol != table.UDP {
-			continue
-		}
-		for _, r := range v.Reals {
-			direct := r.Forward == table.DR || r.Forward == table.Tun && r.Tunnel == (table.Tunnel{})
-			if !direct || r.Weight == 0 || r.Check == nil || table.FamilyOf(r.Addr.Addr()) != v.Service.Family {
-				continue
-			}
-			own := netip.AddrPortFrom(r.Addr.Addr(), v.Service.Addr.Port())
-			usable := func(c config.Check) bool {
-				readsFile := c.Spec.PasswordFile != "" || c.Spec.SecretFile != "" // see askPassiveAddress
-				return c.Spec.Datagrams() && c.Spec.Target == own && own != v.Service.Addr && !readsFile
-			}
-			checks := r.Checks()
-			if j := slices.IndexFunc(checks, usable); j >= 0 {
-				list = append(list, udpServer{v.Name, v.Service.Addr, r.Forward, checks[j].Spec})
-			} else if v.HTTP3 && own != v.Service.Addr {
-				quic = append(quic, udpServer{v.Name, v.Service.Addr, r.Forward, quicCheck(r.Check.Source, own)})
-			}
+		for _, at := range v.SinglePorts(table.UDP) {
+			checked, unchecked := udpServersAt(v, at)
+			list, quic = append(list, checked...), append(quic, unchecked...)
 		}
 	}
 	list = append(list, quic...) // last, so that many web servers don't crowd out the others
 	return list[:min(len(list), maxUDPServers)]
+}
+
+// udpServersAt returns the real servers whose check can ask one port of a virtual service, and the others with HTTP/3.
+func udpServersAt(v *config.Virtual, at netip.AddrPort) (list, quic []udpServer) {
+	http3 := v.HTTP3 || at.Port() == 443 && v.HasTCPPort(443)
+	for _, r := range v.Reals {
+		direct := r.Forward == table.DR || r.Forward == table.Tun && r.Tunnel == (table.Tunnel{})
+		if !direct || r.Weight == 0 || r.Check == nil || table.FamilyOf(r.Addr.Addr()) != v.Service.Family {
+			continue
+		}
+		own := netip.AddrPortFrom(r.Addr.Addr(), at.Port())
+		usable := func(c config.Check) bool {
+			readsFile := c.Spec.PasswordFile != "" || c.Spec.SecretFile != "" // see askPassiveAddress
+			return c.Spec.Datagrams() && c.Spec.Target == own && own != at && !readsFile
+		}
+		checks := r.Checks()
+		if j := slices.IndexFunc(checks, usable); j >= 0 {
+			list = append(list, udpServer{v.Name, at, r.Forward, checks[j].Spec})
+		} else if http3 && own != at {
+			quic = append(quic, udpServer{v.Name, at, r.Forward, quicCheck(r.Check.Source, own)})
+		}
+	}
+	return list, quic
 }
 
 // askUDPServers finds the real servers that answer a request to the VIP from their own address. The requests bypass IPVS,

@@ -52,8 +52,8 @@ func realsInVRFs(f *Facts) (out []Finding) {
 	}
 	links, told := f.Net.Interfaces(), map[netip.Prefix]bool{}
 	for _, v := range f.config().Virtuals {
-		place := f.places[v.Service.Addr.Addr()]
-		if v.Service.Protocol == 0 && len(f.addresses) > 0 { // a firewall mark has no address
+		place := f.places[v.FirstVIP()]
+		if v.HandMarked() && len(f.addresses) > 0 {
 			place = f.places[f.addresses[0]]
 		}
 		clients, _ := f.Net.Link(place)

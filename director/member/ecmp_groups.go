@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/netip"
-	"slices"
 
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/vip"
@@ -58,19 +57,19 @@ func (m *Member) IsResponsible(key table.ServiceKey) bool {
 }
 
 // groupOf returns the group with the address of a virtual service. It returns "",
-// which means any group, for a firewall mark, because that has no address. It returns
+// which means any group, for a firewall mark that may have addresses in several. It returns
 // false if the address belongs to no group.
 func (m *Member) groupOf(key table.ServiceKey) (name string, ok bool) {
-	groups := m.cfg.Load().Groups
-	if key.Protocol == 0 {
-		return "", len(groups) > 0
+	cfg := m.cfg.Load()
+	v := cfg.VirtualOf(key)
+	groups := cfg.GroupsOf(v)
+	switch {
+	case len(groups) == 0 || v.FirstVIP().IsLoopback():
+		return "", false
+	case len(groups) > 1:
+		return "", true
 	}
-	for _, g := range groups {
-		if slices.Contains(g.VIPs, key.Addr.Addr()) && !key.Addr.Addr().IsLoopback() {
-			return g.Name, true
-		}
-	}
-	return "", false
+	return groups[0].Name, true
 }
 
 // checkFailover returns an error if a group can't move because all directors hold it.

@@ -65,7 +65,8 @@ type hashedVirtual struct {
 	Hooks struct{ RealUp, RealDown, VirtualUp, VirtualDown string }
 	Email []string
 
-	ProbeClients, Retry bool `json:",omitzero"`
+	ProbeClients, Retry bool     `json:",omitzero"`
+	Marked              []string `json:",omitzero"`
 }
 
 func hashedVirtualOf(v config.Virtual) hashedVirtual {
@@ -73,6 +74,7 @@ func hashedVirtualOf(v config.Virtual) hashedVirtual {
 		Name: v.Name, Service: hashedServiceOf(v), Quiescent: v.Quiescent || v.QuiescentDefault, Exclusive: v.Exclusive,
 		Reals: convertAll(v.Reals, hashedRealOf), Pool: hashedPoolOf(v), ProbeClients: v.ProbeClients, Retry: v.Retry,
 	}
+	h.Marked = convertAll(v.Marked, config.Ports.String)
 	h.SNAT.Enabled, h.SNAT.Address = v.SNAT.Enabled, v.SNAT.Address
 	if v.Fallback != nil {
 		h.Fallback = new(hashedDestinationOf(*v.Fallback))

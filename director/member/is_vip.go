@@ -2,7 +2,6 @@ package member
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/ipvsd/ipvsd/cluster/vip"
 	"github.com/ipvsd/ipvsd/director/config"
@@ -14,9 +13,7 @@ func IsVIP(cfg *config.Config, addr netip.Addr) bool {
 	if addr.IsLoopback() {
 		return false
 	}
-	offered := slices.ContainsFunc(cfg.VIPs, func(v config.VIP) bool { return v.Address.Addr() == addr }) ||
-		slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool { return v.Service.Addr.Addr() == addr })
-	if !offered {
+	if !cfg.HasVIP(addr) {
 		marked, err := MarkedAddresses(cfg)
 		return marked[addr] != "" || err != nil
 	}

@@ -100,7 +100,7 @@ func (l localMachine) loss() string {
 	followed := map[netip.AddrPort]bool{} // those whose connections to this machine survive; port 0: all ports
 	for i := range l.cfg.Virtuals {
 		v := &l.cfg.Virtuals[i]
-		addrs := l.movingAddresses(v.Service.ServiceKey)
+		addrs := l.movingAddresses(v)
 		if len(addrs) == 0 {
 			continue
 		}
@@ -139,11 +139,11 @@ func (l localMachine) loss() string {
 
 const twoServers = "see docs/two-servers.md"
 
-// movingAddresses returns the addresses of a virtual service that move. A firewall mark may stand for any VIP and port.
-func (l localMachine) movingAddresses(key table.ServiceKey) (addrs []netip.AddrPort) {
+// movingAddresses returns the addresses of a virtual service that move. A firewall mark has the port 0.
+func (l localMachine) movingAddresses(v *config.Virtual) (addrs []netip.AddrPort) {
 	for _, vip := range l.vips {
-		if vip == key.Addr.Addr() || key.Protocol == 0 && table.FamilyOf(vip) == key.Family {
-			addrs = append(addrs, netip.AddrPortFrom(vip, key.Addr.Port()))
+		if v.MayHaveVIP(vip) && table.FamilyOf(vip) == v.Service.Family {
+			addrs = append(addrs, netip.AddrPortFrom(vip, v.Service.Addr.Port()))
 		}
 	}
 	return addrs
@@ -155,11 +155,11 @@ func (l localMachine) serverLoss(v *config.Virtual, real table.Real, addrs []net
 		return slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return set[a.Addr()] })
 	}
 	counters := l.have.Reals[table.Pair{Service: v.Service.ServiceKey, Real: real.Addr}]
-	hasClients := counters.Active > 0 || v.Service.Protocol == table.UDP && counters.Inactive > 0
+	hasClients := counters.Active > 0 || v.HasProtocol(table.UDP) && counters.Inactive > 0
 	isFallback := v.Fallback != nil && v.Fallback.Addr == real.Addr
 	getsClients := anyIn(l.holds) && real.Weight > 0 && !isFallback
 	onLo := anyIn(l.keeps)
-	if v.Service.Protocol == 0 { // the mark may stand for a VIP of another group; the sockets show the rest
+	if v.HandMarked() { // the mark may stand for a VIP of another group; the sockets show the rest
 		onLo = onLo || slices.ContainsFunc(l.cfg.VIPs, func(vip config.VIP) bool { return l.keeps[vip.Address.Addr()] })
 	}
 	switch {

@@ -9,12 +9,13 @@ import (
 )
 
 // MarkedAddresses returns the addresses of this machine that may be the VIPs of a firewall mark, with their interfaces.
-// A mark names no address, so each later address of its family on a network card counts, except that of the cluster.
+// If the file names no address for a mark, each later address of its family on a network card counts,
+// except that of the cluster.
 func MarkedAddresses(cfg *config.Config) (map[netip.Addr]string, error) {
 	marked := map[table.Family]bool{}
 	for i := range cfg.Virtuals {
-		if s := &cfg.Virtuals[i].Service; s.FWMark != 0 {
-			marked[s.Family] = true
+		if v := &cfg.Virtuals[i]; v.HandMarked() {
+			marked[v.Service.Family] = true
 		}
 	}
 	if len(marked) == 0 {

@@ -28,8 +28,8 @@ func WantedAddresses(cfg *config.Config) []vip.Want {
 		want(vip.Want{Addr: v.Address, Interface: v.Interface, Label: v.Label, Routes: string(v.Routes), Rules: string(v.Rules)})
 	}
 	for _, v := range cfg.Virtuals {
-		if key := v.Service.ServiceKey; key.Protocol != 0 {
-			want(vip.Want{Addr: netip.PrefixFrom(key.Addr.Addr(), key.Addr.Addr().BitLen())})
+		for _, addr := range v.VIPs() {
+			want(vip.Want{Addr: netip.PrefixFrom(addr, addr.BitLen())})
 		}
 	}
 	return out

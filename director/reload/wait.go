@@ -117,6 +117,6 @@ func servesNothing(cfg *config.Config, troubles map[string]string) bool {
 		return !slices.ContainsFunc(cfg.VIPs, func(v config.VIP) bool { return troubles[v.Address.Addr().String()] == "" })
 	}
 	return !slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool {
-		return troubles[v.Service.ServiceKey.String()] == "" && troubles[v.Service.Addr.Addr().String()] == ""
+		return troubles[v.Service.ServiceKey.String()] == "" && troubles[v.FirstVIP().String()] == ""
 	})
 }

@@ -3,7 +3,7 @@ package gen
 // problemDescriptions has an entry for each code of status.ProblemKinds.
 var problemDescriptions = map[string]problemDescription{
 	"kernel_differs": {
-		meaning: "The director can't write the IPVS table, or its rules for source NAT.",
+		meaning: "The director can't write the IPVS table, or its rules for source NAT or firewall marks.",
 		reason:  "{1 step} of {1} failed: {-A -t 192.0.2.10:80 -s twos}: no such scheduler or persistence engine in this kernel: {twos}",
 	},
 	"kernel_unreadable": {

@@ -202,7 +202,7 @@ func (cf *cfDirector) Programmed(ctx context.Context, cfg *config.Config) {
 // PrepareDirector puts the reporter between the director and the kernel. It leaves nftables and the filters alone: they
 // may be those of another director on this machine.
 func (cf *cfDirector) PrepareDirector(cfg *config.Config, parts *director.Options) *config.Config {
-	parts.Kernel, parts.SNAT, parts.Firewall = cf.reporter, nil, nil
+	parts.Kernel, parts.SNAT, parts.Marks, parts.Firewall = cf.reporter, nil, nil, nil
 	parts.OnSuspension = cf.reporter.Suspension
 	parts.Failures = cf.reporter.Mailer.Failures
 	return withoutMail(cfg)

@@ -12,6 +12,7 @@
 package firewall
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -54,11 +55,7 @@ func analyze(cfg *config.Config, rs *ruleset, n *network) analysis {
 	a := analysis{ruleset: rs}
 	for _, v := range cfg.Virtuals {
 		s := newService(v, n, rs.quick)
-		udp := s.request
-		udp.protocol = table.UDP
-		if udp.mark != 0 && !rs.try(s.request).mayPass() && rs.try(udp).mayPass() {
-			s.request = udp
-		}
+		s.request = s.admitted(rs)
 		stranger := s.request
 		stranger.src = strangers[stranger.family]
 		if rs.try(stranger).mayPass() {
@@ -76,13 +73,40 @@ func analyze(cfg *config.Config, rs *ruleset, n *network) analysis {
 	return a
 }
 
+// admitted returns the first of the service's requests that the firewall may admit, or else its first one. TCP comes
+// first, because only TCP needs more from a stateful firewall.
+func (s service) admitted(rs *ruleset) packet {
+	var requests []packet
+	for _, ports := range s.Marked {
+		requests = append(requests, s.request.toPorts(ports))
+	}
+	if s.HandMarked() {
+		udp := s.request
+		udp.protocol = table.UDP
+		requests = []packet{s.request, udp}
+	}
+	slices.SortStableFunc(requests, func(a, b packet) int { return cmp.Compare(a.protocol, b.protocol) })
+	if i := slices.IndexFunc(requests, func(p packet) bool { return rs.try(p).mayPass() }); i >= 0 {
+		return requests[i]
+	}
+	return s.request
+}
+
+// toPorts returns the packet with the first of the ports as its destination.
+func (p packet) toPorts(ports config.Ports) packet {
+	p.protocol, p.dst, p.dstPort = ports.Protocol, ports.Addr, ports.First
+	return p
+}
+
 func newService(v config.Virtual, n *network, quick bool) service {
 	key := v.Service.ServiceKey
 	s := service{Virtual: v, request: packet{
 		family: key.Family, protocol: key.Protocol, dst: key.Addr.Addr(), dstPort: key.Addr.Port(), mark: key.FWMark,
-		srcPort: clientPort, flags: flagSYN, state: stateNew, in: n.clientLinks(key.Family, key.Addr.Addr()),
+		srcPort: clientPort, flags: flagSYN, state: stateNew, in: n.clientLinks(key.Family, v.FirstVIP()),
 	}}
-	if key.Protocol == 0 {
+	if len(v.Marked) > 0 {
+		s.request = s.request.toPorts(v.Marked[0])
+	} else if key.Protocol == 0 {
 		s.request.protocol = table.TCP
 	}
 	reals := v.Reals

@@ -18,6 +18,16 @@ func Meta(key uint32) *nl.RtAttr {
 	return Expression("meta", Number(unix.NFTA_META_KEY, key), Number(unix.NFTA_META_DREG, unix.NFT_REG_1))
 }
 
+// SetMeta gives a property of the packet the loaded value.
+func SetMeta(key uint32) *nl.RtAttr {
+	return Expression("meta", Number(unix.NFTA_META_KEY, key), Number(unix.NFTA_META_SREG, unix.NFT_REG_1))
+}
+
+// Immediate loads a constant.
+func Immediate(value []byte) *nl.RtAttr {
+	return Expression("immediate", Number(unix.NFTA_IMMEDIATE_DREG, unix.NFT_REG_1), Data(unix.NFTA_IMMEDIATE_DATA, value))
+}
+
 // Payload loads bytes from a header, such as NFT_PAYLOAD_TRANSPORT_HEADER.
 func Payload(header, offset, length uint32) *nl.RtAttr {
 	return Expression("payload", Number(unix.NFTA_PAYLOAD_DREG, unix.NFT_REG_1), Number(unix.NFTA_PAYLOAD_BASE, header),

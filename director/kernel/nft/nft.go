@@ -107,29 +107,44 @@ func Missing(err error) bool {
 	return errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT)
 }
 
+// Comments returns the comment of each rule that the kernel has in the table. A kernel without nftables has none.
+func (t Table) Comments() ([]string, error) {
+	rules, err := Get(Family(t.Family), unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP, Text(unix.NFTA_RULE_TABLE, t.Name))
+	if err != nil && !Missing(err) {
+		return nil, fmt.Errorf("read the nftables table %s of %s: %w", t.Name, t.Family, err)
+	}
+	var comments []string
+	for _, r := range rules {
+		data := r.Get(unix.NFTA_RULE_USERDATA)
+		comments = append(comments, unix.ByteSliceToString(data[min(commentHeader, len(data)):]))
+	}
+	return comments, nil
+}
+
 // Outdated compares the comments of the rules in the kernel with the wanted ones.
 func (t Table) Outdated() (bool, error) {
-	var want [][]byte
+	var want []string
 	for _, c := range t.Chains {
 		for _, r := range c.Rules {
-			want = append(want, comment(r.Comment))
+			want = append(want, r.Comment)
 		}
 	}
-	have, err := Get(Family(t.Family), unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP, Text(unix.NFTA_RULE_TABLE, t.Name))
-	if Missing(err) && len(want) == 0 {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("read the nftables table %s of %s: %w", t.Name, t.Family, err)
-	}
-	same := func(m Message, comment []byte) bool { return slices.Equal(m.Get(unix.NFTA_RULE_USERDATA), comment) }
-	return !slices.EqualFunc(have, want, same), nil
+	have, err := t.Comments()
+	return err == nil && !slices.Equal(have, want), err
 }
 
 // Apply replaces the whole table in one transaction if it is outdated, and reports
 // whether it did.
-func (t Table) Apply() (changed bool, err error) {
-	if outdated, err := t.Outdated(); err != nil || !outdated {
+func (t Table) Apply() (changed bool, err error) { return t.replace(true) }
+
+// Try is like Apply, but the kernel only validates the transaction, as for `nft --check`.
+func (t Table) Try() error {
+	_, err := t.replace(false)
+	return err
+}
+
+func (t Table) replace(commit bool) (changed bool, err error) {
+	if outdated, err := t.Outdated(); !outdated {
 		return false, err
 	}
 	family, name := Family(t.Family), Text(unix.NFTA_TABLE_NAME, t.Name)
@@ -153,11 +168,14 @@ func (t Table) Apply() (changed bool, err error) {
 				Nested(unix.NFTA_RULE_EXPRESSIONS, r.Expressions...), nl.NewRtAttr(unix.NFTA_RULE_USERDATA, comment(r.Comment))))
 		}
 	}
-	if err := send(batch); err != nil {
+	if err := send(batch, commit); err != nil {
 		return false, fmt.Errorf("write the nftables table %s of %s: %w", t.Name, t.Family, err)
 	}
 	return true, nil
 }
+
+// commentHeader is the size of the type and the length before a comment.
+const commentHeader = 2
 
 // comment returns the user data that nft prints as the comment of a rule
 // (NFTNL_UDATA_RULE_COMMENT of libnftnl).
@@ -166,8 +184,8 @@ func comment(text string) []byte {
 	return append([]byte{0, byte(len(s))}, s...)
 }
 
-// send carries out a list of messages as one transaction.
-func send(batch []*nl.NetlinkRequest) error {
+// send carries out a list of messages as one transaction. Without commit, the kernel undoes it at its end.
+func send(batch []*nl.NetlinkRequest, commit bool) error {
 	s, err := nl.Subscribe(unix.NETLINK_NETFILTER)
 	if err != nil {
 		return err
@@ -188,7 +206,9 @@ func send(batch []*nl.NetlinkRequest) error {
 		}
 		out = append(out, m.Serialize()...)
 	}
-	out = append(out, limit(unix.NFNL_MSG_BATCH_END)...)
+	if commit {
+		out = append(out, limit(unix.NFNL_MSG_BATCH_END)...)
+	}
 	// The kernel refuses messages that are longer than the send buffer. If the
 	// buffer can't grow, Sendto fails where that matters.
 	_ = unix.SetsockoptInt(s.GetFd(), unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, 2*len(out))

@@ -37,9 +37,11 @@ func Select(whole table.State, cfg *config.Config, owned map[table.ServiceKey]bo
 	keys, addrs := map[table.ServiceKey]bool{}, map[netip.Addr]bool{}
 	maps.Copy(keys, owned)
 	for i := range cfg.Virtuals {
-		key := cfg.Virtuals[i].Service.ServiceKey
-		keys[key] = true
-		addrs[key.Addr.Addr()] = true
+		v := &cfg.Virtuals[i]
+		keys[v.Service.ServiceKey] = true
+		for _, addr := range v.VIPs() {
+			addrs[addr] = true
+		}
 	}
 	for _, v := range cfg.VIPs {
 		addrs[v.Address.Addr()] = true

@@ -57,8 +57,7 @@ func expressions(family table.Family, r Rule) []*nl.RtAttr {
 	if !r.SNAT.Address.IsValid() {
 		return append(out, nft.Expression("masq"))
 	}
-	address := nft.Data(unix.NFTA_IMMEDIATE_DATA, r.SNAT.Address.AsSlice())
-	return append(out, nft.Expression("immediate", nft.Number(unix.NFTA_IMMEDIATE_DREG, unix.NFT_REG_1), address), nft.SourceNAT(family))
+	return append(out, nft.Immediate(r.SNAT.Address.AsSlice()), nft.SourceNAT(family))
 }
 
 // original loads a part of the conntrack entry as the client sent it.

@@ -76,6 +76,9 @@ func Rules(cfg *config.Config) []Rule {
 // port of the VIP to a real server, which expects the source of the control connection.
 func ftpDataRules(cfg *config.Config) (rules []Rule) {
 	for _, s := range cfg.FTPServices() {
+		if len(s.Marked) > 0 { // its data connections have the mark, too
+			continue
+		}
 		key := table.ByAddr(table.TCP, netip.AddrPortFrom(s.Service.Addr.Addr(), 0))
 		for _, real := range s.Reals {
 			if s.SNAT.Enabled && real.Forward == table.NAT {

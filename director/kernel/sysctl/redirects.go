@@ -44,7 +44,7 @@ func (n network) sharedInterfaces(cfg *config.Config) (shared []SharedInterface)
 			family := table.FamilyOf(server)
 			for _, s := range n.subnetsWith(server) {
 				found := SharedInterface{s.link, family}
-				if !slices.Contains(shared, found) && n.leadsToClients(found, v.Service.Addr.Addr()) {
+				if !slices.Contains(shared, found) && n.leadsToClients(found, v.FirstVIP()) {
 					shared = append(shared, found)
 				}
 			}

@@ -58,9 +58,9 @@ func (m Move) forwards(to served.Destination) bool {
 		protocol = table.UDP
 	}
 	return slices.ContainsFunc(m.virtuals, func(v config.Virtual) bool {
-		key := v.Service.ServiceKey
-		matches := key.Protocol == protocol && (key.Addr == to.Addr || key.Addr == netip.AddrPortFrom(to.Addr.Addr(), 0))
+		allPorts := netip.AddrPortFrom(to.Addr.Addr(), 0)
+		matches := v.Overlaps(config.PortOf(protocol, to.Addr)) || v.Overlaps(config.PortOf(protocol, allPorts))
 		local := v.Discover == nil && !slices.ContainsFunc(v.Reals, func(r config.Real) bool { return !r.Addr.Addr().IsLoopback() })
-		return (matches || key.Protocol == 0) && !local // a firewall mark may stand for any destination
+		return (matches || v.HandMarked()) && !local
 	})
 }

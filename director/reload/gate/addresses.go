@@ -46,7 +46,9 @@ func AddressesOf(cfg *config.Config, states map[checker.ID]checker.State, holder
 		}
 	}
 	for i := range cfg.Virtuals {
-		balanced[cfg.Virtuals[i].Service.Addr.Addr()] = true
+		for _, addr := range cfg.Virtuals[i].VIPs() {
+			balanced[addr] = true
+		}
 	}
 	for _, w := range member.WantedAddresses(cfg) {
 		addr := w.Addr.Addr()

@@ -35,9 +35,7 @@ func partFor(cfg *config.Config, v *config.Virtual) *config.Config {
 	own := *v
 	own.Comment, own.Hooks, own.Email = "", config.VirtualHooks{}, nil
 	part := &config.Config{Sysctl: cfg.Sysctl, IPVS: cfg.IPVS, Virtuals: []config.Virtual{own}, Cluster: &config.Cluster{}}
-	part.VIPs = slices.DeleteFunc(slices.Clone(cfg.VIPs), func(a config.VIP) bool {
-		return v.Service.Protocol != 0 && a.Address.Addr() != v.Service.Addr.Addr()
-	})
+	part.VIPs = slices.DeleteFunc(slices.Clone(cfg.VIPs), func(a config.VIP) bool { return !v.MayHaveVIP(a.Address.Addr()) })
 	if cfg.Cluster != nil {
 		part.Cluster.Interface = cfg.Cluster.Interface
 	}

@@ -38,7 +38,7 @@ func (in input) keepOneWriter(s *Service, v *config.Virtual) {
 	case !next.IsValid():
 	case next != stays && in.drains(s, former):
 		why = fmt.Sprintf("waits for the drain of %s, which has %s", label(stays), table.Count(int(in.have.Open(former)), "connection"))
-	case next != stays && in.follows(key):
+	case next != stays && in.follows(v):
 		why = fmt.Sprintf("waits for the active director, because %s is out of service only here", label(stays))
 	case held[next].Weight == 0 && hasOther(held, next):
 		s.Writer, s.Cuts = next, true
@@ -60,16 +60,16 @@ func (in input) keepOneWriter(s *Service, v *config.Virtual) {
 			s.set(addr, &Reason{Rule: Reserve, Why: cmp.Or(why, "waits: "+label(stays)+" is the writer"), Passing: true})
 		}
 	}
-	if in.follows(key) {
+	if in.follows(v) {
 		keepForCopies(s, v, stays)
 	}
 	s.Entry.Hashed = nil
 }
 
 // follows reports whether the writer is known, and only another director may change it.
-func (in input) follows(key table.ServiceKey) bool {
-	g, inGroup := in.group(key)
-	return inGroup && !g.State.Holds() && in.Writers[key].IsValid()
+func (in input) follows(v *config.Virtual) bool {
+	g, inGroup := in.group(v)
+	return inGroup && !g.State.Holds() && in.Writers[v.Service.ServiceKey].IsValid()
 }
 
 // keepForCopies keeps the writer in the table of a standby. Without it, the kernel would take the copies of its connections

@@ -33,6 +33,7 @@ func ReadOwned(dir string) (owned map[table.ServiceKey]bool, unknown int, _ erro
 func (rc *Reconciler) LoadOwned(stateDir string) {
 	owned, unknown, err := ReadOwned(stateDir)
 	rc.Owned, rc.stateDir = owned, stateDir
+	rc.marks.mayExist = MayHaveMarks(owned)
 	rc.timeouts = ReadTimeoutRecord(stateDir)
 	if err != nil {
 		rc.log.Warn("cannot read which virtual services ipvsd created, managing only those in the configuration", "err", err)
