@@ -10,6 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/core"
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/kernel/marks"
 )
 
 func (k *Keeper) examineOften(ctx context.Context) {
@@ -53,6 +54,9 @@ func (k *Keeper) examineKernel(ctx context.Context, in *Input, found Obstacles) 
 		} else if have[key].Live() == 0 {
 			found.Add(key.String(), core.ServesNobody, "the kernel refuses the virtual service or its real servers")
 		}
+	}
+	for _, rule := range marks.Missing(in.Config) {
+		found.Add(rule.Service.String(), core.ServesNobody, "the kernel refuses the rules that give its firewall mark")
 	}
 }
 
