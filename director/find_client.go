@@ -17,6 +17,9 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 	s := locate.Search{Client: client, Names: map[table.ServiceKey]string{}}
 	for _, v := range d.Config().Virtuals {
 		s.Names[v.Service.ServiceKey] = v.Name
+		if len(v.Marked) > 0 {
+			s.Marked = append(s.Marked, &v)
+		}
 	}
 	if len(s.Names) == 0 { // the module ip_vs may not be loaded
 		return status.Client{}, nil
