@@ -40,7 +40,8 @@ type importer struct {
 	virtuals map[netip.Addr]*node // virtual servers, or entries of their groups, by address
 	leftover []string             // comments that belong to no table of the output
 
-	realCount int // of all virtual servers that are written
+	realCount int   // of all virtual servers that are written
+	groupMark int64 // the firewall mark for the next group; 0: without nftables_ipvs
 
 	initNotifies bool // rs_init_notifies
 	client       clientCertificate
@@ -104,6 +105,7 @@ func (im *importer) root(root *node) {
 	}
 	im.client = im.readSSL(root.all("SSL"))
 	im.mail(vrrp.global)
+	im.groupMark = im.firstGroupMark(vrrp.global)
 	im.initNotifies = enabled(inner(vrrp.global, "rs_init_notifies"))
 	for _, n := range root.body {
 		switch n.key() {

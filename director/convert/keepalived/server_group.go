@@ -18,6 +18,18 @@ type target struct {
 	bad  string
 
 	family string // of a firewall mark: inet or inet6, if the group says it
+
+	// Those of a group whose packets ipvsd marks; see joinGroup.
+	members []target
+	address string
+}
+
+// handMarked reports whether the operator's own rules give the firewall mark.
+func (t target) handMarked() bool { return t.mark != 0 && t.members == nil }
+
+// key identifies the virtual service of a target with an address.
+func (t target) key(protocol string) string {
+	return netip.AddrPortFrom(t.addr, t.port).String() + "/" + protocol
 }
 
 // allPorts reports whether the virtual server has an address without a port.

@@ -31,7 +31,8 @@ const (
 // Keywords of each block that are converted; see
 // docs/migrating-from-keepalived.md.
 const (
-	globalKept   = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker smtp_alert_vrrp rs_init_notifies"
+	globalKept = "lvs_flush_on_stop lvs_sync_daemon lvs_timeouts default_interface notification_email notification_email_from smtp_server smtp_alert smtp_alert_checker smtp_alert_vrrp rs_init_notifies " +
+		"nftables_ipvs nftables_ipvs_start_fwmark"
 	instanceKept = "interface priority advert_int nopreempt preempt preempt_delay unicast_src_ip mcast_src_ip unicast_peer virtual_ipaddress " +
 		"virtual_ipaddress_excluded track_interface track_script track_process notify notify_master notify_backup notify_fault notify_stop " +
 		"authentication lvs_sync_daemon_interface virtual_routes virtual_rules smtp_alert"
@@ -83,11 +84,10 @@ var globalWords = []unsupported{
 		"write ExecStartPre=/bin/sleep SECONDS to a drop-in of its systemd unit"},
 	{"vrrp_priority vrrp_rt_priority vrrp_no_swap", differs + "ipvsd runs with normal CPU priority; on a busy machine write Nice= and " +
 		"MemorySwapMax=0 to a drop-in of its systemd unit, or profile = \"relaxed\" in [cluster]"},
-	{"nftables_ipvs*", "each address and port of a group becomes a [[virtual]] with its own persistence; " +
-		"if clients must stay on one real server across them, mark the packets in your firewall and write a [[virtual]] with fwmark"},
 	{"script_user", differs + noScripts + ", which must be able to run them and to read their files"},
 	{"router_id lvs_id smtp_helo_name smtp_connect_timeout no_email_faults no_checker_emails enable_script_security lvs_flush " +
 		"lvs_netlink_* process_monitor_* checker_log_all_failures nftables nftables_priority nftables_counters nftables_ifindex " +
+		"nftables_ipvs_priority " +
 		"dynamic_interfaces reload_check_config checker_priority bfd_* max_auto_priority min_auto_priority_delay checker_no_swap " +
 		"checker_cpu_affinity checker_rt_priority checker_rlimit_* process_name* checker_process_name use_symlink_paths tmp_config_directory " +
 		"config_save_dir umask data_use_instance random_seed json_version include_check vrrp_* log_unknown_vrids disable_local_igmp", ""},

@@ -29,7 +29,7 @@ type virtual struct {
 // addresses.
 func (im *importer) service(n *node) {
 	reals := len(n.all("real_server"))
-	for i, to := range im.targets(n) {
+	for i, to := range im.joinGroup(n, im.targets(n)) {
 		if im.realCount+reals > maxReals || i*len(n.body) > maxReals {
 			im.noteDropped(to.n, "too many real servers in total, the maximum is %d; it isn't imported, nor is the rest of its group", maxReals)
 			return
@@ -56,7 +56,7 @@ func (v *virtual) write() {
 	set(v.t, v.n.last("lvs_method", "lb_kind"), "forward", v.method.forward)
 	v.persistence()
 	if ops := v.n.last("ops"); ops != nil {
-		if v.protocol == "udp" || v.to.mark != 0 {
+		if v.protocol == "udp" || v.to.handMarked() {
 			set(v.t, ops, "one_packet", true)
 		} else {
 			v.noteDropped(ops, "one-packet scheduling works only with udp")
@@ -98,12 +98,15 @@ func (v *virtual) identify() {
 	if v.to.bad == "" {
 		v.email()
 	}
-	if v.to.mark != 0 {
+	switch {
+	case v.to.members != nil:
+		v.identifyGroup()
+	case v.to.mark != 0:
 		v.t.Set("fwmark", v.to.mark)
 		v.ipv6 = v.markFamily()
 		v.t.Set("family", map[bool]string{false: "ipv4", true: "ipv6"}[v.ipv6])
 		v.protocol = ""
-	} else {
+	default:
 		v.ipv6 = v.to.addr.Is6()
 		address := strings.TrimSpace(v.n.arg(0) + " " + v.n.arg(1))
 		if v.to.n != v.n {
@@ -119,7 +122,7 @@ func (v *virtual) identify() {
 		v.disable(v.to.bad)
 		return
 	}
-	key := netip.AddrPortFrom(v.to.addr, v.to.port).String() + "/" + v.protocol
+	key := v.to.key(v.protocol)
 	if v.to.mark != 0 {
 		key = strconv.FormatInt(v.to.mark, 10) + "/" + strconv.FormatBool(v.ipv6)
 	}
@@ -146,7 +149,8 @@ func (v *virtual) name() {
 	if n == nil || v.to.bad != "" {
 		return
 	}
-	if name := strings.TrimSpace(n.arg(0)); v.n.arg(0) != "group" && convert.NewName(v.names, name) {
+	isSingle := v.n.arg(0) != "group" || v.to.members != nil
+	if name := strings.TrimSpace(n.arg(0)); isSingle && convert.NewName(v.names, name) {
 		set(v.t, n, "name", name)
 	} else {
 		v.noteDropped(n, "it can't be the name of this virtual service, because it isn't unique or valid")
@@ -189,7 +193,7 @@ func (v *virtual) protocolOf() string {
 	if v.n.last("ops") != nil {
 		guess = "udp"
 	}
-	if v.to.mark == 0 && v.to.bad == "" {
+	if !v.to.handMarked() && v.to.bad == "" {
 		v.noteDropped(v.n, "no protocol is given, and keepalived's versions have different defaults; the output has %s, which fits the checks", guess)
 	}
 	return guess
@@ -257,7 +261,7 @@ func (v *virtual) persistence() {
 	}
 	switch {
 	case pe == nil:
-	case pe.arg(0) == "sip" && (v.protocol == "udp" || v.to.mark != 0):
+	case pe.arg(0) == "sip" && (v.protocol == "udp" || v.to.handMarked()):
 		set(v.t, pe, "persistence_engine", "sip")
 	default:
 		v.noteDropped(pe, "the kernel supports \"sip\" with udp only")
