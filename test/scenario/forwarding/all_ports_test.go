@@ -63,7 +63,8 @@ address = "192.168.0.105:9"
 	})
 }
 
-// TestMarkJoinsPorts has the firewall mark of docs/schedulers.md: a client reaches the same real server on both ports.
+// TestMarkJoinsPorts has a mark from the operator's own rule, as in docs/schedulers.md:
+// a client reaches the same real server on both ports.
 func TestMarkJoinsPorts(t *testing.T) {
 	f := farm.New(t, 2)
 	f.SetUpNodes("dr", farm.VIP4)
