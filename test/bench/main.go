@@ -83,6 +83,7 @@ func measurements() []measurement {
 		{name: "forwarding", run: benchForwarding},
 		{name: "path/packets", run: benchPacketPath, debian: true},
 		{name: "path/stream", run: benchStreamCost, debian: true},
+		{name: "path/marks", run: benchMarkRules, debian: true},
 		{name: "partition", run: benchPartition},
 		{name: "haproxy", run: benchHAProxy},
 	}
