@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/clients/locate"
+	"github.com/ipvsd/ipvsd/director/kernel/conns"
+	"github.com/ipvsd/ipvsd/director/kernel/counters"
 	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -35,4 +37,26 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return s.Run(d.opts.Conns.List(ctx)), nil
+}
+
+// ListClients searches the kernel's connections for the busiest clients of real servers, for at most the given time.
+func (d *Director) ListClients(ctx context.Context, reals []netip.AddrPort, limit time.Duration) (status.Clients, error) {
+	cfg := d.Config()
+	s := locate.Server{Reals: reals, Services: map[table.ServiceKey]table.Service{}}
+	for _, v := range cfg.Virtuals {
+		if v.Service.Timeout > 0 {
+			s.Services[v.Service.ServiceKey] = v.Service
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	entries := d.opts.Conns.List(ctx)
+	if cfg.Cluster == nil || !cfg.Cluster.Sync.Enabled { // otherwise the mirror takes over from a slow list
+		size, err := counters.ReadSize(ctx, d.opts.Kernel)
+		if err != nil {
+			return status.Clients{}, err
+		}
+		entries = conns.Paced(ctx, entries, int(size.Entries))
+	}
+	return s.Busiest(entries), nil
 }

@@ -185,14 +185,35 @@ func TestWaitDrained(t *testing.T) {
 				if got != tc.problem {
 					t.Errorf("error %q, want %q", got, tc.problem)
 				}
-				if out.String() != tc.want {
-					t.Errorf("got:\n%s\nwant:\n%s", out.String(), tc.want)
+				if want := "\"ipvsd explain 192.0.2.11\" lists the clients\n" + tc.want; out.String() != want {
+					t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)
 				}
 			})
 		})
 	}
 	if _, _, lost := drainProgress(&status.Status{}, reals, "", time.Now()); !strings.Contains(lost, "removed from the configuration") {
 		t.Errorf("of an empty file: %q", lost)
+	}
+}
+
+func TestDrainNamesExplainOnlyIfItWaits(t *testing.T) {
+	web1 := override.Result{Virtual: "web", Real: "192.0.2.11:80", RealName: "web1"}
+	web2 := override.Result{Virtual: "web", Real: "192.0.2.12:80"}
+	for want, reals := range map[string][]override.Result{"web1": {web1}, "192.0.2.12": {web2}, "REAL": {web1, web2}} {
+		if got := clientsHint(reals); !strings.Contains(got, `"ipvsd explain `+want+`"`) {
+			t.Errorf("got %s, want it to name %s", got, want)
+		}
+	}
+	drained := func(context.Context) (status.Status, error) {
+		reals := []status.Real{{Address: web1.Real, Verdict: "up", State: status.StateDrained}}
+		return status.Status{Virtuals: []status.Virtual{{Name: "web", Reals: reals}}}, nil
+	}
+	var out bytes.Buffer
+	if err := waitDrained(t.Context(), &out, drained, []override.Result{web1}, ""); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(out.String(), "explain") {
+		t.Errorf("a drain that is over printed %q, want no hint", &out)
 	}
 }
 

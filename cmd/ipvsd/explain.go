@@ -32,8 +32,9 @@ and how soon, the current state, and what will happen next.
 
   ipvsd explain                  what is wrong, and the last changes; --since
                                  shows all, with the changes in the IPVS table
-  ipvsd explain 192.168.0.101    a real server, in all its virtual services;
-                                 its name, address, address:port or host name
+  ipvsd explain 192.168.0.101    a real server, in all its virtual services, and its
+                                 busiest clients; its name, address, address:port
+                                 or host name
   ipvsd explain web              a virtual service: its name, address or mark
   ipvsd explain 203.0.113.7      a client, by any other address or address:port: its
                                  real server, why, for how long, its connections
@@ -73,7 +74,7 @@ Exit status: 0 explained, 1 nothing is known about it.`,
 	c.Flags().DurationVar(&since, "since", 0, "everything that happened within this time (default: the last change)")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON: the sentences and the events that they are based on")
 	c.Flags().BoolVar(&asClient, "client", false, "explain the address as a client, although it is that of a server")
-	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to search the connection table for a client")
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to search the connection table for clients")
 	socketFlag(c, &socket)
 	return c
 }
@@ -118,7 +119,12 @@ func (e *env) loadJournals(ctx context.Context, list directors, file string, sea
 		st, err := client.Status(ctx)
 		if err == nil {
 			find := func(a netip.AddrPort) (status.Client, error) { return client.FindClient(ctx, a, search) }
-			journals = append(journals, explain.Journal{Now: time.Now(), Entries: entries, Status: &st, FindClient: find})
+			busiest := func(reals []netip.AddrPort) (status.Clients, error) {
+				return client.ListClients(ctx, reals, search)
+			}
+			journals = append(journals, explain.Journal{
+				Now: time.Now(), Entries: entries, Status: &st, FindClient: find, ListClients: busiest,
+			})
 		}
 		return err
 	})

@@ -37,6 +37,8 @@ type Commands struct {
 
 	// FindClient searches the kernel's connections for a client, for at most the given time.
 	FindClient func(context.Context, netip.AddrPort, time.Duration) (status.Client, error)
+	// ListClients does that for the busiest clients of real servers.
+	ListClients func(context.Context, []netip.AddrPort, time.Duration) (status.Clients, error)
 
 	// Facts returns what `ipvsd plan` needs to know of the director.
 	Facts func(context.Context) ([]byte, error)
@@ -103,6 +105,9 @@ func (c Commands) Register(mux *http.ServeMux) {
 	}
 	if c.FindClient != nil {
 		mux.HandleFunc("POST /v1/client", c.serveFindClient)
+	}
+	if c.ListClients != nil {
+		mux.HandleFunc("POST /v1/clients", c.serveListClients)
 	}
 	for _, action := range []override.Action{override.Drain, override.Disable, override.Enable} {
 		batch := func(ctx context.Context, b override.Batch) (override.Response, error) {

@@ -2,10 +2,33 @@ package status
 
 // Client is what a director's kernel knows about one client, for `ipvsd explain`.
 type Client struct {
-	Services   []ClientService `json:"services"`
-	Others     int             `json:"others"`               // number of virtual services of the client's family that are left out
-	Read       int             `json:"read"`                 // number of entries of the kernel's table that were searched
-	Incomplete string          `json:"incomplete,omitempty"` // why the other entries were not
+	Services []ClientService `json:"services"`
+	Others   int             `json:"others"` // number of virtual services of the client's family that are left out
+	Search
+}
+
+// Clients are the clients of a real server, for `ipvsd explain`.
+type Clients struct {
+	Busiest []ServerClient `json:"busiest"`
+	Others  int            `json:"others"` // number of clients that were found and are left out
+
+	// Uncounted is the number of connections and sticky sessions of further clients, which were too many to tell apart.
+	Uncounted int `json:"uncounted,omitempty"`
+
+	Search
+}
+
+// ServerClient is one client of a real server.
+type ServerClient struct {
+	Client      string `json:"client"`      // an address, or the network that shares a sticky session
+	Connections int    `json:"connections"` // established ones and UDP flows
+	Sessions    int    `json:"sticky_sessions"`
+}
+
+// Search says how much of the connection table was searched.
+type Search struct {
+	Read       int    `json:"read"`                 // number of entries of the kernel's table that were searched
+	Incomplete string `json:"incomplete,omitempty"` // why the other entries were not
 
 	// Approximate says that the kernel's list was too slow, so entries came from connection sync. That has no
 	// handshakes, and may have connections that have ended.

@@ -77,18 +77,7 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 			"it has been idle, a proxy or NAT changes its address, or its packets don't arrive here", s.about, hint, render.Role(s.status))
 	}
 	s.client = &found
-	if !s.status.Active {
-		s.say("This director is a standby at %s, and knows only synchronized connections; ask the active one.", s.clock(s.now))
-	}
-	if found.Incomplete != "" {
-		s.say("The search ended after %d entries of the connection table (%s), so connections and persistence may be missing; "+
-			"--timeout gives it more time.", found.Read, found.Incomplete)
-	}
-	if found.Approximate {
-		s.say("The connection table is too large to search in time, so this is what connection sync knows. " +
-			"Handshakes may be missing, and connections that were cut or reset may appear; " +
-			"--timeout gives the search more time.")
-	}
+	s.limitsOfSearch(found.Search)
 	if len(found.Services) == 0 && found.Approximate {
 		s.say("The client %s has no established connection and no persistence.", s.about)
 		return nil
@@ -105,6 +94,22 @@ func (s *explainer) explainClient(client netip.AddrPort, hint string) error {
 		s.say("It has no connection to %s.", table.Count(found.Others, "other virtual service"))
 	}
 	return nil
+}
+
+// limitsOfSearch says what the result of a search may lack.
+func (s *explainer) limitsOfSearch(search status.Search) {
+	if !s.status.Active {
+		s.say("This director is a standby at %s, and knows only synchronized connections; ask the active one.", s.clock(s.now))
+	}
+	if search.Incomplete != "" {
+		s.say("The search ended after %d entries of the connection table (%s), so connections and persistence may be missing; "+
+			"--timeout gives it more time.", search.Read, search.Incomplete)
+	}
+	if search.Approximate {
+		s.say("The connection table is too large to search in time, so this is what connection sync knows. " +
+			"Handshakes may be missing, and connections that were cut or reset may appear; " +
+			"--timeout gives the search more time.")
+	}
 }
 
 // stateHints say what the less obvious states of TCP and SCTP mean for a client.

@@ -19,8 +19,9 @@ type Journal struct {
 	Entries []event.Event
 
 	// These are nil if no director is running.
-	Status     *status.Status
-	FindClient func(netip.AddrPort) (status.Client, error)
+	Status      *status.Status
+	FindClient  func(netip.AddrPort) (status.Client, error)
+	ListClients func([]netip.AddrPort) (status.Clients, error)
 
 	// These are set if the entries were read from disk.
 	Dir     string
@@ -37,11 +38,12 @@ type Question struct {
 
 // Answer is the output of `ipvsd explain --json`.
 type Answer struct {
-	About     string         `json:"about"`
-	Client    *status.Client `json:"client,omitempty"`
-	Entries   []event.Event  `json:"entries"`
-	Running   bool           `json:"running"`
-	Sentences []sentence     `json:"sentences"`
+	About     string          `json:"about"`
+	Client    *status.Client  `json:"client,omitempty"`
+	Clients   *status.Clients `json:"clients,omitempty"`
+	Entries   []event.Event   `json:"entries"`
+	Running   bool            `json:"running"`
+	Sentences []sentence      `json:"sentences"`
 }
 
 // Explain answers a question. It returns an error if the journal has no answer.
@@ -49,7 +51,8 @@ func (j Journal) Explain(ctx context.Context, q Question) (Answer, error) {
 	s := &explainer{
 		now: j.Now, entries: j.Entries, status: j.Status, findClient: j.FindClient, dir: j.Dir, skipped: j.Skipped,
 		about: q.About, since: q.Since, asClient: q.AsClient, brief: q.Brief && j.Status != nil,
-		lookup: func(host string) []string { return lookupHost(ctx, host) },
+		listClients: j.ListClients,
+		lookup:      func(host string) []string { return lookupHost(ctx, host) },
 	}
 	err := s.explain()
 	return s.answer(), err
@@ -65,7 +68,10 @@ func (j Journal) Source() string {
 
 func (s *explainer) answer() Answer {
 	entries := append([]event.Event{}, s.shown...) // [] instead of null
-	return Answer{About: s.about, Client: s.client, Entries: entries, Running: s.status != nil, Sentences: s.out}
+	return Answer{
+		About: s.about, Client: s.client, Clients: s.clients,
+		Entries: entries, Running: s.status != nil, Sentences: s.out,
+	}
 }
 
 func lookupHost(ctx context.Context, host string) []string {

@@ -34,6 +34,9 @@ func TestDoctorWarnsOfWriterBesideLargeTable(t *testing.T) {
 	fillSite(f.Client, f.Director)
 	_, cure := scenario.ExamineDirector(f.Director).Finding("writer-clients")
 	scenario.Says(t, cure, "a pair of directors")
+
+	t.Log("the search for a server's clients says that it has given up")
+	scenario.Says(t, f.Must("explain", scenario.Web1, "--timeout", "500ms"), "the list is incomplete", "198.18.")
 }
 
 // TestPairBesideLargeTable asks a pair about connections that the kernel can't list in time.
@@ -61,6 +64,8 @@ func TestPairBesideLargeTable(t *testing.T) {
 	for _, d := range c.Directors {
 		out := d.Must("explain", "198.18.0.7", "--timeout", "200ms")
 		scenario.Says(t, out, "what connection sync knows", "1 ESTABLISHED", "Persistence keeps it")
+		out = d.Must("explain", scenario.Web1, "--timeout", "200ms")
+		scenario.Says(t, out, "what connection sync knows", ": 1 connection, 1 sticky session")
 	}
 
 	t.Log("a drain waits for a resting connection, but not for a handshake")
