@@ -91,8 +91,16 @@ func TestIdleConnections(t *testing.T) {
 		database + another + "fwmark = 1\nfamily = 'ipv4'\ncheck.port = 80":           "note",
 		database + another + "address = '192.0.2.10:80'\n[ipvs]\ntcp_timeout = '15m'": "",
 
-		"address = '192.0.2.10:389'\nprotocol = 'udp'": "",
-		"address = '192.0.2.10:80'":                    "",
+		"address = '192.0.2.10:22'":   "note",
+		"address = '192.0.2.10:445'":  "note",
+		"address = '192.0.2.10:2049'": "note",
+		"address = '192.0.2.10:3389'": "note",
+
+		"address = '192.0.2.10:22,5432'\nfwmark = 1": "note",
+
+		"address = '192.0.2.10:3389'\nprotocol = 'udp'":                                           "",
+		"address = '192.0.2.10:389'\nprotocol = 'udp'":                                            "",
+		"address = '192.0.2.10:80'":                                                               "",
 		"address = '192.0.2.10:80'\ncheck = [{ type = 'http' }, { type = 'redis', port = 6379 }]": "",
 	} {
 		cfg, _ := mustParse(t, another+text)
@@ -105,6 +113,16 @@ func TestIdleConnections(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestIdleSessionsBehindNAT(t *testing.T) {
+	for _, ports := range [][2]int{{2222, 22}, {22, 2222}} {
+		const file = "[[virtual]]\naddress = '192.0.2.10:%d'\nforward = 'nat'\nreal = ['10.0.0.11:%d']"
+		cfg, _ := mustParse(t, fmt.Sprintf(file, ports[0], ports[1]))
+		if got := fmt.Sprint(cfg.Note); !strings.Contains(got, "tcp_timeout") {
+			t.Errorf("ports %v: got %s, want a note about tcp_timeout", ports, got)
 		}
 	}
 }

@@ -107,6 +107,7 @@ func TestInitAnswers(t *testing.T) {
 		{flags: "vip= N.105:80 |real=N.101, N.102,|real=N.101:80;N.107|join=", file: "web .105:80 http .101 .102 .107"},
 		{flags: "vip=N.105|real=N.101", file: "web .105:80 http .101", said: "no port, so the virtual service is N.105:80"},
 		{flags: "vip=N.105:5432|real=db1=N.101,N.102", file: "port-5432 .105:5432 connect db1 (.101) .102"}, // without a note about tcp_timeout
+		{flags: "vip=N.105:22|real=N.101", file: "port-22 .105:22 connect .101"},
 		{flags: "vip=N.105:3306|real=N.101", file: "port-3306 .105:3306 mysql .101"},
 		{flags: "vip=N.105:53|real=N.101", file: "dns-udp .105:53 udp .101; dns-tcp .105:53 udp .101"},
 		{flags: "vip=N.105:80|real=a=N.101,a=N.102", said: "a is the name of N.101 and of N.102"},
