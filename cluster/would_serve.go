@@ -9,7 +9,15 @@ type WouldServe struct {
 
 	Failed bool `json:"last_failover_failed,omitempty"` // whether clients failed when the group last moved to it
 
+	MissingMarks []MissingMark `json:"missing_marks,omitempty"` // firewall marks for which it has no rule
+
 	Lacks []string `json:"-"` // names of the virtual services that another director would serve better, or that it can check only with the VIPs
+}
+
+// MissingMark is a firewall mark that only another director's firewall sets.
+type MissingMark struct {
+	Virtual  string `json:"virtual"`  // name of the virtual service
+	Director string `json:"director"` // one that has a rule
 }
 
 // The values of WouldServe.Value.

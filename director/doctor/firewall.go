@@ -18,10 +18,11 @@ func (f *Facts) readFirewall() {
 	}
 	report, err := firewall.Inspect(f.Config, f.PID != 0 && !f.shadow)
 	if err != nil {
-		f.unknown("firewall", withPermissionHint(err), "firewall", "firewall-close", "firewall-note", "tracking")
+		f.unknown("firewall", withPermissionHint(err), "firewall", "firewall-close", "firewall-note", "tracking",
+			markRuleCheck, markRouteCheck)
 	}
 	f.Firewall, f.Host.FirewallNeedsConntrack = report.Problems, report.NeedsConntrack
-	f.tracked = report.NeedlessTracking
+	f.tracked, f.marks.markings = report.NeedlessTracking, report.Markings
 	f.masquerades = report.MayMasquerade || err != nil && f.Host.Conntrack
 }
 

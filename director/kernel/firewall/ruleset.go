@@ -25,6 +25,7 @@ type ruleset struct {
 	helped bool     // the kernel also has our own table
 
 	sourceNAT bool // a rule replaces the source address of some packets
+	marks     markRules
 
 	// quick is for the daemon. Named sets of addresses count as unknown, because lists of
 	// blocked clients are large and change often, and only a few real servers are tried.
@@ -176,8 +177,10 @@ type result struct {
 }
 
 // try returns what the firewall may do with a packet.
-func (rs *ruleset) try(p packet) result {
-	var path []*chain
+func (rs *ruleset) try(p packet) result { return tryChains(rs.path(p), p) }
+
+// path returns the base chains that a packet passes before IPVS.
+func (rs *ruleset) path(p packet) (path []*chain) {
 	for _, hook := range []uint32{unix.NF_INET_PRE_ROUTING, p.hook()} {
 		for _, c := range rs.chains {
 			if c.hook == hook && c.table.has(p.family) && (hook == unix.NF_INET_PRE_ROUTING || c.priority < priorityIPVS) {
@@ -185,7 +188,7 @@ func (rs *ruleset) try(p packet) result {
 			}
 		}
 	}
-	return tryChains(path, p)
+	return path
 }
 
 // tryChains sends a packet through base chains, from each of its interfaces.
@@ -215,6 +218,7 @@ type trial struct {
 	verdict   verdict
 	known     map[*chain]outcome
 	last      *chain
+	marks     []uint32 // those that a rule may have set
 }
 
 func (t trial) walk(path []*chain, r *result) (o outcome) {

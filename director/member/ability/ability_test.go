@@ -84,12 +84,12 @@ func TestJudge(t *testing.T) {
 		{reals: "down/file down", want: "nobody 7s"},
 		{reals: "up", more: `check = { rise = 5 }`, want: "all 13s"},
 		{reals: "up", clientsFail: true, want: "unknown 7s"},
-		{reals: "up", obstacles: Obstacles{webKey: {core.ServesNeighbors, "no route"}}, want: "neighbors 12s"},
-		{reals: "up", obstacles: Obstacles{webKey: {core.ServesNeighbors, "no route"}, "192.0.2.10": {core.ServesNobody, "VLAN"}}, want: "nobody 12s"},
-		{reals: "down", obstacles: Obstacles{webKey: {core.ServesNeighbors, "no route"}}, want: "nobody 7s"},
-		{reals: "up", obstacles: Obstacles{webKey: {core.ServesUnknown, "silence"}}, want: "unknown 12s"},
-		{reals: "down", obstacles: Obstacles{webKey: {core.ServesUnknown, "silence"}}, want: "nobody 7s"},
-		{reals: "up", obstacles: Obstacles{"192.0.2.99": {core.ServesNobody, "VLAN"}}, want: "all 7s"},
+		{reals: "up", obstacles: Obstacles{webKey: {Level: core.ServesNeighbors, Why: "no route"}}, want: "neighbors 12s"},
+		{reals: "up", obstacles: Obstacles{webKey: {Level: core.ServesNeighbors, Why: "no route"}, "192.0.2.10": {Level: core.ServesNobody, Why: "VLAN"}}, want: "nobody 12s"},
+		{reals: "down", obstacles: Obstacles{webKey: {Level: core.ServesNeighbors, Why: "no route"}}, want: "nobody 7s"},
+		{reals: "up", obstacles: Obstacles{webKey: {Level: core.ServesUnknown, Why: "silence"}}, want: "unknown 12s"},
+		{reals: "down", obstacles: Obstacles{webKey: {Level: core.ServesUnknown, Why: "silence"}}, want: "nobody 7s"},
+		{reals: "up", obstacles: Obstacles{"192.0.2.99": {Level: core.ServesNobody, Why: "VLAN"}}, want: "all 7s"},
 	} {
 		in := inputOf(t, c.reals, c.more)
 		in.ClientsFail = func(string) bool { return c.clientsFail }
@@ -103,7 +103,7 @@ func TestJudge(t *testing.T) {
 
 func TestAddressWithoutService(t *testing.T) {
 	in := inputOf(t, "up", "[[vip]]\naddress = \"10.0.0.1\"\n")
-	list := judge(in, Obstacles{"10.0.0.1": {core.ServesNobody, "VLAN"}})["default"].Services
+	list := judge(in, Obstacles{"10.0.0.1": {Level: core.ServesNobody, Why: "VLAN"}})["default"].Services
 	if len(list) != 2 || list[0].Name != "10.0.0.1" || list[0].Level != core.ServesNobody || list[1].Level != core.ServesAll {
 		t.Errorf("%+v", list)
 	}
@@ -291,7 +291,7 @@ func TestRefreshOfLargeReport(t *testing.T) {
 		n := newNetwork(t)
 		one, _ := n.start(t, "lb1", nil)
 		two, _ := n.start(t, "lb2", func(context.Context, Examination) Obstacles {
-			return Obstacles{webKey: {core.ServesNobody, "a firewall"}}
+			return Obstacles{webKey: {Level: core.ServesNobody, Why: "a firewall"}}
 		})
 		one.Set(in)
 		two.Set(in)

@@ -244,6 +244,9 @@ func (k *Keeper) WouldServe(director string, groups []cluster.GroupStatus) (out 
 		for _, s := range append(lost, k.Untried(director, g.Name)...) {
 			w.Lacks = append(w.Lacks, s.Name)
 		}
+		for _, m := range all.missingMarks(director) {
+			w.MissingMarks = append(w.MissingMarks, cluster.MissingMark{Virtual: m.Name, Director: m.other})
+		}
 		faulty := func(s core.GroupState) bool { return s.ID == core.ID(g.Name) && s.State == core.Faulty }
 		switch {
 		case director == k.Name && g.State == core.Faulty.String():

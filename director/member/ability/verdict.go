@@ -28,6 +28,27 @@ func (all directors) lacks(name string) (lost []core.Service, other string) {
 	return lost, other
 }
 
+// missingMark is a virtual service whose mark only another director's firewall sets.
+type missingMark struct {
+	core.Service
+	other string
+}
+
+// missingMarks leaves out the marks that no director's firewall sets. Those come from elsewhere, such as tc.
+func (all directors) missingMarks(name string) (list []missingMark) {
+	names := slices.Sorted(maps.Keys(all))
+	for _, s := range all[name].Services {
+		if s.MarkRule != core.NoMarkRule {
+			continue
+		}
+		hasRule := func(other string) bool { return find(all[other], s.Key).MarkRule == core.HasMarkRule }
+		if i := slices.IndexFunc(names, hasRule); i >= 0 {
+			list = append(list, missingMark{s, names[i]})
+		}
+	}
+	return list
+}
+
 // verdict says whether a director would serve. What no director serves says nothing against one of them.
 func (all directors) verdict(name string) (value, reason string) {
 	own := all[name]
@@ -36,6 +57,7 @@ func (all directors) verdict(name string) (value, reason string) {
 		return s.Level == core.ServesUnknown || s.Level == core.ServesAll && s.Why != ""
 	})
 	serves := slices.ContainsFunc(own.Services, func(s core.Service) bool { return s.Level >= core.ServesNeighbors })
+	unmarked := all.missingMarks(name)
 	switch {
 	case len(own.Services) == 0:
 		return cluster.Unknown, "it has not reported yet"
@@ -43,6 +65,9 @@ func (all directors) verdict(name string) (value, reason string) {
 		return cluster.No, fmt.Sprintf("%s: %s; %s is ready to serve it", core.Names(lost), lost[0].Why, other)
 	case own.Failed != "":
 		return cluster.No, own.Failed
+	case len(unmarked) > 0:
+		m := unmarked[0]
+		return cluster.No, fmt.Sprintf("%s: no rule of its firewall sets %s; %s has one", m.Name, m.Key, m.other)
 	case len(lost) > 0:
 		return cluster.Unknown, fmt.Sprintf("%s: %s; this just began, and %s may have the same failure without knowing it yet",
 			core.Names(lost), lost[0].Why, other)
@@ -94,7 +119,13 @@ func sharedProblems(in Input, name string, abilities func(group string) director
 }
 
 // has reports whether a director's file has a virtual service. A new one reaches the directors one after the other.
-func has(a core.Ability, key string) bool {
-	_, found := slices.BinarySearchFunc(a.Services, key, func(s core.Service, key string) int { return strings.Compare(s.Key, key) })
-	return found
+func has(a core.Ability, key string) bool { return find(a, key).Key == key }
+
+// find returns the service with a key, or the zero value.
+func find(a core.Ability, key string) core.Service {
+	byKey := func(s core.Service, key string) int { return strings.Compare(s.Key, key) }
+	if i, found := slices.BinarySearchFunc(a.Services, key, byKey); found {
+		return a.Services[i]
+	}
+	return core.Service{}
 }

@@ -57,7 +57,7 @@ func TestUntried(t *testing.T) {
 }
 
 func TestObstacleOutranksUntried(t *testing.T) {
-	s := hindered(core.Service{Untried: true}, []Obstacles{{webKey: {core.ServesNobody, "a firewall"}}}, webKey)
+	s := hindered(core.Service{Untried: true}, []Obstacles{{webKey: {Level: core.ServesNobody, Why: "a firewall"}}}, webKey)
 	if s.Level != core.ServesNobody || s.Untried {
 		t.Errorf("%+v", s)
 	}

@@ -133,6 +133,8 @@ var cureCases = []cureCase{
 			f.run(scenario.WebBy("dr", "192.168.0.101", fmt.Sprintf("scheduler = %q", f.quoted(cure, `such as (\w+)`))))
 		},
 	},
+	{checks: "mark-route", hurts: true, cause: transparent("wlc", " -d 203.0.113.0/24")},
+	{checks: "mark-route", name: "any address", only: "IPv4", hurts: true, cause: transparent("lblc", "")},
 	{checks: "forwarding expire conn-reuse counters", hurts: true, cause: func(f *faultyFarm) {
 		f.inside()
 		f.run(byHand + scenario.WebBy("nat", "10.0.0.11", `persistence = "1m"`))
@@ -482,6 +484,7 @@ var curesWithoutCase = map[string]string{
 
 	"nat-gateway":      "it needs two directors: TestGatewayStays",
 	"nat-gateway-note": "it has the cure of nat-gateway",
+	"mark-rule":        "it needs two directors: TestMissingMarkRule",
 	"writer-clients":   "it needs two directors: TestPairBesideLargeTable",
 
 	"redirects-ipv6 IPv4": "IPv4 has the check redirects",
