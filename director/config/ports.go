@@ -111,6 +111,9 @@ func (v *Virtual) MayHaveVIP(addr netip.Addr) bool {
 // MayBeIn reports whether the virtual service may belong to a group with these VIPs. The group of a mark without an
 // address may have none, because a hook can move its clients.
 func (v *Virtual) MayBeIn(vips []netip.Addr) bool {
+	if v.Service.FWMark == 0 { // each round asks this for each virtual service
+		return slices.Contains(vips, v.Service.Addr.Addr())
+	}
 	return v.HandMarked() || slices.ContainsFunc(vips, v.MayHaveVIP)
 }
 
