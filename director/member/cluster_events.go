@@ -16,6 +16,8 @@ import (
 
 // Changes returns the events that explain the difference between two
 // snapshots. The first snapshot is compared with an empty one.
+// If the election, the addresses and connection sync sent events themselves,
+// each would need a queue and a way to leave out repetitions.
 func Changes(before, now Snapshot) []event.Event {
 	out := addressChanges(before.Addresses, now.Addresses)
 	if now.Cluster == nil {

@@ -12,7 +12,9 @@ import (
 )
 
 // A server is silent if it answers none of the transmissions of a SYN. They are counted and not timed, so that a pause of
-// this process can't use up the wait. They help little against lost answers: see docs/inside/health.md.
+// this process can't use up the wait. They help little against lost answers: Linux answers the first SYN, and then
+// only one retransmission per net.ipv4.tcp_invalid_ratelimit, by default 500 ms. Two lost answers would look like
+// silence, so the director also pings the machine. If only some pings are answered, it repeats the SYN for 2 s more.
 const (
 	synTransmissions = 24
 	synGap           = 10 * time.Millisecond
