@@ -27,6 +27,7 @@ const (
 
 	// On a busy server, a single read often shows no progress: by chance, or because expired entries hide those that end.
 	stalledReads = 2
+	busyFrom     = 10_000 // inactive connections
 )
 
 // shortLived reports whether the server's connections normally end soon, so that an open one is a symptom.
@@ -39,9 +40,9 @@ func (c *connStats) stalled() bool { return c.shortLived() && c.waiting() >= c.t
 // because the first two pages are often slow by chance.
 func (c *connStats) pilesUp() bool { return c.waiting() > c.tooMany() }
 
-// waiting returns the unanswered connections, once enough reads have shown them.
+// waiting returns the unanswered connections, once enough reads have shown them. Only a busy server waits for that.
 func (c *connStats) waiting() int32 {
-	if c.graceReads > 0 {
+	if c.graceReads > 0 && c.inactive >= busyFrom {
 		return 0
 	}
 	return c.unanswered

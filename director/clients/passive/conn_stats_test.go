@@ -103,9 +103,18 @@ func TestBusyServerStalls(t *testing.T) {
 	}
 }
 
+func TestQuietServerStallsInOneRead(t *testing.T) {
+	var stats connStats
+	stats.update(counts{0, 300})
+	stats.update(counts{stalledFrom, 300})
+	if !stats.stalled() {
+		t.Error("it isn't stalled, so its death would be noticed one read later")
+	}
+}
+
 func TestRefusalCountsAtOnce(t *testing.T) {
 	var stats connStats
-	stats.update(counts{0, 9})
+	stats.update(counts{0, busyFrom})
 	stats.addRefusal()
 	if !stats.stalled() {
 		t.Error("a server that has refused a client right after progress isn't stalled")
