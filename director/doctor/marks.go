@@ -100,10 +100,11 @@ func missingMarkRules(f *Facts) (out []Finding) {
 // A rule without a destination may mean the VIP, too. Then the scheduler tells, unless clients have already arrived.
 func (f *Facts) isTransparent(v *config.Virtual) bool {
 	m := f.marks.markings[v.Service.ServiceKey]
-	if m.OnlyForeign && !bool(f.Config.Director.LeaveAddresses) {
+	byDestination := slices.Contains([]string{"dh", "lblc", "lblcr"}, v.Service.Scheduler)
+	mayBeMovedVIP := len(f.Config.VIPs) == 0 && !m.Distant && !byDestination // as on a standby of Pacemaker
+	if m.OnlyForeign && !mayBeMovedVIP && !bool(f.Config.Director.LeaveAddresses) {
 		return true
 	}
-	byDestination := slices.Contains([]string{"dh", "lblc", "lblcr"}, v.Service.Scheduler)
 	return m.Distant && byDestination && f.marks.counters[v.Service.ServiceKey].Conns == 0
 }
 

@@ -94,7 +94,7 @@ func TestMissingLocalRoutes(t *testing.T) {
 		}
 	}
 	all := new(^uint32(0))
-	anywhere := firewall.Marking{Distant: true}
+	anywhere, nearby := firewall.Marking{Distant: true}, firewall.Marking{OnlyForeign: true}
 	for name, tt := range map[string]struct {
 		change func(*Facts)
 		want   string // the table of the cure; "": no finding
@@ -108,6 +108,12 @@ func TestMissingLocalRoutes(t *testing.T) {
 		"dh for the VIP":   {func(f *Facts) { f.withMark(firewall.Marking{}, "dh") }, ""},
 		"wlc for anything": {func(f *Facts) { f.withMark(anywhere, "wlc") }, ""},
 		"dh for anything":  {func(f *Facts) { f.withMark(anywhere, "dh") }, "100"},
+		"a VIP elsewhere":  {func(f *Facts) { f.withMark(nearby, "wlc") }, ""},
+		"dh for a network": {func(f *Facts) { f.withMark(nearby, "dh") }, "100"},
+		"not the file's VIP": {func(f *Facts) {
+			f.withMark(nearby, "wlc")
+			f.Config.VIPs = []config.VIP{{}}
+		}, "100"},
 		"dh with clients": {func(f *Facts) {
 			f.withMark(anywhere, "dh")
 			f.marks.counters = map[table.ServiceKey]table.Counters{mark1: {Conns: 1}}
@@ -127,7 +133,7 @@ func TestMissingLocalRoutes(t *testing.T) {
 		"a rule for another": {ruled(netlink.Rule{Family: v4, Table: 254}), "101"},
 	} {
 		f := healthy()
-		f.withMark(firewall.Marking{OnlyForeign: true}, "wlc")
+		f.withMark(firewall.Marking{OnlyForeign: true, Distant: true}, "wlc")
 		tt.change(f)
 		got := ""
 		for _, x := range missingLocalRoutes(f) {
