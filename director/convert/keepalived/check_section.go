@@ -46,7 +46,9 @@ func (p probe) equal(other probe) bool { return p.settings == other.settings }
 func (v *virtual) probes(r *real) (list []probe) {
 	for _, n := range r.n.all(checkers...) {
 		for _, p := range v.probe(r, n) {
-			p.portless(r)
+			if v.to.members == nil { // otherwise the director checks the ports of the group
+				p.portless(r)
+			}
 			p.bindTo(r)
 			if p.typ != "on" && !slices.ContainsFunc(list, p.equal) {
 				list = append(list, p)

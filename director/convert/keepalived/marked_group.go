@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ipvsd/ipvsd/director/config"
 )
 
 // maxMarked is the number of addresses and ports that the key address can have beside fwmark.
@@ -34,6 +36,10 @@ func (im *importer) joinGroup(n *node, list []target) []target {
 	im.groupMark++
 	protocol := (&virtual{importer: new(importer), n: n}).protocolOf() // its notes come when the service is written
 	isWritten := func(t target) bool { return im.keys[t.key(protocol)] != nil }
+	isFTP := func(t target) bool { return t.port == config.FTPPort } // a mark would lack its data connections
+	if slices.ContainsFunc(list, isFTP) {
+		return list
+	}
 	address, ok := addressOf(list)
 	if ok && !slices.ContainsFunc(list, isWritten) {
 		return []target{{n: list[0].n, addr: list[0].addr, mark: mark, members: list, address: address}}

@@ -42,6 +42,11 @@ func TestGroupWithNftablesIPVS(t *testing.T) {
 				group("a", "192.0.2.20 80, 192.0.2.22 80", "protocol TCP") + group("b", web, sticky),
 			want: "fwmark = 51", not: "fwmark = 50",
 		},
+		{name: "FTP", conf: on + group("a", "192.0.2.10-11 21", sticky), not: "fwmark"},
+		{
+			name: "checks without a port", conf: on + strings.ReplaceAll(group("a", web, sticky), " 8080", " 0"),
+			want: "fwmark = 1000", not: "ping",
+		},
 		{name: "other ports", conf: on + group("a", web+", 192.0.2.11 80", sticky), not: "fwmark", lost: []string{split}},
 		{name: "all ports", conf: on + group("a", "192.0.2.10", sticky), not: "fwmark", lost: []string{split}},
 		{name: "too many", conf: on + group("a", "10.0.0.1-10.0.4.1 80", sticky), not: "fwmark", lost: []string{split}},
