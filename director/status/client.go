@@ -12,6 +12,9 @@ type Clients struct {
 	Busiest []ServerClient `json:"busiest"`
 	Others  int            `json:"others"` // number of clients that were found and are left out
 
+	// Handshakes is the number of unfinished ones. Their sources may be forged, so they count for no client.
+	Handshakes int `json:"handshakes,omitempty"`
+
 	// Uncounted is the number of connections and sticky sessions of further clients, which were too many to tell apart.
 	Uncounted int `json:"uncounted,omitempty"`
 

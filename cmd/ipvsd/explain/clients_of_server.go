@@ -39,6 +39,9 @@ func (s *explainer) clientsOfServer(places []place) {
 		count = "at least " + count + "; the list is incomplete"
 	}
 	s.quote(lines, "At %s %s has %s.", s.clock(s.now), s.about, count)
+	if found.Handshakes > 0 {
+		s.say("It also has %s; their sources may be forged.", table.Count(found.Handshakes, "unfinished handshake"))
+	}
 	s.limitsOfSearch(found.Search)
 }
 

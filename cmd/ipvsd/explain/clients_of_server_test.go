@@ -64,6 +64,7 @@ func TestClientsOfServer(t *testing.T) {
 	}{
 		{"all", status.Clients{Busiest: busiest}, nil, "web1 has 3 clients.\n" + list},
 		{"more", status.Clients{Busiest: busiest, Others: 5}, nil, "has 8 clients.\n" + list + "    and 5 more\n"},
+		{"handshakes", status.Clients{Handshakes: 19}, nil, "has 0 clients.\nIt also has 19 unfinished handshakes"},
 		{"too many", status.Clients{Busiest: busiest, Uncounted: 1}, nil, incomplete},
 		{"too slow", status.Clients{Busiest: busiest, Incomplete: "time limit"}, nil, incomplete + "The search ended"},
 		{"from the mirror", status.Clients{Busiest: busiest, Approximate: true}, nil, "what connection sync knows"},

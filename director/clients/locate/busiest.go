@@ -39,7 +39,11 @@ func (s Server) Busiest(entries conns.Entries) (out status.Clients) {
 		}
 		out.Read++
 		onServer := wanted[e.Real] || wanted[netip.AddrPortFrom(e.Real.Addr(), 0)]
-		if onServer && !counts.add(s.usage(e)) {
+		switch {
+		case !onServer:
+		case e.State == "SYN_RECV":
+			out.Handshakes++
+		case !counts.add(s.usage(e)):
 			out.Uncounted++
 		}
 	}
@@ -53,7 +57,7 @@ type usage struct {
 	connections, sessions int
 }
 
-// usage returns what an entry counts as. That is nothing for a handshake, whose source may be forged.
+// usage returns what an entry counts as.
 func (s Server) usage(e conns.Entry) usage {
 	client := e.Client.Addr()
 	own := netip.PrefixFrom(client, client.BitLen())

@@ -66,6 +66,14 @@ func crowd(clients int, last error) conns.Entries {
 	}
 }
 
+func TestHandshakesAreOnlyCounted(t *testing.T) {
+	const list = "TCP C6336400 1000 C0000201 0050 0A000001 0050 SYN_RECV 9\n" +
+		"TCP C6336400 1001 C0000201 0050 0A000002 0050 SYN_RECV 9\n"
+	if got := busyServer.Busiest(conns.Scan(strings.NewReader(list))).Handshakes; got != 1 {
+		t.Errorf("got %d handshakes, want 1", got)
+	}
+}
+
 func TestBusiestAmongTooManyClients(t *testing.T) {
 	found := busyServer.Busiest(crowd(maxCounted+7, nil))
 	got := fmt.Sprint(found.Busiest[:2], len(found.Busiest), found.Others, found.Uncounted)
