@@ -46,9 +46,7 @@ func (p probe) equal(other probe) bool { return p.settings == other.settings }
 func (v *virtual) probes(r *real) (list []probe) {
 	for _, n := range r.n.all(checkers...) {
 		for _, p := range v.probe(r, n) {
-			if v.to.members == nil { // otherwise the director checks the ports of the group
-				p.portless(r)
-			}
+			p.portless(r.port != 0 || v.to.members != nil) // the director checks the ports of a marked group
 			p.bindTo(r)
 			if p.typ != "on" && !slices.ContainsFunc(list, p.equal) {
 				list = append(list, p)
@@ -203,13 +201,13 @@ func (p *probe) bindTo(r *real) {
 }
 
 // portless replaces a check that needs a port by a ping if there is no port.
-func (p *probe) portless(r *real) {
+func (p *probe) portless(hasPort bool) {
 	switch p.typ {
 	case "ping":
 		p.port = 0
 	case "external", "on":
 	default:
-		if r.port == 0 && p.port == 0 {
+		if !hasPort && p.port == 0 {
 			p.noteDropped(p.n, "neither the virtual service nor the real server has a port to connect to; "+
 				"the imported check pings the real server instead")
 			p.settings = settings{typ: "ping", address: p.address, interval: p.interval, timeout: p.timeout, fall: p.fall, status: defaults.status}
