@@ -43,6 +43,8 @@ type importer struct {
 	realCount int   // of all virtual servers that are written
 	groupMark int64 // the firewall mark for the next group; 0: without nftables_ipvs
 
+	handMarks map[string]bool // no group gets one of these
+
 	initNotifies bool // rs_init_notifies
 	client       clientCertificate
 
@@ -105,7 +107,7 @@ func (im *importer) root(root *node) {
 	}
 	im.client = im.readSSL(root.all("SSL"))
 	im.mail(vrrp.global)
-	im.groupMark = im.firstGroupMark(vrrp.global)
+	im.groupMark, im.handMarks = im.firstGroupMark(vrrp.global), handMarks(root)
 	im.initNotifies = enabled(inner(vrrp.global, "rs_init_notifies"))
 	for _, n := range root.body {
 		switch n.key() {

@@ -25,12 +25,31 @@ func (im *importer) firstGroupMark(global []*node) int64 {
 	return usual
 }
 
+// handMarks returns the firewall marks that the file names.
+func handMarks(root *node) map[string]bool {
+	marks := map[string]bool{}
+	for _, n := range root.all("virtual_server") {
+		if n.arg(0) == "fwmark" {
+			marks[n.arg(1)] = true
+		}
+	}
+	for _, group := range root.all("virtual_server_group") {
+		for _, n := range group.all("fwmark") {
+			marks[n.arg(0)] = true
+		}
+	}
+	return marks
+}
+
 // joinGroup returns one target for all those of a virtual_server, if keepalived marks their packets and one address can
 // express them. Otherwise it returns the list. The mark is keepalived's own, so that ipvsd can take over its IPVS table.
 func (im *importer) joinGroup(n *node, list []target) []target {
 	hasMark := func(t target) bool { return t.mark != 0 }
 	if im.groupMark == 0 || n.arg(0) != "group" || len(list) == 0 || slices.ContainsFunc(list, hasMark) {
 		return list
+	}
+	for im.handMarks[strconv.FormatInt(im.groupMark, 10)] {
+		im.groupMark++
 	}
 	mark := im.groupMark
 	im.groupMark++

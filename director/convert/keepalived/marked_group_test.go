@@ -42,6 +42,12 @@ func TestGroupWithNftablesIPVS(t *testing.T) {
 				group("a", "192.0.2.20 80, 192.0.2.22 80", "protocol TCP") + group("b", web, sticky),
 			want: "fwmark = 51", not: "fwmark = 50",
 		},
+		{
+			name: "the file has keepalived's numbers",
+			conf: on + group("a", web, sticky) + group("b", "fwmark 1001", sticky) +
+				"virtual_server fwmark 1000 {\nreal_server 192.0.2.101 80 {\n}\n}\n",
+			want: "fwmark = 1002",
+		},
 		{name: "FTP", conf: on + group("a", "192.0.2.10-11 21", sticky), not: "fwmark"},
 		{
 			name: "checks without a port", conf: on + strings.ReplaceAll(group("a", web, sticky), " 8080", " 0"),
