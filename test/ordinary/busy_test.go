@@ -5,9 +5,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/test/lab"
 	"github.com/ipvsd/ipvsd/test/seed"
 )
@@ -176,9 +178,39 @@ func (f *testFarm) expectSiteServed() {
 			unexcused = append(unexcused, failure)
 		}
 	}
-	if n := len(unexcused); n > 0 {
+	if n := len(unexcused); n > 0 && !f.areNewestAtMove(unexcused) {
 		f.t.Errorf("%d requests of the site failed, from %+v to %+v", n, unexcused[0], unexcused[n-1])
 	}
+}
+
+// areNewestAtMove reports whether failures are those that the manual allows in a move that doesn't wait.
+func (f *testFarm) areNewestAtMove(failures []lab.SiteFailure) bool {
+	const newest = 100 * time.Millisecond // the manual's 70 ms, and the site's ticks
+	if !f.losesNewest || f.hasScheduler("mh") {
+		return false
+	}
+	moved := f.active[0].Status().Cluster.Groups[0].Since
+	return !slices.ContainsFunc(failures, func(failure lab.SiteFailure) bool {
+		return !failure.First || failure.Began.Sub(moved).Abs() > newest
+	})
+}
+
+// expectBackFromSilence wants a server to get clients again. wlc counts the connections that it had until tcp_timeout,
+// as the manual says. On a busy site they can be more than any other server has, so there it only gets its weight.
+func (f *testFarm) expectBackFromSilence(s *server) {
+	f.t.Helper()
+	if !f.busy || !f.hasScheduler("wlc") {
+		f.expectUsed(s)
+		return
+	}
+	lab.Eventually(f.t, s.Name+" has its weight", func() bool {
+		reals := f.active[0].Status().Virtuals[0].Reals
+		return !slices.ContainsFunc(reals, func(r status.Real) bool { return r.Weight == 0 })
+	})
+}
+
+func (f *testFarm) hasScheduler(name string) bool {
+	return f.active[0].Status().Virtuals[0].Scheduler == name
 }
 
 // expectStandbysComplete wants the status of each standby to say that it has all connections.

@@ -50,6 +50,7 @@ var chores = []chore{
 	{name: "failed-track", needs: standby, prepare: trackUplink, do: func(f *testFarm) {
 		sh(f.directors[0].Host, "ip link set uplink down")
 		f.expectMove()
+		f.losesNewest = true
 		sh(f.directors[0].Host, "ip link set uplink up")
 		f.expectReturn()
 	}},
@@ -217,7 +218,7 @@ func killServer(f *testFarm) {
 	f.active[0].expectNoExcuse()
 	f.tellSite(s, lab.Serving)
 	sh(s.Host, "%s -F INPUT", iptables)
-	f.expectUsed(s)
+	f.expectBackFromSilence(s)
 }
 
 func trackUplink(f *testFarm) {

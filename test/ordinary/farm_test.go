@@ -70,6 +70,8 @@ type testFarm struct {
 
 	readsList *director // of a busy farm: the one whose daemon may read the kernel's list of connections
 
+	losesNewest bool // a fault has moved the VIP, and such a move doesn't wait for the newest connections
+
 	manyStarts bool // a history has the chores of years within minutes, so the warning of a crash loop is true
 }
 
