@@ -38,7 +38,7 @@ func TestSimpleTCP(t *testing.T) {
 		{name: "wrong answer", serve: plays("< STATUS", "> not ready"), with: quicker, reason: `the answer lacks "^ready$"`},
 		{name: "half an answer", serve: func(c net.Conn) {
 			_, _ = io.WriteString(c, "rea")
-			time.Sleep(3 * time.Second)
+			<-t.Context().Done()
 		}, with: quicker, reason: `timeout after 800ms: the answer lacks "^ready$"`},
 		{name: "silent", serve: mute, with: func(s *Spec) { quicker(s); asks("x", "")(s) }, reason: "…"},
 		{name: "silent, and any text is expected", serve: mute, with: func(s *Spec) { quicker(s); asks("x", ".*")(s) }, reason: "…"},
