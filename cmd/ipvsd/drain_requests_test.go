@@ -78,3 +78,25 @@ func TestShareOutAsksEachDirectorOnce(t *testing.T) {
 		t.Errorf("queries (-want +got):\n%s", diff)
 	}
 }
+
+func TestNoteThatDrainStaysOnThisDirector(t *testing.T) {
+	for _, unmanaged := range []bool{false, true} {
+		socket := filepath.Join(t.TempDir(), "ipvsd.sock")
+		ln, err := net.Listen("unix", socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer := func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(status.Status{Addresses: []status.Address{{Unmanaged: unmanaged}}})
+		}
+		server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: time.Minute}
+		go func() { _ = server.Serve(ln) }()
+		t.Cleanup(func() { _ = server.Close() })
+
+		var out bytes.Buffer
+		(&env{stderr: &out}).noteIfLocal(t.Context(), directors{socket})
+		if got := strings.Contains(out.String(), "affects only this director"); got != unmanaged {
+			t.Errorf("another program moves the VIP: %t; got %q", unmanaged, &out)
+		}
+	}
+}

@@ -71,7 +71,7 @@ run, 1 error, or the director would refuse the configuration.`,
 			case p.Refused != "":
 				fmt.Fprintln(e.stderr, p.Refused)
 				err = &exitError{code: 1}
-			case len(p.Steps) > 0 || len(p.ruleChanges()) > 0 || p.checkFails() || p.untried:
+			case p.needsReview():
 				err = &exitError{code: 2}
 			}
 			return err
@@ -107,6 +107,11 @@ type plan struct {
 // ruleChanges returns a sentence for each kind of rule that changes.
 func (p plan) ruleChanges() []string {
 	return slices.DeleteFunc([]string{p.SNAT, p.Marks, p.Retry}, func(text string) bool { return text == "" })
+}
+
+// needsReview reports whether the exit status is 2.
+func (p plan) needsReview() bool {
+	return len(p.Steps) > 0 || len(p.ruleChanges()) > 0 || p.checkFails() || p.untried
 }
 
 type planStep struct {

@@ -57,3 +57,27 @@ func serveOnlyStatus(t *testing.T, socket, status string) {
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { _ = server.Close() })
 }
+
+func TestOutcomeOfPlan(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		plan          plan
+		exit2, inSync bool
+	}{
+		{"no change", plan{}, false, true},
+		{"a step", plan{Steps: []planStep{{Step: "-A -f 1"}}}, true, false},
+		{"only rules", plan{Marks: "The new nftables rules for firewall marks are: none."}, true, false},
+		{"a changed check passes", plan{Checks: []planCheck{{Result: "up"}}}, false, false},
+		{"a changed check fails", plan{Checks: []planCheck{{Result: "down"}}}, true, false},
+		{"a check can't be run", plan{Checks: []planCheck{{Result: "unknown"}}, untried: true}, true, false},
+	} {
+		if got := c.plan.needsReview(); got != c.exit2 {
+			t.Errorf("%s: got the exit status 2: %t, want %t", c.name, got, c.exit2)
+		}
+		var out strings.Builder
+		writePlan(&out, &config.Config{}, c.plan)
+		if strings.Contains(out.String(), "Nothing to do") != c.inSync {
+			t.Errorf("%s: got %q, want nothing to do: %t", c.name, &out, c.inSync)
+		}
+	}
+}
