@@ -274,3 +274,17 @@ func FuzzLegacyTable(f *testing.F) {
 		}
 	})
 }
+
+func TestMasqueradingNeedsARuleAndConntrack(t *testing.T) {
+	cfg := mustParse(t, `virtual = [{ address = "192.0.2.10:80", real = ["192.0.2.1"] }]`)
+	for _, c := range []struct{ sourceNAT, conntrack, want bool }{
+		{true, true, true},
+		{true, false, false},
+		{false, true, false},
+	} {
+		rules := &ruleset{sourceNAT: c.sourceNAT}
+		if got := inspect(cfg, rules, &network{}, c.conntrack).MayMasquerade; got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}

@@ -43,6 +43,7 @@ func TestMarkings(t *testing.T) {
 		return expressions{nft.Expression("target", nft.Text(unix.NFTA_TARGET_NAME, name), info)}
 	}
 	mark, setMark := nft.Meta(unix.NFT_META_MARK), store(unix.NFT_META_MARK)
+	hash := nft.Expression("hash", data(unix.NFTA_BITWISE_XOR, 3)) // this attribute has another meaning here
 	to := func(op uint32, addr ...byte) expressions {
 		return expressions{nft.Destination(table.IPv4), nft.Compare(op, addr...), constant(3), setMark}
 	}
@@ -63,6 +64,7 @@ func TestMarkings(t *testing.T) {
 		{"some of the bits", expressions{mark, or(1), setMark}, missing},
 		{"bit by bit", expressions{mark, or(1), setMark, mark, or(2), setMark}, unknown},
 		{"from the connection", expressions{nft.Expression("ct"), or(4), setMark}, unknown},
+		{"a hash of the mark", expressions{mark, hash, setMark}, unknown},
 		{"a queue", expressions{nft.Expression("queue")}, unknown},
 		{"MARK", target("MARK", 3), everywhere},
 		{"CONNMARK", target("CONNMARK", 0), unknown},
