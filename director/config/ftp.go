@@ -115,10 +115,11 @@ func (v Virtual) isFTP(port uint16) bool {
 
 // mayLeaveDataTo reports whether another virtual service may carry the data connections of
 // this one: it leads to the same real servers, from a firewall mark, all ports or a high port.
+// The other one must have the same address, or a firewall mark.
 func (v Virtual) mayLeaveDataTo(other Virtual) bool {
 	key, port := other.Service.ServiceKey, other.Service.Addr.Port()
 	marked := other.HandMarked() && key.Family == v.Service.Family || other.hasDataPorts() && other.MayHaveVIP(v.FirstVIP())
-	high := key.Protocol == table.TCP && key.Addr.Addr() == v.Service.Addr.Addr() && (port == 0 || port >= firstDataPort)
+	high := key.Protocol == table.TCP && (port == 0 || port >= firstDataPort)
 	if key == v.Service.ServiceKey || !marked && !high {
 		return false
 	}

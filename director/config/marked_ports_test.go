@@ -93,12 +93,15 @@ func TestMarkedPortsAreValidated(t *testing.T) {
 		{markedAt("https://192.0.2.10"), `write "192.0.2.10:443"`},
 		{markedAt("0.0.0.0-0.0.0.1:80"), "means all addresses"},
 		{markedAt("0.0.0.0:80"), "means all addresses"},
+		{markedAt("my-host:80", "one_packet = true"), "names are not resolved"},
 		{markedAt("192.0.2.10-192.0.2.9:80"), "is not a range"},
 		{markedAt("192.0.2.10-20:80"), "is not a range"},
+		{markedAt("223.255.255.254-224.0.0.1:80"), "is not a range"},
 		{markedAt("[192.0.2.10-2001:db8::1]:80"), "is not a range"},
 		{markedAt("10.1.0.1-10.9.0.1:80"), "more than 1000 rules"},
 		{markedAt("10.1.0.1-10.1.2.1:80", tcpAndUDP), "more than 1000 rules"},
 		{markedAt("192.0.2.10:80", `protocol = "icmp"`), "is not known"},
+		{markedAt("192.0.2.10:80", `protocol = "upd"`, "one_packet = true"), "is not known"},
 		{markedAt("192.0.2.10:80", `family = "ipv4"`), "has a family already"},
 		{markedAt("192.0.2.10:80", "one_packet = true", `scheduler = "rr"`), "only for udp"},
 		{markedAt("192.0.2.10:80", "one_packet = true", tcpAndUDP), ""},
@@ -184,6 +187,7 @@ func TestChecksOfMarkedPorts(t *testing.T) {
 		{markedAt("192.0.2.10:443,80", `check.type = "http"`), "http 80, connect tcp 443"},
 		{markedAt("192.0.2.10:5000-5999,8080,8443", `check.type = "http"`), "http 8080, connect tcp 8443"},
 		{markedAt("192.0.2.10:70-90", `check.type = "http"`), "http 80"},
+		{markedAt("192.0.2.10:25,70", `check.type = "http"`), "http 25, connect tcp 70"},
 		{markedAt("192.0.2.10:5000-5999"), "connect tcp 5000"},
 		{markedAt("192.0.2.10-192.0.2.11:80,443", tcpAndUDP), "connect tcp 80, connect tcp 443"},
 		{markedAt("192.0.2.10:80,443", `check = [{ type = "http" }, { type = "https" }]`), "http 80, https 443"},
@@ -266,5 +270,24 @@ func TestDiffOfMarkedPorts(t *testing.T) {
 	}
 	if got := fmt.Sprint(Diff(single, one)); strings.Contains(got, "vip ") {
 		t.Errorf("got %s, want no word about the VIP, which stays", got)
+	}
+}
+
+func TestMarkedStatusPortOnUnknownNetwork(t *testing.T) {
+	file := `http.listen = ":9117"` + "\n" + markedAt("192.0.2.3:1-65535")
+	if _, _, err := newDiagnostics("f", machine("lb1")).read([]byte(file), false); err != nil {
+		t.Errorf("got %v, want no error", err)
+	}
+}
+
+func TestDefaultSchedulerWithOnePacket(t *testing.T) {
+	for file, want := range map[string]string{
+		markedAt("192.0.2.10:53", "one_packet = true", tcpAndUDP): "wrr",
+		handMarkedFTP + "\none_packet = true":                     "wlc",
+	} {
+		cfg, _ := mustParse(t, file)
+		if got := cfg.Virtuals[0].Service.Scheduler; got != want {
+			t.Errorf("%s\ngot %s, want %s", file, got, want)
+		}
 	}
 }

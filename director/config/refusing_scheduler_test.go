@@ -19,3 +19,10 @@ func TestWarningAboutRefusingScheduler(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidCheckGetsNoWarningAboutScheduler(t *testing.T) {
+	_, warnings, err := Parse("f", []byte(virtualAt("192.0.2.10:80", `scheduler = "dh"`, `check.type = "htp"`)))
+	if got := fmt.Sprint(err, warnings); strings.Contains(got, "refuses the clients") {
+		t.Errorf("got %s, want only the error about the type", got)
+	}
+}
