@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -43,5 +44,39 @@ func TestFTPPorts(t *testing.T) {
 		"TCP  21      3      ftp              \nTCP  7       0      echo\n")
 	if !slices.Equal(got, []uint16{2121, 21}) {
 		t.Errorf("ports %v", got)
+	}
+}
+
+func TestFTPModuleNeedsConnectionTracking(t *testing.T) {
+	const track, addPort = "-m conntrack", "options ip_vs_ftp ports=21,2121"
+	for _, c := range []struct {
+		name    string
+		port    uint16
+		module  []uint16
+		pid     int
+		tracked string
+		want    string
+	}{
+		{"nothing is tracked", 2121, []uint16{2121}, 99, "0", track},
+		{"tracking is on", 2121, []uint16{2121}, 99, "7", ""},
+		{"no director runs", 2121, []uint16{2121}, 0, "0", ""},
+		{"port 21", 21, []uint16{21}, 99, "0", ""},
+		{"the module is missing", 2121, nil, 99, "0", addPort},
+	} {
+		f := healthy()
+		f.Config = parseFile(t, fmt.Sprintf(`[[virtual]]
+address = "192.0.2.10:%d"
+forward = "nat"
+check.type = "ftp"
+real = ["10.0.0.11"]`, c.port))
+		f.PID, f.ftp = c.pid, ftpFacts{services: f.Config.FTPServices(), ports: c.module}
+		f.set("net/netfilter/nf_conntrack_count", c.tracked)
+		got := ""
+		for _, x := range passiveFTP(f) {
+			got += x.Fix
+		}
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
 	}
 }

@@ -11,6 +11,7 @@ func TestUDPServers(t *testing.T) {
 		udp = "protocol = \"udp\"\n"
 		one = "real = [\"192.0.2.11\"]\n"
 		dns = `check = { type = "dns", request = "example.org" }` + "\n"
+		gre = `real = [{ address = "192.0.2.11", forward = "tun", tunnel.type = "gre" }]`
 	)
 	for _, tt := range []struct {
 		name, keys string
@@ -26,6 +27,10 @@ func TestUDPServers(t *testing.T) {
 		{"the request is for another port", udp + one + `check = { type = "dns", request = "example.org", port = 5353 }`, false},
 		{"the check sees it itself", udp + one + `check = { type = "dns", request = "example.org", path = "vip" }`, false},
 		{"a secret in a file", udp + one + `check = { type = "radius", login = "a", password_file = "/b", secret_file = "/c" }`, false},
+		{"only a secret in a file", udp + one + `check = { type = "radius", secret_file = "/c" }`, false},
+		{"a GRE tunnel", udp + dns + gre, false},
+		{"a tunnel to IPv6", udp + dns + "forward = 'tun'\nreal = ['2001:db8::11']", false},
+		{"the server is the VIP", udp + dns + "real = ['192.0.2.10']", false},
 	} {
 		cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = \"192.0.2.10:53\"\n"+tt.keys))
 		if err != nil {
@@ -56,5 +61,12 @@ func TestQUICServers(t *testing.T) {
 		if got != want {
 			t.Errorf("%q: the requests are %.40q, want %.40q", keys, got, want)
 		}
+	}
+}
+
+func TestQUICServerAtTheVIPIsNotAsked(t *testing.T) {
+	const file = "[[virtual]]\naddress = '192.0.2.10:443'\nprotocol = ['tcp', 'udp']\nreal = ['192.0.2.10']"
+	if got := udpServers(parseFile(t, file)); len(got) != 0 {
+		t.Errorf("got %v, want none", got)
 	}
 }

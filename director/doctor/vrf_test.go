@@ -45,3 +45,30 @@ func TestRealsInVRFs(t *testing.T) {
 		}
 	}
 }
+
+// TestVRFOfClients: eth0 is in the VRF blue, and the real server is behind a router of the default VRF.
+func TestVRFOfClients(t *testing.T) {
+	far, inDefault := netip.MustParseAddr("203.0.113.7"), netip.MustParseAddr("10.0.0.10")
+	for _, c := range []struct {
+		name      string
+		mark      bool
+		addresses []netip.Addr
+		want      int
+	}{
+		{"the service's own VIP counts", false, []netip.Addr{inDefault, vip4}, 1},
+		{"for a mark, the first VIP counts", true, []netip.Addr{vip4, inDefault}, 1},
+		{"a mark without any VIP", true, nil, 0},
+	} {
+		f := healthy()
+		f.Net.Links[1].VRF = host.VRF{Name: "blue", Table: 10}
+		f.withReal(far, table.NAT, Route{})
+		f.ipvsRoutes = map[netip.Addr]ipvsRoute{far: {link: vip.Link{Name: "eth1"}, gateway: true}}
+		f.addresses, f.places = c.addresses, map[netip.Addr]string{vip4: "eth0", inDefault: "eth1"}
+		if c.mark {
+			f.Config.Virtuals[0].Service.ServiceKey = mark1
+		}
+		if got := realsInVRFs(f); len(got) != c.want {
+			t.Errorf("%s: got %v, want %d findings", c.name, got, c.want)
+		}
+	}
+}
