@@ -107,3 +107,32 @@ func TestDrainStatusIsFailureAfterTheDrain(t *testing.T) {
 		}
 	})
 }
+
+func TestChangeOfOneWatchOfSharedCheckIsSignaled(t *testing.T) {
+	for _, quick := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			c := inTurn(t, good("status 200"), good("status 200"), good("status 200"), bad("status 503"))
+			watches := []Watch{drainingWatch(time.Time{}), drainingWatch(time.Time{})}
+			watches[1].ID, watches[1-quick].Fall = "web2", 1000
+			c.Set(watches)
+			for deadline := time.After(time.Minute); c.States()[watches[quick].ID] != Down; {
+				select {
+				case <-c.Changed():
+				case <-deadline:
+					t.Fatalf("no signal says that %s is down", watches[quick].ID)
+				}
+			}
+		})
+	}
+}
+
+func TestFailureAtStartIsNoDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := inTurn(t, bad("connection refused"))
+		c.Set([]Watch{drainingWatch(time.Time{})})
+		time.Sleep(time.Minute)
+		if s, _ := c.Status("web1"); s.State != Down {
+			t.Errorf("got %+v, want down", s)
+		}
+	})
+}

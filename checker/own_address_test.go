@@ -3,6 +3,7 @@ package checker
 import (
 	"net"
 	"net/netip"
+	"sync"
 	"testing"
 	"time"
 )
@@ -33,5 +34,31 @@ func TestOnlyAnAnswerShowsTheSourceOfUDPReplies(t *testing.T) {
 		if got := AnswersFromTarget(t.Context(), spec, tt.forward); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestDNSNeedsNoExpectToShowTheSourceOfReplies(t *testing.T) {
+	server, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:0")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var direct sync.WaitGroup
+	defer direct.Wait()
+	defer server.Close()
+	answersTo := dnsReply(zone("www.example.org. A 192.0.2.1"))
+	answer := func(from netip.AddrPort, request []byte) error {
+		_, err := server.WriteToUDPAddrPort(answersTo(request)[0], from)
+		return err
+	}
+	direct.Go(func() {
+		request := make([]byte, 512)
+		if n, from, err := server.ReadFromUDPAddrPort(request); err == nil {
+			_ = answer(from, request[:n])
+		}
+	})
+	target := netip.MustParseAddrPort(server.LocalAddr().String())
+	spec := Spec{Type: DNS, Protocol: "udp", Target: target, Request: "www.example.org", Timeout: 20 * time.Second}
+	if !AnswersFromTarget(t.Context(), spec, answer) {
+		t.Error("got no answer, want one from the server's own address")
 	}
 }

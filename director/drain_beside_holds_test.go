@@ -109,3 +109,23 @@ func TestDrainBesideMaintenanceFiles(t *testing.T) {
 		}
 	})
 }
+
+func TestDrainWarnsUsersOfFTP(t *testing.T) {
+	for keys, want := range map[string]bool{
+		`address = "192.0.2.10:80"`:                         false,
+		`address = "192.0.2.10:21"`:                         true,
+		`address = "192.0.2.10:21,50000-59999", fwmark = 1`: true,
+		`family = "ipv4", fwmark = 1, check.type = "ftp"`:   true,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			file := "[[virtual]]\n" + strings.ReplaceAll(keys, ", ", "\n") + `
+persistence = "5m"
+real = ["10.0.0.1", "10.0.0.2"]`
+			b := allUp(t, parseIn(t, t.TempDir(), file))
+			notes := strings.Join(b.as("ben drain 10.0.0.1").Notes, "\n")
+			if strings.Contains(notes, "serves FTP") != want {
+				t.Errorf("%s: got %q, want a note about FTP: %t", keys, notes, want)
+			}
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,4 +34,50 @@ func TestForeignSaysWhetherRemovedAddressReturns(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestForeignAddressStaysForeignOnLoopback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newFake(eth(1, "eth0"), Link{Name: "lo", Index: 2, Loopback: true, Up: true, Carrier: true})
+		k.own("192.0.2.10/32", "eth0")
+		r := newRig(t, k)
+		r.Set([]Want{want("192.0.2.10/32", "eth0")})
+		r.wantStatus(t, "192.0.2.10", Own, "")
+		k.change(func() { k.held[0].Interface, k.held[0].Loopback = "lo", true })
+		r.Set([]Want{want("192.0.2.10/32", "lo")})
+		time.Sleep(time.Second)
+		k.lose("192.0.2.10/32")
+		time.Sleep(time.Minute)
+		r.wantAddrs(t)
+	})
+}
+
+func TestAddressOfAnotherDirectorIsAddedWhenItLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := want("192.0.2.10/32", "eth0")
+		k := newFake(eth(1, "eth0"))
+		k.add(Held{Addr: w.Addr, Interface: "eth0", Managed: true, Seconds: NoExpiry})
+		r := newRig(t, k)
+		r.claims.mu.Lock()
+		r.claims.configured = setOf([]netip.Addr{w.Addr.Addr()}) // as after Claim, if the other director was first
+		r.claims.mu.Unlock()
+		r.Set([]Want{w})
+		r.wantStatus(t, "192.0.2.10", Own, "")
+		k.lose("192.0.2.10/32")
+		time.Sleep(time.Minute)
+		r.wantStatus(t, "192.0.2.10", Holding, "")
+	})
+}
+
+func TestForeignAddressThatIsAdoptedGetsItsPrefix(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newFake(eth(1, "eth0"))
+		k.own("192.0.2.10/24", "eth0")
+		r := newRig(t, k)
+		r.Set([]Want{want("192.0.2.10/32", "eth0")})
+		r.wantStatus(t, "192.0.2.10", Own, "")
+		k.change(func() { k.held[0].Managed = true })
+		time.Sleep(time.Minute)
+		r.wantAddrs(t, "192.0.2.10/32 eth0 *")
+	})
 }

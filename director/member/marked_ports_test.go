@@ -2,9 +2,11 @@ package member
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // markedIn returns a file with the VIPs .10 and .11 in the groups a and b, and one virtual service with a firewall mark.
@@ -46,5 +48,13 @@ func TestFingerprintHasMarkedPorts(t *testing.T) {
 			t.Errorf("%s and %s have the same fingerprint", keys, other)
 		}
 		seen[sum] = keys
+	}
+}
+
+func TestVIPOutsideOfAllGroups(t *testing.T) {
+	var m Member
+	m.cfg.Store(markedIn(t, `family = "ipv4"`))
+	if name, ok := m.groupOf(table.ByAddr(table.TCP, netip.MustParseAddrPort("192.0.2.99:80"))); ok {
+		t.Errorf("got the group %q, want none", name)
 	}
 }

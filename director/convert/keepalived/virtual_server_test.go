@@ -170,3 +170,32 @@ func TestReal(t *testing.T) {
 		})
 	}
 }
+
+func TestNamesAndUDPKeywords(t *testing.T) {
+	server := func(target, keys string) string {
+		return "virtual_server " + target + " {\nlb_kind DR\n" + keys + "\nreal_server 192.0.2.101 80 {\n}\n}\n"
+	}
+	const named, sticky = "protocol TCP\nsnmp_name shop", "persistence_timeout 60\n"
+	const group = "virtual_server_group a {\n192.0.2.10 80\n192.0.2.11 80\n}\n"
+	for _, c := range []keyword{
+		{name: "ops with a mark", conf: server("fwmark 5", "ops\nprotocol TCP"), want: "one_packet = true"},
+		{
+			name: "sip with a mark", conf: server("fwmark 5", sticky+"persistence_engine sip"),
+			want: `persistence_engine = "sip"`,
+		},
+		{
+			name: "another engine", conf: server("192.0.2.10 80", sticky+"protocol UDP\npersistence_engine h323"),
+			not: "persistence_engine", lost: []string{`supports "sip"`},
+		},
+		{
+			name: "one name for a group", conf: group + server("group a", named),
+			not: `name = "shop"`, lost: []string{"isn't unique"},
+		},
+		{
+			name: "one name twice", conf: server("192.0.2.10 80", named) + server("192.0.2.11 80", named),
+			want: `name = "shop"`, lost: []string{"isn't unique"},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) { c.run(t, c.conf) })
+	}
+}

@@ -74,3 +74,12 @@ func TestKeeper(t *testing.T) {
 		}
 	})
 }
+
+func TestWritableSysctlsGetNoWarning(t *testing.T) {
+	var log strings.Builder
+	k := NewKeeper(t.TempDir(), slog.New(slog.NewTextHandler(&log, nil)))
+	k.warnIfReadOnly(&config.Config{Sysctl: config.Sysctl{Manage: true}, Virtuals: []config.Virtual{{}}})
+	if log.Len() > 0 {
+		t.Errorf("got %q, want no warning", &log)
+	}
+}

@@ -39,6 +39,7 @@ func TestSharedInterfaces(t *testing.T) {
 		{"IPv6", nat("[2001:db8::10]:80", "2001:db8::11"), []SharedInterface{{"eth0", table.IPv6}}},
 		{"a mark", "fwmark = 1\nfamily = \"ipv4\"\nforward = \"nat\"\nreal = [\"192.0.2.11:80\"]", eth0},
 		{"a fallback", nat("192.0.2.10:80", "10.0.0.11") + `fallback = { address = "192.0.2.11", forward = "nat" }`, eth0},
+		{"two ports", nat("192.0.2.10:25,80", "192.0.2.11"), eth0},
 		{"an inner network", nat("192.0.2.10:80", "10.0.0.11"), nil},
 		{"behind a router", nat("192.0.2.10:80", "172.16.0.11"), nil},
 		{"the default route of the other family", nat("[2001:db8:1::10]:80", "2001:db8::11"), nil},

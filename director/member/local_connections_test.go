@@ -1,0 +1,39 @@
+package member
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/ipvsd/ipvsd/director/table"
+)
+
+// TestMoveBreaksConnectionsToLoopback has a real server on 127.0.0.1 with weight 0.
+func TestMoveBreaksConnectionsToLoopback(t *testing.T) {
+	const tcp, byHand = `address = "192.0.2.10:80"`, `family = "ipv4"`
+	const udp = tcp + `, protocol = "udp"`
+	active, inactive := table.Counters{Active: 1}, table.Counters{Inactive: 1}
+	for _, c := range []struct {
+		name, keys, moves string
+		counters          table.Counters
+		want              bool
+	}{
+		{"a connection", tcp, "192.0.2.10", active, true},
+		{"a closed connection", tcp, "192.0.2.10", inactive, false},
+		{"a UDP flow", udp, "192.0.2.10", inactive, true},
+		{"no UDP flow", udp, "192.0.2.10", table.Counters{}, false},
+		{"another VIP moves", tcp, "192.0.2.11", active, false},
+		{"a hand-written mark", byHand, "192.0.2.11", active, true},
+		{"a VIP of the other family moves", byHand, "2001:db8::10", active, false},
+	} {
+		key, server := table.ByMark(table.IPv4, 1), netip.MustParseAddrPort("127.0.0.1:80")
+		l := localMachine{
+			cfg: markedIn(t, c.keys), vips: []netip.Addr{netip.MustParseAddr(c.moves)},
+			redirects: func(...netip.AddrPort) string { return "" },
+		}
+		l.have.State = table.State{key: {Reals: map[netip.AddrPort]table.Real{server: {Addr: server}}}}
+		l.have.Reals = map[table.Pair]table.Counters{{Service: key, Real: server}: c.counters}
+		if got := l.loss(); (got != "") != c.want {
+			t.Errorf("%s: got %q, want a loss: %t", c.name, got, c.want)
+		}
+	}
+}
