@@ -31,6 +31,7 @@ func realServer(i int) netip.AddrPort {
 // A "+" is no connection, but a request that an older connection repeats, and a "." closes an older connection.
 // A "w" is like x, but the client waits, and repeats its SYN in the next round. A "*" is a w in the part of a large table
 // that is read, and a "?" is such an x.
+// A "!" is such a q.
 type simulation struct {
 	key      table.ServiceKey
 	forward  table.Forward
@@ -71,6 +72,9 @@ func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, s
 	}
 	if kind == 'w' || kind == '*' {
 		s.waiting = append(s.waiting, syn)
+	}
+	if kind == '!' {
+		kind = 'q'
 	}
 	if strings.ContainsRune("w*?", kind) {
 		kind = 'x'
@@ -131,7 +135,7 @@ func (s *simulation) play(script string) (result string, last Failure) {
 				if kind == '*' {
 					s.sampled[flow{sent[0].from, sent[0].to}] = connection{real: pair.Real, state: state}
 				}
-				isRead := !s.hidden || kind == '*' || kind == '?'
+				isRead := !s.hidden || kind == '*' || kind == '?' || kind == '!'
 				if state != "" && isRead && !strings.ContainsRune("sfg", kind) {
 					found[flow{sent[0].from, sent[0].to}] = connection{real: pair.Real, state: state}
 				}
@@ -201,6 +205,10 @@ func TestJudge(t *testing.T) {
 		{"a crowd fails in a small table", dr, strings.Repeat(crowdFails+strings.Repeat("+", 600)+" ", 4), "- - - 0", Incomplete},
 		{"a crowd fails, and the sample misses it", large, strings.Repeat(crowdFails+" ", 4), "- - - 0", Incomplete},
 		{"nat refuses", nat, "o/r o/r o/r o/r o/o", "- - - 1 -", Refused},
+		{
+			"the sample shows a served client in a crowd", large,
+			"ww ww ww ww !" + crowdFails + strings.Repeat("+", 600), "- - - 0 -", Incomplete,
+		},
 		{"closed port", dr, "o d d d d o", "- - - - ! -", NotScheduled},
 		{"the packets lose their mark", mark, "o o d d d d o", "- - - - - ! -", NotScheduled},
 		{"a failure during a flood", dr, "Xo Xo Xo X X X X", "- - - - - - 0", Incomplete},
