@@ -29,7 +29,8 @@ check: lint
 	$(TOOK)
 
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
-NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/round/decide ./director/round/pool ./docs) $(IN_THE_LAB)
+NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/convert ./director/kernel/ipvs/ipvstest \
+	./director/round/decide ./director/round/pool ./docs) $(IN_THE_LAB)
 # With several CPUs, the race detector crashes when two timers of synctest fire at once (golang/go#78156).
 # Some unit tests need namespaces. With REQUIRE_KERNEL, they fail instead of being skipped.
 test-race: export REQUIRE_KERNEL ?= $(if $(filter 0,$(shell id -u)),1)
