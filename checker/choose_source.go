@@ -67,7 +67,8 @@ func (s *schedule) tryOtherSource(o outcome) (withheld bool) {
 		}
 		return false
 	}
-	return j.mayRunExtra() && s.repeatFromOtherSource(o)
+	firstFailure := !choice.settled // an extra run in progress has the same source, and will fail, too
+	return (firstFailure || j.mayRunExtra()) && s.repeatFromOtherSource(o)
 }
 
 // repeatFromOtherSource is a function of its own, so that only the outcomes that it keeps need memory on the heap.

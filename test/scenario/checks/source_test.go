@@ -68,6 +68,19 @@ func TestChecksAvoidTheVIP(t *testing.T) {
 	}
 }
 
+// TestAddressArrivesDuringACheck has a check that waits for an answer to the VIP. The next new address starts a second run beside it.
+func TestAddressArrivesDuringACheck(t *testing.T) {
+	f, _ := farm.NewDR(t, 1)
+	f.DirectorKeys = scenario.LeaveAddresses
+	f.StartReady("[check]\ninterval = \"1s\"\ntimeout = \"4s\"\n" + scenario.WebByDR)
+	wantNoFailedCheck(f, "without the VIP")
+
+	f.Host.AddAddr("eth0", "192.168.0.105/25")
+	time.Sleep(2 * time.Second)
+	f.Host.AddAddr("eth0", "192.168.0.106/23")
+	wantNoFailedCheck(f, "with both addresses")
+}
+
 // TestChecksFindTheSource has a director whose first address is the VIP.
 func TestChecksFindTheSource(t *testing.T) {
 	const redirect = "iptables-legacy -t nat -A PREROUTING -d 192.168.0.105 -p tcp -j REDIRECT; sysctl -qw net.ipv4.icmp_echo_ignore_all=1"
