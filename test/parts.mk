@@ -10,9 +10,7 @@ build $(CI_PARTS): export GOGC ?= 400
 BEGAN := $(shell date +%s)
 TOOK = @echo "make $@: $$(($$(date +%s) - $(BEGAN))) s"
 # make check runs vet.
-GOTEST = $(GO) test -vet=off -count=1 -timeout 30m $(SKIP)
-# With QUICK, which .ci/run sets, a part leaves out its LONG tests. Those mostly wait for other programs, such as apt or firewalld.
-SKIP = $(if $(and $(QUICK),$(LONG)),'-test.skip=^Test($(LONG))$$')
+GOTEST := $(GO) test -vet=off -count=1 -timeout 30m
 # $(call except,PACKAGES,OTHERS) lists the packages that are not among the others.
 except = $$($(GO) list $(1) | grep -vxF "$$($(GO) list $(2))")
 
@@ -86,21 +84,18 @@ test-releases: deps-programs
 	cd test/releases && $(GOTEST) -run .
 	$(TOOK)
 
-test-install: LONG = HAProxyPage|LdirectordCrashes|Needrestart|PersistIfupdown2|QuickStarts|Repository|WithoutLdirectord
 test-install: deps-programs
 	cd test/packages/install && $(GOTEST) -run .
 	$(TOOK)
 
-# docs/switch.md under systemd. test-switch has each old program once, a single director, and the reboots with keepalived.
+# docs/switch.md under systemd. CI has each old program once, a single director, and the reboots with keepalived.
 .PHONY: test-switch-all
 test-switch: SWITCHES = ^Test(KeepalivedNAT|KeepalivedSingle|HeartbeatDropIn|Pacemaker|RebootsWithKeepalived)$$
-test-switch: LONG = Pacemaker|RebootsWithKeepalived
 test-switch-all: SWITCHES = .
 test-switch test-switch-all: deps-programs
 	cd test/packages/inplace && $(GOTEST) -timeout 60m -run '$(SWITCHES)'
 	$(TOOK)
 
-test-ansible: LONG = Roles
 test-ansible: deps-long
 	cd test/ansible && $(GOTEST) -run .
 	$(TOOK)
@@ -111,9 +106,8 @@ test-lintian: deps-programs
 
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
 # Two machines share the work, because a boot takes 20 s. A third has the test that unloads ip_vs.
-test-nftables: LONG = DebianFirewalld|DebianUFW
 test-nftables: deps-nftables
-	GUEST_SHARED=1 test/lab/debian-kernel 'TestDebian(Firewalld|FTP.*|OneService.*|Sync.*)|TestSNAT TestDebianHashTableSize TestDebian.*' $(SKIP)
+	GUEST_SHARED=1 test/lab/debian-kernel 'TestDebian(Firewalld|FTP.*|Sync.*)|TestSNAT TestDebianHashTableSize TestDebian.*'
 	$(TOOK)
 
 # Three scenarios of make test-kernels, in one machine. Its limit includes the time that it waits for the parts beside it.
