@@ -104,6 +104,9 @@ test-lintian: deps-programs
 	$(GOTEST) -run . ./test/packages
 	$(TOOK)
 
+# With these two features, Linux copies memory by an instruction that qemu emulates byte by byte.
+test-nftables test-new-kernel: export GUEST_MODEL = max,-erms,-fsrm
+
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
 # Two machines share the work, because a boot takes 20 s. A third has the test that unloads ip_vs.
 test-nftables: deps-nftables
