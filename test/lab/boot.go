@@ -238,7 +238,8 @@ func keep(ctx context.Context, dir string, way way, job Job) (int, error) {
 	cmd.ExtraFiles = files
 	cmd.Stdout = &out
 	cmd.Stderr = console
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C is for us alone
+	// Ctrl-C is for us alone. With a session of its own, the lab would get no more CPU time than our niced neighbors (autogroup).
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	leash, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()

@@ -109,7 +109,7 @@ func jobEnv(env []string, way way) []string {
 	return append(out, "PATH="+strings.TrimPrefix(path, ":"), envInside+"="+string(way))
 }
 
-// supervisorMain is a process between the caller and the lab. It lives in a session of its own and holds the lab on a leash:
+// supervisorMain is a process between the caller and the lab. It has its own process group, and holds the lab on a leash:
 // its standard input ends when the caller closes it or dies, however it dies. Then, as after the lab's own end, it kills
 // all that is left of the lab and removes the folder. Its standard output is the result that PID 1 wrote.
 func supervisorMain(dir string) {
