@@ -110,7 +110,7 @@ test-nftables test-new-kernel: export GUEST_MODEL = max,-erms,-fsrm
 # Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
 # Two machines share the work, because a boot takes 20 s. A third has the test that unloads ip_vs.
 test-nftables: deps-nftables
-	GUEST_SHARED=1 test/lab/debian-kernel 'TestDebian(Firewalld|FTP.*|Sync.*)|TestSNAT TestDebianHashTableSize TestDebian.*'
+	GUEST_SHARED=1 test/lab/debian-kernel 'TestDebian(Firewalld|BesideOthers|FTP.*|Sync.*)|TestSNAT TestDebianHashTableSize TestDebian.*'
 	$(TOOK)
 
 # Three scenarios of make test-kernels, in one machine. Its limit includes the time that it waits for the parts beside it.

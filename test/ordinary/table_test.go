@@ -111,7 +111,11 @@ func TestMain(m *testing.M) {
 		os.Exit(2)
 	}
 	for _, c := range cells {
-		suite.Subtests = append(suite.Subtests, "TestOrdinary/"+c.String())
+		name := "TestOrdinary/" + c.String()
+		suite.Subtests = append(suite.Subtests, name)
+		if strings.HasPrefix(c.String(), "busy") {
+			suite.Long = append(suite.Long, name)
+		}
 	}
 	suite.Main(m)
 }

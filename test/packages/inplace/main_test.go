@@ -12,7 +12,7 @@ import (
 const folderVar = "IPVSD_PACKAGES"
 
 func TestMain(m *testing.M) {
-	long := []string{"TestRebootsWithPacemaker", "TestPacemaker", "TestRebootsWithHeartbeat"}
+	long := []string{"TestRebootsWithPacemaker", "TestPacemaker", "TestRebootsWithHeartbeat", "TestRebootsWithKeepalived", "TestHeartbeatDropIn"}
 	lab.Suite{Prepare: buildPackages, Separate: true, Long: long, Rest: "make test-switch-all"}.Main(m)
 }
 

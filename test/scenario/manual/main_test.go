@@ -8,4 +8,6 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func TestMain(m *testing.M) { scenario.Main(m, lab.Suite{Long: []string{"TestGuide", "TestInit"}}) }
+func TestMain(m *testing.M) {
+	scenario.Main(m, lab.Suite{Long: []string{"TestGuide", "TestLostMajority", "TestInit"}})
+}

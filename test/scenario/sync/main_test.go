@@ -10,5 +10,5 @@ import (
 
 func TestMain(m *testing.M) {
 	small := map[string]string{"TestTableAfterFlood": "320M"} // it fills the memory
-	scenario.Main(m, lab.Suite{Mem: small, Long: []string{"TestSlowHandshakesInLargeTable"}})
+	scenario.Main(m, lab.Suite{Mem: small, Long: []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable"}})
 }
