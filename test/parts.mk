@@ -31,8 +31,6 @@ check: lint
 # These share no state between goroutines, or their tests run in the lab kernel, where the race detector can't.
 NO_RACE := $(addsuffix /...,./cluster/core ./director/config ./director/convert ./director/kernel/ipvs/ipvstest \
 	./director/round/decide ./director/round/pool ./docs) $(IN_THE_LAB)
-# These tests of the other packages measure sizes or read text. They are slow with the race detector, and make test runs them.
-test-race: SKIP = '-test.skip=^Test(CostOfLists|CostOfAnswers|HistoryMemory|PagesHave.*|HarmfulCommandsAreReviewed|ImportQuotesLittle)$$'
 # With several CPUs, the race detector crashes when two timers of synctest fire at once (golang/go#78156).
 # Some unit tests need namespaces. With REQUIRE_KERNEL, they fail instead of being skipped.
 test-race: export REQUIRE_KERNEL ?= $(if $(filter 0,$(shell id -u)),1)
