@@ -113,7 +113,7 @@ func TestMain(m *testing.M) {
 	for _, c := range cells {
 		name := "TestOrdinary/" + c.String()
 		suite.Subtests = append(suite.Subtests, name)
-		if strings.HasPrefix(c.String(), "busy") {
+		if c.setup.busy {
 			suite.Long = append(suite.Long, name)
 		}
 	}
