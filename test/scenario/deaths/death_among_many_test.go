@@ -19,6 +19,9 @@ func TestDeathAmongThousand(t *testing.T) {
 	f.Nodes[1].Run("ip", "route", "add", "local", "10.1.0.0/22", "dev", "lo")
 	f.Nodes[1].Web(":81", "many")
 	f.Host.Route("10.1.0.0/22", scenario.Web2)
+	// An ARP request that web1 loses while it is cut off would delay its answers for up to 1 s. The director would take
+	// them for slow pages, and wait for more connections at the next death.
+	f.Nodes[0].Run("ip", "neigh", "replace", f.Client.Addr("4").String(), "lladdr", f.Client.MAC().String(), "dev", "eth0", "nud", "permanent")
 	var many strings.Builder
 	for i := range 1000 {
 		fmt.Fprintf(&many, "{ address = \"10.1.%d.%d\" },", i/250, 1+i%250)
