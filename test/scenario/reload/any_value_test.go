@@ -254,6 +254,11 @@ func TestAnyValue(t *testing.T) {
 		case slices.Contains(onlyWithTraffic, key):
 			result = "trial ended"
 			lab.Within(t, time.Minute, what+": the trial ends by itself", func() bool { return said("the unconfirmed configuration failed") })
+			// The kernel may keep the route of the wrong method until the director renews it. That is no fault of the next file.
+			rolledBack := time.Now()
+			lab.Within(t, 20*time.Second, what+": both real servers answer again", func() bool {
+				return loads[0].Since(rolledBack, "web1") > 0 && loads[0].Since(rolledBack, "web2") > 0
+			})
 		}
 		for i, load := range loads {
 			if report := load.Stop(); len(report.Failed) > 0 && result != "named" && result != "trial ended" {
