@@ -227,11 +227,11 @@ func TestAddedServerGetsChecksOfMarkedPorts(t *testing.T) {
 }
 
 func TestNotesAboutSeveralPorts(t *testing.T) {
-	const split, idle = "add fwmark = 1,", "write tcp_timeout"
+	const split, idle = "add fwmark = 118,", "write tcp_timeout"
 	const web = "192.0.2.10:80,443"
 	for _, c := range []struct{ file, want string }{
 		{virtualAt(web, sticky), split},
-		{virtualAt(web, sticky) + markedAt("192.0.2.11:80"), "add fwmark = 2,"},
+		{virtualAt(web, sticky) + virtualAt("192.0.2.11:80", "fwmark = 118"), "add fwmark = 119,"},
 		{virtualAt(web, sticky, `scheduler = "mh"`), split},
 		{virtualAt(web, sticky, `scheduler = "sh"`, `scheduler_flags = ["sh-port"]`), split},
 		{virtualAt(web, sticky, `real = []`, `discover.file = "/etc/list.json"`), split},
