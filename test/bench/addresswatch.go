@@ -142,3 +142,13 @@ func heldBy(all []*holding, from, to time.Time) (none, many time.Duration) {
 	}
 	return none, many
 }
+
+// unwatched calls f while this program doesn't watch the directors' addresses. Each renewal
+// of a lifetime would wake it, and that would count as processor time of the directors.
+func (d *duo) unwatched(f func()) {
+	for _, l := range d.directors {
+		l.holds.stop()
+		defer func() { l.holds = d.b.watch(l.host, netip.MustParseAddr(shared)) }()
+	}
+	f()
+}

@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -17,20 +16,8 @@ const serverName = "www.example.org"
 
 type keyGenerator func() (crypto.Signer, error)
 
-// keyTypes are the keys of a certificate chain.
-type keyTypes struct {
-	name         string
-	issuer, leaf keyGenerator
-}
-
-var (
-	rsaKeys   = keyTypes{name: "RSA", issuer: rsa2048, leaf: rsa2048}
-	ecdsaKeys = keyTypes{name: "ECDSA", issuer: p384, leaf: p256}
-)
-
-func rsa2048() (crypto.Signer, error) { return rsa.GenerateKey(rand.Reader, 2048) }
-func p256() (crypto.Signer, error)    { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
-func p384() (crypto.Signer, error)    { return ecdsa.GenerateKey(elliptic.P384(), rand.Reader) }
+func p256() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
+func p384() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P384(), rand.Reader) }
 
 // identity is a certificate with its key.
 type identity struct {

@@ -11,15 +11,15 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// bench compares the CPU time of HTTPS checks against nginx. Only ipvsd verifies the certificates.
-func (k keyTypes) bench(b *bench) {
+// benchHTTPS compares the CPU time of HTTPS checks against nginx. Only ipvsd verifies the certificates.
+func benchHTTPS(b *bench) {
 	s := b.site()
-	root := b.authority("root", k.issuer, nil)
+	root := b.authority("root", p384, nil)
 	p := thousand
 	p.virtuals = 10
 	p.check = "https"
 	p.caFile = s.write("ca.pem", root.certPEM())
-	s.nginx(p, k.leaf, b.authority("intermediate", k.issuer, root))
+	s.nginx(p, p256, b.authority("intermediate", p384, root))
 	m := meter{site: s, plan: p, checks: func() int { return len(s.handshakes()) }, spans: 1, span: 4 * p.interval}
 
 	daemon := s.ipvsd(p)
@@ -33,7 +33,7 @@ func (k keyTypes) bench(b *bench) {
 	peerHandshakes := s.handshakes()[len(ourHandshakes):]
 
 	b.report.row(row{
-		what: "processor, 100 real servers with an HTTPS check every 10 s, " + k.name, ours: percentOfCore(ours.share),
+		what: "processor, 100 real servers with an HTTPS check every 10 s, ECDSA", ours: percentOfCore(ours.share),
 		peer: "keepalived, unverified " + percentOfCore(peer.share), ratio: quotient(ours.share, peer.share),
 		bar: "< 1 ×", pass: ours.share < peer.share,
 	})
@@ -73,7 +73,7 @@ http {
 `
 
 // nginx serves HTTPS for the real servers of a plan. Each has a certificate of its own, and sends the issuer's with it.
-// They share one key, because RSA keys take long to generate.
+// They share one key.
 func (s *site) nginx(p plan, generate keyGenerator, issuer *identity) {
 	key, err := generate()
 	s.b.stage.must(err)

@@ -58,7 +58,7 @@ func (b *bench) smallPair(s *site) {
 		d.start()
 		defer d.stop()
 		d.settled()
-		(&group{duos: []*duo{d}}).unwatched(func() {
+		d.unwatched(func() {
 			m.warmUp()
 			e = m.average(d.directors[:]...)
 		})

@@ -87,3 +87,14 @@ func (s *site) measureSessions(p plan, daemon *lab.Proc) (e stickyEffort) {
 func (s *site) command(args ...string) {
 	s.director.Run(append([]string{s.b.ipvsd, "--socket", filepath.Join(s.dir, "ipvsd.sock")}, args...)...)
 }
+
+// outsideClient adds a client on another network, so that the replies pass the director, as NAT requires.
+func (s *site) outsideClient() *lab.Host {
+	const gateway = "198.51.100.1"
+	s.node.Route("198.51.100.0/24", "192.0.2.1")
+	s.director.Attach("outside", "eth1", gateway+"/24")
+	s.director.SetSysctl("net.ipv4.ip_forward", "1")
+	client := s.net.Bare("client").Attach("outside", "eth0", "198.51.100.2/24")
+	client.Route(vip.String()+"/32", gateway)
+	return client
+}

@@ -27,7 +27,7 @@ func benchSyncCPU(b *bench) {
 		active, _ := d.settled()
 		load := d.client.Load(sharedURL)
 		var share float64
-		(&group{duos: []*duo{d}}).unwatched(func() {
+		d.unwatched(func() {
 			time.Sleep(5 * time.Second)
 			share = shareOfCore(time.Minute, active.proc.PID()) // long enough for several garbage collections
 		})
