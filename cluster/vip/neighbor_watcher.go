@@ -12,9 +12,11 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/realserver/host/packet"
 )
 
 // Announcement is another machine's claim that it has an address, received on
@@ -172,9 +174,7 @@ func (b *listenSocket) open() (fd int, err error) {
 	if b.addrs[0].Is6() {
 		to.Protocol = ethIPv6
 	}
-	filter := onlyClaims(b.addrs)
-	err = unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
-		&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
+	err = packet.Socket(fd).Attach(onlyClaims(b.addrs))
 	if err == nil {
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) // a smaller buffer also works
 		err = unix.SetNonblock(fd, true)
@@ -264,29 +264,26 @@ func (b *listenSocket) next(fd uintptr, buf []byte) (c Announcement, ok bool, er
 // onlyClaims returns a filter that accepts ARP packets whose sender address,
 // and neighbor advertisements whose target address, ends with the same 4 bytes
 // as one of addrs. A packet begins with the ARP or IPv6 header.
-func onlyClaims(addrs []netip.Addr) []unix.SockFilter {
-	const load, equal, ret = unix.BPF_LD | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
-	deny := unix.SockFilter{Code: ret, K: 0}
-	allow := unix.SockFilter{Code: ret, K: 0xffff}
-	var p []unix.SockFilter
+func onlyClaims(addrs []netip.Addr) packet.Filter {
+	accept := bpf.RetConstant{Val: 0xffff}
+	filter := packet.Filter{bpf.LoadAbsolute{Off: 14, Size: 4}} // the sender's address
 	if addrs[0].Is6() {
-		p = append(p,
-			unix.SockFilter{Code: load | unix.BPF_B, K: 6}, // next header
-			unix.SockFilter{Code: equal, K: protoICMPv6, Jt: 1}, deny,
-			unix.SockFilter{Code: load | unix.BPF_B, K: 40}, // type
-			unix.SockFilter{Code: equal, K: icmpAdvertisement, Jt: 1}, deny,
-			unix.SockFilter{Code: load | unix.BPF_W, K: 60}) // the target's last 4 bytes
-	} else {
-		p = append(p, unix.SockFilter{Code: load | unix.BPF_W, K: 14}) // the sender's address
+		nextHeader, icmpType := bpf.LoadAbsolute{Off: 6, Size: 1}, bpf.LoadAbsolute{Off: 40, Size: 1}
+		filter = slices.Concat(
+			packet.Filter{nextHeader}, packet.Require(bpf.JumpEqual, protoICMPv6),
+			packet.Filter{icmpType}, packet.Require(bpf.JumpEqual, icmpAdvertisement),
+			packet.Filter{bpf.LoadAbsolute{Off: 60, Size: 4}}, // the target's last 4 bytes
+		)
 	}
 	if len(addrs) > maxFilter {
-		return append(p, allow)
+		return append(filter, accept)
 	}
 	for _, a := range addrs {
 		b := a.AsSlice()
-		p = append(p, unix.SockFilter{Code: equal, K: binary.BigEndian.Uint32(b[len(b)-4:]), Jf: 1}, allow)
+		last := binary.BigEndian.Uint32(b[len(b)-4:])
+		filter = append(filter, packet.Unless(bpf.JumpNotEqual, last, packet.Filter{accept})...)
 	}
-	return append(p, deny)
+	return append(filter, packet.Reject)
 }
 
 // maxFilter keeps the filter within net.core.optmem_max, which is 20 KB before

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"bytes"
 	"net/netip"
 	"testing"
 
@@ -30,5 +31,15 @@ func TestIsAnswer(t *testing.T) {
 		if got := c.sent.isAnswer(packet.Header{From: c.from, EchoID: c.echoID}, c.mac); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
+	}
+}
+
+// Some firewalls drop a SYN without that option, and a server behind one would seem to lack the VIP.
+func TestSYNAtVIPHasSegmentSize(t *testing.T) {
+	b := theSuspect.synAtVIP().packet(netip.MustParseAddr("192.0.2.1"), firstID)
+	h, _ := packet.Parse(b)
+	options, want := b[len(b)-h.Options:], []byte{2, 4, 1460 >> 8, 1460 & 0xff}
+	if !h.Opens() || !bytes.Equal(options, want) {
+		t.Errorf("got %+v with the options % x, want a SYN with % x", h, options, want)
 	}
 }
