@@ -251,8 +251,8 @@ func NewOverride(k Key, v Version, w Action, deadline time.Time, by, reason stri
 }
 
 // Clean replaces control characters, which a terminal or a log might interpret,
-// with spaces and shortens s to at most limit bytes. Its result must never change: directors of
-// all releases refuse an override whose texts it would alter.
+// with spaces and shortens s to at most limit bytes. Its result must never change: directors
+// refuse an override whose names it would alter, and release 0.14 does so for the reason, too.
 func Clean(s string, limit int) string {
 	s = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) && r != utf8.RuneError {
