@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // newModule commits a module in which package a holds one operand, its importer b another, and nobody the third.
@@ -74,5 +75,35 @@ func TestFailingTestsHoldNothing(t *testing.T) {
 	err := run(t.Context(), new(strings.Builder), options{dir: dir, patterns: []string{"./a"}, sample: 1})
 	if want := "the tests of example.com/m/a fail with all operands"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
+func TestTimeoutHoldsNothing(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "go.mod", "module example.com/m\n\ngo 1.27\n")
+	write(t, dir, "a.go", "package a\n\nfunc Both(x, y bool) bool { return x && y }\n")
+	write(t, dir, "a_test.go", testOf("a", `import "time"`, "time.Sleep(time.Hour); false"))
+	var out strings.Builder
+	o := options{dir: dir, patterns: []string{"."}, sample: 1, timeout: time.Millisecond}
+	if err := run(t.Context(), &out, o); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := out.String(), "(the tests didn't finish)\nthe unit tests miss 1 of 1,"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestNoticed(t *testing.T) {
+	for out, want := range map[string]bool{
+		"--- FAIL: TestA (0.00s)\nFAIL\n":                             true,
+		"panic: runtime error: index out of range\n":                  true,
+		"fatal error: stack overflow\n":                               true,
+		"--- FAIL: TestA (0.00s)\npanic: test timed out after 3m0s\n": true,
+		"panic: test timed out after 3m0s\nFAIL\tm/a\t180s\n":         false,
+		"signal: killed\nFAIL\tm/a\t9s\n":                             false,
+	} {
+		if got := noticed([]byte(out)); got != want {
+			t.Errorf("%q: got %t, want %t", out, got, want)
+		}
 	}
 }

@@ -7,23 +7,26 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // unitTests runs the tests of an operand's package, and of the packages that import it directly.
 type unitTests struct {
 	module
+	timeout   time.Duration // for each package
 	importers map[string][]string
 	passing   map[string]bool // these packages pass with all operands
 }
 
-func (m module) newTests(ctx context.Context) (*unitTests, error) {
+func (m module) newTests(ctx context.Context, timeout time.Duration) (*unitTests, error) {
 	packages, err := m.packages(ctx, "./...")
 	if err != nil {
 		return nil, err
 	}
-	t := &unitTests{module: m, importers: map[string][]string{}, passing: map[string]bool{}}
+	t := &unitTests{module: m, timeout: timeout, importers: map[string][]string{}, passing: map[string]bool{}}
 	for _, p := range packages {
 		if strings.Contains(p.ImportPath, "/test/") { // the lab's suites are no unit tests
 			continue
@@ -39,29 +42,51 @@ func (m module) newTests(ctx context.Context) (*unitTests, error) {
 	return t, nil
 }
 
-// hold reports whether a test fails without the operand.
-func (t *unitTests) hold(ctx context.Context, o operand) (bool, error) {
+// result is what the tests say without an operand.
+type result int
+
+const (
+	missed     result = iota // all pass
+	held                     // one fails
+	unfinished               // none fails, but some have timed out or were killed, as on a busy machine
+)
+
+// failure matches what a failed test prints, or a panic.
+var failure = regexp.MustCompile(`(?m)^(\s*--- FAIL|panic: |fatal error: )`)
+
+// noticed reports whether the output of go test shows a failure other than its timeout.
+func noticed(out []byte) bool {
+	beforeTimeout, _, _ := bytes.Cut(out, []byte("panic: test timed out"))
+	return failure.Match(beforeTimeout)
+}
+
+// without runs the tests without the operand.
+func (t *unitTests) without(ctx context.Context, o operand) (result, error) {
 	dir, err := os.MkdirTemp("", "conditions")
 	if err != nil {
-		return false, err
+		return missed, err
 	}
 	defer os.RemoveAll(dir)
 	overlay, err := writeOverlay(dir, o)
 	if err != nil {
-		return false, err
+		return missed, err
 	}
+	verdict := missed
 	for _, pkg := range append([]string{o.pkg}, t.importers[o.pkg]...) {
 		out, err := t.run(ctx, "-overlay", overlay, pkg)
 		switch {
 		case ctx.Err() != nil:
-			return false, ctx.Err()
+			return missed, ctx.Err()
 		case bytes.Contains(out, []byte("[build failed]")):
-			return false, fmt.Errorf("%s doesn't build without %s\n%s", pkg, o, out)
-		case err != nil:
-			return true, t.requirePassing(ctx, pkg)
+			return missed, fmt.Errorf("%s doesn't build without %s\n%s", pkg, o, out)
+		case err == nil:
+		case noticed(out):
+			return held, t.requirePassing(ctx, pkg)
+		default:
+			verdict = unfinished
 		}
 	}
-	return false, nil
+	return verdict, nil
 }
 
 // requirePassing returns an error for a package whose tests fail anyway, because they would seem to hold every operand.
@@ -77,7 +102,7 @@ func (t *unitTests) requirePassing(ctx context.Context, pkg string) error {
 }
 
 func (t *unitTests) run(ctx context.Context, args ...string) ([]byte, error) {
-	test := []string{"test", "-vet=off", "-short", "-failfast", "-timeout=3m"}
+	test := []string{"test", "-vet=off", "-short", "-failfast", "-timeout", t.timeout.String()}
 	return t.command(ctx, "go", append(test, args...)...).CombinedOutput()
 }
 
