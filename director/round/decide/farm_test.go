@@ -175,6 +175,8 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 		known.Restarting = true
 	case "port-closed":
 		known.PortClosed = true
+	case "bad-cert":
+		known.BadCert = true
 	case "agent-silent": // for n minutes
 		known.AgentSilent = start.Add(-time.Duration(n) * time.Minute)
 	case "hand", "hand-removed":

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/clients/passive"
+	"github.com/ipvsd/ipvsd/director/config"
 )
 
 // The first server is readmitted.
@@ -68,6 +69,18 @@ func TestNothingElseServes(t *testing.T) {
 		{"", "down port-closed, up drained", "5 pooled, 0 overridden"},
 		{"", "down port-closed, up weight=0", "5 pooled, 0"},
 		{"", "down port-closed drained, down", "0 overridden, 0 down"},
+
+		{"", "down bad-cert, down bad-cert, down", "5 pooled, 5 pooled, 0 down"},
+		{"not-quiescent persistent", "down bad-cert, down", "5 pooled, - down"},
+		{"", "down bad-cert drained, down bad-cert", "0 overridden, 5 pooled"},
+		{"", "down bad-cert, down bad-cert backup", "5 pooled, 0 pooled"},
+		{"", "down bad-cert kernel=5, up", "0 down, 5"},
+		{"", "down bad-cert, up drained", "0 down, 0 overridden"},
+		{"", "down bad-cert, up backup", "0 down, 5"},
+		{"", "down bad-cert, fallback", "0 down, 5 fallback"},
+		{"exclusive", "down bad-cert writer", "0 down"},
+		{"", "down bad-cert kernel=0, new", "0 down, 0 no-verdict"},
+		{"", "down bad-cert kernel=5, new", "5 pooled, 0 no-verdict"},
 	} {
 		t.Run(c.settings+" "+c.reals, func(t *testing.T) {
 			f := newFarm(t, c.settings, c.reals)
@@ -76,5 +89,33 @@ func TestNothingElseServes(t *testing.T) {
 			}
 			f.expect(t, c.want)
 		})
+	}
+}
+
+func TestPlainChecks(t *testing.T) {
+	const (
+		port   = "address = '192.0.2.10:80'\n"
+		mark   = "fwmark = 118\n"
+		marked = mark + "address = '192.0.2.10:80,443'\n"
+	)
+	for file, want := range map[string]bool{
+		port + "check = { type = 'http' }":                       true,
+		port + "check = { type = 'http', port = 8008 }":          false,
+		port + "check = [{ type = 'http' }, { type = 'http' }]":  false,
+		marked + "check = { type = 'https' }":                    true,
+		marked + "check = { type = 'http', port = 8008 }":        false,
+		marked + "check = { type = 'http', port = 79 }":          false,
+		marked + "check = { type = 'redis' }":                    false,
+		marked + "check = [{ type = 'https' }, { port = 8008 }]": false,
+		mark + "address = '192.0.2.10:80-90'\ncheck.port = 85":   true,
+		mark + "family = 'ipv4'\ncheck = { port = 80 }":          false,
+	} {
+		cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\nreal = ['192.0.2.11']\n"+file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v := &cfg.Virtuals[0]; hasPlainChecks(v, v.Reals[0]) != want {
+			t.Errorf("got %t, want %t for\n%s", !want, want, file)
+		}
 	}
 }

@@ -39,6 +39,12 @@ func TestWhyDown(t *testing.T) {
 	gone := checker.Result{Refused: true, NoAnswer: true, Start: at(10)}
 	up, down := checker.Status{State: checker.Up}, checker.Status{State: checker.Down}
 	stopped := checker.Status{State: checker.Down, AgentStopped: true}
+	closedPort := checker.Status{State: checker.Down, Last: checker.Result{PortClosed: true}}
+	refusedOnce := checker.Status{State: checker.Down, Last: refused, Streak: -1, Since: at(11), Good: 1}
+	badCert := func(state checker.State, last checker.Result) checker.Status {
+		return checker.Status{State: state, Last: last, LastFailure: &checker.Result{BadCert: true}}
+	}
+	expired := badCert(checker.Down, checker.Result{BadCert: true})
 	both := func(percent uint16, checks ...checker.Status) checker.Status {
 		return checker.Status{Since: at(11), Percent: percent, Checks: checks}
 	}
@@ -52,9 +58,23 @@ func TestWhyDown(t *testing.T) {
 		{"it was never up", page, checker.Status{Last: refused, Streak: -1, Since: at(11)}, decide.Observed{}},
 		{"it was down already", page, checker.Status{Last: refused, Streak: -1, Since: at(5), Good: 1}, decide.Observed{}},
 		{"its machine is gone", page, checker.Status{Last: gone, Streak: -1, Since: at(11), Good: 1}, decide.Observed{}},
+		{"two ports refuse once", page + page, both(100, refusedOnce, refusedOnce), decide.Observed{Restarting: true}},
+		{"one of them is back", page + page, both(100, up, refusedOnce), decide.Observed{Restarting: true}},
+		{"the other one stays down", page + page, both(100, refusedOnce, down), decide.Observed{}},
 
 		{"a closed UDP port", "", checker.Status{Last: checker.Result{PortClosed: true}}, decide.Observed{PortClosed: true}},
-		{"the same beside another check", page + page, checker.Status{Last: checker.Result{PortClosed: true}}, decide.Observed{}},
+		{"the same beside a good check", page + page, both(100, closedPort, up), decide.Observed{PortClosed: true}},
+		{"the same beside a failed check", page + page, both(100, closedPort, down), decide.Observed{}},
+
+		{"a bad certificate", page, expired, decide.Observed{BadCert: true}},
+		{"then a void result", page, badCert(checker.Down, checker.Result{Void: true}), decide.Observed{BadCert: true}},
+		{"renewed, before rise", page, badCert(checker.Down, checker.Result{OK: true}), decide.Observed{BadCert: true}},
+		{"the page fails, too", page, checker.Status{State: checker.Down, LastFailure: &checker.Result{}}, decide.Observed{}},
+		{"it and a good check", page + page, both(100, up, expired), decide.Observed{BadCert: true}},
+		{"it and a failed check", page + page, both(100, expired, down), decide.Observed{}},
+		{"it and no verdict", page + page, both(100, expired, checker.Status{}), decide.Observed{}},
+		{"all checks are newer than the verdict", page + page, both(0, up, up), decide.Observed{}},
+		{"renewed after the verdict", page, badCert(checker.Up, checker.Result{OK: true}), decide.Observed{BadCert: true}},
 
 		{"a stopped agent", page + agent, both(100, up, stopped), decide.Observed{AgentSilent: at(11)}},
 		{"the agent says down", page + agent, both(100, up, down), decide.Observed{}},
