@@ -325,9 +325,14 @@ func (w *virtualWriter) certificate(c *emit.Table) {
 				"the imported check also verifies that it has the name in virtualhost")
 			return
 		}
-		c.Set("verify", false).Note("safer: true, with server_name")
+		nameKey := "server_name"
+		if w.kind == checker.HTTPS {
+			nameKey = "virtualhost"
+		}
+		c.Set("verify", false).Note("safer: true, with " + nameKey)
 		w.noteDropped(w.v.line, "ldirectord verifies a certificate, but not the name in it; ipvsd verifies both or nothing, "+
-			"and no virtualhost gives the name, so the output has verify = false. It is safer to set server_name and verify = true there")
+			"and no virtualhost gives the name, so the output has verify = false. "+
+			"It is safer to set %s and verify = true there", nameKey)
 	}
 }
 
