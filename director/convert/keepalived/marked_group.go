@@ -53,6 +53,10 @@ func (im *importer) joinGroup(n *node, list []target) []target {
 	}
 	mark := im.groupMark
 	im.groupMark++
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].groupMarked = true
+	}
 	protocol := (&virtual{importer: new(importer), n: n}).protocolOf() // its notes come when the service is written
 	isWritten := func(t target) bool { return im.keys[t.key(protocol)] != nil }
 	isFTP := func(t target) bool { return t.port == config.FTPPort } // a mark would lack its data connections
@@ -61,7 +65,7 @@ func (im *importer) joinGroup(n *node, list []target) []target {
 	}
 	address, ok := addressOf(list)
 	if ok && !slices.ContainsFunc(list, isWritten) {
-		return []target{{n: list[0].n, addr: list[0].addr, mark: mark, members: list, address: address}}
+		return []target{{n: list[0].n, addr: list[0].addr, mark: mark, members: list, address: address, groupMarked: true}}
 	}
 	if n.last("persistence_timeout", "persistence_granularity") != nil {
 		im.noteDropped(n, "one [[virtual]] can't have the addresses and ports of this group, "+
@@ -116,4 +120,11 @@ func (v *virtual) identifyGroup() {
 		v.t.Comment(t.n.comments()...)
 		v.keys[t.key(v.protocol)], v.virtuals[t.addr] = t.n, t.n
 	}
+}
+
+// kernelIgnores reports whether the output must leave out the port of a real server with nat, because clients keep
+// their own with keepalived. A joined group keeps a port that it has itself, so that its sticky sessions outlast a switch.
+func (v *virtual) kernelIgnores(port uint16) bool {
+	hasPort := func(t target) bool { return t.port == port }
+	return v.sticky && v.to.groupMarked && !slices.ContainsFunc(v.to.members, hasPort)
 }

@@ -27,6 +27,27 @@ func TestGroupWithNftablesIPVS(t *testing.T) {
 			name: "two ports", conf: on + group("a", web, sticky+"\nsnmp_name shop"), not: "family",
 			want: "name = \"shop\"\naddress = \"192.0.2.10:80,443\"\nfwmark = 1000\nport = 8080",
 		},
+		{
+			name: "a port that the kernel ignores", conf: on + group("a", web, sticky+"\nlb_kind NAT"),
+			want: "port = 8080\naddress = \"192.0.2.101\"", told: "only checks use port 8080",
+		},
+		{
+			name: "the same in a group that is split", conf: on + group("a", web+", 192.0.2.11 80", sticky+"\nlb_kind NAT"),
+			want: "port = 8080\naddress = \"192.0.2.101\"", not: `address = "192.0.2.101:`, lost: []string{split},
+		},
+		{
+			name: "without nftables_ipvs, nat changes the port", conf: group("a", web, sticky+"\nlb_kind NAT"),
+			want: `address = "192.0.2.101:8080"`,
+		},
+		{
+			name: "a fallback's port that the kernel ignores",
+			conf: on + group("a", web, sticky+"\nlb_kind NAT\nsorry_server 192.0.2.9 8081"),
+			want: `fallback = { address = "192.0.2.9", forward = "nat" }`,
+		},
+		{
+			name: "without persistence, nat changes the port", conf: on + group("a", web, "protocol TCP\nlb_kind NAT"),
+			want: `address = "192.0.2.101:8080"`,
+		},
 		{name: "without nftables_ipvs", conf: group("a", web, sticky), want: `address = "192.0.2.10:443"`, not: "fwmark"},
 		{name: "no group", conf: on + single, not: "fwmark"},
 		{

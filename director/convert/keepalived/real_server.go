@@ -124,6 +124,9 @@ func (v *virtual) address(n *node, m method) *real {
 	case v.to.mark != 0 && m.forward != "nat" || v.to.allPorts(): // packets keep their port
 		r.port = 0
 	case r.own == 0 || r.own == r.port:
+	case v.kernelIgnores(r.own):
+		v.note(n, "with a firewall mark and persistence the kernel keeps the port of each client, "+
+			"so only checks use port %d, as with keepalived", r.own)
 	case m.forward == "nat":
 		r.port = r.own
 		r.text = netip.AddrPortFrom(r.addr, r.port).String()

@@ -19,6 +19,8 @@ type target struct {
 
 	family string // of a firewall mark: inet or inet6, if the group says it
 
+	groupMarked bool // keepalived marks its packets, because of nftables_ipvs
+
 	// Those of a group whose packets ipvsd marks; see joinGroup.
 	members []target
 	address string

@@ -22,6 +22,7 @@ type virtual struct {
 	protocol string
 	method   method
 	ipv6     bool
+	sticky   bool // it has persistence
 	bad      bool // it is written as a comment
 }
 
@@ -251,6 +252,7 @@ func (v *virtual) persistence() {
 		}
 		return
 	}
+	v.sticky = true
 	set(v.t, n, "persistence", time.Duration(seconds)*time.Second)
 	if mask != nil {
 		if bits, ok := convert.MaskBits(mask.arg(0), map[bool]int{false: 32, true: 128}[v.ipv6]); ok {
