@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/kernel/nft"
 )
 
 const (
@@ -42,7 +43,7 @@ type inputs struct {
 }
 
 func readInputs(cfg *config.Config) inputs {
-	return inputs{cfg, nftablesGeneration(), legacySizes(), conntrackIsOn(cfg)}
+	return inputs{cfg, nft.Generation(), legacySizes(), conntrackIsOn(cfg)}
 }
 
 // NewKeeper returns a Keeper.
