@@ -40,6 +40,7 @@ var reviewedCommands = map[string]string{
 	"director/doctor/ftp.go: rmmod":                                   "the module ignores a port with FTP; the kernel refuses while it is in use",
 	"director/doctor/interfaces_and_tunnels.go: route change default": "keeps the route, and only lowers its MSS",
 	"director/doctor/interfaces_and_tunnels.go: route flush":          "empties only the kernel's cache, which has the redirects",
+	"director/doctor/keepalived_marks.go: nft delete":                 "the table of a keepalived that has ended takes the director's clients",
 	"director/doctor/lro.go: ethtool -K":                              "turns off an optimization, as the kernel does on each router",
 	"director/doctor/routes.go: route replace":                        "the kernel has no route from this address to its neighbors",
 	"director/kernel/firewall/inspect.go: sed -i":                     "this filter drops the packets of a virtual service",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ipvsd/ipvsd/director/kernel/firewall"
+	"github.com/ipvsd/ipvsd/director/kernel/marks"
 )
 
 var (
@@ -23,6 +24,7 @@ func (f *Facts) readFirewall() {
 	}
 	f.Firewall, f.Host.FirewallNeedsConntrack = report.Problems, report.NeedsConntrack
 	f.tracked, f.marks.markings = report.NeedlessTracking, report.Markings
+	f.marks.ofKeepalived, _ = marks.OfKeepalived(f.Config) // Inspect has failed, too
 	f.masquerades = report.MayMasquerade || err != nil && f.Host.Conntrack
 }
 

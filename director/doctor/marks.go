@@ -15,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/kernel/firewall"
 	"github.com/ipvsd/ipvsd/director/kernel/ipvs"
 	"github.com/ipvsd/ipvsd/director/kernel/localclients"
+	"github.com/ipvsd/ipvsd/director/kernel/marks"
 	"github.com/ipvsd/ipvsd/director/member/ability"
 	"github.com/ipvsd/ipvsd/director/table"
 	"github.com/ipvsd/ipvsd/realserver/host"
@@ -27,7 +28,7 @@ const (
 	firstAdvisedTable = 100
 )
 
-// markFacts are about the virtual services whose firewall marks come from the operator's own rules.
+// markFacts are about the virtual services whose firewall marks come from other programs' rules.
 type markFacts struct {
 	markings  map[table.ServiceKey]firewall.Marking
 	counters  map[table.ServiceKey]table.Counters
@@ -35,6 +36,8 @@ type markFacts struct {
 	rules     []netlink.Rule
 	tables    map[int]bool        // the routing tables that have a route; nil: the routes were not read
 	local     map[localTable]bool // those that deliver other addresses than the machine's own
+
+	ofKeepalived []marks.KeepalivedTable
 }
 
 type localTable struct {

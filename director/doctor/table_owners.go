@@ -70,7 +70,7 @@ func tableConflicts(f *Facts) (out []Finding) {
 		}
 		out = append(out, x)
 	}
-	return out
+	return append(out, keepalivedMarks(f)...)
 }
 
 // possibleConflicts notes the conflicts that the doctor can't rule out, and those that the start of a director would cause.

@@ -73,6 +73,11 @@ func Run(ctx context.Context, out io.Writer, load func() (*config.Config, error)
 		}
 		fmt.Fprintf(out, "%s %s on %s\n", verb, h.Addr, h.Interface)
 	}
+	if len(programs) == 0 {
+		if err := m.adoptFirewallMarks(out, o.DryRun); err != nil {
+			return err
+		}
+	}
 	for _, w := range member.WantedAddresses(cfg) {
 		a := w.Addr.Addr()
 		onLoopback := func(h vip.Held) bool { return h.Loopback && h.Addr.Addr() == a }

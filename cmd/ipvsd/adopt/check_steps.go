@@ -19,6 +19,7 @@ import (
 // checkKill returns what would prevent the adoption after the old programs have ended.
 func (m machine) checkKill(out io.Writer, programs, onlyVIPs []string) error {
 	fmt.Fprintln(out, "these old programs must end before the adoption:", cmp.Or(strings.Join(programs, ", "), "none"))
+	m.keepalivedTables(out) // for its warnings
 	return errors.Join(m.refusals(nil, onlyVIPs)...)
 }
 

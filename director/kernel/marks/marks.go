@@ -1,7 +1,8 @@
 // Package marks gives packets the firewall mark of their virtual service, if that has an address beside its mark.
 // marks.go decides which rules there are; nftables.go writes them and decides their place among those of other programs.
 //
-// It keeps one nftables table, "ipvsd_marks", in each of the families ip and ip6. No other table is read or changed.
+// It keeps one nftables table, "ipvsd_marks", in each of the families ip and ip6. keepalived.go finds the tables that
+// keepalived has for the same purpose.
 package marks
 
 import (
