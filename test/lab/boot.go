@@ -46,6 +46,10 @@ type Job struct {
 	// Contained says that the job stays within its namespaces and temporary folders. It unloads no module, and changes
 	// no setting of the whole kernel. Only such a job may use this machine's kernel.
 	Contained bool
+
+	// Nftables says that the job needs nftables for IPv4 and IPv6, which user-mode-linux gets by other modules.
+	// Where these can't be built, the job runs in qemu, without this machine's files and variables, and without Writable.
+	Nftables bool
 }
 
 // result is what PID 1 of the lab leaves in the folder before it ends.
@@ -118,6 +122,7 @@ func Exec(ctx context.Context, job Job) (status int, err error) {
 	if Inside() {
 		return job.runHere(ctx)
 	}
+	modules := umlModules
 	way, err := chooseWay()
 	switch {
 	case err != nil:
@@ -130,6 +135,13 @@ func Exec(ctx context.Context, job Job) (status int, err error) {
 		if err := loadIPVS(ctx); err != nil {
 			return 2, err
 		}
+	case job.Nftables:
+		if modules, err = nftablesModules(); err != nil {
+			return 2, err
+		}
+		if modules == "" {
+			return execInQEMU(ctx, job)
+		}
 	}
 	dir, err := os.MkdirTemp("", "ipvsd-lab-")
 	if err != nil {
@@ -137,7 +149,7 @@ func Exec(ctx context.Context, job Job) (status int, err error) {
 	}
 	// The supervisor removes the folder as well; this is for the case that it could not be started.
 	defer os.RemoveAll(dir)
-	if err := prepare(dir, way, &job); err != nil {
+	if err := prepare(dir, way, modules, &job); err != nil {
 		return 2, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, job.Limit, fmt.Errorf("killed after its time limit of %v", job.Limit))

@@ -42,7 +42,9 @@
 //   - Modules load by themselves when the kernel wants them (ipvsadm -s dh, iptables, sctp, ipip); modprobe works. A first
 //     use costs up to a third of a second, so let it not fall into a time you measure.
 //   - The lab kernel's nf_tables has no families ip and inet: nft is of no use, and iptables is the legacy one there.
-//     The script debian-kernel runs scenarios on Debian's own kernel in qemu; their files have the build tag debiankernel.
+//     A test that is named in [Suite].Nftables gets both, by the modules that the script nftables-modules builds.
+//   - It can't destroy sockets or count instructions. The script debian-kernel runs any scenario on Debian's own kernel
+//     in qemu. The files of those that run only there have the build tag debiankernel.
 //   - Starting a process costs 20 to 200 ms, a netlink request or an HTTP request 1 to 3 ms. Ask from the test's own process
 //     what is asked again and again. [Web], [Echo] and [Load] run there, too.
 //   - The first connection through a fresh net pays for ARP or NDP; the first frames after a [Host.Heal] may be lost.
@@ -65,5 +67,5 @@
 //     connections
 //   - site.go and site_*.go: the traffic of a busy web site, as raw frames
 //   - capture.go: packets as tcpdump sees them; fill_tables.go: many connections in the kernel's table
-//   - modprobe.go: kernel modules; race.go, norace.go: whether the race detector is on
+//   - modprobe.go, nftables.go: kernel modules; race.go, norace.go: whether the race detector is on
 package lab

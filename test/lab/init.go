@@ -138,7 +138,7 @@ func layOutUML(dir string, o order) error {
 		return fmt.Errorf("uname: %v", err)
 	}
 	release := unix.ByteSliceToString(u.Release[:])
-	mods := modules{dir: filepath.Join(umlModules, release)}
+	mods := modules{dir: filepath.Join(o.Modules, release)}
 	if err := mods.load("overlay"); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func layOutUML(dir string, o order) error {
 		{"devpts", "/dev/pts", "devpts", 0, "mode=620,ptmxmode=666"},
 		{"tmpfs", "/dev/shm", "tmpfs", 0, ""},
 		{"tmpfs", "/run", "tmpfs", 0, "mode=755"},
-		{umlModules + "/" + release, "/usr/lib/modules/" + release, "", unix.MS_BIND, ""},
+		{mods.dir, "/usr/lib/modules/" + release, "", unix.MS_BIND, ""},
 		{"none", dir, "hostfs", 0, dir},
 	}
 	for _, d := range o.Writable {
@@ -180,6 +180,9 @@ func layOutUML(dir string, o order) error {
 	}
 	if err := os.Chdir("/"); err != nil {
 		return err
+	}
+	if !o.Nftables {
+		legacyIPTables()
 	}
 	return settleUML(dir, mods)
 }
@@ -207,7 +210,6 @@ func settleUML(dir string, mods modules) error {
 	_ = os.MkdirAll("/run/lock", 0o1777)
 	_ = unix.Sethostname([]byte("lab"))
 	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 1 << 16, Max: 1 << 20})
-	legacyIPTables()
 	return mods.load(preload...)
 }
 

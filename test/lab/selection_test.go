@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 )
@@ -41,6 +42,22 @@ func TestChoose(t *testing.T) {
 		}
 		if !strings.Contains(got.note, c.note) {
 			t.Errorf("%s: prints %q, want %q", c.name, got.note, c.note)
+		}
+	}
+}
+
+func TestKnownFailures(t *testing.T) {
+	for _, tt := range []struct {
+		exit, want int
+		says       string
+	}{
+		{exit: 1, want: 0, says: "is a known failure"},
+		{exit: 0, want: 1, says: "remove it from the known failures"},
+		{exit: 2, want: 2, says: "its own output"},
+	} {
+		out := bytes.NewBufferString("its own output")
+		if got := judgeKnownFailure("TestCell", tt.exit, out); got != tt.want || !strings.Contains(out.String(), tt.says) {
+			t.Errorf("exit status %d: got %d and %q, want %d and %q", tt.exit, got, out, tt.want, tt.says)
 		}
 	}
 }

@@ -24,6 +24,8 @@ import (
 type order struct {
 	Way      way
 	UML      string // path of the lab kernel
+	Modules  string // the folder with its modules
+	Nftables bool
 	Argv     []string
 	Dir      string
 	Env      []string
@@ -33,8 +35,9 @@ type order struct {
 }
 
 // prepare fills the folder of the lab.
-func prepare(dir string, way way, job *Job) error {
+func prepare(dir string, way way, modules string, job *Job) error {
 	o := order{Way: way, Argv: job.Argv, Dir: job.Dir, Mem: job.Mem, Writable: job.Writable}
+	o.Modules, o.Nftables = modules, job.Nftables
 	path, err := exec.LookPath(job.Argv[0])
 	if err != nil {
 		return err

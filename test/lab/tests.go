@@ -23,6 +23,8 @@ type Suite struct {
 	Mem      map[string]string      // with Separate: Job.Mem for single tests, by their names
 	Long     []string               // with Separate: these start first, so that no processor waits for one at the end
 	Subtests []string               // each runs in a lab of its own: with Separate in place of its parent, otherwise only these
+	Nftables []string               // these tests or Subtests get [Job].Nftables
+	Failing  []string               // these Subtests show a known fault: they must fail, and the suite passes if they do
 
 	// A long suite has Rest, the command that runs all of it. Without -run, it runs only the tests in Sample.
 	Rest   string
@@ -117,10 +119,11 @@ func (s Suite) run(way way, tests selection) (int, error) {
 	if s.Separate {
 		names = s.withSubtests(separateTests(tests.run))
 	}
+	job.Nftables = slices.ContainsFunc(tests.run, s.needsNftables)
 	if len(names) == 1 {
-		job.Mem = s.Mem[names[0]]
+		job.Mem, job.Nftables = s.Mem[names[0]], s.needsNftables(names[0])
 	}
-	if len(names) < 2 {
+	if len(names) == 0 || len(names) == 1 && !slices.Contains(s.Failing, names[0]) {
 		job.Argv = args
 		job.Writable = outputFolders()
 		return Exec(ctx, job)
@@ -130,6 +133,11 @@ func (s Suite) run(way way, tests selection) (int, error) {
 		atOnce = 1 // in real time, labs would delay each other
 	}
 	return s.runEach(ctx, job, args, names, atOnce)
+}
+
+func (s Suite) needsNftables(name string) bool {
+	test, _, _ := strings.Cut(name, "/")
+	return slices.Contains(s.Nftables, name) || slices.Contains(s.Nftables, test)
 }
 
 // withSubtests replaces each test that has Subtests by them.
@@ -185,12 +193,15 @@ func (s Suite) runEach(ctx context.Context, job Job, args, names []string, atOnc
 			var out, problems bytes.Buffer
 			job := job
 			job.Argv = append(slices.Clone(args), "-test.run=^"+strings.ReplaceAll(name, "/", "$/^")+"$")
-			job.Mem = s.Mem[name]
+			job.Mem, job.Nftables = s.Mem[name], s.needsNftables(name)
 			job.Stdout, job.Stderr = &out, &problems
 			began := time.Now()
 			exit, failed := Exec(ctx, job)
 			mu.Lock()
 			defer mu.Unlock()
+			if failed == nil && slices.Contains(s.Failing, name) {
+				exit = judgeKnownFailure(name, exit, &out)
+			}
 			status = max(status, exit)
 			os.Stdout.Write(withoutVerdict(out.Bytes()))
 			os.Stderr.Write(problems.Bytes())
@@ -207,6 +218,22 @@ func (s Suite) runEach(ctx context.Context, job Job, args, names []string, atOnc
 		fmt.Println("FAIL")
 	}
 	return status, context.Cause(ctx)
+}
+
+// judgeKnownFailure replaces the output of a test that must fail, and returns the exit status for the suite.
+func judgeKnownFailure(name string, exit int, out *bytes.Buffer) int {
+	const testFailed = 1 // a panic has another status
+	switch exit {
+	case testFailed:
+		out.Reset()
+		fmt.Fprintf(out, "lab: %s is a known failure\n", name)
+		return 0
+	case 0:
+		out.Reset()
+		fmt.Fprintf(out, "--- FAIL: %s\n    lab: it passes, so remove it from the known failures\n", name)
+		return testFailed
+	}
+	return exit
 }
 
 // withoutVerdict takes the last line from a test binary's output: it is about one test, where go test wants one for all.

@@ -480,7 +480,7 @@ var curesWithoutCase = map[string]string{
 	"hash-chains": "it has the cure of hash-size",
 	"memory":      "the cure is to end the flood, as TestFlood does",
 	"routing":     "the cure is the files in deploy/routing, which TestRoutingDaemons runs with the doctor for both families",
-	"ftp-ports":   "it needs ufw: TestDebianFTPWithSNAT follows it for both families",
+	"ftp-ports":   "it needs ufw: TestFTPWithSNAT follows it for both families",
 
 	"nat-gateway":      "it needs two directors: TestGatewayStays",
 	"nat-gateway-note": "it has the cure of nat-gateway",

@@ -13,5 +13,5 @@ func TestMain(m *testing.M) {
 	for name := range cureRuns(true) {
 		alone = append(alone, "TestDoctorCuresFTP/"+name)
 	}
-	scenario.Main(m, lab.Suite{Subtests: alone, Long: []string{"TestDoctorCures"}})
+	scenario.Main(m, lab.Suite{Subtests: alone, Long: []string{"TestDoctorCures"}, Nftables: []string{"TestNeighborDiscovery"}})
 }

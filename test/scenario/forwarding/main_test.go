@@ -13,6 +13,29 @@ var smallMachines = map[string]string{
 	"TestFlood": "272M", "TestClientsAfterFlood": "256M", "TestFloodInContainer": "256M", "TestMemoryOfAnotherProgram": "384M",
 }
 
+var withNftables = []string{
+	"TestSNAT",
+	"TestFTPWithSNAT",
+	"TestRetryWithSNAT",
+
+	"TestFirewalld",
+	"TestFirewallSets",
+	"TestLocalClientsBehindFirewall",
+	"TestNftablesFirewall",
+	"TestRuleSets",
+	"TestUFW",
+
+	"TestOneServiceDrainWaitsForUDP",
+	"TestOneServiceFailsOver",
+	"TestOneServiceFindsDeadServers",
+	"TestOneServiceFTP",
+	"TestOneServiceKeepsUsers",
+	"TestOneServiceOnStandbyWithoutRules",
+	"TestOneServiceReloads",
+	"TestOneServiceShadow",
+}
+
 func TestMain(m *testing.M) {
-	scenario.Main(m, lab.Suite{Mem: smallMachines, Long: []string{"TestFlood"}})
+	long := []string{"TestFlood", "TestFirewalld", "TestRuleSets", "TestUFW"}
+	scenario.Main(m, lab.Suite{Mem: smallMachines, Long: long, Nftables: withNftables})
 }

@@ -15,16 +15,8 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestSNAT: with nat, real servers whose answers don't pass through the director
-// can serve clients only if the director replaces the clients' addresses.
-//
-// The lab's usual kernel has no nftables for IPv4. There, the director must say
-// so and go on. `make test-nftables` runs the test on Debian's own kernel.
-func TestSNAT(t *testing.T) {
-	f := farm.New(t, 2)
-	f.StartWebs()
-	file := func(snat bool) string {
-		return fmt.Sprintf(`
+func snatFile(snat bool) string {
+	return fmt.Sprintf(`
 [check]
 type = "connect"
 interval = "1s"
@@ -43,7 +35,26 @@ scheduler = "rr"
 snat = %[2]t
 real = [{ address = "fd00::101" }, { address = "fd00::102" }]
 `, scenario.Target(farm.VIP4, 80), snat, scenario.Target(farm.VIP6, 80))
-	}
+}
+
+// TestSNATNeedsNftables: on a kernel without nftables for IPv4, the director says so and goes on.
+func TestSNATNeedsNftables(t *testing.T) {
+	f := farm.New(t, 2)
+	f.StartWebs()
+	f.StartReady(snatFile(false))
+	f.Reload(snatFile(true))
+	f.Await("the status says that nftables is missing", func(s status.Status) bool {
+		return strings.HasPrefix(s.Kernel.Error, "snat: write the nftables table ipvsd of ipv4: ") && s.Virtuals[0].Up
+	})
+	f.Reload(snatFile(false))
+	f.Await("nothing is missing without snat", func(s status.Status) bool { return s.Kernel.Error == "" })
+}
+
+// TestSNAT: with nat, real servers whose answers don't pass through the director
+// can serve clients only if the director replaces the clients' addresses.
+func TestSNAT(t *testing.T) {
+	f := farm.New(t, 2)
+	f.StartWebs()
 	answers := func(want bool) {
 		t.Helper()
 		for _, vip := range []string{farm.VIP4, farm.VIP6} {
@@ -54,22 +65,14 @@ real = [{ address = "fd00::101" }, { address = "fd00::102" }]
 			}
 		}
 	}
-	f.StartReady(file(false))
+	f.StartReady(snatFile(false))
 	answers(false)
-	f.Reload(file(true))
-	if _, err := f.Host.Try("modprobe", "nft_chain_nat"); err != nil {
-		f.Await("the status says that nftables is missing", func(s status.Status) bool {
-			return strings.HasPrefix(s.Kernel.Error, "snat: write the nftables table ipvsd of ipv4: ") && s.Virtuals[0].Up
-		})
-		f.Reload(file(false))
-		f.Await("nothing is missing without snat", func(s status.Status) bool { return s.Kernel.Error == "" })
-		return
-	}
+	f.Reload(snatFile(true))
 	answers(true)
 
 	// With a firewall mark, each real server has its own rule. `ipvsd plan` must know which ones
 	// `ipvsd real` has removed.
-	f.Reload(file(true) + `
+	f.Reload(snatFile(true) + `
 [[virtual]]
 name = "marked"
 fwmark = 1
@@ -86,7 +89,7 @@ real = [{ address = "192.168.0.101:80" }, { address = "192.168.0.102:80" }]
 	})
 
 	// The setting of port 80 counts there, not that of all other ports of the address.
-	f.Reload(file(false) + fmt.Sprintf(`
+	f.Reload(snatFile(false) + fmt.Sprintf(`
 [[virtual]]
 address = "%s:0"
 forward = "nat"
@@ -96,7 +99,7 @@ check = { type = "ping" }
 real = [{ address = "192.168.0.101" }]
 `, farm.VIP4))
 	answers(false)
-	f.Reload(file(false))
+	f.Reload(snatFile(false))
 	answers(false)
 	snatFailover(f)
 }

@@ -8,4 +8,9 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func TestMain(m *testing.M) { scenario.Main(m, lab.Suite{Long: []string{"TestNodeProperty"}}) }
+func TestMain(m *testing.M) {
+	scenario.Main(m, lab.Suite{
+		Long:     []string{"TestNodeProperty"},
+		Nftables: []string{"TestNodeRulesOfNftables", "TestRetryBesideFirewalls"},
+	})
+}

@@ -10,5 +10,9 @@ import (
 
 func TestMain(m *testing.M) {
 	small := map[string]string{"TestTableAfterFlood": "320M"} // it fills the memory
-	scenario.Main(m, lab.Suite{Mem: small, Long: []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable"}})
+	scenario.Main(m, lab.Suite{
+		Mem:      small,
+		Long:     []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable"},
+		Nftables: []string{"TestSyncUnderNAT"},
+	})
 }

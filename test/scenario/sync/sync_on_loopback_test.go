@@ -70,7 +70,7 @@ func forgeMasterMessages(l *farm.Director, n int) {
 func TestSyncOnOddLoopback(t *testing.T) {
 	c, active, standby := startQuietPair(t, "ip link set lo mtu 1500; iptables -A "+snatRule)
 	if _, err := active.Host.Try("modprobe", "nft_chain_nat"); err == nil {
-		t.Skip("this kernel has nftables: see TestDebianSyncUnderNAT")
+		t.Skip("this kernel has nftables: see TestSyncUnderNAT")
 	}
 	problems := func() string { return fmt.Sprint(active.Status().Problems) }
 	lacks := func(cause string) {

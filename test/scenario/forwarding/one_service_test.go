@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -52,9 +50,9 @@ func wantOneServer(t *testing.T, when string, users *scenario.StickyUsers, urls 
 	}
 }
 
-// TestDebianOneServiceKeepsUsers: users have one real server on all ports and protocols,
+// TestOneServiceKeepsUsers: users have one real server on all ports and protocols,
 // whatever operators and other programs do.
-func TestDebianOneServiceKeepsUsers(t *testing.T) {
+func TestOneServiceKeepsUsers(t *testing.T) {
 	const (
 		https   = "http://" + farm.VIP4 + ":443/"
 		inRange = "tcp://" + farm.VIP4 + ":5999"
@@ -98,8 +96,8 @@ func TestDebianOneServiceKeepsUsers(t *testing.T) {
 	}
 }
 
-// TestDebianOneServiceReloads: no request fails on the way to a firewall mark and back, although first checks take long.
-func TestDebianOneServiceReloads(t *testing.T) {
+// TestOneServiceReloads: no request fails on the way to a firewall mark and back, although first checks take long.
+func TestOneServiceReloads(t *testing.T) {
 	const slow = `check = { type = "external", command = ["/bin/sh", "-c", "sleep 0.5"], interval = "1m" }`
 	f, _ := newPortsFarm(t)
 	f.StartReady(webPorts("80,443", slow))
@@ -126,9 +124,9 @@ func TestDebianOneServiceReloads(t *testing.T) {
 	}
 }
 
-// TestDebianOneServiceFindsDeadServers: a passive check finds a dead server between two checks,
+// TestOneServiceFindsDeadServers: a passive check finds a dead server between two checks,
 // and a check finds one dead port.
-func TestDebianOneServiceFindsDeadServers(t *testing.T) {
+func TestOneServiceFindsDeadServers(t *testing.T) {
 	f, on443 := newPortsFarm(t)
 	f.StartReady(webPorts("443,80", "fwmark = 1", `check.interval = "1h"`))
 	awaitServing(f, 2)
@@ -142,8 +140,8 @@ func TestDebianOneServiceFindsDeadServers(t *testing.T) {
 	f.AwaitState("web", "192.168.0.101:0", status.StateDown)
 }
 
-// TestDebianOneServiceShadow: a shadow compares the mark's virtual service with another program's, and writes no rule.
-func TestDebianOneServiceShadow(t *testing.T) {
+// TestOneServiceShadow: a shadow compares the mark's virtual service with another program's, and writes no rule.
+func TestOneServiceShadow(t *testing.T) {
 	f, _ := newPortsFarm(t)
 	f.Host.Run("sh", "-ec", "ipvsadm -A -f 1 -s wlc; ipvsadm -a -f 1 -r 192.168.0.101 -g; ipvsadm -a -f 1 -r 192.168.0.102 -g -w 5")
 	scenario.StartShadow(f, f.Save("shadow.toml", webPorts("80,443", "fwmark = 1")))
@@ -155,8 +153,8 @@ func TestDebianOneServiceShadow(t *testing.T) {
 	}
 }
 
-// TestDebianOneServiceFTP: the data connections of passive FTP reach the server of their control connection.
-func TestDebianOneServiceFTP(t *testing.T) {
+// TestOneServiceFTP: the data connections of passive FTP reach the server of their control connection.
+func TestOneServiceFTP(t *testing.T) {
 	const dataPorts = "listen=YES\npasv_min_port=50000\npasv_max_port=50999\n"
 	f := newFTPFarm(t)
 	f.Host.Run("mkdir", "-p", "/srv/ftp")   // the home of the user ftp, which vsftpd enters

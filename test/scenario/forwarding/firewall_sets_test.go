@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -17,8 +15,8 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestDebianSets: for each kind of set, the ports that count as closed are those at which a client fails.
-func TestDebianSets(t *testing.T) {
+// TestFirewallSets: for each kind of set, the ports that count as closed are those at which a client fails.
+func TestFirewallSets(t *testing.T) {
 	n := lab.New(t)
 	client, director := n.Host("client", "192.168.0.1/24"), n.Host("director", farm.VIP4+"/24")
 	cfg := &config.Config{}

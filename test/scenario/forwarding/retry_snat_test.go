@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -9,7 +7,7 @@ import (
 )
 
 // With conntrack, the kernel may drop the repeated SYN once more. wantRefused doesn't wait that long.
-func TestDebianRetryWithSNAT(t *testing.T) {
+func TestRetryWithSNAT(t *testing.T) {
 	f := farm.New(t, 2)
 	f.StartWebs()[0].Close()
 	f.StartReady(retryFile(unchecked + withRetry + "snat = true\n"))

@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package realserver
 
 import "testing"

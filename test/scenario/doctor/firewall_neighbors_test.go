@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package doctor
 
 import (
@@ -8,8 +6,8 @@ import (
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 )
 
-// TestDebianNeighborDiscovery: an open port is of no use to IPv6 clients while nftables drops neighbor discovery.
-func TestDebianNeighborDiscovery(t *testing.T) {
+// TestNeighborDiscovery: an open port is of no use to IPv6 clients while nftables drops neighbor discovery.
+func TestNeighborDiscovery(t *testing.T) {
 	for _, accepted := range []string{"icmpv6 type nd-neighbor-solicit accept", "ct state established,related accept"} {
 		t.Run(accepted, func(t *testing.T) {
 			cureCase{checks: "firewall", hurts: true, cause: func(f *faultyFarm) {

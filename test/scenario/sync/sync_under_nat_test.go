@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package sync
 
 import (
@@ -11,8 +9,8 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// TestDebianSyncUnderNAT: the directors exempt their sync messages from NAT rules that name no interface.
-func TestDebianSyncUnderNAT(t *testing.T) {
+// TestSyncUnderNAT: the directors exempt their sync messages from NAT rules that name no interface.
+func TestSyncUnderNAT(t *testing.T) {
 	rules := "iptables -A " + snatRule + "; iptables -A " + masqueradeRule
 	c, active, standby := startQuietPair(t, rules)
 	exempts := func(l *farm.Director) bool { return strings.Contains(shell(l, "nft list tables"), "ipvsd_sync") }

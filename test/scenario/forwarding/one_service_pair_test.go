@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -28,8 +26,8 @@ func newPortsPair(t *testing.T) (c *farm.Cluster, active, standby *farm.Director
 	return c, c.Directors[0], c.Directors[1]
 }
 
-// TestDebianOneServiceFailsOver: the standby has the rules and the sticky sessions before it gets the VIP.
-func TestDebianOneServiceFailsOver(t *testing.T) {
+// TestOneServiceFailsOver: the standby has the rules and the sticky sessions before it gets the VIP.
+func TestOneServiceFailsOver(t *testing.T) {
 	c, active, standby := newPortsPair(t)
 	users := scenario.NewStickyUsers(c.Network, 2)
 	users.Settle()
@@ -42,8 +40,8 @@ func TestDebianOneServiceFailsOver(t *testing.T) {
 	scenario.NoneFailed(t, load.Stop())
 }
 
-// TestDebianOneServiceOnStandbyWithoutRules: another program owns the table there, so no VIP may move.
-func TestDebianOneServiceOnStandbyWithoutRules(t *testing.T) {
+// TestOneServiceOnStandbyWithoutRules: another program owns the table there, so no VIP may move.
+func TestOneServiceOnStandbyWithoutRules(t *testing.T) {
 	_, active, standby := newPortsPair(t)
 	standby.Host.Start("sh", "-c",
 		"{ echo 'delete table ip ipvsd_marks; add table ip ipvsd_marks { flags owner; }'; sleep 600; } | nft -i")
@@ -56,8 +54,8 @@ func TestDebianOneServiceOnStandbyWithoutRules(t *testing.T) {
 	}
 }
 
-// TestDebianOneServiceDrainWaitsForUDP: a flow has no open connection, but its client would notice the end of the drain.
-func TestDebianOneServiceDrainWaitsForUDP(t *testing.T) {
+// TestOneServiceDrainWaitsForUDP: a flow has no open connection, but its client would notice the end of the drain.
+func TestOneServiceDrainWaitsForUDP(t *testing.T) {
 	f, _ := newPortsFarm(t)
 	for _, h := range f.Nodes {
 		h.Echo("udp", farm.VIP4+":443", h.Name)

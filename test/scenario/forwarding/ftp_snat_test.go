@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -11,10 +9,10 @@ import (
 	"github.com/ipvsd/ipvsd/test/internal/scenario"
 )
 
-// TestDebianFTPWithSNAT: the data connections get the director's address, too. The servers have no
+// TestFTPWithSNAT: the data connections get the director's address, too. The servers have no
 // route to the client, and vsftpd refuses a data connection from another address. Behind ufw,
 // they need open ports, with and without snat.
-func TestDebianFTPWithSNAT(t *testing.T) {
+func TestFTPWithSNAT(t *testing.T) {
 	f := newFTPFarm(t)
 	for _, h := range f.Nodes {
 		h.Run("ip", "route", "del", "default")

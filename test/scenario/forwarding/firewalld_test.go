@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -10,7 +8,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func TestDebianFirewalld(t *testing.T) {
+func TestFirewalld(t *testing.T) {
 	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledAll...)
 	w.everyMode("firewalld",
 		func() {

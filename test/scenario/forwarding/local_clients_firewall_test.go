@@ -1,12 +1,10 @@
-//go:build debiankernel
-
 package forwarding
 
 import "testing"
 
-// TestDebianLocalClients: a stateful firewall has the rules of `ipvsd firewall`. Programs on the director get their
+// TestLocalClientsBehindFirewall: a stateful firewall has the rules of `ipvsd firewall`. Programs on the director get their
 // answers, at the latest with the doctor's rules.
-func TestDebianLocalClients(t *testing.T) {
+func TestLocalClientsBehindFirewall(t *testing.T) {
 	services := []walledService{walledDR, walledTunnel, walledUDP}
 	w := newWalled(t, bothVIPs, services...)
 	w.DirectorKeys = localClientsKey

@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package realserver
 
 import (
@@ -7,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestNodeRulesOfNftables checks the property of TestNodeProperty with the rules that the usual lab kernel lacks.
+// TestNodeRulesOfNftables checks the property of TestNodeProperty with rules in nftables.
 func TestNodeRulesOfNftables(t *testing.T) {
 	const onCard = "ip addr add $VIP/32 dev eth0; "
 	for name, rules := range map[string]string{

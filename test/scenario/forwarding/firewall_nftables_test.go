@@ -1,5 +1,3 @@
-//go:build debiankernel
-
 package forwarding
 
 import (
@@ -250,7 +248,7 @@ func (w *walled) passesTooBig(s walledService, vip string) {
 	})
 }
 
-func TestDebianUFW(t *testing.T) {
+func TestUFW(t *testing.T) {
 	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledAll...)
 	w.everyMode("ufw",
 		func() { w.sh("ufw logging off; ufw --force enable") },
@@ -277,7 +275,7 @@ func statefulRules(input string) string {
 `
 }
 
-func TestDebianNftables(t *testing.T) {
+func TestNftablesFirewall(t *testing.T) {
 	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, walledAll...)
 	rules := strings.Replace(statefulRules("ct state invalid drop"), "drop;\n\t\tct state established,related accept", "drop;", 1)
 	w.everyMode("nftables",
@@ -295,8 +293,8 @@ func TestDebianNftables(t *testing.T) {
 		})
 }
 
-// TestDebianRuleSets has rule sets that a careless cure would break or open, and Docker's.
-func TestDebianRuleSets(t *testing.T) {
+// TestRuleSets has rule sets that a careless cure would break or open, and Docker's.
+func TestRuleSets(t *testing.T) {
 	sctp := walledService{"sctp", "sctp", 7010, 0, ""}
 	w := newWalled(t, []string{farm.VIP4, farm.VIP6}, append(slices.Clip(walledAll), sctp, walledMarkUDP)...)
 	direct, mixed := []walledService{walledDR, walledTunnel}, []walledService{walledDR, walledTunnel, walledNAT}
