@@ -2,7 +2,7 @@
 SUBJECTS := $(patsubst test/scenario/%/main_test.go,%,$(sort $(wildcard test/scenario/*/main_test.go)))
 SCENARIO_PARTS := $(addprefix test-scenarios-,$(SUBJECTS))
 CI_PARTS := test check test-race test-units test-election $(SCENARIO_PARTS) test-releases test-install test-switch test-ansible test-lintian \
-	test-ordinary-sample test-scorecard-sample test-nftables test-new-kernel test-servers test-browser
+	test-ordinary-gate test-ordinary-sample test-scorecard-sample test-node-status test-nftables test-new-kernel test-servers test-browser
 .PHONY: $(CI_PARTS)
 # The compiler, the linters and the election's simulator spend less time on garbage.
 build $(CI_PARTS): export GOGC ?= 400
@@ -56,16 +56,17 @@ test-election: need-go
 	$(GOTEST) ./cluster/core -sim.full -plant
 	$(TOOK)
 
-# All scenarios. The numbered targets run a third of the subjects each.
-.PHONY: test-scenarios test-scenarios-1 test-scenarios-2 test-scenarios-3
+.PHONY: test-scenarios
 test-scenarios: $(SCENARIO_PARTS)
 	cd test/scenario && $(GOTEST) -run .
-test-scenarios-1: $(wordlist 1,5,$(SCENARIO_PARTS))
-test-scenarios-2: $(wordlist 6,10,$(SCENARIO_PARTS))
-test-scenarios-3: $(wordlist 11,$(words $(SUBJECTS)),$(SCENARIO_PARTS))
 
 $(SCENARIO_PARTS): test-scenarios-%: deps-long
 	cd test/scenario/$* && $(GOTEST) -run .
+	$(TOOK)
+
+# A cell of make test-ordinary for each set-up that needs nftables.
+test-ordinary-gate: deps-programs
+	cd test/ordinary && $(GOTEST) -cells '^(snat|snat-true|marked-persistence|nftables-conf)/reboot$$'
 	$(TOOK)
 
 # A sample of the cells of make test-ordinary.
@@ -76,6 +77,12 @@ test-ordinary-sample: deps-programs
 # A sample of the cells of make scorecard.
 test-scorecard-sample: deps-programs
 	cd test/scorecard && $(GOTEST) -cells sample
+	$(TOOK)
+
+# realserver status beside the kernel's verdict on NODES random real servers, from SEED on.
+NODES ?= 200
+test-node-status: deps-programs
+	cd test/scenario/realserver && $(GOTEST) -v -run '^TestNodeProperty$$' -nodes.count=$(NODES)
 	$(TOOK)
 
 test-releases: deps-programs
@@ -105,10 +112,12 @@ test-lintian: deps-programs
 # With these two features, Linux copies memory by an instruction that qemu emulates byte by byte.
 test-nftables test-new-kernel: export GUEST_MODEL = max,-erms,-fsrm
 
-# Firewalls and source NAT with traffic, on Debian's own kernel: the lab's has no nftables for IPv4 and IPv6.
+# On Debian's own kernel: one scenario each for source NAT, marks and firewalls, and those that the lab's kernel can't run.
 # Two machines share the work, because a boot takes 20 s. A third has the test that unloads ip_vs.
-test-nftables: deps-nftables
-	GUEST_SHARED=1 test/lab/debian-kernel 'TestDebian(Firewalld|BesideOthers|FTP.*|Sync.*)|TestSNAT TestDebianHashTableSize TestDebian.*'
+# Then a scenario takes the lab's way to qemu, for which no version of Linux is offered.
+test-nftables: deps-programs
+	GUEST_SHARED=1 test/lab/debian-kernel 'TestSNAT|TestOneServiceKeepsUsers|TestNftablesFirewall TestDebianHashTableSize TestDebian.*'
+	cd test/scenario/forwarding && LAB_LINUX_SOURCE=0 $(GOTEST) -run '^TestOneServiceShadow$$'
 	$(TOOK)
 
 # Three scenarios of make test-kernels, in one machine. Its limit includes the time that it waits for the parts beside it.

@@ -3,15 +3,12 @@ on: [push, pull_request]
 permissions:
   contents: read
 jobs:
-  make:
-    name: make ${{ matrix.target }} on Debian ${{ matrix.debian }}
+  gate:
+    name: the gate on Debian ${{ matrix.debian }}
     strategy:
       fail-fast: false
       matrix:
         debian: [12, 13]
-        target: [test, check, test-race, test-units, test-election, test-scenarios-1, test-scenarios-2, test-scenarios-3,
-          test-ordinary-sample, test-scorecard-sample, test-releases, test-install, test-switch, test-ansible, test-lintian,
-          test-nftables, test-new-kernel, test-servers, test-browser]
     runs-on: ubuntu-24.04
     # The tests compare with Debian's own programs. They need root, network namespaces and sysctls.
     container:
@@ -25,13 +22,9 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - if: matrix.target == 'test-browser'
-        uses: actions/setup-node@v6
-        with:
-          node-version-file: test/browser/package.json
       # The folder belongs to the runner's user, and git refuses other users' repositories.
       - run: git config --global --add safe.directory "$PWD"
-      - run: make ${{ matrix.target }}
+      - run: .ci/run
   ubuntu:
     name: make ${{ matrix.target }} on ${{ matrix.system }}
     strategy:
@@ -68,7 +61,7 @@ jobs:
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/ipvsd
   packages:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [make, ubuntu, ubuntu-package, vulnerabilities]
+    needs: [gate, ubuntu, ubuntu-package, vulnerabilities]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6

@@ -1,4 +1,4 @@
-# The tests outside of CI; see docs/inside/testing.md.
+# The tests outside of CI's gate; see docs/inside/testing.md.
 name: Long tests
 on:
   schedule:
@@ -10,11 +10,16 @@ permissions:
   contents: read
 jobs:
   test:
-    name: ${{ matrix.command }}
+    name: ${{ matrix.command }} on Debian ${{ matrix.debian || 12 }}
     strategy:
       fail-fast: false
       matrix:
         include:
+          - command: make test-all
+            node: true
+          - command: make test-all
+            node: true
+            debian: 13
           - command: make test-image
           - command: make test-arm64
           - command: make test-without-uml
@@ -41,7 +46,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The tests need Debian's own programs and kernels, and root. Their virtual machines need no KVM.
     container:
-      image: debian:12
+      image: debian:${{ matrix.debian || 12 }}
       options: --privileged
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
@@ -51,6 +56,10 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - if: matrix.node
+        uses: actions/setup-node@v6
+        with:
+          node-version-file: test/browser/package.json
       - if: matrix.conda
         id: conda
         uses: mamba-org/setup-micromamba@v3
