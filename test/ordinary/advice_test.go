@@ -24,7 +24,9 @@ func followAdvice(f *testFarm) {
 	for _, d := range f.directors {
 		f.followDoctor(d)
 	}
-	f.followServers()
+	if !f.snat { // its real servers need nothing
+		f.followServers()
+	}
 }
 
 func (f *testFarm) followDoctor(d *director, flags ...string) {

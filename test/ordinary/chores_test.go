@@ -29,6 +29,9 @@ var chores = []chore{
 		f.directors[0].Must("failover")
 		f.expectMove()
 	}},
+	{name: "failover-and-back", needs: standby | realServers | lasting, prepare: servePushes, do: failOverAndBack},
+	{name: "firewall-reload", needs: realServers | flushing, prepare: servePushes, do: reloadFirewall},
+	{name: "early-udp-sender", needs: realServers, do: addServiceForEarlySenders},
 	{name: "restart", prepare: allowListOnHolder, do: restartInTurn},
 	{name: "restart-together", prepare: allowListOnHolder, do: restartTogether},
 	{name: "reboot", needs: standby | ownMachines, do: reboot},

@@ -103,6 +103,11 @@ func (f *testFarm) expectMove() {
 	if f.lacks&realServers != 0 { // connections to a program on the director never move
 		f.resting.Forget(f.directors[0].Name)
 	}
+	if f.lacks&lasting != 0 {
+		for _, s := range f.servers {
+			f.resting.Forget(s.Name)
+		}
+	}
 	f.awaitHolders()
 	time.Sleep(f.gap)
 }

@@ -37,6 +37,12 @@ type column struct {
 	run   func(*testing.T, setup)
 }
 
+func (c cell) needsNftables() bool {
+	return c.setup.nftables || c.setup.marked || c.column.needs&flushing != 0
+}
+
+func allSetups() []setup { return slices.Concat(setups, markedSetups(), busySetups) }
+
 func columns() (list []column) {
 	for _, c := range chores {
 		list = append(list, column{c.name, c.needs, c.run})
@@ -50,7 +56,7 @@ func columns() (list []column) {
 // tableCells has no cell for a set-up that lacks what a column needs.
 func tableCells() (cells []cell) {
 	for _, c := range columns() {
-		for _, s := range slices.Concat(setups, busySetups) {
+		for _, s := range allSetups() {
 			if c.needs&s.lacks == 0 {
 				cells = append(cells, cell{s, c, slices.Contains(strings.Fields(s.sample), c.name)})
 			}
@@ -69,7 +75,7 @@ func selectCells() (cells []cell, _ error) {
 	if _, err := fmt.Sscanf(*part, "%d/%d", &nth, &parts); err != nil || nth < 1 || nth > parts {
 		return nil, fmt.Errorf("-part %s: write it like 2/3", *part)
 	}
-	for _, s := range slices.Concat(setups, busySetups) {
+	for _, s := range allSetups() {
 		for name := range strings.FieldsSeq(s.sample) {
 			if !slices.ContainsFunc(columns(), func(c column) bool { return c.name == name && c.needs&s.lacks == 0 }) {
 				return nil, fmt.Errorf("the set-up %s has no chore %q", s.name, name)
@@ -116,6 +122,12 @@ func TestMain(m *testing.M) {
 		if c.setup.busy {
 			suite.Long = append(suite.Long, name)
 		}
+		if c.needsNftables() {
+			suite.Nftables = append(suite.Nftables, name)
+		}
+		if farm.Binary() == "" && slices.Contains(knownFailures, c.String()) {
+			suite.Failing = append(suite.Failing, name)
+		}
 	}
 	suite.Main(m)
 }
@@ -151,6 +163,7 @@ func (c chore) run(t *testing.T, s setup) {
 	f.resting = f.client.Rest(10, hostPort(f.vip, restPort))
 	load := f.client.Load(f.url(f.vip), lab.Every(f.pace))
 	expectOthersServed := f.startOtherClients()
+	expectHTTPSServed := f.startHTTPSClient()
 	time.Sleep(time.Second)
 	f.beforeChore()
 	memory := f.megabytes()
@@ -161,6 +174,7 @@ func (c chore) run(t *testing.T, s setup) {
 
 	f.expectLoss(load.Stop(), f.outage)
 	expectOthersServed()
+	expectHTTPSServed()
 	if f.busy {
 		f.expectSiteServed()
 		if f.readsList == nil { // otherwise the standby waits for the list, for which the lab is too slow
