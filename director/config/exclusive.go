@@ -21,7 +21,7 @@ func (b *virtualReader) validateExclusive() {
 func checkOneService(r *diagnostics, raw *rawVirtual, services int) {
 	if raw.Exclusive && services > 1 {
 		r.keyErrorf(raw, "exclusive", "needs a single address, port and protocol, but this [[virtual]] has %d combinations; "+
-			"write one, or add fwmark = 1, which makes them one virtual service", services)
+			"write one, or add fwmark = %d, which makes them one virtual service", services, advisedMark)
 	}
 }
 

@@ -132,6 +132,22 @@ func TestMarkedPortsAreValidated(t *testing.T) {
 		{nat("192.0.2.10:80,8080", "10.0.0.1:80"), "all ports of this virtual service go to port 80"},
 		{nat("192.0.2.10:80,443", "10.0.0.1:8080"), "all ports of this virtual service go to port 8080"},
 		{nat("192.0.2.10:80,81", "10.0.0.1:8080"), ""},
+		{nat("192.0.2.10:80,443", "10.0.0.1:8080") + sticky, "no client reaches port 8080"},
+		{nat("192.0.2.10:3389", "10.0.0.1") + sticky + "\nfallback.address = '10.0.0.9:8080'", "no client reaches port 8080"},
+		{nat("192.0.2.10:80,443", "10.0.0.1:80") + sticky, "only the check uses port 80"},
+		{nat("192.0.2.10:443", "10.0.0.1:443") + sticky, ""},
+		{nat("192.0.2.10:80,443", "10.0.0.1") + sticky, ""},
+		{markedAt("192.0.2.10:443", tcpAndUDP, `real = ["10.0.0.1:443"]`), ""},
+		{markedAt("192.0.2.10:443", `real = ["10.0.0.1:80"]`), "keep their port"},
+		{markedAt("192.0.2.10:80,443", `real = ["10.0.0.1:443"]`), "keep their port"},
+		{markedAt("192.0.2.10:443-444", `real = ["10.0.0.1:443"]`), "keep their port"},
+
+		{markedAt("192.0.2.10:80,443", `real = ["192.0.2.10"]`), "192.0.2.10 is this virtual service itself"},
+		{nat("192.0.2.10:80", "192.0.2.10:8080"), ""},
+		{nat("192.0.2.10:80-90", "192.0.2.11") + virtualAt("192.0.2.11:90"), "is the virtual service in line"},
+		{nat("192.0.2.10:80-90", "192.0.2.11") + virtualAt("192.0.2.11:91"), ""},
+		{markedAt("192.0.2.10:80") + virtualAt("192.0.2.11:80", `real = ["192.0.2.10"]`), "is the virtual service in line"},
+		{markedAt("192.0.2.10:80", `real = [{ address = "10.0.0.1", check.address = "192.0.2.10" }]`), "to the virtual service itself"},
 		{nat("192.0.2.10:443,8443", "10.0.0.1:8080"), ""},
 		{nat("192.0.2.10:80", "10.0.0.1:80"), ""},
 		{markedAt("192.0.2.10:22,80", `forward = "nat"`, "snat = true"), "OpenSSH"},
@@ -228,12 +244,20 @@ func TestAddedServerGetsChecksOfMarkedPorts(t *testing.T) {
 
 func TestNotesAboutSeveralPorts(t *testing.T) {
 	const split, idle = "add fwmark = 118,", "write tcp_timeout"
-	const web = "192.0.2.10:80,443"
+	const web, cuts = "192.0.2.10:80,443", "cuts the server's TCP connections"
+	const mhPort = "scheduler = 'mh'\nscheduler_flags = ['mh-port']"
 	for _, c := range []struct{ file, want string }{
 		{virtualAt(web, sticky), split},
 		{virtualAt(web, sticky) + virtualAt("192.0.2.11:80", "fwmark = 118"), "add fwmark = 119,"},
 		{virtualAt(web, sticky, `scheduler = "mh"`), split},
-		{virtualAt(web, sticky, `scheduler = "sh"`, `scheduler_flags = ["sh-port"]`), split},
+		{virtualAt(web, sticky, `scheduler = "sh"`, `scheduler_flags = ["sh-port"]`), `delete "sh-port"`},
+		{virtualAt(web, sticky, mhPort), split},
+		{virtualAt(web, sticky, mhPort, tcpAndUDP), `delete "mh-port"`},
+		{virtualAt(web, sticky, `scheduler = "mh"`, tcpAndUDP), cuts},
+		{virtualAt("192.0.2.10:3390", sticky, tcpAndUDP), cuts},
+		{virtualAt(web, sticky, tcpAndUDP), "open connections\n"},
+		{virtualAt(web, sticky, `forward = "nat"`, `real = ["10.0.0.1:8080", "10.0.0.2:8080"]`), ""},
+		{virtualAt(web, sticky, `forward = "nat"`, `fallback.address = "10.0.0.3:80"`), ""},
 		{virtualAt(web, sticky, `real = []`, `discover.file = "/etc/list.json"`), split},
 		{virtualAt("192.0.2.10:3390", sticky, tcpAndUDP), split},
 		{virtualAt("192.0.2.10:3390", sticky, tcpAndUDP, `scheduler = "mh"`), ""},
@@ -252,7 +276,7 @@ func TestNotesAboutSeveralPorts(t *testing.T) {
 		cfg, _ := mustParse(t, c.file)
 		got := ""
 		if cfg.Note != nil {
-			got = cfg.Note.Text
+			got = cfg.Note.Text + "\n"
 		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s\ngot the note %q, want %q", c.file, got, c.want)

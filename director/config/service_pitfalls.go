@@ -28,7 +28,7 @@ func warnPitfalls(r *diagnostics, cfg *Config) {
 			r.warnf(v.Line, `one_packet: it leaves no connections for scheduler %q to count, so one real server gets all packets; `+
 				`write scheduler = "wrr"`, v.Service.Scheduler)
 		}
-		if v.Service.Protocol != table.UDP && slices.ContainsFunc(v.Reals, hangsUpOnMySQL) {
+		if v.Protocol() != table.UDP && slices.ContainsFunc(v.Reals, hangsUpOnMySQL) {
 			r.warnf(v.Line, `check: MariaDB and MySQL count each "connect" check as an error, and block a director after `+
 				`max_connect_errors of them; write check = { type = "mysql" }, which needs no login`)
 		}
@@ -57,7 +57,7 @@ func (c *Cluster) isDirectRealServer(r Real) bool {
 }
 
 func (v *Virtual) hidesSSHClients() bool {
-	if !v.SNAT.Enabled || v.Service.Protocol == table.UDP {
+	if !v.SNAT.Enabled || v.Protocol() == table.UDP {
 		return false
 	}
 	return v.HasTCPPort(sshPort) || slices.ContainsFunc(v.Reals, func(r Real) bool { return r.Addr.Port() == sshPort })

@@ -22,6 +22,7 @@ func TestAdditionalCheckForSessions(t *testing.T) {
 		{name: "both fail", both: true},
 		{name: "fall = 2", change: func(_ *Input, v *config.Virtual) { v.Reals[0].Fall = 2 }, want: 10 * time.Second},
 		{name: "no persistence", change: func(_ *Input, v *config.Virtual) { v.Service.Timeout = 0 }},
+		{name: "a mark with HTTP/3", change: func(_ *Input, v *config.Virtual) { v.HTTP3, v.QuiescentDefault = true, true }},
 		{name: "not quiescent", change: func(_ *Input, v *config.Virtual) { v.Quiescent = false }},
 		{name: "one writer", change: func(_ *Input, v *config.Virtual) { v.Exclusive = true }},
 		{name: "dh", change: func(_ *Input, v *config.Virtual) { v.Service.Scheduler = "dh" }},

@@ -174,7 +174,7 @@ func (c readCost) usual() time.Duration {
 func (k *kernelTraffic) sumFromOptions(all *servers) error {
 	for i := range all.cfg.Virtuals {
 		v := &all.cfg.Virtuals[i]
-		if v.Service.Protocol != table.TCP && v.Service.FWMark == 0 {
+		if !v.HasProtocol(table.TCP) && !v.HandMarked() {
 			continue
 		}
 		list, err := k.counters.readOptions(v.Service.ServiceKey, len(v.Reals))
