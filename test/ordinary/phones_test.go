@@ -28,7 +28,7 @@ func addServiceForEarlySenders(f *testFarm) {
 	f.apply()
 	lab.Within(f.t, 10*time.Second, "the early sender gets an answer", func() bool {
 		_ = phone.SetReadDeadline(time.Now().Add(time.Second))
-		_, _, err := phone.ReadFrom(make([]byte, 100))
-		return err == nil
+		_, from, err := phone.ReadFrom(make([]byte, 100))
+		return err == nil && from.String() == service.String() // an answer that bypasses the director has the server's address
 	})
 }
