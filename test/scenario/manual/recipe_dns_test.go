@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,11 @@ func TestRecipeDNS(t *testing.T) {
 	}
 	answerFrom("at the start", "udp", "ns1", "ns2")
 	answerFrom("at the start", "tcp", "ns1", "ns2")
+	entries := r.hosts["lb1"].Run("cat", "/proc/net/ip_vs_conn")
+	clientHex := fmt.Sprintf(" %X ", r.hosts["client"].Addrs("eth0")[0].Addr().AsSlice())
+	if strings.Contains(entries, "UDP"+clientHex) || !strings.Contains(entries, "TCP"+clientHex) {
+		t.Errorf("want entries for the client's TCP queries, and none for UDP:\n%s", entries)
+	}
 
 	const file = " /etc/unbound/unbound.conf.d/vip.conf"
 	const noticed = 4 * time.Second // as on the page
