@@ -11,7 +11,7 @@ import (
 func TestSamePeerComparesEachField(t *testing.T) {
 	full := core.PeerStatus{
 		Name: "lb2", Alive: true, Left: true, Skew: true, Groups: []core.GroupState{{}}, Digest: 1, MACs: []core.MAC{{}},
-		Deaf: true,
+		Deaf: true, Profile: "fast",
 	}
 	if !samePeer(full, full) {
 		t.Error("a status differs from itself")

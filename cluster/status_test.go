@@ -56,3 +56,38 @@ func TestAddProblem(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestStatusFollowsProfileOfEachReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 2, func(int, *Options) {})
+		time.Sleep(10 * time.Second)
+		before := r.nodes[0].Snapshot().Groups[0]
+		const note = "; the longer timers of the two apply]"
+		for _, step := range []struct {
+			director int
+			timers   core.Timers
+			want     string // on lb1
+		}{
+			{1, core.Relaxed, "standard [lb2 has the profile relaxed" + note},
+			{0, core.Relaxed, "relaxed []"},
+			{1, core.Standard, "relaxed [lb2 has the profile standard" + note},
+			{0, core.Standard, "standard []"},
+			{0, core.Relaxed, "relaxed [lb2 has the profile standard" + note},
+			{0, core.Standard, "standard []"},
+		} {
+			o := r.options(step.director, 2)
+			o.Core.Timers = step.timers
+			if err := r.nodes[step.director].Reload(o); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+			s := r.nodes[0].Snapshot()
+			if got := fmt.Sprint(s.Profile, " ", s.Notes); got != step.want {
+				t.Errorf("got %q, want %q", got, step.want)
+			}
+			if g := s.Groups[0]; g.Holder != before.Holder || g.Term != before.Term {
+				t.Errorf("%s: the group has moved: %+v", step.want, g)
+			}
+		}
+	})
+}

@@ -50,9 +50,21 @@ func (t Timers) quiet() time.Duration { return 2 * t.Interval }
 
 func ms(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
+var profiles = map[string]Timers{"standard": Standard, "fast": Fast, "relaxed": Relaxed}
+
 func Profile(name string) (Timers, bool) {
-	t, ok := map[string]Timers{"": Standard, "standard": Standard, "fast": Fast, "relaxed": Relaxed}[name]
+	t, ok := profiles[cmp.Or(name, "standard")]
 	return t, ok
+}
+
+// profileWith returns the name of the profile with that time between adverts, or "".
+func profileWith(interval time.Duration) string {
+	for name, t := range profiles {
+		if t.Interval == interval {
+			return name
+		}
+	}
+	return ""
 }
 
 // GroupID identifies a group in messages.

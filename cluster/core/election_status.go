@@ -10,6 +10,8 @@ type Status struct {
 	Groups []GroupStatus
 	Peers  []PeerStatus
 	Memory Memory
+
+	Profile string
 }
 
 // GroupStatus is the status of one group on this director.
@@ -39,12 +41,14 @@ type PeerStatus struct {
 	Digest uint64       // of its Abilities
 	MACs   []MAC        // of its interfaces with VIPs; must not be changed
 	Deaf   bool         // its last advert says that it doesn't hear this director
+
+	Profile string // "": not known
 }
 
 // Status returns a snapshot. It changes nothing but the deadline, which may
 // become earlier.
 func (c *Core) Status() Status {
-	s := Status{Memory: c.memory()}
+	s := Status{Memory: c.memory(), Profile: profileWith(c.cfg.Timers.Interval)}
 	for _, g := range c.groups {
 		prio, _, _ := g.effective()
 		s.Groups = append(s.Groups, GroupStatus{
@@ -55,7 +59,7 @@ func (c *Core) Status() Status {
 	for _, p := range c.peers {
 		s.Peers = append(s.Peers, PeerStatus{
 			Name: p.name, Alive: c.alive(p), Left: p.left, Skew: p.skew, Groups: p.adv.Groups, Digest: p.adv.Digest, MACs: p.adv.MACs,
-			Deaf: p.notHeardBy,
+			Deaf: p.notHeardBy, Profile: profileWith(ms(int(p.adv.Interval))),
 		})
 	}
 	return s

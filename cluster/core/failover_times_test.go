@@ -149,3 +149,42 @@ func TestFigures(t *testing.T) {
 		}
 	}
 }
+
+// moveTime returns how long it takes after begin until another director has the VIPs, and the former one has not.
+func moveTime(w *world, begin func(*node)) time.Duration {
+	former, began := w.active(), w.now
+	w.check.touch(w)
+	begin(former)
+	w.runUntil(began+10*time.Second, func() bool { return !former.live(0) && w.active() != nil })
+	return w.now - began
+}
+
+// A director that gives the VIPs away needs no timer of the profile.
+func TestHandoverIsQuickWithEachProfile(t *testing.T) {
+	for name, begin := range map[string]func(*node){
+		"stop":                            func(n *node) { n.step(Stop{}) },
+		"failover":                        func(n *node) { n.step(Failover{ID: 1}) },
+		"a process without a weight ends": func(n *node) { n.fault = true; n.health() },
+		"a process with a weight ends":    func(n *node) { n.weight, n.sure = 50, true; n.health() },
+	} {
+		for _, profiles := range [][]Timers{
+			{Standard, Standard},
+			{Relaxed, Relaxed},
+			{Relaxed, Standard},
+			{Standard, Relaxed},
+			{Relaxed, Relaxed, Relaxed},
+			{Standard, Relaxed, Relaxed},
+		} {
+			for seed := range uint64(5) {
+				p := plan{n: len(profiles), quorum: Witness, profiles: profiles, startHold: 6 * time.Second}
+				if p.n > 2 {
+					p.quorum = Majority
+				}
+				w := idle(seed, p)
+				if got, want := moveTime(w, begin), ms(50); got > want || w.check.failed != "" {
+					t.Errorf("%s, %v, seed %d: took %v, want at most %v; %s", name, profiles, seed, got, want, w.check.failed)
+				}
+			}
+		}
+	}
+}

@@ -66,6 +66,23 @@ func (g *group) boundByEarlierProcess(candidate string) bool {
 	})
 }
 
+// adoptAt returns until when this director listens before it adopts the VIPs of its earlier process.
+// That process may have had a faster profile, whose VIPs would not outlast the wait of a slower one.
+func (g *group) adoptAt(quorum bool) time.Duration {
+	c := g.c
+	listenedAt := func(t Timers) time.Duration {
+		if quorum { // the votes of the earlier process must have expired
+			return c.startedAt + max(2*t.Interval, t.Dead, t.MajorityDead)
+		}
+		return c.startedAt + 2*t.Interval
+	}
+	own := listenedAt(c.cfg.Timers)
+	if quorum && c.cfg.Earlier.Promise == 0 {
+		return own // boundByEarlierProcess doesn't guard this claim
+	}
+	return min(own, max(listenedAt(Standard), g.leftoversEnd-Standard.Lifetime))
+}
+
 // startMargin is how long a new process may take until it receives messages.
 const startMargin = 500 * time.Millisecond
 

@@ -118,3 +118,30 @@ func TestVoterChangesSides(t *testing.T) {
 		}
 	}
 }
+
+// The default profile depends on the release and on the file, so a restart can change it.
+func TestRestartWithSlowerProfileMovesNothing(t *testing.T) {
+	for _, p := range []plan{{n: 2, quorum: Witness}, {n: 2, quorum: None}, {n: 3, quorum: Majority}} {
+		for seed := range uint64(20) {
+			p.timers = Standard
+			w := idle(seed, p)
+			holder := w.active()
+			for i := range w.nodes { // the holder is first, last or in between
+				n := w.nodes[(i+int(seed))%p.n]
+				w.check.touch(w)
+				n.kill()
+				n.setProfile(Relaxed)
+				w.after(w.between(restartTime, ms(250)), n.start)
+				w.run(w.now + ms(1450)) // the VIPs of a standard process last for at least 1.5 s
+				if !holder.core.groups[0].state.Holds() {
+					t.Errorf("%s, seed %d: the VIPs are not adopted in time after the restart of %s", p.quorum, seed, n.name)
+				}
+				gap := w.gap(7 * time.Second)
+				if gap > 0 || w.active() != holder || w.check.failed != "" {
+					t.Fatalf("%s, seed %d, restart of %s: no holder for %v, a move: %t; %s",
+						p.quorum, seed, n.name, gap, w.active() != holder, w.check.failed)
+				}
+			}
+		}
+	}
+}

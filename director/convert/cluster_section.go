@@ -50,8 +50,9 @@ func (o Options) Join(cluster *emit.Table, known []netip.Addr, count int, taken 
 
 // Profile selects the profile. The old program replaced a dead director after the time
 // old; usual is its default. If standard would take longer than old, the result is fast.
+// If only relaxed would, it is standard, because relaxed is the default of some files.
 // If old is above the default, the machines probably stand still now and then, and the
-// result is relaxed, which tolerates that. Otherwise it is "", which means standard.
+// result is relaxed, which tolerates that. Otherwise it is "", for the file's default.
 func Profile(cluster *emit.Table, old, usual time.Duration) string {
 	standard := core.Standard.Dead
 	if directors, _ := cluster.Get("join").Value().([]string); len(directors) > 2 {
@@ -60,6 +61,8 @@ func Profile(cluster *emit.Table, old, usual time.Duration) string {
 	switch {
 	case old < standard:
 		return "fast"
+	case old < core.Relaxed.Dead:
+		return "standard"
 	case old > usual:
 		return "relaxed"
 	}

@@ -92,9 +92,10 @@ func TestProfile(t *testing.T) {
 		want       string
 	}{
 		{2, 279 * time.Millisecond, 3 * time.Second, "fast"},
-		{2, 280 * time.Millisecond, 3 * time.Second, ""},
+		{2, 280 * time.Millisecond, 3 * time.Second, "standard"},
 		{3, 300 * time.Millisecond, 3 * time.Second, "fast"}, // the majority needs 340 ms
-		{3, 340 * time.Millisecond, 3 * time.Second, ""},
+		{3, 340 * time.Millisecond, 3 * time.Second, "standard"},
+		{2, 2999 * time.Millisecond, 30 * time.Second, "standard"},
 		{2, 3 * time.Second, 3 * time.Second, ""},
 		{2, 6 * time.Second, 3 * time.Second, "relaxed"},
 		{2, 10 * time.Second, 30 * time.Second, ""},

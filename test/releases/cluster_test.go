@@ -72,9 +72,10 @@ func TestHolderFramesWithRelease(t *testing.T) {
 			active, standby := c.Directors[0], c.Directors[1]
 			active.Host.Web(":80", active.Name)
 			standby.Host.Web(":80", standby.Name)
-			start(active, pair[0], witnessedTable(c, 0)+vipTable)
+			const standard = "profile = \"standard\"\n"
+			start(active, pair[0], witnessedTable(c, 0)+standard+vipTable)
 			lab.Eventually(t, "lb1 has the VIP", active.HoldsVIP)
-			start(standby, pair[1], witnessedTable(c, 1)+vipTable)
+			start(standby, pair[1], witnessedTable(c, 1)+standard+vipTable)
 
 			active.Host.Run("iptables", "-I", "OUTPUT", "-d", "192.0.2.2", "-j", "DROP")
 			time.Sleep(6 * time.Second)

@@ -234,7 +234,7 @@ func ClusterOf(holder string) status.Status {
 		Real("192.168.0.102:80", status.StateUp, "status 200", 1, 11, 38),
 	))
 	c := &cluster.Status{
-		Name: "loadb1",
+		Name: "loadb1", Profile: "standard",
 		Members: []cluster.Member{
 			{Name: "loadb1", Address: "192.168.0.103:7946", State: "alive", Since: Ago(3 * time.Hour), Self: true, Priority: 100},
 			{Name: "loadb2", Address: "192.168.0.104:7946", State: "alive", Since: Ago(2 * time.Hour), Priority: 90},

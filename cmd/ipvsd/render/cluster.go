@@ -26,8 +26,12 @@ func (r *renderer) cluster(st *status.Status) {
 	for i := range c.Members {
 		states[c.Members[i].State]++
 	}
-	r.labelled("CLUSTER", terminal.Plain, fmt.Sprintf("%s; this is %s",
-		countStates("director", states, []string{"alive", "suspect", "silent", "dead", "absent", "left"}), c.Name))
+	summary := countStates("director", states, []string{"alive", "suspect", "silent", "dead", "absent", "left"})
+	summary += "; this is " + c.Name
+	if c.Profile != "" { // a daemon of the previous release names none
+		summary += "; profile " + c.Profile
+	}
+	r.labelled("CLUSTER", terminal.Plain, summary)
 	rows := [][]cell{heading("MEMBER", "ADDRESS", "STATE", "PRIO", "HOLDS", "SINCE", "PROBLEM")}
 	for i := range c.Members {
 		rows = append(rows, r.memberRow(&c.Members[i]))

@@ -110,6 +110,7 @@ func TestConvert(t *testing.T) {
 		{name: "by default", config: "node a b", want: "preempt = true"},
 		{name: "deadtime", config: "deadtime 30", not: "profile", note: "not needed in ipvsd: deadtime"},
 		{name: "short deadtime", config: "deadtime 250ms", want: `profile = "fast"`},
+		{name: "deadtime below relaxed", config: "deadtime 2", want: `profile = "standard"`},
 		{name: "long deadtime", config: "deadtime 60", want: `profile = "relaxed"`},
 		{name: "no deadtime", config: "deadtime soon", not: "profile", note: "!not a duration"},
 		{name: "witnesses", config: "ping 192.0.2.254\nping_group g 192.0.2.253 lb2\nnode a b", want: `witnesses = ["192.0.2.254", "192.0.2.253", "192.0.2.4"]`},

@@ -225,15 +225,21 @@ func (c *cluster) writeGroups(units []*failoverUnit, raised func(priority int64)
 // profile writes the profile that suits advert_int. keepalived replaces a director that
 // is silent for at least three times as long.
 func (c *cluster) profile() {
+	var standard *node // it counts only if no instance needs another profile
 	for _, n := range c.instances {
 		if a := n.last("advert_int"); a != nil {
-			p := convert.Profile(c.t, 3*c.timer(a, time.Second), 3*time.Second)
-			if p == "" {
+			switch p := convert.Profile(c.t, 3*c.timer(a, time.Second), 3*time.Second); {
+			case p == "":
 				c.unneeded(a, a.key())
-			} else if c.t.Get("profile") == nil {
+			case p == "standard":
+				standard = cmp.Or(standard, a)
+			case c.t.Get("profile") == nil:
 				set(c.t, a, "profile", p)
 			}
 		}
+	}
+	if standard != nil && c.t.Get("profile") == nil {
+		set(c.t, standard, "profile", "standard")
 	}
 }
 

@@ -19,6 +19,7 @@ func TestInstance(t *testing.T) {
 		{name: "nopreempt", conf: peers + "nopreempt\npreempt_delay 3", want: "preempt = false", not: "preempt_delay", told: "not needed in ipvsd: preempt_delay"},
 		{name: "preempt_delay", conf: peers + "preempt_delay 300", want: `preempt_delay = "5m"`},
 		{name: "advert_int", conf: peers + "advert_int 0.05", want: `profile = "fast"`},
+		{name: "short advert_int", conf: peers + "advert_int 0.5", want: `profile = "standard"`},
 		{name: "long advert_int", conf: peers + "advert_int 2", want: `profile = "relaxed"`},
 		{name: "usual advert_int", conf: peers + "advert_int 1", not: "profile", told: "not needed in ipvsd: advert_int"},
 		{name: "authentication", conf: peers + "authentication {\nauth_type PASS\nauth_pass secret\n}", not: "secret", told: "not needed in ipvsd: authentication"},

@@ -99,11 +99,11 @@ func TestAddressesOnly(t *testing.T) {
 	one.WantExit(0, "failover")
 	c.AwaitHolder("loadb2")
 	two.PowerOff()
-	lab.Within(t, 3*time.Second, "loadb1 holds the address", one.HoldsVIP)
+	lab.Within(t, 3500*time.Millisecond, "loadb1 holds the address", one.HoldsVIP)
 	time.Sleep(time.Second)
 	r := load.Stop()
 	t.Logf("%v", r)
-	if r.Outage.Open || r.Outage.Duration() > 1500*time.Millisecond || r.Servers["loadb1"].Count == 0 || r.Servers["loadb2"].Count == 0 {
+	if r.Outage.Open || r.Outage.Duration() > 4500*time.Millisecond || r.Servers["loadb1"].Count == 0 || r.Servers["loadb2"].Count == 0 {
 		t.Errorf("the address moved twice: %v", r)
 	}
 
@@ -129,4 +129,49 @@ func TestAddressesOnly(t *testing.T) {
 		s := one.Status()
 		return len(s.Virtuals) == 1 && len(s.Virtuals[0].Reals) == 1 && s.Virtuals[0].Reals[0].InKernel
 	})
+}
+
+// TestDefaultProfile: a short silence moves the VIP only while the file has a virtual service, whose connections survive that.
+func TestDefaultProfile(t *testing.T) {
+	c := farm.NewCluster(t, 2)
+	one, two := c.Directors[0], c.Directors[1]
+	onlyVIP := func(i int) string { return withVIPs(c, i, "", farm.VIP4) }
+	withService := func(i int) string { return onlyVIP(i) + farm.WebFile("", farm.Real1) }
+	c.StartWith(onlyVIP)
+	term := one.Group("default").Term
+	wantNoMove := func(when string, profiles ...string) {
+		t.Helper()
+		time.Sleep(6 * time.Second) // longer than any lifetime
+		for i, l := range c.Directors {
+			s := l.Status().Cluster
+			if g := s.Groups[0]; g.Holder != one.Name || g.Term != term || s.Profile != profiles[i] {
+				t.Fatalf("%s: %s has the profile %s and sees %+v", when, l.Name, s.Profile, g)
+			}
+		}
+	}
+	silence := func() {
+		one.Host.LossIn(100)
+		one.Host.LossOut(100)
+		time.Sleep(500 * time.Millisecond)
+		one.Host.LossIn(0)
+		one.Host.LossOut(0)
+	}
+	silence()
+	wantNoMove("after a silence", "relaxed", "relaxed")
+
+	one.Reload(withService(0))
+	wantNoMove("the active director has a virtual service", "standard", "relaxed")
+	two.Reload(withService(1))
+	wantNoMove("both have it", "standard", "standard")
+	one.Reload(onlyVIP(0))
+	wantNoMove("only the standby has it", "relaxed", "standard")
+	two.Reload(onlyVIP(1))
+	silence()
+	wantNoMove("neither has it", "relaxed", "relaxed")
+
+	one.Write(withService(0))
+	one.Must("apply", "--all")
+	wantNoMove("apply --all has added it", "standard", "standard")
+	one.PowerOff()
+	lab.Within(t, 400*time.Millisecond, "the standby takes over", two.HoldsVIP)
 }

@@ -43,6 +43,9 @@ func newRack(t *testing.T) *rack {
 	return r
 }
 
+// standardProfile is not the default of a file without a virtual service.
+const standardProfile = "profile = \"standard\"\n"
+
 // withVIPs returns the file of director i with these VIPs and no virtual service.
 func withVIPs(c *farm.Cluster, i int, more string, vips ...string) string {
 	var b strings.Builder
@@ -196,7 +199,7 @@ func TestSwitchAnswersAtStart(t *testing.T) {
 			one.Host.SetSysctl("net.ipv4.icmp_echo_ignore_all", "1")
 			one.Host.SetSysctl("net.ipv6.icmp.echo_ignore_all", "1")
 			r.answerFor(vip, one.Host.MAC())
-			file := withVIPs(r.Cluster, 1, "", vip)
+			file := withVIPs(r.Cluster, 1, standardProfile, vip)
 			if tt.single {
 				file = file[:strings.Index(file, "[cluster]")] + file[strings.Index(file, "[[vip]]"):]
 			}

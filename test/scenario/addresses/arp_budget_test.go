@@ -74,7 +74,7 @@ func TestARPBudgetOfOneDirector(t *testing.T) {
 
 // inGroups returns the file of director i with the VIPs in one group, or each in its own.
 func inGroups(c *farm.Cluster, i int, separate bool, vips []string) string {
-	file := withVIPs(c, i, "", vips...)
+	file := withVIPs(c, i, standardProfile, vips...)
 	for n, a := range vips {
 		if separate {
 			file += fmt.Sprintf("[[group]]\nname = \"g%d\"\nvips = [%q]\n", n, a)

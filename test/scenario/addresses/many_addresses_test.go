@@ -101,11 +101,11 @@ func TestManyAddresses(t *testing.T) {
 		farm.WriteFile(t, track, value, 0o644)
 	}
 	setTrack("0")
-	const noSync = "[cluster.sync]\nenabled = false\n"
-	first := withVIPs(r.Cluster, 0, "preempt = true\npreempt_delay = \"1s\"\n"+noSync, vips...)
+	const keys = standardProfile + "[cluster.sync]\nenabled = false\n"
+	first := withVIPs(r.Cluster, 0, "preempt = true\npreempt_delay = \"1s\"\n"+keys, vips...)
 	one.Start(first)
 	lab.Eventually(t, "loadb1 is active", func() bool { return strings.Contains(one.Proc.Output(), "VIPs added") })
-	two.Start(withVIPs(r.Cluster, 1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", noSync, track), vips...))
+	two.Start(withVIPs(r.Cluster, 1, fmt.Sprintf("%s[[cluster.track]]\nfile = %q", keys, track), vips...))
 	lab.Eventually(t, "loadb2 is a standby", func() bool { return strings.Contains(two.Proc.Output(), "to=standby") })
 
 	move := func(what string, from, to *farm.Director, do func()) {

@@ -92,6 +92,17 @@ func TestTrackedNginx(t *testing.T) {
 	testTrackedProcess(t, "nginx", 5, "", "", syscall.SIGHUP)
 }
 
+// The default profile of such a file is slow only for a director that is silent.
+func TestStopAndFailoverBesideProxy(t *testing.T) {
+	c, one, two := proxyCluster(t, "haproxy", 99, "", "")
+	if d := scenario.OutageAfter(c, two.Name, func() { one.Must("failover") }); d > 100*time.Millisecond {
+		t.Errorf("failover: outage of %v", d)
+	}
+	if d := scenario.OutageAfter(c, one.Name, two.Stop); d > 100*time.Millisecond {
+		t.Errorf("stop: outage of %v", d)
+	}
+}
+
 func TestTrackedProcessWithFall(t *testing.T) {
 	c, one, two := proxyCluster(t, "haproxy", 99, "", "fall = 3")
 	one.master.Signal(syscall.SIGTERM)
