@@ -104,8 +104,10 @@ func (l localMachine) loss() string {
 		if len(addrs) == 0 {
 			continue
 		}
-		if v.Service.Protocol == table.TCP {
-			balanced = append(balanced, addrs...)
+		for _, at := range v.SinglePorts(table.TCP) {
+			if slices.Contains(addrs, at) {
+				balanced = append(balanced, at)
+			}
 		}
 		entry := l.have.State[v.Service.ServiceKey]
 		for _, addr := range entry.Addrs() {
@@ -116,10 +118,10 @@ func (l localMachine) loss() string {
 			if why := l.serverLoss(v, real, addrs); why != "" {
 				return why
 			}
-			if v.Service.Protocol == 0 {
+			if v.Service.FWMark != 0 && v.MayBeTCP() {
 				balanced = append(balanced, addrs...)
 			}
-			if real.Forward == table.DR && !addr.Addr().IsLoopback() && v.Service.Protocol != table.UDP {
+			if real.Forward == table.DR && !addr.Addr().IsLoopback() && v.Protocol() != table.UDP {
 				for _, a := range addrs {
 					followed[a] = l.keeps[a.Addr()]
 				}
@@ -139,11 +141,19 @@ func (l localMachine) loss() string {
 
 const twoServers = "see docs/two-servers.md"
 
-// movingAddresses returns the addresses of a virtual service that move. A firewall mark has the port 0.
+// movingAddresses returns the addresses of a virtual service that move. Port 0 stands for a range, or unknown ports.
 func (l localMachine) movingAddresses(v *config.Virtual) (addrs []netip.AddrPort) {
 	for _, vip := range l.vips {
-		if v.MayHaveVIP(vip) && table.FamilyOf(vip) == v.Service.Family {
-			addrs = append(addrs, netip.AddrPortFrom(vip, v.Service.Addr.Port()))
+		if v.HandMarked() && table.FamilyOf(vip) == v.Service.Family {
+			addrs = append(addrs, netip.AddrPortFrom(vip, 0))
+		}
+	}
+	for _, p := range v.Ports() {
+		if p.First != p.Last {
+			p.First = 0
+		}
+		if slices.Contains(l.vips, p.Addr) {
+			addrs = append(addrs, netip.AddrPortFrom(p.Addr, p.First))
 		}
 	}
 	return addrs

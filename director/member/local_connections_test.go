@@ -37,3 +37,21 @@ func TestMoveBreaksConnectionsToLoopback(t *testing.T) {
 		}
 	}
 }
+
+// TestProgramBesideMarkedPorts has a real server on this director, whose connections survive a move.
+func TestProgramBesideMarkedPorts(t *testing.T) {
+	vip, server := netip.MustParseAddr("192.0.2.10"), netip.MustParseAddrPort("192.0.2.3:0")
+	for port, want := range map[uint16]bool{443: false, 22: true} {
+		l := localMachine{
+			cfg: markedIn(t, `address = "192.0.2.10:80,443"`), vips: []netip.Addr{vip},
+			own: map[netip.Addr]bool{server.Addr(): true}, keeps: map[netip.Addr]bool{vip: true},
+			connected: []netip.AddrPort{netip.AddrPortFrom(vip, port)},
+			redirects: func(...netip.AddrPort) string { return "" },
+		}
+		reals := map[netip.AddrPort]table.Real{server: {Addr: server, Forward: table.DR}}
+		l.have.State = table.State{table.ByMark(table.IPv4, 1): {Reals: reals}}
+		if got := l.loss(); (got != "") != want {
+			t.Errorf("a client of port %d: got %q, want a loss: %t", port, got, want)
+		}
+	}
+}

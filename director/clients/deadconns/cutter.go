@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -26,6 +27,7 @@ const (
 // Cut is a real server that must have no connections.
 type Cut struct {
 	Service   table.ServiceKey
+	Marked    []config.Ports // of the virtual service
 	Real      table.Real
 	CheckPort uint16
 	Exclusive bool // its clients get an error, even if they only wait
@@ -296,7 +298,7 @@ func fitting(list []records.Conn, cut Cut) []records.Conn {
 	pick := filterOf([]Cut{cut}, func(Cut) bool { return true })
 	var fit []records.Conn
 	for _, c := range list {
-		if pick.Selects(c) {
+		if pick.Selects(c) && mayArriveAt(cut.Marked, c.Protocol, c.Virtual) {
 			fit = append(fit, c)
 		}
 	}

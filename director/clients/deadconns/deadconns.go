@@ -11,11 +11,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -29,10 +32,11 @@ const (
 
 // Finder is made with New.
 type Finder struct {
-	kernel table.Kernel
-	source conns.Source
-	mayAsk func(table.ServiceKey) bool
-	log    *slog.Logger
+	kernel    table.Kernel
+	source    conns.Source
+	virtualOf VirtualOf
+	mayAsk    func(table.ServiceKey) bool
+	log       *slog.Logger
 
 	away map[table.Pair]bool // they went down without accepting connections; only Observe and Forget use it
 	wake worker.Signal
@@ -42,9 +46,11 @@ type Finder struct {
 }
 
 // New returns a Finder. mayAsk reports whether this director may send to the clients of a virtual service now.
-func New(kernel table.Kernel, source conns.Source, mayAsk func(table.ServiceKey) bool, log *slog.Logger) *Finder {
+func New(kernel table.Kernel, source conns.Source, virtualOf VirtualOf, mayAsk func(table.ServiceKey) bool,
+	log *slog.Logger,
+) *Finder {
 	return &Finder{
-		kernel: kernel, source: source, mayAsk: mayAsk, log: log,
+		kernel: kernel, source: source, virtualOf: virtualOf, mayAsk: mayAsk, log: log,
 		away: map[table.Pair]bool{}, back: map[table.Pair]bool{}, wake: worker.NewSignal(),
 	}
 }
@@ -102,12 +108,25 @@ func (f *Finder) round(ctx context.Context) error {
 		return nil
 	}
 	list, incomplete := listEstablished(ctx, f.source, listTime, pick)
+	list = f.ownConnections(list, back)
 	if len(list) == 0 {
 		return incomplete
 	}
 	f.log.Info("real server is up again, probing its old clients to find dead connections", "connections", len(list))
 	stillWanted := func() *records.Filter { return f.filterFor(back, have) }
 	return errors.Join(incomplete, askByNextHop(ctx, list, askEvery, stillWanted))
+}
+
+// ownConnections drops the connections of other virtual services, which the filter of a firewall mark selects, too.
+func (f *Finder) ownConnections(list []records.Conn, back map[table.Pair]bool) []records.Conn {
+	ports := map[netip.Addr][][]config.Ports{}
+	for p := range back {
+		ports[p.Real.Addr()] = append(ports[p.Real.Addr()], f.virtualOf(p.Service).Ports())
+	}
+	return slices.DeleteFunc(list, func(c records.Conn) bool {
+		takesIt := func(own []config.Ports) bool { return mayArriveAt(own, c.Protocol, c.Virtual) }
+		return !slices.ContainsFunc(ports[c.Real.Addr()], takesIt)
+	})
 }
 
 // filterFor selects the connections of the real servers that are back. It is nil if none of them can have dead ones.

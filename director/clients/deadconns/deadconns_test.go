@@ -27,7 +27,7 @@ func TestWhoIsBack(t *testing.T) {
 		"up refused down up 503 down up": false,
 		"refused down gone 503 down up":  false,
 	} {
-		f := New(nil, nil, func(table.ServiceKey) bool { return true }, nil)
+		f := New(nil, nil, nil, func(table.ServiceKey) bool { return true }, nil)
 		var s checker.Status
 		for word := range strings.FieldsSeq(story) {
 			if word == "gone" {
@@ -74,7 +74,7 @@ SCTP C0A80001 0005 C0A80069 0050 C0A80065 0050 ESTABLISHED 897
 			State: table.State{web1.Service: {Reals: map[netip.AddrPort]table.Real{web1.Real: {Addr: web1.Real, Forward: tt.forward}}}},
 			Reals: map[table.Pair]table.Counters{web1: {Active: tt.active}},
 		}
-		pick := New(nil, nil, func(table.ServiceKey) bool { return tt.holds }, nil).filterFor(map[table.Pair]bool{web1: true}, have)
+		pick := New(nil, nil, nil, func(table.ServiceKey) bool { return tt.holds }, nil).filterFor(map[table.Pair]bool{web1: true}, have)
 		if (pick != nil) != tt.asks {
 			t.Fatalf("%s: the filter is %v", tt.name, pick)
 		}

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -55,7 +57,7 @@ func TestIsIdle(t *testing.T) {
 		{"it has weight again", fakeKernel{weight: 1}, false},
 		{"an error", fakeKernel{err: unix.EINTR}, false},
 	} {
-		wantEqual(t, tt.name, NewIdleWatch(tt.kernel, tt.kernel).isIdle(t.Context(), web1), tt.want)
+		wantEqual(t, tt.name, NewIdleWatch(tt.kernel, tt.kernel, new(config.Config).VirtualOf).isIdle(t.Context(), web1), tt.want)
 	}
 }
 
@@ -71,7 +73,7 @@ func TestWhichReturnIsProbed(t *testing.T) {
 		{"its first verdict", checker.Unknown, checker.Up, true, false},
 		{"its check has changed", checker.Down, checker.Unknown, true, false},
 	} {
-		f := New(nil, nil, func(table.ServiceKey) bool { return tt.mayAsk }, nil)
+		f := New(nil, nil, nil, func(table.ServiceKey) bool { return tt.mayAsk }, nil)
 		f.Observe(web1, tt.was, checker.Status{State: tt.now, LastFailure: &checker.Result{Refused: true}})
 		wantEqual(t, tt.name, f.back[web1], tt.want)
 	}
@@ -95,7 +97,7 @@ func TestFinderLogsFailures(t *testing.T) {
 				kernel.onRead = stop
 			}
 			var logged strings.Builder
-			f := New(kernel, kernel, nil, slog.New(slog.NewTextHandler(&logged, nil)))
+			f := New(kernel, kernel, nil, nil, slog.New(slog.NewTextHandler(&logged, nil)))
 			f.wake.Set()
 			f.Run(ctx)
 			wantEqual(t, tt.name, logged.Len() > 0, tt.want)
@@ -121,5 +123,17 @@ func TestMarkHasOnlyTCPClientsProbed(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantEqual(t, protocol, len(list), want)
+	}
+}
+
+// TestMarkHasOnlyOwnClientsProbed: the other virtual services of a machine have not asked for probe_clients.
+func TestMarkHasOnlyOwnClientsProbed(t *testing.T) {
+	marked := &config.Virtual{Marked: []config.Ports{config.PortOf(table.TCP, web1.Service.Addr)}}
+	f := New(nil, nil, func(table.ServiceKey) *config.Virtual { return marked }, nil, nil)
+	back := map[table.Pair]bool{{Service: table.ByMark(table.IPv4, 118), Real: web1.Real}: true}
+	for port, want := range map[uint16]int{80: 1, 143: 0} {
+		var c records.Conn
+		c.Protocol, c.Virtual, c.Real = table.TCP, netip.AddrPortFrom(web1.Service.Addr.Addr(), port), web1.Real
+		wantEqual(t, c.Virtual.String(), len(f.ownConnections([]records.Conn{c}, back)), want)
 	}
 }

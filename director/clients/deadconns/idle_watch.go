@@ -2,12 +2,14 @@ package deadconns
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -26,10 +28,11 @@ const (
 type IdleWatch struct {
 	Changed worker.Signal // Idle has another result
 
-	kernel   table.Kernel
-	source   conns.Source
-	searches map[table.Pair]*search
-	running  sync.WaitGroup
+	kernel    table.Kernel
+	source    conns.Source
+	virtualOf VirtualOf
+	searches  map[table.Pair]*search
+	running   sync.WaitGroup
 }
 
 type search struct {
@@ -38,8 +41,11 @@ type search struct {
 }
 
 // NewIdleWatch returns an IdleWatch without real servers.
-func NewIdleWatch(kernel table.Kernel, source conns.Source) *IdleWatch {
-	return &IdleWatch{Changed: worker.NewSignal(), kernel: kernel, source: source, searches: map[table.Pair]*search{}}
+func NewIdleWatch(kernel table.Kernel, source conns.Source, virtualOf VirtualOf) *IdleWatch {
+	return &IdleWatch{
+		Changed: worker.NewSignal(), kernel: kernel, source: source, virtualOf: virtualOf,
+		searches: map[table.Pair]*search{},
+	}
 }
 
 // Set replaces the watched real servers.
@@ -90,20 +96,22 @@ func (w *IdleWatch) isIdle(ctx context.Context, p table.Pair) bool {
 	if err != nil || have.State[p.Service].Reals[p.Real].Weight > 0 {
 		return false
 	}
-	return have.Open(p) == 0 || noneEstablished(w.source.Whole(ctx), p, have.Open(p))
+	v := w.virtualOf(p.Service)
+	counted := v.Open(have.Reals[p])
+	return counted == 0 || noneEstablished(w.source.Whole(ctx), v.Ports(), p.Real, counted)
 }
 
 // noneEstablished reads only as much of the list as it needs. counted is the kernel's number of open connections.
-func noneEstablished(entries conns.Entries, p table.Pair, counted uint32) bool {
+func noneEstablished(entries conns.Entries, ports []config.Ports, real netip.AddrPort, counted uint32) bool {
 	var handshakes uint32
 	for e, err := range entries {
 		switch {
 		case err != nil:
 			return false
-		case !mayBelong(e, p):
+		case e.IsTemplate(), e.Real.Addr() != real.Addr(), !mayArriveAt(ports, e.Protocol, e.Virtual):
 		case e.Protocol != table.TCP || e.State == "ESTABLISHED":
 			return false
-		case e.State == "SYN_RECV" && e.Virtual == p.Service.Addr && e.Real == p.Real:
+		case e.State == "SYN_RECV" && belongsTo(e, ports, real):
 			handshakes++
 		}
 		if handshakes >= counted {
@@ -113,16 +121,9 @@ func noneEstablished(entries conns.Entries, p table.Pair, counted uint32) bool {
 	return true
 }
 
-// mayBelong reports whether an entry may be a connection of a real server. The list doesn't show firewall marks.
-func mayBelong(e conns.Entry, p table.Pair) bool {
-	if e.IsTemplate() || e.Real.Addr() != p.Real.Addr() {
-		return false
-	}
-	if p.Service.FWMark != 0 {
-		return true
-	}
-	const ftpPort = 21 // its data connections have other ports
-	port := p.Service.Addr.Port()
-	portFits := port == e.Virtual.Port() || port == 0 || port == ftpPort
-	return portFits && e.Protocol == p.Service.Protocol && e.Virtual.Addr() == p.Service.Addr.Addr()
+// belongsTo reports whether an entry of a real server's machine is surely counted for that real server.
+func belongsTo(e conns.Entry, ports []config.Ports, real netip.AddrPort) bool {
+	keptPort := real.Port() == 0 && e.Real.Port() == e.Virtual.Port()
+	hasIt := func(p config.Ports) bool { return p.Protocol == e.Protocol && p.Has(e.Virtual) }
+	return (e.Real == real || keptPort) && slices.ContainsFunc(ports, hasIt)
 }

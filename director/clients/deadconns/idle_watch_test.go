@@ -3,10 +3,11 @@ package deadconns
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
-	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func TestNoneEstablished(t *testing.T) {
@@ -22,14 +23,10 @@ func TestNoneEstablished(t *testing.T) {
 		template    = "IP C0A80001 0000 00000005 0000 C0A80065 0000 NONE 100"
 		timeout     = ""
 	)
-	port := table.ByAddr(table.TCP, netip.MustParseAddrPort("192.168.0.105:80"))
-	onPort := func(n uint16) table.ServiceKey {
-		return table.ByAddr(table.TCP, netip.AddrPortFrom(port.Addr.Addr(), n))
-	}
-	mark := table.ServiceKey{FWMark: 5}
+	const port, mark, both = "80/tcp", "", "80/tcp 80/udp"
 	for _, tt := range []struct {
 		name    string
-		service table.ServiceKey
+		ports   string
 		counted uint32
 		lines   []string
 		want    bool
@@ -39,11 +36,14 @@ func TestNoneEstablished(t *testing.T) {
 		{"a connection", port, 2, []string{handshake, open}, false},
 		{"connections of others", port, 2, []string{otherVIP, otherServer, flow, handshake}, true},
 		{"a connection to another port", port, 1, []string{otherPort}, true},
-		{"all ports", onPort(0), 1, []string{otherPort}, false},
-		{"data of FTP", onPort(21), 1, []string{otherPort}, false},
+		{"all ports", "0/tcp", 1, []string{otherPort}, false},
+		{"data of FTP", "21/tcp", 1, []string{otherPort}, false},
 		{"a handshake of the machine's other server", port, 1, []string{twin, open}, false},
 		{"a mark with a UDP flow", mark, 1, []string{handshake, flow}, false},
 		{"a mark without one", mark, 2, []string{template, handshake, closed}, true},
+		{"a mark beside an address, and others' connections", both, 2, []string{otherVIP, otherPort, closed}, true},
+		{"a mark beside an address, and its UDP flow", both, 2, []string{closed, flow}, false},
+		{"a mark with a range", "400-500/tcp", 1, []string{otherPort}, false},
 	} {
 		entries := func(yield func(conns.Entry, error) bool) {
 			for _, line := range tt.lines {
@@ -57,8 +57,11 @@ func TestNoneEstablished(t *testing.T) {
 				}
 			}
 		}
-		pair := table.Pair{Service: tt.service, Real: netip.MustParseAddrPort("192.168.0.101:80")}
-		if got := noneEstablished(entries, pair, tt.counted); got != tt.want {
+		var ports []config.Ports
+		for text := range strings.FieldsSeq(tt.ports) {
+			ports = append(ports, config.ParsePorts("192.168.0.105:"+text))
+		}
+		if got := noneEstablished(entries, ports, netip.MustParseAddrPort("192.168.0.101:80"), tt.counted); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}

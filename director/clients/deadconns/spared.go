@@ -7,17 +7,19 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // The kernel's list of connections names no virtual service, and the director doesn't know which packets get a firewall
-// mark. So a connection of a real server can fit several virtual services. This file decides which ones a cut spares.
+// mark without an address. So a connection of a real server can fit several virtual services. This file decides which ones a cut spares.
 
 // Member is a real server that stays in a virtual service.
 type Member struct {
 	Name      string // of the virtual service
 	Service   table.Service
+	Marked    []config.Ports // of the virtual service
 	Real      table.Real
 	CheckPort uint16
 }
@@ -35,13 +37,14 @@ func (p *progress) claims(members []Member) claims {
 	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Real.Addr.Addr() != p.Real.Addr.Addr() })
 	allFound := sync.OnceValue(func() bool { return p.countElsewhere(members) >= p.active })
 	for _, m := range members {
-		if p.Exclusive && mayCover(p.Service, p.Real, p.CheckPort, m.Service.ServiceKey) && !allFound() {
+		if p.Exclusive && p.Marked == nil && mayCover(p.Service, p.Real, p.CheckPort, m.Service.ServiceKey) && !allFound() {
 			continue // some of the former writer's connections may go to the address and port of m
 		}
 		service := records.Service{Key: m.Service.ServiceKey, Reals: []table.Real{m.Real}, Persistence: m.Service.Timeout}
 		fits := records.NewFilter([]records.Service{service}, []netip.Addr{m.Service.Addr.Addr()})
 		for _, c := range p.listed {
-			if fits.Selects(c) && (!p.Exclusive || c.Virtual == m.Service.Addr) {
+			mayBelong := fits.Selects(c) && mayArriveAt(m.Marked, c.Protocol, c.Virtual)
+			if mayBelong && (!p.Exclusive || m.names(c.Virtual)) {
 				result[endpointsOf(c)] = m.Name
 			}
 		}
@@ -58,7 +61,7 @@ func (p *progress) unclaimed(members []Member) []records.Conn {
 // countElsewhere counts the listed connections that don't go to the address and port of a member's service.
 func (p *progress) countElsewhere(members []Member) (elsewhere uint32) {
 	for _, c := range p.listed {
-		if !slices.ContainsFunc(members, func(m Member) bool { return m.Service.Addr == c.Virtual }) {
+		if !slices.ContainsFunc(members, func(m Member) bool { return m.names(c.Virtual) }) {
 			elsewhere++
 		}
 	}
@@ -72,7 +75,7 @@ func (p *progress) claimOnAddress(members []Member, own map[netip.Addr]bool) str
 	}
 	for _, m := range members {
 		key := m.Service.ServiceKey
-		if IsLocal(key, m.Real, own) && mayCover(key, m.Real, m.CheckPort, p.Service) {
+		if IsLocal(key, m.Real, own) && m.Marked == nil && mayCover(key, m.Real, m.CheckPort, p.Service) {
 			return m.Name
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/connsync/records"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -25,6 +26,11 @@ func TestSparedSockets(t *testing.T) {
 	port := func(p uint16) Member { return member(table.ByAddr(table.TCP, netip.AddrPortFrom(vip, p)), p, 0) }
 	mark := func(n uint32, checkPort uint16) Member {
 		return member(table.ServiceKey{Family: web1.Service.Family, FWMark: n}, 0, checkPort)
+	}
+	markAt := func(p uint16) Member {
+		m := mark(uint32(p), p)
+		m.Marked = []config.Ports{config.PortOf(table.TCP, netip.AddrPortFrom(vip, p))}
+		return m
 	}
 	remote, ftp := mark(2, 80), port(21)
 	remote.Real.Addr = netip.AddrPortFrom(here.Next(), 0)
@@ -54,6 +60,10 @@ func TestSparedSockets(t *testing.T) {
 		{name: "port, mark on that port", cut: port(80), stays: mark(2, 80), counted: -1, survive: both, note: "1 connection"},
 		{name: "port, mark on that port of another VIP", cut: port(80), stays: mark(2, 80), survive: mail},
 		{name: "port, mark of another server", cut: port(80), stays: remote, survive: mail},
+		{name: "two marks beside addresses", cut: markAt(80), stays: markAt(143), survive: mail},
+		{name: "mark beside an address, port", cut: markAt(80), stays: port(143), survive: mail},
+		{name: "mark, mark beside an address", cut: mark(1, 80), stays: markAt(143), survive: mail, note: "1 connection"},
+		{name: "writer: two marks beside addresses", exclusive: true, cut: markAt(80), stays: markAt(143), survive: mail},
 		{name: "writer: two marks", exclusive: true, cut: mark(1, 80), stays: mark(2, 143)},
 		{name: "writer: mark, port", exclusive: true, cut: mark(1, 80), stays: port(143), survive: mail, note: "1 connection"},
 		{name: "writer: mark, all ports", exclusive: true, cut: mark(1, 80), stays: port(0)},
@@ -82,7 +92,8 @@ func TestSparedSockets(t *testing.T) {
 			}
 			want := table.State{}
 			takeOut := func(m Member, active uint32) table.Pair {
-				cut := Cut{Service: m.Service.ServiceKey, Real: m.Real, CheckPort: m.CheckPort, Exclusive: tt.exclusive}
+				cut := Cut{Service: m.Service.ServiceKey, Marked: m.Marked, Real: m.Real}
+				cut.CheckPort, cut.Exclusive = m.CheckPort, tt.exclusive
 				have := table.Have{
 					State: table.State{cut.Service: {Service: m.Service, Reals: map[netip.AddrPort]table.Real{m.Real.Addr: m.Real}}},
 					Reals: map[table.Pair]table.Counters{cut.pair(): {Active: active}},

@@ -19,9 +19,9 @@ func Busy(cfg *config.Config, have table.Have) map[table.ServiceKey]string {
 	busy := map[table.ServiceKey]string{}
 	for i := range cfg.Virtuals {
 		v := &cfg.Virtuals[i]
-		key := v.Service.ServiceKey
+		key, protocol := v.Service.ServiceKey, v.Protocol()
 		forgets := v.Service.Flags&table.OnePacket != 0 ||
-			key.Protocol != table.UDP && short(cfg.IPVS.TCPFinTimeout) || key.Protocol != table.TCP && short(cfg.IPVS.UDPTimeout)
+			protocol != table.UDP && short(cfg.IPVS.TCPFinTimeout) || protocol != table.TCP && short(cfg.IPVS.UDPTimeout)
 		if listed[key] || forgets && have.Services[key].Conns > 0 {
 			busy[key] = v.Name
 		}

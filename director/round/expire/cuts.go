@@ -31,11 +31,12 @@ func (c Cuts) Due(have, want table.State) (cuts []deadconns.Cut) {
 		pair := table.Pair{Service: key, Real: r.Addr}
 		entry, compared := want[key]
 		_, stays := entry.Reals[r.Addr]
-		if compared && !stays && key.MayBeTCP() && !seen[pair] {
+		if compared && !stays && c.Run.Config.VirtualOf(key).MayBeTCP() && !seen[pair] {
 			seen[pair] = true
 			v := c.Run.Virtuals[key]
 			cuts = append(cuts, deadconns.Cut{
-				Service: key, Real: r, CheckPort: checkPort(v, r), Exclusive: v.Exclusive, Confirmed: c.Confirmed(key),
+				Service: key, Marked: v.Marked, Real: r, CheckPort: checkPort(v, r),
+				Exclusive: v.Exclusive, Confirmed: c.Confirmed(key),
 			})
 		}
 	}
@@ -70,12 +71,13 @@ func (c Cuts) Due(have, want table.State) (cuts []deadconns.Cut) {
 func Members(run facts.Running, d decide.Decision) (members []deadconns.Member) {
 	for _, key := range slices.SortedFunc(maps.Keys(d), table.ServiceKey.Compare) {
 		s := d[key]
-		if !s.Wanted || !key.MayBeTCP() || run.Config.Director.IsCheckMark(key) {
+		if !s.Wanted || !run.Config.VirtualOf(key).MayBeTCP() || run.Config.Director.IsCheckMark(key) {
 			continue
 		}
+		v := run.Virtuals[key]
 		for _, r := range s.Entry.Reals {
 			members = append(members, deadconns.Member{
-				Name: run.ServiceName(key), Service: s.Entry.Service, Real: r, CheckPort: checkPort(run.Virtuals[key], r),
+				Name: run.ServiceName(key), Service: s.Entry.Service, Marked: v.Marked, Real: r, CheckPort: checkPort(v, r),
 			})
 		}
 	}

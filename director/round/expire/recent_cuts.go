@@ -24,8 +24,9 @@ type RecentCuts map[table.Pair]time.Time
 func (c RecentCuts) Record(steps []table.Step, have table.Have, run facts.Running, reals decide.RealServers) {
 	maps.DeleteFunc(c, func(_ table.Pair, until time.Time) bool { return time.Now().After(until) })
 	for _, s := range steps {
-		deleted := s.Op == table.DeleteReal && !s.Ordered
-		if p := s.Pair(); deleted && have.Open(p) > 0 && (reals[p].IsOverridden() || run.Virtuals[p.Service].Exclusive) {
+		p := s.Pair()
+		cut := s.Op == table.DeleteReal && !s.Ordered && run.Config.Open(have, p) > 0
+		if cut && (reals[p].IsOverridden() || run.Virtuals[p.Service].Exclusive) {
 			c[p] = time.Now().Add(dropTime)
 		}
 	}

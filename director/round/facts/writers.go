@@ -15,7 +15,7 @@ func (f *Collector) DrainedWriters(run Running, holds func(table.ServiceKey) boo
 		key := v.Service.ServiceKey
 		for addr := range f.Last.Of(key).Entry.Reals {
 			pair := table.Pair{Service: key, Real: addr}
-			if key.MayBeTCP() && holds(key) && f.Reals[pair].IsDrained() {
+			if v.MayBeTCP() && holds(key) && f.Reals[pair].IsDrained() {
 				drained = append(drained, pair)
 			}
 		}
