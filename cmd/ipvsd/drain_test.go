@@ -377,4 +377,9 @@ func TestProgressCountsUDPFlows(t *testing.T) {
 	if want := "0 of 2 real servers drained, 0 active connections and 2 UDP flows left"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	st.Virtuals[0].Service, st.Virtuals[0].Ports = "fwmark 118/ipv4", []string{"192.0.2.10:53/tcp", "192.0.2.10:53/udp"}
+	got, _, _ = drainProgress(&st, []override.Result{{Virtual: "udp", Real: "10.0.0.1:53"}}, "", time.Time{})
+	if want := "2 UDP flows or closed connections left"; !strings.HasSuffix(got, want) {
+		t.Errorf("with a firewall mark: got %q, want %q", got, want)
+	}
 }

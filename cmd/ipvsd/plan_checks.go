@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,6 +26,8 @@ type planCheck struct {
 	Check    string `json:"check"`  // its type and request
 	Result   string `json:"result"` // up, down or unknown
 	Reason   string `json:"reason"`
+
+	label string // of the virtual service
 }
 
 // rehearse adds the changed checks to a plan, and what the director would say about the file.
@@ -76,6 +79,7 @@ func (e *env) rehearse(ctx context.Context, runner *rights.Runner, p *plan, fact
 		p.Checks = append(p.Checks, planCheck{
 			Virtual: c.Virtual, Real: c.Pair.Real.String(), Check: strings.TrimSpace(string(c.Spec.Type) + " " + path),
 			Result: c.Verdict().String(), Reason: c.Result.Reason, RealName: p.cfg.RealNames.Of(c.Pair.Real),
+			label: p.cfg.VirtualOf(c.Pair.Service).Label(),
 		})
 	}
 	return nil
@@ -88,6 +92,7 @@ func (p plan) checkFails() bool {
 func writeChecks(w io.Writer, checks []planCheck) {
 	for _, c := range checks {
 		real := config.RealLabel(c.RealName, c.Real)
-		fmt.Fprintln(w, terminal.Clean(fmt.Sprintf("# %s -> %s: changed check %s: %s: %s", c.Virtual, real, c.Check, c.Result, c.Reason)))
+		fmt.Fprintln(w, terminal.Clean(fmt.Sprintf("# %s -> %s: changed check %s: %s: %s",
+			cmp.Or(c.label, c.Virtual), real, c.Check, c.Result, c.Reason)))
 	}
 }

@@ -28,9 +28,9 @@ func (n RealNames) Label(real netip.AddrPort) string { return RealLabel(n.Of(rea
 // RealLabel returns "web1 (192.0.2.11:80)", or the address alone if there is no name.
 func RealLabel(name, address string) string {
 	if name == "" {
-		return address
+		return WithoutZeroPort(address)
 	}
-	return name + " (" + address + ")"
+	return name + " (" + WithoutZeroPort(address) + ")"
 }
 
 // Find returns the addresses that NAME or NAME:PORT stands for, in order. Port 0 stands for all ports.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -118,9 +119,9 @@ func (l digest) subject() string {
 		}
 		return shorten("now " + strings.Join(roles, ", "))
 	case len(l.changes) == 1 && first.Real.IsValid():
-		return shorten(fmt.Sprintf("%s: real server %s is %s", first.Name, first.realLabel(), first.state()))
+		return shorten(fmt.Sprintf("%s: real server %s is %s", first.virtualLabel(), first.realLabel(), first.state()))
 	case len(l.changes) == 1:
-		return shorten(fmt.Sprintf("%s is %s", first.Name, first.state()))
+		return shorten(fmt.Sprintf("%s is %s", first.virtualLabel(), first.state()))
 	}
 	still := ""
 	if !slices.ContainsFunc(l.changes, func(w queuedChange) bool { return !w.again }) {
@@ -146,7 +147,7 @@ func (l digest) subject() string {
 	}
 	text := strings.Join(parts, ", ")
 	if !slices.ContainsFunc(l.changes, func(w queuedChange) bool { return w.Service != first.Service }) {
-		text = first.Name + ": " + text
+		text = first.virtualLabel() + ": " + text
 	}
 	return shorten(text)
 }
@@ -220,8 +221,8 @@ func (l digest) service(b *strings.Builder, first int) {
 			newest = w
 		}
 	}
-	b.WriteString(newest.Name)
-	if where := newest.Service.String(); where != newest.Name {
+	b.WriteString(newest.virtualLabel())
+	if where := cmp.Or(config.PortList(newest.Ports), newest.Service.String()); where != newest.virtualLabel() {
 		b.WriteString(", " + where)
 	}
 	b.WriteString("\n")

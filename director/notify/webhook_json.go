@@ -40,6 +40,8 @@ type webhookEvent struct {
 	RealName string `json:"real_name,omitempty"`
 	Serving  string `json:"serving,omitempty"`
 
+	Ports []string `json:"ports,omitempty"`
+
 	Group    string `json:"group,omitempty"`
 	Previous string `json:"previous,omitempty"`
 	Holder   string `json:"holder,omitempty"`
@@ -74,6 +76,7 @@ func (w queuedChange) event() webhookEvent {
 		return e
 	}
 	e.Event, e.Virtual, e.Service, e.Comment, e.Serving = "virtual_"+w.state(), w.Name, w.Service.String(), w.Comment, w.Serving
+	e.Ports = w.Ports
 	if w.Real.IsValid() {
 		e.Event, e.Real = "real_"+w.state(), w.Real.String()
 		e.RealName = w.RealName
@@ -89,9 +92,9 @@ func (w queuedChange) chatLine(director string) string {
 	case w.isRole():
 		line += fmt.Sprintf(" is now %s for group %s", status.RoleText(w.Role.To), verbatim(w.Role.Group))
 	case w.Real.IsValid():
-		line += fmt.Sprintf(": real server %s of %s is %s", verbatim(w.realLabel()), verbatim(w.Name), w.state())
+		line += fmt.Sprintf(": real server %s of %s is %s", verbatim(w.realLabel()), verbatim(w.virtualLabel()), w.state())
 	default:
-		line += fmt.Sprintf(": virtual service %s is %s", verbatim(w.Name), w.state())
+		line += fmt.Sprintf(": virtual service %s is %s", verbatim(w.virtualLabel()), w.state())
 	}
 	if w.count > 1 {
 		line += fmt.Sprintf(" after %d changes", w.count)

@@ -205,6 +205,25 @@ func TestRoleMail(t *testing.T) {
 	})
 }
 
+func TestPortsInMailAndWebhook(t *testing.T) {
+	for name, label := range map[string]string{"fwmark-118/ipv4": "192.0.2.10:80,443/tcp", "web": "web"} {
+		l := digest{changes: []queuedChange{{Change: Change{
+			Service: table.ByMark(table.IPv4, 118), Name: name, Ports: []string{"192.0.2.10:80/tcp", "192.0.2.10:443/tcp"},
+			Real: netip.MustParseAddrPort("10.0.0.1:0"), State: Down,
+		}}}}
+		for _, c := range []struct{ got, want string }{
+			{l.subject(), label + ": real server 10.0.0.1 is down"},
+			{l.text(time.Time{}), "192.0.2.10:80,443/tcp\n\n  real server 10.0.0.1: down"},
+			{l.changes[0].chatLine("lb1"), "real server `10.0.0.1` of `" + label + "` is down"},
+			{string(l.json("lb1")), `"service":"fwmark 118/ipv4","real":"10.0.0.1:0","ports":["192.0.2.10:80/tcp",`},
+		} {
+			if !strings.Contains(c.got, c.want) {
+				t.Errorf("%s: got %q, want %q in it", name, c.got, c.want)
+			}
+		}
+	}
+}
+
 func TestNameInMailAndWebhook(t *testing.T) {
 	c := serverDown(1)
 	c.RealName = "web1"

@@ -215,7 +215,7 @@ func TestWhatADrainWaitsFor(t *testing.T) {
 		r := status.Real{Active: c.active, Inactive: c.inactive}
 		d.Causes()[webNode].Describe(&r)
 		wantText(t, "reason", r.Reason, c.reason)
-		wantText(t, "next step", nextStep(&r, table.ByAddr(table.UDP, web.Addr)), c.next)
+		wantText(t, "next step", nextStep(&r, &status.Virtual{Service: "192.0.2.10:53/udp"}), c.next)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestNextStepAfterEnable(t *testing.T) {
 		{returning(&status.CheckResult{}), awaits + "; the last one failed: refused"},
 	} {
 		c.real.State = status.StateUp
-		wantEqual(t, "next step", nextStep(&c.real, web), c.want)
+		wantEqual(t, "next step", nextStep(&c.real, &status.Virtual{Service: web.String()}), c.want)
 	}
 }
 

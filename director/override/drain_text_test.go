@@ -5,18 +5,25 @@ import (
 	"testing"
 
 	"github.com/ipvsd/ipvsd/director/status"
-	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func TestDrainWithInactiveConnections(t *testing.T) {
 	r := status.Real{State: status.StateDraining, Inactive: 3, Hold: &status.Override{}}
-	for want, service := range map[string]table.ServiceKey{
-		"3 UDP flows left":            {Protocol: table.UDP},
-		"no connections left":         {Protocol: table.TCP},
-		"3 inactive connections left": {}, // a firewall mark
+	const mark, tcp, udp = "fwmark 118/ipv4", "192.0.2.10:443/tcp", "192.0.2.10:443/udp"
+	for _, c := range []struct {
+		service string
+		ports   []string
+		want    string
+	}{
+		{udp, nil, "3 UDP flows left"},
+		{tcp, nil, "no connections left"},
+		{mark, nil, "3 inactive connections left"},
+		{mark, []string{udp}, "3 UDP flows left"},
+		{mark, []string{tcp}, "no connections left"},
+		{mark, []string{tcp, udp}, "0 connections and 3 UDP flows or closed connections left"},
 	} {
-		if got := nextStep(&r, service); !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+		if got := nextStep(&r, &status.Virtual{Service: c.service, Ports: c.ports}); !strings.Contains(got, c.want) {
+			t.Errorf("%s %v: got %q, want %q", c.service, c.ports, got, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package override
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -145,6 +147,13 @@ type Result struct {
 	Inactive uint32     `json:"inactive_connections"`
 	Deadline *time.Time `json:"deadline,omitempty"`
 	Next     string     `json:"next"` // what happens next, as text
+
+	Ports []string `json:"ports,omitempty"` // as in status.Virtual
+}
+
+// Label returns the words for the real server and its virtual service.
+func (r Result) Label() string {
+	return config.RealLabel(r.RealName, r.Real) + " of " + config.VirtualLabel(r.Virtual, r.Ports)
 }
 
 // PeerResult says whether another director has received the request.
@@ -157,24 +166,25 @@ type PeerResult struct {
 // Results returns the state of each real server after a request.
 func Results(s *status.Status, pairs []table.Pair) (results []Result) {
 	type place struct{ service, real string }
-	virtuals, reals := map[string]string{}, map[place]*status.Real{}
+	virtuals, reals := map[string]*status.Virtual{}, map[place]*status.Real{}
 	for i := range s.Virtuals {
 		v := &s.Virtuals[i]
-		virtuals[v.Service] = v.Name
+		virtuals[v.Service] = v
 		for j := range v.Reals {
 			reals[place{v.Service, v.Reals[j].Address}] = &v.Reals[j]
 		}
 	}
 	for _, p := range pairs {
 		at := place{p.Service.String(), p.Real.String()}
-		out := Result{Virtual: virtuals[at.service], Real: at.real, Next: "removed"}
+		v := cmp.Or(virtuals[at.service], &status.Virtual{})
+		out := Result{Virtual: v.Name, Ports: v.Ports, Real: at.real, Next: "removed"}
 		if r := reals[at]; r != nil {
 			out.RealName, out.State = r.Name, r.State
 			out.Active, out.Inactive = r.Active, r.Inactive
 			if r.Hold != nil {
 				out.Deadline = r.Hold.Deadline
 			}
-			out.Next = nextStep(r, p.Service)
+			out.Next = nextStep(r, v)
 		}
 		results = append(results, out)
 	}
@@ -182,24 +192,28 @@ func Results(s *status.Status, pairs []table.Pair) (results []Result) {
 }
 
 // restOfDrain says what a drain waits for. The kernel counts UDP flows as inactive, however busy they are.
-func restOfDrain(r *status.Real, service table.ServiceKey) string {
+func restOfDrain(r *status.Real, v *status.Virtual) string {
+	tcp, udp := v.HasProtocol(table.TCP), v.HasProtocol(table.UDP)
 	switch {
 	case r.SessionsUntil != nil:
 		return SessionsText(int(r.Sessions), *r.SessionsUntil) + "; the drain ends after them and their connections"
+	case r.Inactive > 0 && udp && tcp:
+		return table.Count(int(r.Active), "connection") + " and " + status.FlowsText(int(r.Inactive), true) +
+			" left; the drain ends when each has ended, and its timeout has passed"
 	case r.Active > 0:
 		return table.Count(int(r.Active), "connection") + " left; the drain ends when they have closed"
-	case r.Inactive == 0 || service.Protocol == table.TCP:
+	case r.Inactive == 0 || tcp:
 		return "no connections left; the drain ends as soon as no traffic flows"
-	case service.Protocol == table.UDP:
-		return table.Count(int(r.Inactive), "UDP flow") + " left; the drain ends when each has been idle for the UDP timeout"
+	case udp:
+		return status.FlowsText(int(r.Inactive), false) + " left; the drain ends when each has been idle for the UDP timeout"
 	}
 	return table.Count(int(r.Inactive), "inactive connection") + " left; the drain ends as soon as no traffic flows"
 }
 
-func nextStep(r *status.Real, service table.ServiceKey) string {
+func nextStep(r *status.Real, v *status.Virtual) string {
 	switch r.State {
 	case status.StateDraining:
-		text := "weight 0, " + restOfDrain(r, service)
+		text := "weight 0, " + restOfDrain(r, v)
 		if r.Hold.Deadline != nil {
 			text += ", at " + ClockText(*r.Hold.Deadline) + " at the latest"
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/cmd/ipvsd/render"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -29,7 +30,7 @@ func (s *explainer) problemsNow(match func(status.Problem) bool) {
 		}
 		switch {
 		case p.Code == "clients_fail" && (s.status.Cluster == nil || p.Director == s.status.Cluster.Name):
-			s.quote(cure, "Clients of %s have failed since %s: %s.", p.Virtual, s.when(p.Since), p.Reason)
+			s.quote(cure, "Clients of %s have failed since %s: %s.", s.virtualLabel(p.Virtual), s.when(p.Since), p.Reason)
 		case p.Since.IsZero():
 			s.quote(cure, "Problem now, at %s: %s.", s.clock(s.now), open(p.Text))
 		default:
@@ -73,10 +74,11 @@ func (s *explainer) realNow(virtual, addr string) {
 	}
 	r := FindReal(s.status, virtual, addr)
 	if r == nil {
-		s.say("At %s the running configuration no longer has %s in %s.", s.clock(s.now), addr, virtual)
+		s.say("At %s the running configuration no longer has %s in %s.", s.clock(s.now), config.WithoutZeroPort(addr), s.virtualLabel(virtual))
 		return
 	}
-	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), virtual, render.StateWords(r.ShownState()))
+	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), s.virtualLabel(virtual),
+		render.StateWords(r.ShownState()))
 	if !r.Since.IsZero() {
 		text += ", since " + s.when(r.Since)
 	}
@@ -154,7 +156,7 @@ func (s *explainer) next(r *status.Real) {
 
 // nextHeld explains what ends an override by an operator.
 func (s *explainer) nextHeld(r *status.Real) {
-	next := fmt.Sprintf("it stays out until `ipvsd enable %s`", r.Address)
+	next := fmt.Sprintf("it stays out until `ipvsd enable %s`", s.realInCommand(r.Address))
 	switch r.State {
 	case status.StateMaintenance:
 		next = "it comes back when the file " + r.Hold.File + " is removed"
@@ -169,7 +171,8 @@ func (s *explainer) nextHeld(r *status.Real) {
 	for _, h := range r.Holds {
 		lines = append(lines, fmt.Sprintf("since %s: %s", s.when(h.Since), h.Cause()))
 	}
-	s.quote(lines, "It stays out until each of these %d holds has ended, or until `ipvsd enable %s --all`.", len(lines), r.Address)
+	s.quote(lines, "It stays out until each of these %d holds has ended, or until `ipvsd enable %s --all`.", len(lines),
+		s.realInCommand(r.Address))
 }
 
 // virtualNow explains which real servers serve a virtual service, and why others do not.
@@ -190,7 +193,7 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 			out = append(out, fmt.Sprintf("%s is %s: %s", r.Label(), render.StateWords(r.ShownState()), open(r.Reason)))
 		}
 	}
-	text := fmt.Sprintf("Now, at %s, %d of %s of %s serve", s.clock(s.now), serving, table.Count(all, "real server"), v.Name)
+	text := fmt.Sprintf("Now, at %s, %d of %s of %s serve", s.clock(s.now), serving, table.Count(all, "real server"), v.Label())
 	if serving == 1 {
 		text += "s"
 	}

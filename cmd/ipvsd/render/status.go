@@ -261,7 +261,7 @@ func (r *renderer) held(st *status.Status) {
 
 // holdTexts says why a real server is out. Several holds get a line each.
 func (r *renderer) holdTexts(v *status.Virtual, real *status.Real) []string {
-	head := fmt.Sprintf("%s of %s is %s", real.Label(), v.Name, StateWords(real.ShownState()))
+	head := fmt.Sprintf("%s of %s is %s", real.Label(), v.Label(), StateWords(real.ShownState()))
 	if len(real.Holds) < 2 {
 		return []string{head + ": " + real.Reason}
 	}

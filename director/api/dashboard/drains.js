@@ -35,8 +35,9 @@ class Drain {
   }
 
   update({ key, v, r }) {
-    const udp = v.service.endsWith("/udp"); // the kernel counts its flows as inactive
-    const n = udp ? r.inactive_connections : r.active_connections;
+    const has = (protocol) => (v.ports ?? [v.service]).some((p) => p.endsWith("/" + protocol));
+    const flows = has("udp") ? r.inactive_connections : 0; // the kernel counts them as inactive, with closed connections
+    const n = r.active_connections + flows;
     if (this.turn !== this.model.turn) {
       this.turn = this.model.turn;
       this.most = Math.max(this.most, ...(this.model.history.get(key)?.active ?? []));
@@ -47,7 +48,10 @@ class Drain {
     setAttr(this.bar, "value", Math.min(this.most ? 1 - n / this.most : 1, waited(r)).toFixed(3));
     const until = Date.parse(r.sticky_sessions_until);
     const sessions = known(until) ? ", " + count(r.sticky_sessions, "sticky session") + " for " + timeUntil(until) : "";
-    setText(this.left, count(n, udp ? "UDP flow" : "connection") + " left" + sessions + ending(r));
+    const left = [];
+    if (has("tcp") || !has("udp")) left.push(count(r.active_connections, "connection"));
+    if (has("udp")) left.push(count(flows, "UDP flow") + (has("tcp") ? " or closed connection" + (flows === 1 ? "" : "s") : ""));
+    setText(this.left, left.join(" and ") + " left" + sessions + ending(r));
     showHolds(this.holds, r.holds ?? []);
   }
 }

@@ -43,7 +43,7 @@ func Run(ctx context.Context, cfg *config.Config, kernel table.Kernel, request a
 			if request.Real != "" && !config.MatchReal(request.Real, cfg.RealNames.Of(r.Addr), r.Addr.String()) {
 				continue
 			}
-			title := fmt.Sprintf("%s -> %s\n", v.Name, cfg.RealNames.Label(r.Addr))
+			title := fmt.Sprintf("%s -> %s\n", v.Label(), cfg.RealNames.Label(r.Addr))
 			if len(servers) > 0 {
 				title = "\n" + title
 			}

@@ -198,8 +198,8 @@ func HashOfNames(cfg *config.Config) uint64 {
 	cfg, sum := cfg.FromFile(), uint64(1)
 	for _, v := range cfg.Virtuals {
 		for _, r := range v.Reals {
-			if cfg.RealNames.Of(r.Addr) != "" {
-				hash := sha256.Sum256([]byte(cfg.RealNames.Label(r.Addr)))
+			if name := cfg.RealNames.Of(r.Addr); name != "" {
+				hash := sha256.Sum256([]byte(name + " (" + r.Addr.String() + ")"))
 				sum += binary.BigEndian.Uint64(hash[:])
 			}
 		}

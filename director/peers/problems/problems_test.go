@@ -2,6 +2,8 @@ package problems
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/cluster/gossip"
 	"github.com/ipvsd/ipvsd/director/clients/served"
 	"github.com/ipvsd/ipvsd/director/clients/watch"
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 	"github.com/ipvsd/ipvsd/director/table"
 )
@@ -122,6 +125,19 @@ func TestFailingRealsOfOtherDirector(t *testing.T) {
 				t.Errorf("of %d real servers: %+v with %v", c.failing, got, got.Reals)
 			}
 		})
+	}
+}
+
+// TestHashOfNamesKeepsPortZero: the previous release compares this hash with its own.
+func TestHashOfNamesKeepsPortZero(t *testing.T) {
+	const file = `virtual = [{ address = "192.0.2.10:80", fwmark = 118, real = [{ name = "a", address = "10.0.0.1" }] }]`
+	cfg, _, err := config.Parse("f", []byte(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	hash := sha256.Sum256([]byte("a (10.0.0.1:0)"))
+	if got, want := HashOfNames(cfg), 1+binary.BigEndian.Uint64(hash[:]); got != want {
+		t.Errorf("got %d, want %d", got, want)
 	}
 }
 

@@ -23,7 +23,7 @@ func Describe(targets []override.Target, s status.Status, v report.Snapshot, hol
 		reserves := 0
 		for _, p := range t.Pairs {
 			r, u, on := results[p], holders.uses[p], strings.Join(holders.by[p], " and ")
-			line := config.RealLabel(r.RealName, r.Real) + " of " + r.Virtual
+			line := r.Label()
 			switch {
 			case r.State == status.StateDraining || r.State == status.StateDrained || r.State == status.StateDisabled:
 				return override.Serving{Error: fmt.Sprintf("%s is %s: %s", line, r.State, r.Next)}

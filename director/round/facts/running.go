@@ -93,13 +93,27 @@ func (r Running) ServiceName(key table.ServiceKey) string {
 	return cmp.Or(r.Virtuals[key].Name, key.String())
 }
 
+// ServiceLabel is like ServiceName, for use in a sentence.
+func (r Running) ServiceLabel(key table.ServiceKey) string {
+	v := r.Virtuals[key]
+	return cmp.Or(v.Label(), key.String())
+}
+
+// Where returns the addresses and ports of a virtual service, or its firewall mark if they are unknown.
+func (r Running) Where(key table.ServiceKey) string {
+	if v, ok := r.Virtuals[key]; ok {
+		return v.Where()
+	}
+	return key.String()
+}
+
 // Describe returns the name of a real server or virtual service for use in a
 // sentence.
 func (r Running) Describe(p table.Pair) string {
 	if !p.Real.IsValid() {
-		return r.ServiceName(p.Service)
+		return r.ServiceLabel(p.Service)
 	}
-	return r.Config.RealNames.Label(p.Real) + " of " + r.ServiceName(p.Service)
+	return r.Config.RealNames.Label(p.Real) + " of " + r.ServiceLabel(p.Service)
 }
 
 // DirectorName returns this director's name: the one in [cluster], or the host name.

@@ -32,18 +32,18 @@ func (rec *Recorder) Sources(before, now discovery.Lists) {
 			held.Level, held.Message = slog.LevelError, "more than half of the real servers vanished from their source at once, keeping them for now"
 			held.Attrs = append(held.Attrs, "vanished", n, "of", len(is.Servers), "until", until)
 			held.After = "held"
-			held.Text = fmt.Sprintf("%s: %d of %d real servers vanished from %s at once; they stay until %s", v.Name, n, len(is.Servers), source, until.Local().Format(time.TimeOnly))
+			held.Text = fmt.Sprintf("%s: %d of %d real servers vanished from %s at once; they stay until %s", v.Label(), n, len(is.Servers), source, until.Local().Format(time.TimeOnly))
 			rec.Add(held)
 		}
 		switch {
 		case was.Failed.IsZero() && !is.Failed.IsZero():
 			e.Level, e.Message, e.After, e.Cause = slog.LevelWarn, "discovery source fails, its last list stays in use", "failed", is.Error
 			e.Text = fmt.Sprintf("%s: %s fails: %s; its last list with %s stays in use",
-				v.Name, source, is.Error, table.Count(len(is.Servers), "real server"))
+				v.Label(), source, is.Error, table.Count(len(is.Servers), "real server"))
 			rec.Add(e)
 		case !was.Failed.IsZero() && is.Failed.IsZero():
 			e.Level, e.Message, e.After = slog.LevelInfo, "discovery source works again", "works"
-			e.Text = fmt.Sprintf("%s: %s works again", v.Name, source)
+			e.Text = fmt.Sprintf("%s: %s works again", v.Label(), source)
 			rec.Add(e)
 		}
 	}
@@ -53,9 +53,9 @@ func (rec *Recorder) Sources(before, now discovery.Lists) {
 func (rec *Recorder) Refused(before, refused []config.Refusal) {
 	for _, r := range refused {
 		if !slices.Contains(before, r) {
-			attrs := []any{"service", r.Service.String()}
+			attrs := []any{"service", rec.run.Where(r.Service)}
 			if r.Addr.IsValid() { // otherwise the reason names the entry
-				attrs = append(attrs, "real", r.Addr.String())
+				attrs = append(attrs, "real", config.RealText(r.Addr))
 			}
 			rec.log.Warn("discovered real server can't be used", append(attrs, "source", r.Origin.Source, "reason", r.Reason)...)
 		}

@@ -69,7 +69,7 @@ func (rec *Recorder) recordCrowded() {
 			why := fmt.Sprintf("the scheduler %s has only %d buckets for %d real servers", v.Service.Scheduler, buckets, len(v.Reals))
 			rec.Add(event.Event{
 				Kind: event.Virtual, Pair: table.Pair{Service: key}, Level: slog.LevelWarn, Message: "some real servers get no clients",
-				Cause: why, Text: fmt.Sprintf("some real servers of %s get no clients: %s", v.Name, why),
+				Cause: why, Text: fmt.Sprintf("some real servers of %s get no clients: %s", v.Label(), why),
 			})
 		}
 	}

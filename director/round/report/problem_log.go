@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/status"
 )
 
@@ -168,7 +169,8 @@ func (l *ProblemLog) write(line problemLine, problems []status.Problem) {
 	for _, p := range problems {
 		attrs := []slog.Attr{
 			slog.String("code", p.Code), slog.String("kind", p.Kind), slog.String("about", p.About),
-			slog.String("virtual", p.Virtual), slog.String("real", p.Real), slog.String("problem", p.Text),
+			slog.String("virtual", p.VirtualLabel()), slog.String("real", config.WithoutZeroPort(p.Real)),
+			slog.String("problem", p.Text),
 		}
 		if line.level > slog.LevelInfo {
 			attrs = append(attrs, slog.String("cure", p.Cure))

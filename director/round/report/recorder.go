@@ -74,10 +74,10 @@ type appliedStep struct {
 func (rec *Recorder) logAttrs(e *event.Event) []any {
 	var out []any
 	if e.Pair.Service != (table.ServiceKey{}) {
-		out = append(out, "service", e.Pair.Service.String())
+		out = append(out, "service", rec.run.Where(e.Pair.Service))
 	}
 	if e.Pair.Real.IsValid() {
-		out = append(out, "real", e.Pair.Real.String())
+		out = append(out, "real", config.RealText(e.Pair.Real))
 		if name := rec.run.Config.RealNames.Of(e.Pair.Real); name != "" {
 			out = append(out, "real_name", name)
 		}
