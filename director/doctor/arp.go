@@ -116,11 +116,8 @@ func (f *Facts) tryOtherHolders(ctx context.Context) {
 		if !f.mayBeActiveDirector(a) || f.onLoopback(a.Addr) { // with the VIP on lo, this machine would answer
 			continue
 		}
-		for _, v := range f.Config.Virtuals {
-			if v.Service.Protocol != table.TCP || v.Service.Addr.Addr() != a.Addr || v.Service.Addr.Port() == 0 {
-				continue
-			}
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", v.Service.Addr.String())
+		for _, port := range f.tcpPortsAt(a.Addr) {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", port.String())
 			if err == nil {
 				_ = conn.Close()
 			}
@@ -129,6 +126,14 @@ func (f *Facts) tryOtherHolders(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// tcpPortsAt returns the single TCP ports that virtual services have at a VIP.
+func (f *Facts) tcpPortsAt(vip netip.Addr) (ports []netip.AddrPort) {
+	for _, v := range f.Config.Virtuals {
+		ports = append(ports, v.SinglePorts(table.TCP)...)
+	}
+	return slices.DeleteFunc(ports, func(p netip.AddrPort) bool { return p.Addr() != vip || p.Port() == 0 })
 }
 
 func otherHolders(f *Facts) (out []Finding) {

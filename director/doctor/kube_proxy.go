@@ -72,6 +72,7 @@ func optionValues(args []string, name string) (values []string) {
 }
 
 // spares reports whether kube-proxy leaves alone all virtual services that have an address.
+// It deletes a virtual service by its address and port, so it can't delete a firewall mark.
 func (k kubeProxyFacts) spares(cfg *config.Config) bool {
 	return len(k.Excluded) > 0 && !slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool {
 		contains := func(cidr netip.Prefix) bool { return cidr.Contains(v.Service.Addr.Addr()) }

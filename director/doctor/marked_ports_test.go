@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -16,6 +18,30 @@ func parseMarked(t *testing.T, keys string) *config.Config {
 		t.Fatal(err)
 	}
 	return cfg
+}
+
+func TestOtherHolderOfMarkedPorts(t *testing.T) {
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	port := server.Addr().(*net.TCPAddr).Port
+	for vip, wantRefusal := range map[string]bool{"127.0.0.1": false, "127.0.0.2": true} {
+		addr := netip.MustParseAddr(vip)
+		f := Facts{Config: parseMarked(t, fmt.Sprintf(`address = "%s:%d"`, vip, port))}
+		f.Answers = []ARPReply{{Addr: addr, MACs: []MAC{{2}}}}
+		if f.tryOtherHolders(t.Context()); f.refusing[addr] != wantRefusal {
+			t.Errorf("%s refuses: %t, want %t", vip, f.refusing[addr], wantRefusal)
+		}
+	}
+}
+
+func TestKubeProxySparesMarkedPorts(t *testing.T) {
+	elsewhere := kubeProxyFacts{Excluded: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}
+	if !elsewhere.spares(parseMarked(t, `address = "192.0.2.10:80"`)) {
+		t.Error("got a conflict, but kube-proxy can't delete a firewall mark")
+	}
 }
 
 func TestUDPServersOfMarkedPorts(t *testing.T) {
