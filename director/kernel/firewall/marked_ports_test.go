@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,6 +30,30 @@ func TestInspectTriesEachMarkedPort(t *testing.T) {
 	got := inspect(mustParse(t, markedPorts), rules, &network{}, false).Problems
 	if len(got) != 1 || !strings.Contains(got[0].Reason, "192.0.2.10:5000-5999/tcp") {
 		t.Errorf("got %+v, want only the closed range", got)
+	}
+}
+
+func TestICMPIsOnlyForMarkedVIPs(t *testing.T) {
+	cfg := mustParse(t, strings.Replace(markedPorts, "192.0.2.10", "192.0.2.10-192.0.2.11", 1))
+	rules := stateful(when(stateInvalid, dropped), when(^state(0), accepted))
+	var own []string
+	for _, c := range tableFor(table.IPv4, analyze(cfg, rules, &network{}).services, false).Chains {
+		for _, r := range c.Rules {
+			own = append(own, r.Comment)
+		}
+	}
+	printed := strings.Split(new(ruleset).rules(cfg, Nftables), "\n")
+	got := slices.DeleteFunc(append(own, printed...), func(line string) bool {
+		return !strings.Contains(line, "untrack ICMP") && !strings.Contains(line, "icmp type")
+	})
+	want := []string{
+		"192.0.2.10: untrack ICMP for the path MTU",
+		"192.0.2.11: untrack ICMP for the path MTU",
+		"insert rule inet filter input ip daddr 192.0.2.10 icmp type 3 icmp code 4 accept",
+		"insert rule inet filter input ip daddr 192.0.2.11 icmp type 3 icmp code 4 accept",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -2,6 +2,7 @@ package firewall
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink/nl"
@@ -35,30 +36,34 @@ func tableFor(family table.Family, services []service, conntrack bool) nft.Table
 	}
 	untrack, leave := []*nl.RtAttr{nft.Expression("notrack")}, []*nl.RtAttr{nft.Return()}
 
-	const anyVIP = "" // a firewall mark names none
-	seen := map[string]bool{}
+	var anyVIP netip.Addr // for a firewall mark without an address
+	seen := map[netip.Addr]bool{}
 	for _, s := range services {
 		key := s.Service.ServiceKey
 		if key.Protocol == 0 {
 			if s.untrack {
 				add(&input, key.String()+": untrack if invalid", matchService(key), matchStart(table.TCP, differs), untrack)
 			}
-			if !seen[anyVIP] && s.untracksICMP() {
+			if s.HandMarked() && !seen[anyVIP] && s.untracksICMP() {
 				seen[anyVIP] = true
 				add(&input, "firewall marks: untrack ICMP for the path MTU", matchTooBig(family), untrack)
 			}
+		}
+		if s.HandMarked() {
 			continue
 		}
 		if len(early.Rules) == 0 {
 			state := nft.Expression("ct", nft.Number(unix.NFTA_CT_KEY, unix.NFT_CT_STATE), nft.Number(unix.NFTA_CT_DREG, unix.NFT_REG_1))
 			add(&early, "only invalid packets", []*nl.RtAttr{state}, matchBits(nl.Uint32Attr(uint32(stateInvalid)), differs), leave)
 		}
-		if s.untrack {
+		if s.untrack && key.Protocol != 0 {
 			add(&early, key.String()+": untrack", matchService(key), matchStart(key.Protocol, differs), untrack)
 		}
-		if vip := key.Addr.Addr().String(); !seen[vip] && s.untracksICMP() {
-			seen[vip] = true
-			add(&early, vip+": untrack ICMP for the path MTU", matchAddress(key), matchTooBig(family), untrack)
+		for _, vip := range s.VIPs() {
+			if !seen[vip] && s.untracksICMP() {
+				seen[vip] = true
+				add(&early, vip.String()+": untrack ICMP for the path MTU", matchAddress(vip), matchTooBig(family), untrack)
+			}
 		}
 	}
 
@@ -102,8 +107,8 @@ func (s service) lookupOrder() int {
 	return 2
 }
 
-func matchAddress(key table.ServiceKey) []*nl.RtAttr {
-	return []*nl.RtAttr{nft.Destination(key.Family), nft.Compare(equal, key.Addr.Addr().AsSlice()...)}
+func matchAddress(vip netip.Addr) []*nl.RtAttr {
+	return []*nl.RtAttr{nft.Destination(table.FamilyOf(vip)), nft.Compare(equal, vip.AsSlice()...)}
 }
 
 func matchProtocol(p byte) []*nl.RtAttr {
@@ -114,7 +119,7 @@ func matchService(key table.ServiceKey) []*nl.RtAttr {
 	if key.Protocol == 0 {
 		return []*nl.RtAttr{nft.Meta(unix.NFT_META_MARK), nft.Compare(equal, nl.Uint32Attr(key.FWMark)...)}
 	}
-	out := append(matchAddress(key), matchProtocol(byte(key.Protocol))...)
+	out := append(matchAddress(key.Addr.Addr()), matchProtocol(byte(key.Protocol))...)
 	if port := key.Addr.Port(); port != 0 {
 		out = append(out, nft.Payload(unix.NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2), nft.Compare(equal, byte(port>>8), byte(port)))
 	}
