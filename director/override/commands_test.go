@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/director/status"
-	"github.com/ipvsd/ipvsd/director/table"
 )
 
 // finishDrains ends the drains of 10.0.0.1 in web.

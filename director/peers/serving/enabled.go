@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/override"
 	"github.com/ipvsd/ipvsd/director/round/report"
 	"github.com/ipvsd/ipvsd/director/status"
