@@ -51,7 +51,7 @@ func udpServers(cfg *config.Config) (list []udpServer) {
 
 // udpServersAt returns the real servers whose check can ask one port of a virtual service, and the others with HTTP/3.
 func udpServersAt(v *config.Virtual, at netip.AddrPort) (list, quic []udpServer) {
-	http3 := v.HTTP3 || at.Port() == 443 && v.HasTCPPort(443)
+	http3 := at.Port() == 443 && (v.HTTP3 || v.HasTCPPort(443))
 	for _, r := range v.Reals {
 		direct := r.Forward == table.DR || r.Forward == table.Tun && r.Tunnel == (table.Tunnel{})
 		if !direct || r.Weight == 0 || r.Check == nil || table.FamilyOf(r.Addr.Addr()) != v.Service.Family {
