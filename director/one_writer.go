@@ -25,7 +25,7 @@ func (l *loop) recordWriters(want table.State) {
 			continue
 		}
 		e := event.Event{Pair: table.Pair{Service: key, Real: s.Writer}, Kind: event.Virtual, Message: "real server is the writer"}
-		e.Text = fmt.Sprintf("%s is the writer of %s", l.run.Config.RealNames.Label(s.Writer), v.Name)
+		e.Text = fmt.Sprintf("%s is the writer of %s", l.run.Config.RealNames.Label(s.Writer), v.Label())
 		if former.IsValid() {
 			e.Level, e.Cause = slog.LevelWarn, l.facts.WhyFormer(l.run, v, former)
 			e.Text += ", " + e.Cause

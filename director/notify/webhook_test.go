@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -90,7 +91,7 @@ func TestWebhookRetries(t *testing.T) {
 func TestWebhookOfStandby(t *testing.T) {
 	got := postAll(t, false, nil, serverDown(1), takeover).bodies
 	want := webhookEvent{Event: "active", Reason: "lb2 is silent", Changes: 1, Group: "default", Previous: "standby", Holder: "lb1"}
-	if len(got) != 1 || !slices.Equal(got[0].Events, []webhookEvent{want}) ||
+	if len(got) != 1 || !reflect.DeepEqual(got[0].Events, []webhookEvent{want}) ||
 		got[0].Text != "ipvsd on `lb1` is now active for group `default`: `lb2 is silent`" {
 		t.Errorf("got %+v, want only the change of role", got)
 	}
@@ -99,7 +100,7 @@ func TestWebhookOfStandby(t *testing.T) {
 func TestRollbackNotice(t *testing.T) {
 	rollback := Change{Rollback: true, Reason: "web is down"}
 	got := postAll(t, false, nil, rollback).bodies
-	if len(got) != 1 || !slices.Equal(got[0].Events, []webhookEvent{{Event: "rollback", Reason: "web is down", Changes: 1}}) ||
+	if len(got) != 1 || !reflect.DeepEqual(got[0].Events, []webhookEvent{{Event: "rollback", Reason: "web is down", Changes: 1}}) ||
 		got[0].Text != "ipvsd on `lb1`: "+rolledBack+": `web is down`" {
 		t.Errorf("got %+v", got)
 	}

@@ -23,7 +23,7 @@ func Busy(cfg *config.Config, have table.Have) map[table.ServiceKey]string {
 		forgets := v.Service.Flags&table.OnePacket != 0 ||
 			protocol != table.UDP && short(cfg.IPVS.TCPFinTimeout) || protocol != table.TCP && short(cfg.IPVS.UDPTimeout)
 		if listed[key] || forgets && have.Services[key].Conns > 0 {
-			busy[key] = v.Name
+			busy[key] = v.Label()
 		}
 	}
 	return busy
