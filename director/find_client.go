@@ -41,9 +41,8 @@ func (d *Director) FindClient(ctx context.Context, client netip.AddrPort, limit 
 
 // ListClients searches the kernel's connections for the busiest clients of real servers, for at most the given time.
 func (d *Director) ListClients(ctx context.Context, reals []netip.AddrPort, limit time.Duration) (status.Clients, error) {
-	cfg := d.Config()
 	s := locate.Server{Reals: reals, Services: map[table.ServiceKey]table.Service{}}
-	for _, v := range cfg.Virtuals {
+	for _, v := range d.Config().Virtuals {
 		if v.Service.Timeout > 0 {
 			s.Services[v.Service.ServiceKey] = v.Service
 		}
@@ -51,7 +50,7 @@ func (d *Director) ListClients(ctx context.Context, reals []netip.AddrPort, limi
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	entries := d.opts.Conns.List(ctx)
-	if cfg.Cluster == nil || !cfg.Cluster.Sync.Enabled { // otherwise the mirror takes over from a slow list
+	if !d.opts.Conns.HasFallback() {
 		size, err := counters.ReadSize(ctx, d.opts.Kernel)
 		if err != nil {
 			return status.Clients{}, err

@@ -28,7 +28,7 @@ type machine interface {
 
 type linux struct{ kernel table.Kernel }
 
-func (linux) list(ctx context.Context) iter.Seq2[[]conns.Entry, error] { return conns.Whole(ctx) }
+func (linux) list(ctx context.Context) iter.Seq2[[]conns.Entry, error] { return conns.Pages(ctx) }
 
 func (linux) isCrowded() bool { return conns.ReadPressure(host.ProcSys) != conns.Normal }
 

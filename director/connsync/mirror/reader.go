@@ -40,6 +40,9 @@ func (r Reader) Whole(ctx context.Context) conns.Entries {
 	return r.read(ctx, r.Kernel.Whole(ctx), compare.LargeTable, nil)
 }
 
+// HasFallback implements conns.Source. The mirror can't stand in for the list unless the kernel reports to it.
+func (r Reader) HasFallback() bool { return r.ReportsAll() }
+
 // read yields a list of the kernel, and if that fails, the other entries of the mirror.
 // If the mirror has no gap, fromMirror replaces the error of the list.
 func (r Reader) read(ctx context.Context, list conns.Entries, tooLong int, fromMirror error) conns.Entries {

@@ -17,6 +17,7 @@ import (
 
 // slowList is a kernel's list whose entries each take some time.
 type slowList struct {
+	conns.Kernel
 	entries []conns.Entry
 	each    time.Duration
 }
@@ -48,6 +49,15 @@ func wholeReader(list conns.Source, size int) *Reader {
 	mirror, _ := newTable()
 	mirror.gap, mirror.machine = noGap, counting{size: size}
 	return &Reader{Table: mirror, Kernel: list, ReportsAll: func() bool { return true }}
+}
+
+func TestFallbackNeedsReports(t *testing.T) {
+	for _, reports := range []bool{false, true} {
+		r := Reader{ReportsAll: func() bool { return reports }}
+		if got := r.HasFallback(); got != reports {
+			t.Errorf("the kernel reports all: %t; has a fallback: %t", reports, got)
+		}
+	}
 }
 
 func collect(list conns.Entries) (entries []conns.Entry, err error) {
@@ -118,7 +128,7 @@ func TestReaderChoosesSource(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := wholeReader(&slowList{listed, tt.each}, tt.size)
+			r := wholeReader(&slowList{entries: listed, each: tt.each}, tt.size)
 			reportsAll, r.ReportsAll = true, func() bool { return reportsAll }
 			r.Table.Add(encode(tcp(2, web1), tcp(3, web1), tcp(4, web1)))
 			if tt.fault != nil {

@@ -15,6 +15,9 @@ type Source interface {
 	// Whole has every established connection, UDP flow and template, unless it ends with an error.
 	// It may lack other entries, and may have connections that have ended.
 	Whole(ctx context.Context) Entries
+
+	// HasFallback reports whether other entries follow a list that is too slow. Paced would cut them off.
+	HasFallback() bool
 }
 
 // ErrApproximate ends a List that has only what Whole promises.
@@ -29,10 +32,13 @@ type Kernel struct{}
 // List implements Source.
 func (Kernel) List(ctx context.Context) Entries { return List(ctx) }
 
+// HasFallback implements Source.
+func (Kernel) HasFallback() bool { return false }
+
 // Whole implements Source.
 func (Kernel) Whole(ctx context.Context) Entries {
 	return func(yield func(Entry, error) bool) {
-		for page, err := range Whole(ctx) {
+		for page, err := range Pages(ctx) {
 			if err != nil {
 				yield(Entry{}, err)
 				return

@@ -39,7 +39,7 @@ func TestListOfGrowingTable(t *testing.T) {
 	read := func(pause func()) map[netip.AddrPort]bool {
 		clients, pages := map[netip.AddrPort]bool{}, 0
 		err := f.Host.Do(func() error {
-			for page, err := range conns.Whole(t.Context()) {
+			for page, err := range conns.Pages(t.Context()) {
 				if err != nil {
 					return err
 				}

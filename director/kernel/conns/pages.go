@@ -14,17 +14,17 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Whole returns, page by page, every entry that stays in the table until the last page. An error is the last element.
+// Pages returns, page by page, every entry that stays in the table until the last page. An error is the last element.
 //
 // The kernel continues its list at the number of an entry, so it skips as many as have expired further up. A page by
-// itself has no gap, and the order of the entries stays. So Whole reads the list through two files, half a page apart:
+// itself has no gap, and the order of the entries stays. So Pages reads the list through two files, half a page apart:
 // a page that shares an entry with the gapless beginning extends it. If neither page does, both files go back.
 // It never ends if entries are added faster than the kernel lists them.
 //
-// Since Linux 7.1, the hash table resizes itself, which changes the order. Whole reads the list again after that, and
+// Since Linux 7.1, the hash table resizes itself, which changes the order. Pages reads the list again after that, and
 // returns only the entries that it has missed.
-func Whole(ctx context.Context) iter.Seq2[[]Entry, error] {
-	return whole(ctx, func() (io.ReadSeekCloser, error) { return os.Open(procNet + "ip_vs_conn") }, readTableSize)
+func Pages(ctx context.Context) iter.Seq2[[]Entry, error] {
+	return readPages(ctx, func() (io.ReadSeekCloser, error) { return os.Open(procNet + "ip_vs_conn") }, readTableSize)
 }
 
 // readTableSize returns the line in which the kernel names the size of the hash table, or "" if it can't be read.
@@ -39,7 +39,9 @@ func readTableSize() string {
 	return lines.Text()
 }
 
-func whole(ctx context.Context, open func() (io.ReadSeekCloser, error), size func() string) iter.Seq2[[]Entry, error] {
+func readPages(
+	ctx context.Context, open func() (io.ReadSeekCloser, error), size func() string,
+) iter.Seq2[[]Entry, error] {
 	return func(yield func([]Entry, error) bool) {
 		w := walk{seed: maphash.MakeSeed(), gapless: map[uint64]bool{}, text: make([]byte, pageSize), back: pageSize}
 		for i := range w.cursors {

@@ -60,7 +60,7 @@ func (f *listFile) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func TestWhole(t *testing.T) {
+func TestPages(t *testing.T) {
 	for seed := range seed.Series(40) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
@@ -81,7 +81,7 @@ func TestWhole(t *testing.T) {
 				}
 			}
 			got := map[netip.Addr]bool{}
-			for page, err := range whole(t.Context(), l.open, func() string { return "4096" }) {
+			for page, err := range readPages(t.Context(), l.open, func() string { return "4096" }) {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -98,7 +98,7 @@ func TestWhole(t *testing.T) {
 	}
 }
 
-func TestWholeDuringResize(t *testing.T) {
+func TestPagesDuringResize(t *testing.T) {
 	const entries = 1000
 	for seed := range seed.Series(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -109,7 +109,7 @@ func TestWholeDuringResize(t *testing.T) {
 			}
 		}
 		got := 0
-		for page, err := range whole(t.Context(), l.open, func() string { return size }) {
+		for page, err := range readPages(t.Context(), l.open, func() string { return size }) {
 			if err != nil {
 				t.Fatal(err)
 			}
