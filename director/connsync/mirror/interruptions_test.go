@@ -61,7 +61,7 @@ func TestRepairLeavesEndingEntries(t *testing.T) {
 		mirror.Add(encode(inState(tcp(1, web1), "FIN_WAIT", 120), tcp(2, web1)))
 		time.Sleep(time.Second)
 		got := 0
-		for range records.Split(mirror.endings(mirror.Mark(), func(records.Conn) bool { return true })) {
+		for range records.Split(mirror.endings(mirror.NextGeneration(), func(records.Conn) bool { return true })) {
 			got++
 		}
 		if got != 1 {

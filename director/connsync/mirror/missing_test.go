@@ -29,7 +29,7 @@ func TestMissing(t *testing.T) {
 		want           int
 	}{
 		{name: "each kind", copies: all, want: 3},
-		{name: "from before the mark", before: all},
+		{name: "from before the generation", before: all},
 		{name: "closed", copies: encode(closed)},
 		{name: "in its last seconds", copies: encode(ending)},
 		{name: "with a persistence engine", copies: withEngine},
@@ -44,9 +44,9 @@ func TestMissing(t *testing.T) {
 			mirror.Scope = func([]string) Scope { return c.scope }
 			k.deaf, k.own = true, c.own
 			_ = mirror.Write(slices.Clone(c.before))
-			mark := mirror.Mark()
+			since := mirror.NextGeneration()
 			_ = mirror.Write(slices.Clone(c.copies))
-			if got, err := mirror.Missing(t.Context(), web, mark); got != c.want || err != nil {
+			if got, err := mirror.Missing(t.Context(), web, since); got != c.want || err != nil {
 				t.Errorf("%s: got %d, %v; want %d", c.name, got, err, c.want)
 			}
 		})

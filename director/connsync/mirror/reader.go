@@ -102,7 +102,7 @@ func (r Reader) shorten(ctx context.Context, list conns.Entries, g gap, tooLong 
 // completeness changes with each gap, also with one that has closed again.
 type completeness struct {
 	gap   gap
-	valid uint32
+	valid Generation
 }
 
 func (r Reader) completeness() completeness {

@@ -26,7 +26,7 @@ func TestStoreIsLikeAMap(t *testing.T) {
 			s.remove(hash)
 			delete(model, hash)
 		} else {
-			model[hash] = entry{mark: step + 1}
+			model[hash] = entry{generation: Generation(step + 1)}
 			s.put(hash, model[hash])
 		}
 	}
@@ -61,7 +61,7 @@ func TestStoreChangesDuringWalk(t *testing.T) {
 				delete(awaited, gone)
 			}
 			for range c.puts {
-				s.put(r.Uint64N(3*n), entry{mark: r.Uint32()})
+				s.put(r.Uint64N(3*n), entry{generation: Generation(r.Uint32())})
 			}
 			if hash%100 == 0 {
 				s.resize()
