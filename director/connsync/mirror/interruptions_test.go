@@ -25,7 +25,7 @@ func TestSameServerIsNoMove(t *testing.T) {
 func TestErrorOfReceiverPrecedesForgetting(t *testing.T) {
 	mirror, _ := newTable()
 	addMany(mirror, 2000, 900)
-	got := mirror.sendEntries(mirror.valid, pick, func([]byte) error {
+	got := mirror.sendEntries(mirror.gap.since, pick, func([]byte) error {
 		mirror.Forget()
 		return context.Canceled
 	})
@@ -36,7 +36,7 @@ func TestErrorOfReceiverPrecedesForgetting(t *testing.T) {
 
 func TestShortListEndsWithItsReceiver(t *testing.T) {
 	mirror, k := newTable()
-	mirror.gap, mirror.machine = noGap, listOf{k, []conns.Entry{tcp(1, web1)}}
+	mirror.gap.cause, mirror.machine = noGap, listOf{k, []conns.Entry{tcp(1, web1)}}
 	_, got := mirror.Send(t.Context(), Request{Groups: web}, func([]byte) error { return context.Canceled })
 	if !errors.Is(got, context.Canceled) {
 		t.Errorf("got %v, want %v", got, context.Canceled)
@@ -45,7 +45,7 @@ func TestShortListEndsWithItsReceiver(t *testing.T) {
 
 func TestKnownListAwaitsNoRecords(t *testing.T) {
 	mirror, k := newTable()
-	mirror.gap, mirror.machine = noGap, listOf{k, []conns.Entry{tcp(1, web1)}}
+	mirror.gap.cause, mirror.machine = noGap, listOf{k, []conns.Entry{tcp(1, web1)}}
 	mirror.Add(encode(tcp(1, web1)))
 	k.flush = func() { t.Error("got a flush, want none") }
 	scope := Scope{VIPs: []netip.Addr{vip.Addr()}}
@@ -57,7 +57,7 @@ func TestKnownListAwaitsNoRecords(t *testing.T) {
 func TestRepairLeavesEndingEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mirror, _ := newTable()
-		mirror.gap = noGap
+		mirror.gap.cause = noGap
 		mirror.Add(encode(inState(tcp(1, web1), "FIN_WAIT", 120), tcp(2, web1)))
 		time.Sleep(time.Second)
 		got := 0

@@ -50,7 +50,7 @@ func (r Reader) read(ctx context.Context, list conns.Entries, tooLong int, fromM
 		before := r.completeness()
 		listed := map[uint64]bool{}
 		var failure error
-		for e, err := range r.shorten(ctx, list, before.gap, tooLong) {
+		for e, err := range r.shorten(ctx, list, before.cause, tooLong) {
 			if failure = err; err != nil {
 				break
 			}
@@ -71,7 +71,7 @@ func (r Reader) read(ctx context.Context, list conns.Entries, tooLong int, fromM
 			}
 		}
 		switch {
-		case before.gap != noGap:
+		case before.cause != noGap:
 		case r.completeness() != before:
 			failure = errGap
 		default:
@@ -85,15 +85,15 @@ func (r Reader) read(ctx context.Context, list conns.Entries, tooLong int, fromM
 
 // shorten makes a list fail at once if it has tooLong entries, and early if it can't end before ctx does.
 // With a gap, each entry of the list counts. But traffic must not cause the reading of a long one.
-func (r Reader) shorten(ctx context.Context, list conns.Entries, g gap, tooLong int) conns.Entries {
-	if g == interrupted {
+func (r Reader) shorten(ctx context.Context, list conns.Entries, c cause, tooLong int) conns.Entries {
+	if c == interrupted {
 		return list
 	}
 	size, _ := r.Table.machine.countEntries(ctx) // after an error it is too small, so the list gets more time
 	switch {
 	case size >= tooLong:
 		return func(yield func(conns.Entry, error) bool) { yield(conns.Entry{}, conns.ErrTooSlow) }
-	case g == noGap:
+	case c == noGap:
 		return conns.Paced(ctx, list, size)
 	}
 	return list
@@ -101,8 +101,8 @@ func (r Reader) shorten(ctx context.Context, list conns.Entries, g gap, tooLong 
 
 // completeness changes with each gap, also with one that has closed again.
 type completeness struct {
-	gap   gap
-	valid Generation
+	cause cause
+	since Generation
 }
 
 func (r Reader) completeness() completeness {
@@ -113,7 +113,7 @@ func (r Reader) completeness() completeness {
 	t := r.Table
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return completeness{max(t.gap, least), t.valid}
+	return completeness{max(t.gap.cause, least), t.gap.since}
 }
 
 // reported yields the entries that the kernel may still have. It doesn't hold t.mu while it yields.

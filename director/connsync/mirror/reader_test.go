@@ -47,7 +47,7 @@ func (counting) isCrowded() bool { return false }
 // wholeReader reads a mirror without a gap, beside a kernel that counts size entries.
 func wholeReader(list conns.Source, size int) *Reader {
 	mirror, _ := newTable()
-	mirror.gap, mirror.machine = noGap, counting{size: size}
+	mirror.gap.cause, mirror.machine = noGap, counting{size: size}
 	return &Reader{Table: mirror, Kernel: list, ReportsAll: func() bool { return true }}
 }
 
@@ -110,7 +110,7 @@ func TestReaderChoosesSource(t *testing.T) {
 		{"it begins to omit meanwhile", whole, long, fast, inFlush(omits), []uint16{2, 3, 4}, errGap},
 		{
 			"a gap ends meanwhile", whole, long, fast,
-			inFlush(func(r *Reader) { unfilled(r); r.Table.gap = noGap }),
+			inFlush(func(r *Reader) { unfilled(r); r.Table.gap.cause = noGap }),
 			[]uint16{3},
 			errGap,
 		},
