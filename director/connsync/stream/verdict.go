@@ -77,7 +77,7 @@ func (s *Stream) verdictAbout(p Peer) Verdict {
 		return s.silence(p.Name)
 	case in.last.Problem != "" || in.last.Omits != "":
 		return verdict(Failing, "%s can't send its connections: %s", p.Name, cmp.Or(in.last.Problem, in.last.Omits))
-	case in.last.NoTable != "" && slices.ContainsFunc(in.last.Holds, s.lacks):
+	case in.last.refusesTable(s.hadTable) && slices.ContainsFunc(in.last.Holds, s.lacks):
 		return verdict(Failing, "%s can't send its connection table: %s", p.Name, in.last.NoTable)
 	case in.tunnel != "":
 		return verdict(Failing, "%s has connections through a tunnel that is missing here: %s; give all directors the same configuration",

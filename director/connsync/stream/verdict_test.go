@@ -26,6 +26,10 @@ func TestVerdict(t *testing.T) {
 	var s *Stream
 	var in *receiver
 	condition := func(c Condition) { s.SetView(View{s.view.Peers, c}) }
+	overflowed := func(hadTable bool) {
+		in.last.NoTable, in.last.ExceptAtStart, s.hadTable = "overloaded", true, hadTable
+		clear(s.whole)
+	}
 	join := func(p Peer) { s.SetView(View{Peers: append(slices.Clone(s.view.Peers), p)}) }
 	refused := errors.New("refused")
 	for _, c := range []struct {
@@ -45,6 +49,8 @@ func TestVerdict(t *testing.T) {
 		{"the sender omits some", "", func() { in.last.Omits = "some" }, Failing, "lb2 can't send its connections: some"},
 		{"the sender's table has grown too large", "", func() { in.last.NoTable = "large" }, Complete, ""},
 		{"and it is needed", "", func() { in.last.NoTable = "large"; clear(s.whole) }, Failing, "lb2 can't send its connection table: large"},
+		{"it is needed at the start", "", func() { overflowed(false) }, Receiving, "still receiving"},
+		{"it is needed again", "", func() { overflowed(true) }, Failing, "can't send its connection table: overloaded"},
 		{"the own table has grown too large", "", func() { condition(Condition{NoTable: "large"}) }, Complete, ""},
 		{"the sender starts", "", func() { in.last.Starting = true }, Receiving, "still receiving"},
 		{"the sender names no group", "", func() { in.last.Holds = nil }, Receiving, "still receiving"},
