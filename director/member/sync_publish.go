@@ -20,7 +20,7 @@ type publisher struct {
 func (p *publisher) publish(list []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.publishLocked(list)
+	p.publishLocked(p.mirror.Screen(list))
 }
 
 func (p *publisher) publishLocked(list []byte) {

@@ -46,8 +46,8 @@ func TestMissing(t *testing.T) {
 			_ = mirror.Write(slices.Clone(c.before))
 			since := mirror.NextGeneration()
 			_ = mirror.Write(slices.Clone(c.copies))
-			if got, err := mirror.Missing(t.Context(), web, since); got != c.want || err != nil {
-				t.Errorf("%s: got %d, %v; want %d", c.name, got, err, c.want)
+			if got, err := mirror.Missing(t.Context(), web, since); got.Lost() != c.want || err != nil {
+				t.Errorf("%s: got %+v, %v; want %d", c.name, got, err, c.want)
 			}
 		})
 	}
@@ -59,8 +59,8 @@ func TestSurplusOfAnotherServerHidesNoLoss(t *testing.T) {
 		_ = k.Write(encode(tcp(2, web2), udp(web1)))
 		k.deaf = true
 		_ = mirror.Write(encode(tcp(1, web1)))
-		if got, _ := mirror.Missing(t.Context(), web, 0); got != 1 {
-			t.Errorf("got %d, want 1", got)
+		if got, _ := mirror.Missing(t.Context(), web, 0); got != (Shortfall{Connections: 1}) {
+			t.Errorf("got %+v, want 1", got)
 		}
 	})
 }
@@ -71,8 +71,8 @@ func TestMovingEntriesAreNotMissing(t *testing.T) {
 		mirror, _ := newTable()
 		_ = mirror.Write(encode(template(web1), udp(web1), template(web2)))
 		time.AfterFunc(time.Second, func() { _ = mirror.Write(encode(udp(web2))) })
-		if got, _ := mirror.Missing(t.Context(), web, 0); got != 0 {
-			t.Errorf("got %d, want 0", got)
+		if got, _ := mirror.Missing(t.Context(), web, 0); got != (Shortfall{}) {
+			t.Errorf("got %+v, want 0", got)
 		}
 	})
 }
@@ -162,7 +162,7 @@ func TestSecondMoveKeepsTheKernelsServer(t *testing.T) {
 	mirror, _ := newTable()
 	_ = mirror.Write(encode(udp(web1), udp(web2), udp(web1)))
 	hash := mirror.hash(records.KeyOf(encode(udp(web1))))
-	if got := mirror.moved[hash].Real; got != web1 {
+	if got := mirror.moved[hash].own.Real; got != web1 {
 		t.Errorf("the ending would name %v, want %v", got, web1)
 	}
 }

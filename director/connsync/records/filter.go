@@ -1,7 +1,6 @@
 package records
 
 import (
-	"encoding/binary"
 	"maps"
 	"net/netip"
 	"slices"
@@ -136,7 +135,7 @@ func (t target) fit(c Conn) int {
 	}
 	switch {
 	case c.Template: // it has the mark in the place of the address
-		if c.Protocol == 0 && binary.BigEndian.Uint32(c.Virtual.Addr().AsSlice()) == t.mark {
+		if key, ok := c.MarkedService(); ok && key.FWMark == t.mark {
 			return exact
 		}
 	case samePort:

@@ -55,7 +55,7 @@ func TestConnectionsOfReset(t *testing.T) {
 			"two services", list{web, nat + `address = "192.0.2.10:81", real = ["10.0.0.1:8080"]`},
 			"10.0.0.1:8080", "[192.0.2.10:80 192.0.2.10:81]",
 		},
-		{"the fallback", list{web + `, fallback = "10.0.0.9:80"`}, "10.0.0.9:80", "[192.0.2.10:80]"},
+		{"the fallback", list{web + `, fallback.address = "10.0.0.9:80"`}, "10.0.0.9:80", "[192.0.2.10:80]"},
 		{"dr", list{`address = "192.0.2.10:80", real = ["10.0.0.1"]`}, "10.0.0.1:80", "[]"},
 		{"snat", list{web + ", snat = true"}, "10.0.0.1:8080", "[]"},
 		{"UDP", list{web + `, protocol = "udp"`}, "10.0.0.1:8080", "[]"},

@@ -86,6 +86,9 @@ func (s *Stream) verdictAbout(p Peer) Verdict {
 		return in.difference
 	case s.view.Starting || in.last.Starting || len(in.last.Holds) == 0 || slices.ContainsFunc(in.last.Holds, s.lacks):
 		return cmp.Or(in.difference, verdict(Receiving, "still receiving the connection table of %s", p.Name))
+	case in.pinned > 0:
+		return verdict(Failing, "%d persistent clients have changed their real server on %s; "+
+			"here they keep the former one until their older connections end", in.pinned, p.Name)
 	}
 	return Verdict{State: Complete}
 }
