@@ -8,6 +8,17 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
+func TestAnotherProgramMayBringTheSource(t *testing.T) {
+	cfg := fileWithReals(t, t.TempDir(), "", "1:up")
+	cfg.Director.LeaveAddresses = true
+	check := &Check{Pair: pairOf(&cfg.Virtuals[0], cfg.Virtuals[0].Reals[0].Addr)}
+	check.Spec.Source, check.Result = netip.MustParseAddr("192.0.2.50"), checker.Result{Void: true, NoSource: true}
+	failMissingSources(cfg, []*Check{check})
+	if got := check.Verdict(); got != checker.Unknown {
+		t.Errorf("got %v, want %v", got, checker.Unknown)
+	}
+}
+
 func TestFailMissingSources(t *testing.T) {
 	cfg := fileWithReals(t, t.TempDir(), "", "1:up")
 	real := pairOf(&cfg.Virtuals[0], cfg.Virtuals[0].Reals[0].Addr)
