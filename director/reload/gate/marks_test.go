@@ -8,6 +8,28 @@ import (
 	"github.com/ipvsd/ipvsd/director/kernel/marks"
 )
 
+// test/scenario/monitoring has the firewall's rules.
+func TestOnlyAddedMarksAreJudged(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		rollback      bool
+		want          int
+	}{
+		{"", "fwmark = 7", false, 1},
+		{"fwmark = 8", "fwmark = 7", false, 1},
+		{"fwmark = 7", "fwmark = 7", false, 0},
+		{"fwmark = 7", "", false, 0},
+		{"", "fwmark = 7", true, 0},
+	} {
+		dir := t.TempDir()
+		now := running(fileWithReals(t, dir, c.before, "1:up"), "1:up")
+		g := New(now, fileWithReals(t, dir, c.after, "1:up"), Question{Rollback: c.rollback})
+		if got := len(g.addedMarks()); got != c.want {
+			t.Errorf("%+v: got %d added marks", c, got)
+		}
+	}
+}
+
 func TestKernelMustMarkPackets(t *testing.T) {
 	for _, c := range []struct {
 		name, keys string
