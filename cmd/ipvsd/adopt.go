@@ -14,7 +14,8 @@ func newAdoptCommand(e *env) *cobra.Command {
 		Use:   "adopt [-c FILE] [--dry-run | --check STEP]",
 		Short: "Take over the VIPs that another program left on this machine",
 		Long: `Marks the file's VIPs that this machine already has, so that the director keeps
-them and later moves them. It adds and removes no address, and skips lo. Run it as
+them and later moves them. It adds and removes no address, and skips lo. It also
+marks the table of keepalived's nftables_ipvs, for the director to remove. Run it as
 root, after the old program has ended. docs/switch.md has the steps.
 
 Exit status: 0 the VIPs are marked, or the machine has none; 1 refused or failed.`,
