@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ipvsd/ipvsd/test/internal/builds"
 	"github.com/ipvsd/ipvsd/test/internal/stored"
 )
 
@@ -62,7 +61,7 @@ func TestPersistNetworkManager(t *testing.T) {
 
 // TestStoredNetworkManager: a release's files work until setup adds the watcher, which also handles a card that appears late.
 func TestStoredNetworkManager(t *testing.T) {
-	for _, version := range builds.Versions("0.11") {
+	for _, version := range differingVersions("0.11", "networkmanager") {
 		t.Run(version, func(t *testing.T) {
 			n := bootManagedNode(t, networkSoftware{})
 			if archive := nodeArchive(version, "networkmanager"); *stored.Writing {

@@ -147,8 +147,8 @@ func TestPersistRoutesAndStanzas(t *testing.T) {
 
 // TestPersistRoutesUpgrade: any setup replaces the files of an earlier release. Until then, status has a note.
 func TestPersistRoutesUpgrade(t *testing.T) {
-	for _, release := range releasesSince("0.5") {
-		for _, e := range routeEntries {
+	for _, e := range routeEntries {
+		for _, release := range differingReleases("0.5", e.name) {
 			runRow(t, e.name+","+release, []string{"netplan," + lateVIPs, "netplan," + ipv6Clash, "netplan," + latest}, func(t *testing.T) {
 				n := bootNode(t, e.software, nil)
 				expectNote := func(want bool) {

@@ -142,9 +142,9 @@ func TestPersistIfup(t *testing.T) {
 
 // TestPersistUpgrade: the files of an earlier release keep working, until setup --persist replaces them.
 func TestPersistUpgrade(t *testing.T) {
-	for _, release := range releases {
-		for name, software := range map[string]networkSoftware{"ifupdown": ifupdown, "networkd": networkd} {
-			runRow(t, name+","+release, []string{"networkd," + ownEntries}, func(t *testing.T) {
+	for name, software := range map[string]networkSoftware{"ifupdown": ifupdown, "networkd": networkd} {
+		for _, release := range differingReleases("0.1", name) {
+			runRow(t, name+","+release, []string{"networkd," + releases[0]}, func(t *testing.T) {
 				n := bootNode(t, software, nil)
 				n.setUpRelease(release, name)
 				n.change(software.apply)
