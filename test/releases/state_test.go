@@ -32,7 +32,8 @@ var previous = builds.Previous()
 const stopLimit = 10 * time.Second
 
 func TestMain(m *testing.M) {
-	lab.Suite{Prepare: build, Separate: true, Rest: "make test-releases"}.Main(m)
+	nftables := []string{"TestStoredMarkedService"}
+	lab.Suite{Prepare: build, Separate: true, Nftables: nftables, Rest: "make test-releases"}.Main(m)
 }
 
 // build takes the binaries out of their packages.
