@@ -148,7 +148,8 @@ func TestTouched(t *testing.T) {
 	} {
 		before, after := parse(t, pair), parse(t, c.file)
 		services, addresses := Touched(before, after)
-		web, wiki, onlyServers := services["192.0.2.100:80/tcp"], services["192.0.2.101:80/tcp"], OnlyServersDiffer(before, after)
+		web, wiki := services["192.0.2.100:80/tcp"] != nil, services["192.0.2.101:80/tcp"] != nil
+		onlyServers := OnlyServersDiffer(before, after)
 		if web != c.web || wiki != c.wiki || addresses != c.addresses || onlyServers != c.onlyServers {
 			t.Errorf("%v, addresses %v, only servers %v; want %+v", services, addresses, onlyServers, c)
 		}

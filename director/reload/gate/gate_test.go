@@ -23,7 +23,10 @@ import (
 // fileWithReals has a real server 192.0.2.N for each "N:ANSWER keys". Its check reads a file of dir with that answer.
 func fileWithReals(t *testing.T, dir, virtual string, reals ...string) *config.Config {
 	t.Helper()
-	text := "[[virtual]]\nname = \"web\"\naddress = \"192.0.2.100:80\"\n" + virtual + "\n"
+	text := "[[virtual]]\nname = \"web\"\n" + virtual + "\n"
+	if !strings.HasPrefix(virtual, "address") {
+		text += "address = \"192.0.2.100:80\"\n"
+	}
 	for _, real := range reals {
 		real, keys, _ := strings.Cut(real, " ")
 		n, answer, _ := strings.Cut(real, ":")
@@ -44,7 +47,7 @@ func fileWithReals(t *testing.T, dir, virtual string, reals ...string) *config.C
 
 // running returns the state of a director with a file, in which the real servers with "down" are down.
 func running(cfg *config.Config, reals ...string) *Now {
-	now := &Now{Fingerprints: FingerprintsOf(cfg), Facts: decide.NewFacts()}
+	now := &Now{Fingerprints: FingerprintsOf(cfg), Marked: MarkedPortsOf(cfg), Facts: decide.NewFacts()}
 	now.Facts.Checks = decide.ChecksOf(cfg)
 	v := &cfg.Virtuals[0]
 	for i, r := range v.Reals {
@@ -77,6 +80,8 @@ func wordFor(v Verdict) string {
 
 func TestServices(t *testing.T) {
 	const fallback = `fallback = { address = "127.0.0.1" }`
+	const mark = "fwmark = 118"
+	at := func(ports string) string { return "address = '192.0.2.100:" + ports + "'\n" + mark }
 	const failOpen = fallback + "\nmin_up = 2\nfail_open = { percent = 50 }"
 	for _, c := range []struct {
 		name, virtual string // after "=>": in the new file
@@ -120,6 +125,15 @@ func TestServices(t *testing.T) {
 		{"only a new one fails", "", "1:up", "1:up2 weight=0,2:down", 1, "waits", false},
 		{"it had no weight", "", "1:up weight=0", "1:down", 0, "loads", false},
 		{"one is enough against the fallback", fallback, "1:up,2:up", "1:down,2:up2", 2, "loads", false},
+
+		{"a mark is added", "=>" + mark, "1:up", "1:down", 1, "waits", false},
+		{"a mark is removed", mark + "=>", "1:up", "1:down", 1, "waits", false},
+		{"a mark gets another number", mark + "=>fwmark = 119", "1:up", "1:down", 1, "waits", false},
+		{"a range with a mark is added", "=>" + at("70-90"), "1:up", "1:down", 1, "waits", false},
+		{"a mark on another port is added", "=>" + at("81"), "1:up", "1:down", 0, "warns", false},
+		{"a mark is added in an outage", "=>" + mark, "1:down", "1:down", 0, "warns", false},
+		{"a mark gets another port", at("80") + "=>" + at("80,443"), "1:up", "1:up", 0, "loads", false},
+		{"a mark loses a port", at("80,443") + "=>" + at("80"), "1:up", "1:up", 0, "warns", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -207,7 +221,7 @@ func TestNeedsConnect(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if v := &cfg.Virtuals[0]; needsConnect(v, &v.Reals[0]) != want {
+		if v := &cfg.Virtuals[0]; untestedPort(v, &v.Reals[0]).IsValid() != want {
 			t.Errorf("%s: want %v", keys, want)
 		}
 	}

@@ -11,13 +11,18 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// Touched returns the keys of the virtual services whose clients a change may reach, and whether it concerns who holds
-// the addresses.
-func Touched(before, after *config.Config) (services map[string]bool, addresses bool) {
-	old := byKey(before)
-	services = map[string]bool{}
+// Touched returns the keys of the virtual services whose clients a change may reach, each with the keys of the running
+// ones that have these clients. It also reports whether the change concerns who holds the addresses.
+func Touched(before, after *config.Config) (services map[string][]string, addresses bool) {
+	old, marked := byKey(before), MarkedPortsOf(before)
+	services = map[string][]string{}
 	for key, v := range byKey(after) {
-		services[key.String()] = old[key] == nil || len(config.Diff(partFor(before, old[key]), partFor(after, v))) > 0
+		if old[key] != nil && len(config.Diff(partFor(before, old[key]), partFor(after, v))) == 0 {
+			continue
+		}
+		for _, was := range marked.predecessors(v, maps.Keys(old)) {
+			services[key.String()] = append(services[key.String()], was.String())
+		}
 	}
 	return services, settingsOf(before) != settingsOf(after)
 }
