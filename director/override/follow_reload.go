@@ -19,6 +19,7 @@ type server struct {
 	name             string
 	hold             *status.Override  // nil: it is not taken out
 	others           []status.Override // its holds besides that one
+	ports            []string          // of its virtual service, if that has a firewall mark
 }
 
 func (s server) String() string {
@@ -75,7 +76,7 @@ func (b Set) Follow(before []status.Virtual, file *config.Config) (_ Set, warnin
 			case stays || inherited != nil:
 				heirs = append(heirs, inherited...)
 			case from != nil && !slices.ContainsFunc(from, server.isOut): // it was out only in another virtual service
-			case slices.ContainsFunc(related, func(s server) bool { return s.fileCovers(pair, all, cfg) }):
+			case slices.ContainsFunc(related, func(s server) bool { return s.fileCovers(&v, r.Addr, all, cfg) }):
 			case len(related) > 0:
 				warnings = append(warnings, related[0].warning(now))
 			case !existed && r.Origin.Source == "": // it may be one of those, with another name and address
@@ -96,12 +97,12 @@ func (b Set) serversOf(virtuals []status.Virtual) (all []server) {
 	for _, v := range virtuals {
 		for _, r := range v.Reals {
 			if addr, err := netip.ParseAddrPort(r.Address); err == nil && r.Verdict != "" {
-				all = append(all, server{v.Service, v.Name, addr, r.Name, r.Hold, r.Holds[min(1, len(r.Holds)):]})
+				all = append(all, server{v.Service, v.Name, addr, r.Name, r.Hold, r.Holds[min(1, len(r.Holds)):], v.Ports})
 			}
 		}
 		for _, m := range removed {
 			if m.Service.String() == v.Service {
-				all = append(all, server{v.Service, v.Name, m.Real, "", &status.Override{Wish: string(RemoveReal)}, nil})
+				all = append(all, server{v.Service, v.Name, m.Real, "", &status.Override{Wish: string(RemoveReal)}, nil, v.Ports})
 			}
 		}
 	}
@@ -121,7 +122,7 @@ func (s server) isIn(v config.Virtual, cfg *config.Config) bool {
 }
 
 // fileCovers reports whether the file in maintenance_dir that has taken s out names a real server of cfg.
-func (s server) fileCovers(p table.Pair, all []server, cfg *config.Config) bool {
+func (s server) fileCovers(v *config.Virtual, real netip.AddrPort, all []server, cfg *config.Config) bool {
 	dir, name := cfg.Director.MaintenanceDir, filepath.Base(s.hold.File)
 	if s.hold.File != filepath.Join(dir, name) {
 		return false
@@ -131,7 +132,7 @@ func (s server) fileCovers(p table.Pair, all []server, cfg *config.Config) bool 
 	if !slices.ContainsFunc(all, func(o server) bool { return o.name == host }) {
 		hosts[host] = &nameLookup{addrs: []netip.Addr{s.addr.Addr()}}
 	}
-	return maintainedBy(dir, []string{name}, cfg.RealNames, hosts).of(p) != ""
+	return maintainedBy(dir, []string{name}, cfg.RealNames, hosts).of(v, real) != ""
 }
 
 // predecessors returns what the real server now of v was before: in the same virtual service, or else in those that
@@ -147,7 +148,9 @@ func predecessors(all []server, now server, v config.Virtual, cfg *config.Config
 		}
 		named, _ := config.FindVirtuals(cfg, s.virtual) // none if the name has changed
 		placed, _ := config.FindVirtuals(cfg, s.service)
-		if slices.ContainsFunc(slices.Concat(named, placed), func(o config.Virtual) bool { return o.Line == v.Line }) {
+		inSameTable := func(o config.Virtual) bool { return o.Line == v.Line }
+		sharesPort := func(text string) bool { return v.Overlaps(config.ParsePorts(text)) }
+		if slices.ContainsFunc(slices.Concat(named, placed), inSameTable) || slices.ContainsFunc(s.ports, sharesPort) {
 			kin = append(kin, s)
 		}
 	}
@@ -200,7 +203,7 @@ func (m *Manager) follow(base *config.Config) Set {
 	}
 	var before []status.Virtual
 	for _, v := range m.set.withReals(m.base).Virtuals {
-		virtual := status.Virtual{Name: v.Name, Service: v.Service.ServiceKey.String()}
+		virtual := status.Virtual{Name: v.Name, Service: v.Service.ServiceKey.String(), Ports: v.MarkedTexts()}
 		for _, real := range v.Reals {
 			r := status.Real{Name: m.base.RealNames.Of(real.Addr), Address: real.Addr.String(), Verdict: status.StateUnknown}
 			if c, ok := m.causes[table.Pair{Service: v.Service.ServiceKey, Real: real.Addr}]; ok {

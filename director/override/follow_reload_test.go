@@ -183,3 +183,21 @@ func TestHoldEndsWhenTrialIsConfirmed(t *testing.T) {
 	d.reload(farmOf(t, "1 2"))
 	wantEqual(t, "holds", d.held(), "")
 }
+
+// TestHoldFollowsAChangedMark has virtual services without a name, so only their ports connect them.
+func TestHoldFollowsAChangedMark(t *testing.T) {
+	const port, marked = `address = "192.0.2.10:80"`, `address = "192.0.2.10:80", fwmark = 118`
+	for _, c := range []struct{ before, after, want string }{
+		{port, marked, "1:0/anna"},
+		{port, `address = "192.0.2.10:70-90", fwmark = 118`, "1:0/anna"},
+		{marked, port, "1:80/anna"},
+		{marked, port + ", fwmark = 119", "1:0/anna"},
+		{marked, `address = "192.0.2.10:81"`, ""},
+	} {
+		farm := func(keys string) *config.Config { return parseFarm(t, `virtual = [{ real = ["10.0.0.1"], `+keys+` }]`) }
+		d := newDirector(t, farm(c.before))
+		d.do(Request{Wish: Disable, Virtual: "192.0.2.10:80", By: "anna"})
+		d.reload(farm(c.after))
+		wantEqual(t, c.before+" -> "+c.after, d.held(), c.want)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/ipvsd/ipvsd/cluster/worker"
 	"github.com/ipvsd/ipvsd/director/config"
-	"github.com/ipvsd/ipvsd/director/table"
 )
 
 const (
@@ -33,13 +33,33 @@ const (
 type maintenanceFiles map[Key]string
 
 // of returns the path of the file that names a real server, or "".
-func (m maintenanceFiles) of(p table.Pair) string {
-	for _, k := range []Key{{Real: p.Real}, {Real: netip.AddrPortFrom(p.Real.Addr(), 0), AllPorts: true}} {
+func (m maintenanceFiles) of(v *config.Virtual, real netip.AddrPort) string {
+	for _, k := range fileKeysOf(v, real) {
 		if path, ok := m[k]; ok {
 			return path
 		}
 	}
 	return ""
+}
+
+// fileKeysOf returns the keys of the files that name a real server. Behind a firewall mark it has one weight for all
+// ports, so a file for one of them takes it out.
+func fileKeysOf(v *config.Virtual, real netip.AddrPort) []Key {
+	keys := []Key{{Real: real}, {Real: netip.AddrPortFrom(real.Addr(), 0), AllPorts: true}}
+	for _, p := range v.Marked {
+		if real.Port() == 0 && p.First == p.Last {
+			keys = append(keys, Key{Real: netip.AddrPortFrom(real.Addr(), p.First)})
+		}
+	}
+	return keys
+}
+
+// namesMarkedPort reports whether the key of a file names a real server of a firewall mark.
+func namesMarkedPort(cfg *config.Config, key Key) bool {
+	return slices.ContainsFunc(cfg.Virtuals, func(v config.Virtual) bool {
+		isNamed := func(r config.Real) bool { return slices.Contains(fileKeysOf(&v, r.Addr), key) }
+		return len(v.Marked) > 0 && slices.ContainsFunc(v.Reals, isNamed)
+	})
 }
 
 // maintenance scans [director] maintenance_dir. As with ldirectord, a file

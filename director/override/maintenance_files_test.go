@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ipvsd/ipvsd/director/table"
+	"github.com/ipvsd/ipvsd/director/config"
 )
 
 func TestFileKey(t *testing.T) {
@@ -103,8 +103,7 @@ func TestMaintenance(t *testing.T) {
 			synctest.Wait() // for a scan at this very moment, which would see half of the next change
 			var got []string
 			for _, real := range []string{"10.0.0.1:80", "10.0.0.1:443", "10.0.0.2:80"} {
-				p := table.Pair{Service: table.ByMark(table.IPv4, 1), Real: netip.MustParseAddrPort(real)}
-				if path := m.files().of(p); path != "" {
+				if path := m.files().of(new(config.Virtual), netip.MustParseAddrPort(real)); path != "" {
 					got = append(got, real+" "+filepath.Base(path))
 				}
 			}
@@ -161,4 +160,15 @@ func TestMaintenance(t *testing.T) {
 		cancel()
 		<-done
 	})
+}
+
+func TestFileForAPortOfAMark(t *testing.T) {
+	const file = `virtual = [{ address = "192.0.2.10:80,443,5000-5999", fwmark = 118, real = ["10.0.0.1", "10.0.0.2"] }]`
+	for name, want := range map[string]int{"10.0.0.1:80": 1, "10.0.0.1:443": 1, "10.0.0.1:25": 0, "10.0.0.1:5000": 0} {
+		d := newDirector(t, parseFarm(t, file))
+		d.maintain("/maintenance/" + name)
+		wantEqual(t, name+": servers that are out", len(d.Causes()), want)
+		d.WarnUnknownFiles()
+		wantEqual(t, name+": a warning", strings.Contains(d.logged.String(), "names no real server"), want == 0)
+	}
 }
