@@ -107,3 +107,26 @@ func TestStandInCrashes(t *testing.T) {
 		s.wantTable("later", "- 1 1")
 	})
 }
+
+// TestRemovedServerWithUDP: a mark has one entry for TCP and UDP, and only HTTP/3 clients can do without their flows.
+func TestRemovedServerWithUDP(t *testing.T) {
+	const keys = "fwmark = 118\nprotocol = ['tcp', 'udp']\ncheck = { type = 'connect' }\n"
+	for _, c := range []struct {
+		name, ports string
+		counters    table.Counters
+		want        string
+	}{
+		{"HTTP/3, and a TCP connection", ":80,443", table.Counters{Active: 1, Inactive: 1}, "0 1 1"},
+		{"HTTP/3, and only flows", ":80,443", table.Counters{Inactive: 1}, "- 1 1"},
+		{"DNS", ":53", table.Counters{Active: 1, Inactive: 1}, "- 1 1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := runSite(t, edited(deployFile, ":80", c.ports)+keys)
+			s.kernel.Count(s.app(1), c.counters)
+			s.reload(edited(withoutWeb1, ":80", c.ports) + keys)
+			s.answer(1, closed, 0)
+			time.Sleep(12 * time.Second)
+			s.wantTable(c.name, c.want)
+		})
+	}
+}
