@@ -10,7 +10,13 @@ import (
 )
 
 func TestSuspendsForVIP(t *testing.T) {
-	cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = '192.0.2.10:80'\nreal = ['192.0.2.1']\n"))
+	for _, keys := range []string{"", "fwmark = 118"} {
+		t.Run(keys, func(t *testing.T) { testSuspendsForVIP(t, keys) })
+	}
+}
+
+func testSuspendsForVIP(t *testing.T, keys string) {
+	cfg, _, err := config.Parse("ipvsd.toml", []byte("[[virtual]]\naddress = '192.0.2.10:80'\nreal = ['192.0.2.1']\n"+keys))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,10 +34,11 @@ func TestSuspendsForVIP(t *testing.T) {
 		var v view
 		var server decide.RealServer
 		server.Unresponsive.NoVIP = c.noVIP
+		v.Config = cfg
 		v.Virtuals = map[table.ServiceKey]config.Virtual{p.Service: web}
 		v.Reals = decide.RealServers{p: server}
 		v.Decision = decide.Decision{p.Service: {Reasons: map[netip.AddrPort]*decide.Reason{p.Real: {Rule: c.rule}}}}
-		if got := v.suspendsForVIP(p.Service); got != c.want {
+		if got := v.suspendsForVIP(table.ByAddr(table.TCP, netip.MustParseAddrPort("192.0.2.10:80"))); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
 	}

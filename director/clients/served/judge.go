@@ -86,8 +86,8 @@ type judge struct {
 	// flood. If that is seen again soon, it is a flood. Both maps have the last time for each destination.
 	mixed, floods map[netip.AddrPort]time.Time
 
-	// The configuration doesn't say which packets get a firewall mark. To notice that they no longer do, the judge looks now
-	// and then at which destinations such a service, or one for all ports, has served.
+	// The configuration doesn't say which ports of a range, or of a firewall mark without an address, should work. So the
+	// judge looks now and then at which destinations such a service has served.
 	learned   map[netip.AddrPort]table.ServiceKey
 	tableRead time.Time
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -15,6 +16,14 @@ var (
 	webAddr = netip.MustParseAddrPort("192.0.2.10:80")
 	web     = table.ByAddr(table.TCP, webAddr)
 )
+
+func serviceAt(key table.ServiceKey, ports string) Service {
+	v := &config.Virtual{Service: table.Service{ServiceKey: key}}
+	for text := range strings.FieldsSeq(ports) {
+		v.Marked = append(v.Marked, config.ParsePorts("192.0.2.10:"+text))
+	}
+	return ServiceOf(v)
+}
 
 func realServer(i int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 80)
@@ -31,9 +40,10 @@ func realServer(i int) netip.AddrPort {
 // A "+" is no connection, but a request that an older connection repeats, and a "." closes an older connection.
 // A "w" is like x, but the client waits, and repeats its SYN in the next round. A "*" is a w in the part of a large table
 // that is read, and a "?" is such an x.
-// A "!" is such a q.
+// A "!" is such a q. A "@" is a served connection to another port of a firewall mark.
 type simulation struct {
 	key      table.ServiceKey
+	ports    string // of a firewall mark, such as "80/tcp 443/tcp"
 	forward  table.Forward
 	hidden   bool // the table is too large: the part that is read has none of the connections
 	busy     bool // the clients that were seen count as a sample
@@ -56,6 +66,10 @@ type simulation struct {
 func (s *simulation) connect(kind rune, c *table.Counters) (packets []segment, state string) {
 	if kind == '+' {
 		c.PacketsIn, c.BytesIn = c.PacketsIn+1, c.BytesIn+500
+		return nil, ""
+	}
+	if kind == '@' {
+		c.Inactive, c.Conns, c.PacketsIn, c.BytesIn = c.Inactive+1, c.Conns+1, c.PacketsIn+6, c.BytesIn+420
 		return nil, ""
 	}
 	if kind == '.' {
@@ -143,8 +157,9 @@ func (s *simulation) play(script string) (result string, last Failure) {
 			s.counters[pair] = c
 		}
 		r := round{
-			now: time.Unix(0, 0).Add(time.Duration(n) * interval), services: []Service{{Key: s.key}}, arrivals: sortArrivals(packets, s.busy),
-			have: table.Have{State: table.State{s.key: {Reals: reals}}, Reals: maps.Clone(s.counters)},
+			now: time.Unix(0, 0).Add(time.Duration(n) * interval), services: []Service{serviceAt(s.key, s.ports)},
+			arrivals: sortArrivals(packets, s.busy),
+			have:     table.Have{State: table.State{s.key: {Reals: reals}}, Reals: maps.Clone(s.counters)},
 		}
 		if s.judge.readsTable(r, s.pauseEnd) {
 			s.pauseEnd = r.now.Add(s.pause)
@@ -162,6 +177,11 @@ func (s *simulation) play(script string) (result string, last Failure) {
 		out = append(out, word)
 	}
 	return strings.Join(out[1:], " "), last
+}
+
+func (s simulation) withMark(ports string) simulation {
+	s.key, s.ports = table.ByMark(table.IPv4, 118), ports
+	return s
 }
 
 func TestJudge(t *testing.T) {
@@ -211,6 +231,8 @@ func TestJudge(t *testing.T) {
 		},
 		{"closed port", dr, "o d d d d o", "- - - - ! -", NotScheduled},
 		{"the packets lose their mark", mark, "o o d d d d o", "- - - - - ! -", NotScheduled},
+		{"a port of a mark has never served", dr.withMark("80/tcp 443/tcp"), "d d d d", "- - - !", NotScheduled},
+		{"one port of a mark is closed", dr.withMark("80/tcp 443/tcp"), "d@ d@ d@ d@ o@", "- - - ! -", NotScheduled},
 		{"a failure during a flood", dr, "Xo Xo Xo X X X X", "- - - - - - 0", Incomplete},
 
 		{"idle", dr, "- - - - - -", never, 0},
@@ -233,15 +255,22 @@ func TestJudge(t *testing.T) {
 		{"nat, large table, a server drops scans", largeNAT, "o/g o/g o/g o/g o/g o/g", never, 0},
 		{"quiet connections, nat, large table", largeNAT, "qq qq qq qq qq qq", never, 0},
 		{"another program has a port of the VIP", mark, "d d d d d d", never, 0},
+		{"a mark lacks the port", dr.withMark("443/tcp"), "d d d d d d", never, 0},
 		{"a firewall keeps some out", dr, "do do do do do do", never, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got, failure := tt.sim.play(tt.script)
 			if tt.want == never {
 				tt.want = strings.TrimSpace(strings.Repeat("- ", len(strings.Fields(tt.script))))
 			}
-			if got != tt.want || failure.Cause != tt.cause {
-				t.Errorf("%s\n got %s, cause %d\nwant %s, cause %d", tt.script, got, failure.Cause, tt.want, tt.cause)
+			forms := []simulation{tt.sim}
+			if tt.sim.key == web { // a mark beside the address must change nothing
+				forms = append(forms, tt.sim.withMark("80/tcp"), tt.sim.withMark("443/tcp 80/tcp"))
+			}
+			for _, sim := range forms {
+				if got, failure := sim.play(tt.script); got != tt.want || failure.Cause != tt.cause {
+					t.Errorf("%s, ports %q\n got %s, cause %d\nwant %s, cause %d",
+						tt.script, sim.ports, got, failure.Cause, tt.want, tt.cause)
+				}
 			}
 		})
 	}
@@ -271,28 +300,38 @@ func TestSlowReadingDelaysNoFailure(t *testing.T) {
 }
 
 func TestJudgeUDP(t *testing.T) {
-	key := table.ByAddr(table.UDP, webAddr)
-	pair := table.Pair{Service: key, Real: realServer(0)}
 	for _, tt := range []struct {
 		name     string
 		forward  table.Forward
 		answers  bool
-		answered int // rounds before the answers stop
+		answered int    // rounds before the answers stop
+		ports    string // of a firewall mark
 		want     bool
 	}{
-		{"one way", table.NAT, false, 0, false},
-		{"has answered", table.NAT, false, 2, true},
-		{"known to answer", table.NAT, true, 0, true},
-		{"answers", table.NAT, true, 30, false},
-		{"dr", table.DR, true, 0, false},
+		{"one way", table.NAT, false, 0, "", false},
+		{"has answered", table.NAT, false, 2, "", true},
+		{"known to answer", table.NAT, true, 0, "", true},
+		{"answers", table.NAT, true, 30, "", false},
+		{"dr", table.DR, true, 0, "", false},
+		{"a mark has answered", table.NAT, false, 2, "53/udp", true},
+		{"a mark with TCP is known to answer", table.NAT, true, 0, "53/tcp 53/udp", true},
+		{"a mark with TCP answers", table.NAT, true, 30, "53/tcp 53/udp", false},
+		{"only its TCP may have answered", table.NAT, false, 2, "514/tcp 514/udp", false},
+		{"only another port may have answered", table.NAT, false, 2, "53/udp 514/udp", false},
 	} {
+		key := table.ByAddr(table.UDP, webAddr)
+		if tt.ports != "" {
+			key = table.ByMark(table.IPv4, 118)
+		}
+		pair, service := table.Pair{Service: key, Real: realServer(0)}, serviceAt(key, tt.ports)
+		service.Answers = tt.answers
 		var j judge
 		var c table.Counters
 		for n := range 30 {
 			if c.PacketsIn += 10; n < tt.answered {
 				c.PacketsOut += 10
 			}
-			j.update(round{now: time.Unix(int64(2*n), 0), services: []Service{{Key: key, Answers: tt.answers}}, have: table.Have{
+			j.update(round{now: time.Unix(int64(2*n), 0), services: []Service{service}, have: table.Have{
 				State: table.State{key: {Reals: map[netip.AddrPort]table.Real{pair.Real: {Forward: tt.forward, Weight: 1}}}},
 				Reals: map[table.Pair]table.Counters{pair: c}, Services: map[table.ServiceKey]table.Counters{key: c},
 			}})
@@ -305,7 +344,7 @@ func TestJudgeUDP(t *testing.T) {
 
 // BenchmarkRound is the decision for 1,000 real servers that all serve.
 func BenchmarkRound(b *testing.B) {
-	r := round{services: []Service{{Key: web}}, have: table.Have{State: table.State{web: {Reals: map[netip.AddrPort]table.Real{}}}}}
+	r := round{services: []Service{serviceAt(web, "")}, have: table.Have{State: table.State{web: {Reals: map[netip.AddrPort]table.Real{}}}}}
 	r.arrivals = sortArrivals([]segment{{to: webAddr, size: 60}}, true)
 	var j judge
 	for n := uint64(0); b.Loop(); n++ {

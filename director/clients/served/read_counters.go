@@ -15,7 +15,7 @@ func (w *Watcher) readCounters(ctx context.Context, r *round, tcp bool, udp []ta
 	keys := udp
 	if tcp {
 		for _, s := range r.services {
-			if w.judge.connected[s.Key] || r.hasClients(s.Key) || r.arrivals.scans[s.Key.Addr] > 0 {
+			if w.judge.connected[s.Key] || r.hasClients(s) || r.scans(s) > 0 {
 				keys = append(keys, s.Key)
 			}
 		}

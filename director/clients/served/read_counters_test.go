@@ -40,7 +40,7 @@ func TestRestingServicesChangeNoVerdict(t *testing.T) {
 		kernel := countingKernel{counters: map[table.Pair]table.Counters{}}
 		var services []Service
 		for port := range uint16(10) {
-			services = append(services, Service{Key: table.ByAddr(table.TCP, netip.AddrPortFrom(webAddr.Addr(), 80+port))})
+			services = append(services, serviceAt(table.ByAddr(table.TCP, netip.AddrPortFrom(webAddr.Addr(), 80+port)), ""))
 			kernel.counters[table.Pair{Service: services[port].Key, Real: realServer(0)}] = table.Counters{}
 		}
 		var sim simulation

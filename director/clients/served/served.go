@@ -29,13 +29,6 @@ const (
 	idleInterval = 4 * time.Second // after a round with nothing to examine
 )
 
-// Service is a virtual service whose clients come to this director.
-type Service struct {
-	Key     table.ServiceKey
-	Shared  bool // other directors serve it at the same time, and synchronize their connections to this one
-	Answers bool // for UDP: its protocol is known to answer each request
-}
-
 // Cause is the point at which the connections of clients fail.
 type Cause int
 

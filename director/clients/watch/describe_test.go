@@ -51,7 +51,7 @@ func TestRepairOfFailingClients(t *testing.T) {
 		{table.ServiceKey{FWMark: 1}, served.Failure{Cause: served.NotScheduled}, `; "ipvsd doctor" checks this director's firewall`},
 		{table.ServiceKey{Protocol: table.TCP}, served.Failure{Cause: served.Refused}, ""},
 	} {
-		f := Describe(c.key, c.failure, nil)
+		f := Describe(new(config.Config).VirtualOf(c.key), c.failure, nil)
 		if f.Repair == "" || strings.Contains(f.Repair, "doctor") || f.Cure != f.Repair+c.advice {
 			t.Errorf("%+v: %+v", c.failure, f)
 		}
@@ -67,7 +67,7 @@ func TestHintNamesVIPAndMethod(t *testing.T) {
 		f.Cause = served.Incomplete
 		f.To = netip.MustParseAddrPort("192.0.2.10:80")
 		want := `"ipvsd realserver status --vip 192.0.2.10 --method ` + method + `"`
-		if got := Describe(table.ServiceKey{}, f, nil).Cure; !strings.Contains(got, want) {
+		if got := Describe(new(config.Virtual), f, nil).Cure; !strings.Contains(got, want) {
 			t.Errorf("%q lacks %s", got, want)
 		}
 	}
@@ -82,7 +82,7 @@ func TestCauseOfNATWithoutReplies(t *testing.T) {
 		for real := range strings.FieldsSeq(reals) {
 			f.Reals = append(f.Reals, netip.MustParseAddrPort(real))
 		}
-		if got := Describe(table.ServiceKey{}, f, nil).Cure; !strings.Contains(got, want) {
+		if got := Describe(new(config.Virtual), f, nil).Cure; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q in it", reals, got, want)
 		}
 	}
@@ -105,6 +105,16 @@ func TestUncheckedPort(t *testing.T) {
 		f := served.Failure{Forward: v.Reals[0].Forward, To: v.Service.Addr, Reals: []netip.AddrPort{v.Reals[0].Addr}}
 		if got := strings.TrimPrefix(uncheckedPort(v, f), "; the health check "); got != tt.want {
 			t.Errorf("%s with %s: got %q, want %q", tt.forward, tt.check, got, tt.want)
+		}
+	}
+}
+
+func TestAdviceForAMarkBesideAnAddress(t *testing.T) {
+	v := &config.Virtual{Marked: []config.Ports{config.ParsePorts("192.0.2.10:80/tcp")}}
+	v.Service.FWMark = 118
+	for cause, wrong := range map[served.Cause]string{served.NotScheduled: "firewall mark", served.Incomplete: "path ="} {
+		if got := Describe(v, served.Failure{Cause: cause}, nil).Cure; strings.Contains(got, wrong) {
+			t.Errorf("got %q, want nothing about %q", got, wrong)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 var (
 	vipPort    = netip.MustParseAddrPort("192.0.2.100:80")
 	firstPair  = table.Pair{Service: table.ByAddr(table.TCP, vipPort), Real: netip.MustParseAddrPort("192.0.2.1:80")}
-	theSuspect = suspect{Pair: firstPair, controls: []probe{
+	theSuspect = suspect{Pair: firstPair, vip: vipPort, controls: []probe{
 		ping(netip.MustParseAddr("192.0.2.2"), netip.Addr{}, vipPort.Addr()),
 		ping(netip.MustParseAddr("192.0.2.3"), netip.Addr{}, vipPort.Addr()),
 	}}
@@ -106,6 +106,12 @@ func TestFindSuspects(t *testing.T) {
 		{name: "it is known", virtual: web + three, known: true, want: []int{0}},
 		{name: "nat", virtual: web + three + `forward = "nat"`, fails: true, known: true},
 		{name: "tun", virtual: web + three + `forward = "tun"`, fails: true},
+		{name: "a mark", virtual: web + three + "fwmark = 118", fails: true, want: []int{2}},
+		{
+			name: "a mark with ranges", fails: true, want: []int{2},
+			virtual: "address = '192.0.2.99-192.0.2.100:70-90'\nfwmark = 118\n" + three,
+		},
+		{name: "a mark has lost the port", virtual: "address = '192.0.2.100:81'\nfwmark = 118\n" + three, known: true},
 		{name: "UDP", virtual: web + three + `protocol = "udp"`, fails: true},
 		{name: "all ports", virtual: "address = \"192.0.2.100:0\"\npersistence = \"1m\"\n" + three, fails: true},
 		{
@@ -135,15 +141,20 @@ func TestFindSuspects(t *testing.T) {
 			}
 			pair := table.Pair{Service: cfg.Virtuals[0].Service.ServiceKey, Real: cfg.Virtuals[0].Reals[0].Addr}
 			found, missing := map[table.ServiceKey]served.Failure{}, missingVIPs{}
+			to := netip.MustParseAddrPort("192.0.2.100:80")
 			if c.fails {
-				found[pair.Service] = served.Failure{Reals: []netip.AddrPort{pair.Real}}
+				found[pair.Service] = served.Failure{To: to, Reals: []netip.AddrPort{pair.Real}}
 			}
 			if c.known {
 				missing.since = map[table.Pair]time.Time{pair: time.Unix(1, 0)}
+				missing.at = map[table.Pair]netip.AddrPort{pair: to}
 			}
 			var got []int
 			for _, s := range findSuspects(cfg, found, missing) {
 				got = append(got, len(s.controls))
+				if s.synAtVIP().to != to {
+					t.Errorf("the SYN goes to %v, want %v", s.synAtVIP().to, to)
+				}
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("got suspects with %v controls, want %v", got, c.want)
