@@ -9,5 +9,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	scenario.Main(m, lab.Suite{Long: []string{"TestPacemaker", "TestLdirectordComparison", "TestImport"}})
+	scenario.Main(m, lab.Suite{
+		Long:     []string{"TestPacemaker", "TestLdirectordComparison", "TestImport"},
+		Nftables: []string{"TestSwitchRemovesMarksOfKeepalived", "TestMarksOfKeepalivedStayUnlessAdopted"},
+	})
 }
