@@ -24,12 +24,20 @@ type largePair struct {
 }
 
 func startLargePair(t *testing.T) largePair {
-	c := farm.NewCluster(t, 2)
-	c.StartServices(scenario.OnBothNodes("web", `address = "192.168.0.105:80"`))
-	p := largePair{c, c.Directors[0], c.Directors[1]}
-	connectMany(c, largeTable)
-	lab.Eventually(t, "the standby has the connections", p.standbyHasAll)
+	p := startPair(farm.NewCluster(t, 2), "")
+	p.fill()
 	return p
+}
+
+// startPair starts the directors with more virtual services beside the one that fill uses.
+func startPair(c *farm.Cluster, more string) largePair {
+	c.StartServices(scenario.OnBothNodes("web", `address = "192.168.0.105:80"`) + more)
+	return largePair{c, c.Directors[0], c.Directors[1]}
+}
+
+func (p largePair) fill() {
+	connectMany(p.Cluster, largeTable)
+	lab.Eventually(p.T, "the standby has the connections", p.standbyHasAll)
 }
 
 func (p largePair) standbyHasAll() bool {
@@ -100,9 +108,19 @@ func TestTableAfterFlood(t *testing.T) {
 	})
 }
 
-// Large messages to the master's group stand for the half million records that fill the relay's socket.
 func TestOverflowOfTheRelay(t *testing.T) {
 	p := startLargePair(t)
+	p.overflow(t)
+	p.standby.Reboot()
+	lab.Eventually(t, "a standby that starts gets the table", p.standbyHasAll)
+	p.overflow(t)
+	p.active.Host.Run("ipvsadm", "-D", "-t", farm.VIP4+":80")
+	lab.Eventually(t, "the standby has all connections when the list is short", p.standby.HasAllConnections)
+}
+
+// overflow sends large messages to the master's group. They stand for the half million records that fill
+// the relay's socket.
+func (p largePair) overflow(t *testing.T) {
 	socket, group := masterSocket(p.active)
 	defer socket.Close()
 	p.active.Proc.Signal(syscall.SIGSTOP)
@@ -118,6 +136,4 @@ func TestOverflowOfTheRelay(t *testing.T) {
 	if got := fmt.Sprint(p.standby.Status().Problems); !strings.Contains(got, want) {
 		t.Errorf("the standby's problems are %s, want %q", got, want)
 	}
-	p.active.Host.Run("ipvsadm", "-D", "-t", farm.VIP4+":80")
-	lab.Eventually(t, "the standby has all connections when the list is short", p.standby.HasAllConnections)
 }
