@@ -106,6 +106,7 @@ func TestScreenPassesOtherRecords(t *testing.T) {
 // The kernel has a template from before this process, and the table names another real server.
 func TestMovedBeforeThisProcess(t *testing.T) {
 	sessions, nothing := Shortfall{Sessions: 1}, func(*Table) {}
+	doubt := func(t *Table) { t.doubtTemplates(Scope{Shared: true}) } // it finds no template
 	for _, c := range []struct {
 		name    string
 		missing Shortfall
@@ -114,8 +115,8 @@ func TestMovedBeforeThisProcess(t *testing.T) {
 	}{
 		{"sessions are missing", sessions, nothing, web2},
 		{"only connections are missing", Shortfall{Connections: 1}, nothing, web1},
-		{"again at once", sessions, func(t *Table) { t.doubtTemplates(Scope{Shared: true}) }, web1},
-		{"again after a minute", sessions, func(t *Table) { t.doubtTemplates(Scope{Shared: true}); time.Sleep(doubtPause) }, web2},
+		{"again at once", sessions, doubt, web1},
+		{"again after a minute", sessions, func(t *Table) { doubt(t); time.Sleep(doubtPause) }, web2},
 		{"its own template", sessions, func(t *Table) { t.Add(encode(template(web2))) }, web1},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -52,7 +52,8 @@ func TestConnectionsOfReset(t *testing.T) {
 		{"another program on the server", list{web}, "10.0.0.1:22", "[]"},
 		{"a client's reset", list{web}, "198.51.100.2:8080", "[]"},
 		{
-			"two services", list{web, nat + `address = "192.0.2.10:81", real = ["10.0.0.1:8080"]`},
+			"two services",
+			list{web, nat + `address = "192.0.2.10:81", real = ["10.0.0.1:8080"]`},
 			"10.0.0.1:8080", "[192.0.2.10:80 192.0.2.10:81]",
 		},
 		{"the fallback", list{web + `, fallback.address = "10.0.0.9:80"`}, "10.0.0.9:80", "[192.0.2.10:80]"},
@@ -64,11 +65,13 @@ func TestConnectionsOfReset(t *testing.T) {
 		{"a mark with another port", list{web + ", fwmark = 7"}, "10.0.0.1:8080", "[192.0.2.10:80]"},
 		{"a mark by hand", list{marked + `family = "ipv4"`, web6}, "10.0.0.1:25", "[192.0.2.10:25]"},
 		{
-			"FTP's control connection", list{nat + `address = "192.0.2.10:21", persistence = "5m", real = ["10.0.0.1"]`},
+			"FTP's control connection",
+			list{nat + `address = "192.0.2.10:21", persistence = "5m", real = ["10.0.0.1"]`},
 			"10.0.0.1:21", "[192.0.2.10:21]",
 		},
 		{
-			"FTP's data connection", list{nat + `address = "192.0.2.10:21", persistence = "5m", real = ["10.0.0.1"]`},
+			"FTP's data connection",
+			list{nat + `address = "192.0.2.10:21", persistence = "5m", real = ["10.0.0.1"]`},
 			"10.0.0.1:5000", "[192.0.2.10:5000]",
 		},
 	} {
