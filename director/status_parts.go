@@ -68,7 +68,7 @@ func (d *Director) statusOfReals(
 			}
 		}
 		some := v.Virtual(virtual, have, now) // its other fields would need all real servers
-		s.Virtuals = append(s.Virtuals, status.Virtual{Name: some.Name, Service: some.Service, Reals: some.Reals})
+		s.Virtuals = append(s.Virtuals, status.Virtual{Name: some.Name, Service: some.Service, Ports: some.Ports, Reals: some.Reals})
 	}
 	return s
 }
