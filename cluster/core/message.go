@@ -56,13 +56,11 @@ type Message struct {
 // Flags are the flags of an advert.
 type Flags uint8
 
-// The flags of an advert. 8 and 64 are always set, because release 0.13 calls a director without them too old.
+// The flags of an advert. Release 0.14 always sets 8 and 64, and ignores them.
 const (
 	Leaving         Flags = 1  // the process is about to end
 	WitnessesSilent Flags = 4  // no witness answers
-	waitsLonger     Flags = 8  // a failover command allows for the wait for a hook
 	ReceivesNothing Flags = 16 // nothing arrives from other directors or from witnesses
-	SignsAnswers    Flags = 64 // the process signs its answers to holder queries, see AskHolder
 	hasDigest       Flags = 128
 )
 

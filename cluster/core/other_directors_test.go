@@ -69,9 +69,7 @@ func TestOwnAdvert(t *testing.T) {
 		{"fault 200", 1},
 		{"fault 65536", 0}, // LastResort
 	})
-	expect(t, "", func(s *situation) any {
-		return s.c.state().Flags &^ (SignsAnswers | waitsLonger)
-	}, []rule{
+	expect(t, "", func(s *situation) any { return s.c.state().Flags }, []rule{
 		{"stopping", Leaving},
 		{"witnesses 1, alone", 0},
 		{"reaches 0, alone", 0},

@@ -183,7 +183,6 @@ func (c *Core) state() *Advert {
 		Suspect:     toMs(t.Suspect),
 		Dead:        toMs(c.ownDead()),
 		Fence:       toMs(c.lifetime() + fenceMargin),
-		Flags:       SignsAnswers | waitsLonger,
 		Directors:   uint8(c.cfg.Directors),
 		Reach:       uint8(c.witnessReplies.best()),
 		Witnesses:   uint8(c.cfg.Witnesses),

@@ -55,7 +55,7 @@ func (s *situation) director(name string) *peer {
 	if p.boot == 0 {
 		p.boot, p.advSeq, p.maxSeq, p.verified = 1, 100, 100, map[GroupID]verification{}
 		p.adv = &Advert{
-			Fence: 4000, Flags: SignsAnswers, Directors: 3, MACs: []MAC{{2, name[2] - '0'}},
+			Fence: 4000, Directors: 3, MACs: []MAC{{2, name[2] - '0'}},
 			Groups: []GroupState{{ID: s.id, State: Standby, Flags: Eligible, Priority: 100}},
 		}
 		s.hear(p, s.c.now)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestMissingMarkRule(t *testing.T) {
-	const key, unknown = "fwmark 1", core.MarkRule("") // release 0.13 doesn't tell
+	const key, unknown = "fwmark 1", core.MarkRule("")
 	with := func(rule core.MarkRule) core.Ability {
 		found := Obstacles{}
 		found.SetMarkRule(key, rule)

@@ -9,7 +9,7 @@ import (
 	"github.com/ipvsd/ipvsd/checker"
 )
 
-// With other hashes than those of 0.13, `ipvsd plan` would call each check changed while that release runs.
+// With other hashes than those of 0.14, `ipvsd plan` would call each check changed while that release runs.
 func TestFingerprintsOfPreviousRelease(t *testing.T) {
 	for quirks, want := range map[checker.Quirks]string{
 		{}:          "13838bb670a7e72a6ac7b564f020a4772f49529967eef77466fb7c4f511f4a3f",
