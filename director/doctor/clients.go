@@ -1,6 +1,9 @@
 package doctor
 
-import "github.com/ipvsd/ipvsd/director/kernel/marks"
+import (
+	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/kernel/marks"
+)
 
 const clientsCheck, changesCheck = "clients", "changes"
 
@@ -26,7 +29,7 @@ func failingChanges(f *Facts) []Finding {
 func failingClients(f *Facts) (out []Finding) {
 	for _, v := range f.running {
 		if c := v.ClientsFail; c != nil {
-			out = append(out, Finding{Object: v.Name, Reason: "clients fail: " + c.Reason, Fix: c.Repair})
+			out = append(out, Finding{Object: v.Label(), Reason: "clients fail: " + c.Reason, Fix: c.Repair})
 		}
 	}
 	return out
@@ -38,7 +41,7 @@ func missingVIPs(f *Facts) (out []Finding) {
 		for _, r := range v.Reals {
 			if r.MissingVIP != "" {
 				out = append(out, Finding{
-					Object: v.Name + " " + r.Address,
+					Object: v.Label() + " " + config.WithoutZeroPort(r.Address),
 					Reason: "it answers pings at its own address, but not at the VIP " + r.MissingVIP,
 					Fix:    `run "ipvsd realserver setup --vip ` + r.MissingVIP + `" on that server`,
 				})
@@ -52,7 +55,7 @@ func missingVIPs(f *Facts) (out []Finding) {
 func stuckHandshakes(f *Facts) (out []Finding) {
 	for _, v := range f.running {
 		for _, s := range v.StuckHandshakes {
-			out = append(out, Finding{Object: v.Name, Reason: s.Reason, Fix: s.Cure})
+			out = append(out, Finding{Object: v.Label(), Reason: s.Reason, Fix: s.Cure})
 		}
 	}
 	return out

@@ -55,7 +55,7 @@ func (q *Hooks) Failures() (list []status.Failure) {
 // summarize describes the oldest failure of an event, and counts the others.
 func summarize(runs []*failedRun) status.Failure {
 	first := slices.MinFunc(runs, func(a, b *failedRun) int { return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.Object, b.Object)) })
-	objects := first.Object
+	objects := first.label()
 	if len(runs) > 1 {
 		objects += fmt.Sprintf(" and %d more", len(runs)-1)
 	}

@@ -10,6 +10,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -52,7 +53,10 @@ type HookRun struct {
 	Env           []string
 
 	Service table.ServiceKey // the virtual service of the object, if it has one
+	Label   string           // words for people, if Object has a firewall mark in place of addresses
 }
+
+func (c HookRun) label() string { return cmp.Or(c.Label, c.Object) }
 
 // Hooks runs the programs that the configuration file names for events, one
 // after the other. Callers add a run and never block.
@@ -147,7 +151,7 @@ func (q *Hooks) Run(ctx context.Context) error {
 			q.run(work, w)
 			continue
 		case ok:
-			q.log.Warn("hook not run, the director is stopping", "event", w.Event, "object", w.Object)
+			q.log.Warn("hook not run, the director is stopping", "event", w.Event, "object", w.label())
 			continue
 		case ctx.Err() != nil:
 			return nil
@@ -195,7 +199,7 @@ func (q *Hooks) run(ctx context.Context, w queuedRun) {
 	if err := hooksJob.Do(func() { out, problem = w.exec(ctx) }); err != nil {
 		problem = err.Error()
 	}
-	attrs := []any{"event", w.Event, "object", w.Object, "command", w.Program.Argv[0], "try", w.tries, "output", out}
+	attrs := []any{"event", w.Event, "object", w.label(), "command", w.Program.Argv[0], "try", w.tries, "output", out}
 	if problem == "" {
 		q.recordSuccess(w.Object)
 		q.log.Info("hook", attrs...)
