@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster/worker"
+	"github.com/ipvsd/ipvsd/director/peers/problems"
 	"github.com/ipvsd/ipvsd/director/round/facts"
 	"github.com/ipvsd/ipvsd/director/state"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -73,4 +74,16 @@ func (d *ownDrains) update(run facts.Running, f *facts.Collector) {
 		content := state.JSON(ownDrainsFile{ownDrainsVersion, next}, "  ")
 		_ = state.DrainStatus.Save(&d.disk, run.Config.Director.StateDir, content) // see retrySaves
 	}
+}
+
+// serverDrains returns the drains by drain_status that this director has seen, for the status of the others.
+func (d *Director) serverDrains() (drains []problems.Drain) {
+	v := d.snapshot.Load()
+	for pair, r := range v.Reals {
+		if r.DrainsItself() {
+			name := v.Names[pair.Service.String()]
+			drains = append(drains, problems.Drain{Virtual: name, Real: pair.Real.String(), Until: r.DrainUntil})
+		}
+	}
+	return drains
 }

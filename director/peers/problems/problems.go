@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -39,7 +40,10 @@ type problemPage struct {
 	More     int              `json:"more"`            // number of problems after this page
 	Names    uint64           `json:"names,omitempty"` // on the first page; see HashOfNames
 
+	DrainPages int `json:"drain_pages,omitempty"` // on the first page; see Drain
+
 	otherNames bool // Names differed from ours when the answer came
+	drains     drainEnds
 }
 
 // Exchange exchanges problems with the other directors. It asks them only when somebody wants a status.
@@ -48,6 +52,9 @@ type Exchange struct {
 	Own   func() []status.Problem
 	Names func() uint64
 	pages []problemPage // as of the last request for the first one; only for Answer
+
+	Drains     func() []Drain
+	drainPages []drainEnds // like pages
 
 	directors sync.Map // name -> *otherProblems
 }
@@ -62,6 +69,7 @@ type otherProblems struct {
 
 // AddTo adds the problems of the other directors that are alive.
 func (c *Exchange) AddTo(s *status.Status) {
+	drains := drainEnds{}
 	for _, m := range s.Cluster.Members {
 		if m.Self || m.State != gossip.Alive.String() {
 			continue
@@ -78,7 +86,9 @@ func (c *Exchange) AddTo(s *status.Status) {
 		if list.otherNames && !m.Skew {
 			s.AddOtherNames(m.Name)
 		}
+		maps.Copy(drains, list.drains)
 	}
+	s.AddDrains(drains.of)
 }
 
 // get returns the last answer unless it is old, and whether it is time to ask again.
@@ -122,9 +132,14 @@ func (c *Exchange) ask(ctx context.Context, director string) (problemPage, error
 			all.Problems = append(all.Problems, p)
 		}
 		all.otherNames = all.otherNames || page.Names != 0 && page.Names != c.Names()
+		all.DrainPages = max(all.DrainPages, page.DrainPages)
 		if all.More = page.More; all.More == 0 {
 			break
 		}
+	}
+	var err error
+	if all.drains, err = c.askDrains(ctx, director, all.DrainPages); err != nil {
+		return problemPage{}, err
 	}
 	return all, nil
 }
@@ -136,6 +151,9 @@ func (c *Exchange) Answer(_ context.Context, request []byte) []byte {
 		return nil
 	}
 	n := int(request[1])
+	if n >= firstDrainPage {
+		return c.answerDrains(n - firstDrainPage)
+	}
 	if n == 0 {
 		c.pages = paginate(c.Own())
 	}
@@ -145,6 +163,10 @@ func (c *Exchange) Answer(_ context.Context, request []byte) []byte {
 	}
 	if n == 0 && c.Names != nil {
 		page.Names = c.Names()
+	}
+	if n == 0 && c.Drains != nil {
+		c.drainPages = paginateDrains(c.Drains())
+		page.DrainPages = len(c.drainPages)
 	}
 	answer, _ := json.Marshal(page) // plain values
 	return answer
