@@ -142,7 +142,7 @@ test("hostile strings stay text", async (t) => {
   await page.locator("#entries summary").click();
   assert.equal(await page.evaluate(() => window.pwned), undefined);
   assert.equal(await page.locator("main img, main script, header img, footer img").count(), 0);
-  for (const where of ["#troubles", "#virtuals", "#members", "#address-list", "#drain-list", "#entries", "#about", "#self"]) {
+  for (const where of ["#troubles", "#notes", "#virtuals", "#members", "#address-list", "#drain-list", "#entries", "#about", "#self"]) {
     assert.match(await page.locator(where).textContent(), /<img src=x onerror=/, where);
   }
 });

@@ -285,20 +285,94 @@ test("a countdown only falls", async () => {
   assert.deepEqual(rises, []);
 });
 
-test("the bar of a sticky drain fills as the wait passes", async () => {
-  const barAfter = (seconds, more) => visit.page.evaluate(async ([st, now]) => {
-    const { Model } = await import("/dashboard/model.js");
-    const drains = new (await import("/dashboard/drains.js")).Drains(Object.assign(new Model(), { status: st }));
-    (await import("/dashboard/dom.js")).setClock(now);
-    Object.assign(drains, { list: document.createElement("ul") }).render();
-    return Math.round(drains.list.querySelector("progress").value * 10) / 10;
-  }, [status([virtual("web", [real("draining", { holds: [{ wish: "drain", since: at }], ...more })])]),
-    new Date(Date.parse(at) + seconds * 1000).toISOString()]);
-  const sticky = { sticky_sessions: 3, sticky_sessions_until: "2026-03-01T12:20:00Z" };
-  assert.equal(await barAfter(1, sticky), 0);
-  assert.equal(await barAfter(600, sticky), 0.5);
-  assert.equal(await barAfter(600, { ...sticky, active_connections: 2 }), 0);
-  assert.equal(await barAfter(1, {}), 1);
+// bars returns the bar of a drain that began at the time at, after each step. A step has the seconds since then, and
+// fields of the real server. history has [seconds, connections].
+const bars = (steps, history = [], service = {}) => visit.page.evaluate(async ([steps, history, began]) => {
+  const model = new (await import("/dashboard/model.js")).Model();
+  model.times = history.map(([seconds]) => began + seconds * 1000);
+  model.history.set("web\n10.0.0.1:80", { active: history.map(([, n]) => n), inactive: history.map(([, , n]) => n ?? 0) });
+  const drains = Object.assign(new (await import("/dashboard/drains.js")).Drains(model), { list: document.createElement("ul") });
+  const { setClock } = await import("/dashboard/dom.js");
+  return steps.map(([seconds, st]) => {
+    model.status = st;
+    setClock(new Date(began + seconds * 1000).toISOString());
+    drains.render();
+    return Math.round(drains.list.querySelector("progress").value * 100);
+  });
+}, [
+  steps.map(([seconds, more]) => [seconds, status([virtual("web", [real("draining", { holds: [{ wish: "drain", since: at }], ...more })], service)])]),
+  history, Date.parse(at),
+]);
+
+const open = (n) => ({ active_connections: n });
+const sticky = (n, more) => ({ sticky_sessions: n, sticky_sessions_until: "2026-03-01T12:20:00Z", ...more });
+
+for (const [name, want, ...args] of [
+  ["no connections", [100], [[1, {}]]],
+  ["connections that closed before it don't count", [0, 50], [[1, open(2)], [9, open(1)]], [[-70, 16], [-5, 16]]],
+  ["a page that opens later", [75], [[60, open(1)]], [[-70, 16], [5, 4], [15, 2]]],
+  ["UDP flows on a page that opens later", [75], [[60, { inactive_connections: 1 }]], [[5, 0, 4]], { service: "192.0.2.1:53/udp" }],
+  ["a server that leaves by itself", [50], [[60, { state: "up", holds: undefined, drain_status_until: at, ...open(2) }]], [[-70, 16], [5, 4]]],
+  ["a removed server, whose start is unknown", [0], [[1, { state: "leaving", holds: undefined, since: "0001-01-01T00:00:00Z", ...open(2) }]], [[-70, 16]]],
+  ["the wait for sticky sessions passes", [0, 50], [[1, sticky(3)], [600, sticky(3)]]],
+  ["sessions end beside long connections", [0, 29, 50], [[1, sticky(17, open(2))], [60, sticky(7, open(2))], [1200, open(2)]]],
+]) {
+  test(`the bar of a drain: ${name}`, async () => assert.deepEqual(await bars(...args), want));
+}
+
+test("the notes on the configuration and a shadow's differences are shown", async () => {
+  const open = Array.from({ length: 12 }, (_, i) => ({ virtual: "web", real: "10.0.0.1:" + i, ipvsd: "weight 1", kernel: "weight 2", why: "the file" }));
+  const notes = ["web3 was removed, but the file still has it"];
+  const lines = await inPage(async (st) => (await import("/dashboard/notes.js")).summaryNotes(st),
+    status([up()], { config: { notes }, shadow: { differing: 12, open } }));
+  assert.deepEqual([lines[0], lines[1], lines.at(-1)],
+    [notes[0], "web 10.0.0.1:0 differs (ipvsd: weight 1; kernel: weight 2); why: the file", "and 2 more; run “ipvsd status”"]);
+});
+
+test("pinned VIPs say so", async () => {
+  const [group] = clusterOf({}).groups;
+  const [[pinned, other]] = await clusterTexts({ groups: [{ ...group, pinned: "an operator chose lb2" }, { ...group, name: "mail" }] });
+  assert.match(pinned, /Pinned: an operator chose lb2\.$/);
+  assert.doesNotMatch(other, /Pinned/);
+});
+
+// shownServices returns the texts of the virtual services that a search finds: the head, and then each row.
+const shownServices = (virtuals, search = "") => visit.page.evaluate(async ([st, search]) => {
+  const model = new (await import("/dashboard/model.js")).Model();
+  model.take(st);
+  const services = new (await import("/dashboard/services.js")).Services(model);
+  Object.assign(services, { list: document.createElement("div"), search: { value: search } }).render();
+  return [...services.list.children].map((v) => [...v.querySelectorAll(".head, tbody tr")].map((part) => part.textContent));
+}, [status(virtuals.map((v) => ({ serving: true, ...v, reals: v.reals.map((r) => ({ forward: "dr", counters: {}, ...r })) }))), search]);
+
+const checksOf = (host) => [80, 443].map((port) => ({ type: "http", target: `${host}:${port}`, state: "up" }));
+const marked = (name, vip, host) => virtual(name, [real("up", { address: host + ":0", checks: checksOf(host) })],
+  { service: "fwmark 7/ipv4", ports: [vip + ":80/tcp", vip + ":443/tcp", vip + ":443/udp"], persistence: 1800 });
+
+test("a firewall mark shows its VIP, its ports and its persistence", async () => {
+  const [[head, row], [, row6], [plain]] = await shownServices([marked("site", "192.0.2.9", "10.0.0.1"), marked("six", "[fd00::9]", "[fd00::1]"), up()]);
+  assert.match(head, /site 192\.0\.2\.9:80,443\/tcp 192\.0\.2\.9:443\/udp wlc, sticky for 30 min /);
+  assert.match(row, /10\.0\.0\.1 dr.*http on port 80 up, http on port 443 up/);
+  assert.match(row6, /fd00::1 dr/);
+  assert.match(plain, /web 192\.0\.2\.1:80\/tcp wlc 2\/2 up/);
+});
+
+test("the search finds a firewall mark by its VIP and port", async () => {
+  const virtuals = [marked("other", "192.0.2.90", "10.0.0.1"), marked("site", "192.0.2.9", "10.0.0.1"), up()];
+  for (const [search, want] of [
+    ["192.0.2.9", "site other"], ["192.0.2.9:443", "site"], ["192.0.2.9:80,443", "site"], [":443/udp", "other site"], ["192.0.2.9:25", ""],
+  ]) {
+    const found = await shownServices(virtuals, search);
+    assert.equal(found.map(([head]) => head.match(/other|site|web/)[0]).join(" "), want, search);
+  }
+});
+
+test("a real server without the VIP isn't counted, and says since when, also on a standby", async () => {
+  for (const suspended of [true, false]) {
+    const [[head, row]] = await shownServices([second("up", { suspended, lacks_vip: true, lacks_vip_since: at })]);
+    assert.match(head, /^1 (suspended|without the VIP).* 1\/2 up/);
+    assert.match(row, /^lacks the VIP (.* ago|just now|in \d)/);
+  }
 });
 
 test("a browser in another time zone shows the director's, and its name", async (t) => {

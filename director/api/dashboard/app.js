@@ -7,6 +7,7 @@ import { Stream } from "./stream.js";
 import { label, Model, stateOf } from "./model.js";
 import { Services } from "./services.js";
 import { Journal } from "./journal.js";
+import { showNotes, summaryNotes } from "./notes.js";
 import { problems } from "./problems.js";
 import { tabIcon, verdict } from "./verdict.js";
 
@@ -86,6 +87,7 @@ function renderProblems() {
   setHidden(at("troubles"), list.length === 0);
   setHidden(at("more-troubles"), list.length <= shownProblems);
   setText(at("more-troubles"), allProblems ? "Show fewer" : "Show all " + list.length);
+  showNotes(at("notes"), summaryNotes(st));
   setText(at("about"), "ipvsd " + st.version + " · " + st.config.file + " · hash " + st.config.hash.slice(0, 12));
 }
 

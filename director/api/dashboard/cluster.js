@@ -1,6 +1,7 @@
 // Shows the directors, the groups of addresses, and the addresses.
 
 import { Badge, el, keyed, number, setAttr, setHidden, setLine, setText, setTime, time } from "./dom.js";
+import { showNotes } from "./notes.js";
 
 const shown = 8; // addresses, before "show all"
 
@@ -34,9 +35,7 @@ export class Cluster {
     const many = c ? c.groups.length > 1 : false;
     keyed(this.groups, c ? c.groups : [], (g) => g.name, () => new Group(many));
     const sync = c && st.virtuals.length ? [syncText(c)] : []; // without virtual services there are no connections
-    const notes = new Set([...sync, ...(c?.notes ?? [])]);
-    setHidden(this.notes, notes.size === 0);
-    keyed(this.notes, [...notes], (text) => text, () => new Note());
+    showNotes(this.notes, [...sync, ...(c?.notes ?? [])]);
     this.renderAddresses(st);
   }
 
@@ -70,12 +69,6 @@ function syncText(c) {
   const words = { complete: "has all connections" };
   const about = (m) => `${m.name} ${words[m.sync.state] ?? "lacks connections"}${m.sync.reason ? ": " + m.sync.reason : ""}.`;
   return c.members.filter((m) => m.sync).map(about).join(" ") || "Connection sync is running.";
-}
-
-class Note {
-  node = el("li");
-
-  update(text) { setText(this.node, text); }
 }
 
 class Member {
@@ -123,7 +116,8 @@ class Group {
     this.since = time();
     this.last = el("span");
     this.lastAt = time();
-    this.node = el("li", { class: "small" }, this.text, " ", this.since, this.last, " ", this.lastAt);
+    this.pinned = el("p");
+    this.node = el("li", { class: "small" }, this.text, " ", this.since, this.last, " ", this.lastAt, this.pinned);
   }
 
   update(g) {
@@ -133,6 +127,7 @@ class Group {
     const last = lastFailover(g);
     setText(this.last, last?.text ?? "");
     setTime(this.lastAt, last?.at ?? 0);
+    setLine(this.pinned, g.pinned ? "Pinned: " + g.pinned + "." : "");
   }
 }
 

@@ -26,7 +26,8 @@ export class Drains {
 class Drain {
   constructor(model) {
     this.model = model;
-    this.most = 0; // the highest number of connections in the history
+    this.most = 0; // the highest number of connections since the drain began
+    this.mostSessions = 0; // the same for the sticky sessions that it waits for
     this.title = el("p", { class: "title" });
     this.bar = el("progress", { max: "1" });
     this.left = el("p");
@@ -40,12 +41,11 @@ class Drain {
     const n = r.active_connections + flows;
     if (this.turn !== this.model.turn) {
       this.turn = this.model.turn;
-      this.most = Math.max(this.most, ...(this.model.history.get(key)?.active ?? []));
+      this.most = Math.max(this.most, ...this.countsSince(began(r), key, has("udp")));
     }
-    this.most = Math.max(this.most, n);
     setText(this.title, label(r) + " of " + v.name);
     setAttr(this.bar, "aria-label", "drain of " + label(r) + " of " + v.name);
-    setAttr(this.bar, "value", Math.min(this.most ? 1 - n / this.most : 1, waited(r)).toFixed(3));
+    setAttr(this.bar, "value", this.progress(n, r).toFixed(3));
     const until = Date.parse(r.sticky_sessions_until);
     const sessions = known(until) ? ", " + count(r.sticky_sessions, "sticky session") + " for " + timeUntil(until) : "";
     const left = [];
@@ -54,14 +54,33 @@ class Drain {
     setText(this.left, left.join(" and ") + " left" + sessions + ending(r));
     showHolds(this.holds, r.holds ?? []);
   }
+
+  // countsSince returns the numbers of connections in the history from that time on.
+  countsSince(start, key, withFlows) {
+    const h = this.model.history.get(key);
+    if (!h || !known(start)) return [];
+    return this.model.times.map((at, i) => at < start ? 0 : h.active[i] + (withFlows ? h.inactive[i] : 0));
+  }
+
+  // progress returns which part of the drain is done. Connections and sticky sessions count half each.
+  progress(connections, r) {
+    const waits = known(Date.parse(r.sticky_sessions_until));
+    this.most = Math.max(this.most, connections);
+    if (waits) this.mostSessions = Math.max(this.mostSessions, r.sticky_sessions, 1);
+    const parts = [];
+    if (this.most) parts.push(1 - connections / this.most);
+    if (this.mostSessions) parts.push(waits ? Math.max(waited(r), 1 - r.sticky_sessions / this.mostSessions) : 1);
+    return parts.length ? parts.reduce((sum, part) => sum + part) / parts.length : 1;
+  }
 }
 
-// waited returns which part of a drain's wait for sticky sessions has passed. It is 1 without such a wait.
+// began returns when a drain began. That isn't known for a real server that was removed.
+function began(r) { return Math.min(...(r.holds?.length ? r.holds : [r]).map((h) => Date.parse(h.since))); }
+
+// waited returns which part of a drain's wait for sticky sessions has passed.
 function waited(r) {
-  const until = Date.parse(r.sticky_sessions_until);
-  if (!known(until)) return 1;
-  const began = Math.min(...r.holds.map((h) => Date.parse(h.since)));
-  return until > began ? Math.max(now() - began, 0) / (until - began) : 1;
+  const length = Date.parse(r.sticky_sessions_until) - began(r);
+  return length > 0 ? Math.max(now() - began(r), 0) / length : 1;
 }
 
 function timeUntil(ms) { return span(Math.max(ms - now(), 0)); }

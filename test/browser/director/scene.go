@@ -218,6 +218,7 @@ func (s *stage) hostile(now time.Time) {
 	v.Reals[1].Holds = append(v.Reals[1].Holds, deploy)
 	v.Reals[2].WeightReason = hostileText
 	s.status.Virtuals = []status.Virtual{v}
+	s.status.Config.Notes = []string{hostileText}
 	s.address(hostileText)
 	s.cluster(now)
 	c := s.status.Cluster
