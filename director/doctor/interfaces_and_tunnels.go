@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
@@ -167,13 +168,21 @@ func overhead(addr netip.Addr, t table.Tunnel) int {
 // pmtu_disc, IPVS rejects larger packets that must not be fragmented and notifies the
 // client by ICMP. Without it, IPVS fragments those of IPv4 clients, but still rejects
 // those of IPv6 clients (ensure_mtu_is_adequate in ip_vs_xmit.c).
-func tunnelMTU(f *Facts) (out []Finding) {
+//
+// It returns the findings of one severity. HTTPS gets a warning, because a post-quantum TLS handshake fills a packet.
+func tunnelMTU(severity Severity) func(*Facts) []Finding {
+	return func(f *Facts) []Finding {
+		return slices.DeleteFunc(narrowTunnels(f), func(x Finding) bool { return x.Severity != severity })
+	}
+}
+
+func narrowTunnels(f *Facts) (out []Finding) {
 	type way struct {
 		in, out   string
 		need, mtu int
 		ipv6      bool
 	}
-	told := map[way]bool{}
+	told := map[way]int{} // the index in out
 	for _, v := range f.config().Virtuals {
 		ipv6 := v.Service.Family == table.IPv6
 		if !ipv6 && f.Sysctls["net/ipv4/vs/pmtu_disc"] == "0" {
@@ -185,20 +194,27 @@ func tunnelMTU(f *Facts) (out []Finding) {
 			in := cmp.Or(f.places[v.FirstVIP()], route.Interface) // a mark without an address has no interface
 			need := f.MTU[in] + overhead(addr, r.Tunnel)
 			w := way{in, route.Interface, need, route.MTU, ipv6}
-			if r.Forward != table.Tun || f.MTU[in] == 0 || route.MTU == 0 || need <= route.MTU || told[w] {
+			if r.Forward != table.Tun || f.MTU[in] == 0 || route.MTU == 0 || need <= route.MTU {
 				continue
 			}
-			told[w] = true
-			effect := "the director rejects it and notifies the client by ICMP, which some firewalls drop"
-			if addr.Is6() && f.behindRouter[addr] && route.MTU < f.MTU[route.Interface] {
-				effect = "uploads hang, because the kernel ignores a router's \"packet too big\" for an IPv6 tunnel"
+			i, known := told[w]
+			if !known {
+				effect := "the director rejects it and notifies the client by ICMP, which some firewalls drop"
+				if addr.Is6() && f.behindRouter[addr] && route.MTU < f.MTU[route.Interface] {
+					effect = "uploads hang, because the kernel ignores a router's \"packet too big\" for an IPv6 tunnel"
+				}
+				i, told[w] = len(out), len(out)
+				out = append(out, Finding{
+					Object: route.Interface, Severity: Note,
+					Reason: fmt.Sprintf("a client's packet of %d bytes (%s) has %d bytes in the tunnel to %s, where the MTU is %d: %s",
+						f.MTU[in], in, need, addr, route.MTU, effect),
+					Fix: tunnelCure(ipv6, route.MTU-overhead(addr, r.Tunnel), need),
+				})
 			}
-			out = append(out, Finding{
-				Object: route.Interface,
-				Reason: fmt.Sprintf("a client's packet of %d bytes (%s) has %d bytes in the tunnel to %s, where the MTU is %d: %s",
-					f.MTU[in], in, need, addr, route.MTU, effect),
-				Fix: tunnelCure(ipv6, route.MTU-overhead(addr, r.Tunnel), need),
-			})
+			if out[i].Severity == Note && v.HasTCPPort(443) {
+				out[i].Severity = Warning
+				out[i].Reason += "; on port 443, even a browser's TLS handshake fills a packet"
+			}
 		}
 	}
 	return out

@@ -150,10 +150,14 @@ func (r *PeriodicCheck) round(ctx context.Context, wire bool) {
 		findings = append(findings, r.networkFindings...) // not evaluated again: the holders of the addresses may have changed since the probe
 		facts.Blind = append(facts.Blind, r.skipped...)
 	}
-	counts := map[string]int{}
+	type row struct {
+		check    string
+		severity Severity
+	}
+	counts := map[row]int{}
 	now := map[findingKey]bool{}
 	for _, f := range findings {
-		counts[f.Check]++
+		counts[row{f.Check, f.Severity}]++
 		if f.Severity == Note {
 			continue
 		}
@@ -170,11 +174,12 @@ func (r *PeriodicCheck) round(ctx context.Context, wire bool) {
 	}
 	r.last = now
 	for _, c := range Checks() {
-		if counts[c.Name] == 0 && slices.Contains(facts.Blind, c.Name) {
+		count := counts[row{c.Name, c.Severity}]
+		if count == 0 && slices.Contains(facts.Blind, c.Name) {
 			r.gauge.DeleteLabelValues(c.Name, string(c.Severity)) // 0 would mean that no problem was found
 			continue
 		}
-		r.gauge.WithLabelValues(c.Name, string(c.Severity)).Set(float64(counts[c.Name]))
+		r.gauge.WithLabelValues(c.Name, string(c.Severity)).Set(float64(count))
 	}
 	result := &status.Doctor{Findings: Count(findings), Checked: time.Now()}
 	if list := outages(findings, r.tracking.Lately()); len(list) > 0 {
