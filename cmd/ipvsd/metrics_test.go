@@ -60,6 +60,7 @@ func fullStatus() status.Status {
 	))
 	st.Config.Hash, st.Config.Loaded = strings.Repeat("0a", 32), now
 	st.Virtuals[0].Reals[0].Check.CertUntil = &now
+	st.Virtuals[0].Reals[0].Check.CertLifetime = 90 * 86400
 	st.Virtuals[0].Reals[1].Hold.Deadline = &now
 	st.Virtuals[0].Reals[1].UpOn = []string{"loadb2"}
 	st.Virtuals[0].Reals[1].AgentDrains = true

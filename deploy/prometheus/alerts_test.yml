@@ -353,6 +353,30 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing"}', eval_time: 14m45s, exp_samples: []}
       - {expr: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing"}', eval_time: 15m45s, exp_samples: [{labels: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing",severity="critical",job="ipvsd-web",virtual="web",real="10.0.0.1:80"}', value: 1}]}
+  # IpvsdCertificateExpires, IpvsdCertificateExpiresSoon: the label real has the lifetime and the days left
+  - interval: 15s
+    input_series:
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, 2 left"}', values: '172800+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, 2 left"}', values: '518400+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, 1 left"}', values: '86400+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, 1 left"}', values: '518400+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, 0.5 left"}', values: '43200+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, 0.5 left"}', values: '518400+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, expired"}', values: '-86400+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="6 days, expired"}', values: '518400+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="90 days, 15 left"}', values: '1296000+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="90 days, 15 left"}', values: '7776000+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="90 days, 13 left"}', values: '1123200+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="90 days, 13 left"}', values: '7776000+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="365 days, 15 left"}', values: '1296000+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="365 days, 15 left"}', values: '31536000+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="365 days, 3 left"}', values: '259200+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="365 days, 3 left"}', values: '31536000+0x60'}
+      - {series: 'ipvsd_certificate_expiry_timestamp_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="365 days, 1 left"}', values: '86400+0x60'}
+      - {series: 'ipvsd_certificate_lifetime_seconds{job="ipvsd-web",instance="lb1",virtual="web",real="365 days, 1 left"}', values: '31536000+0x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing"}', eval_time: 12m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="6 days, 1 left"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="6 days, 0.5 left"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="6 days, expired"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="90 days, 13 left"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="365 days, 3 left"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpires",alertstate="firing",severity="warning",job="ipvsd-web",virtual="web",real="365 days, 1 left"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing"}', eval_time: 12m, exp_samples: [{labels: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing",severity="critical",job="ipvsd-web",virtual="web",real="6 days, 0.5 left"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing",severity="critical",job="ipvsd-web",virtual="web",real="6 days, expired"}', value: 1}, {labels: 'ALERTS{alertname="IpvsdCertificateExpiresSoon",alertstate="firing",severity="critical",job="ipvsd-web",virtual="web",real="365 days, 1 left"}', value: 1}]}
   # IpvsdDrainPastDeadline: 30 s are ours, two minutes aren't
   - interval: 15s
     input_series:

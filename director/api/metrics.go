@@ -255,6 +255,12 @@ var realFamilies = []family[status.Real]{
 		func(_ *status.Status, r *status.Real) bool { return r.Check.CertUntil != nil },
 		func(r *status.Real) uint64 { return seconds(*r.Check.CertUntil) },
 	},
+	{
+		"ipvsd_certificate_lifetime_seconds", gauge,
+		"Whole period of validity of the certificate that expires first. No value if the real server doesn't send that one.",
+		func(_ *status.Status, r *status.Real) bool { return r.Check.CertLifetime > 0 },
+		func(r *status.Real) uint64 { return uint64(r.Check.CertLifetime) },
+	},
 }
 
 // kernelFamilies are the realFamilies whose values come from the kernel's

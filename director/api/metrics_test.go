@@ -116,6 +116,7 @@ func TestMetricsText(t *testing.T) {
 		"ipvsd_checks_total{virtual=web,real=192.168.0.101:80,result=void}":                  2,
 		"ipvsd_virtual_checks_overdue{virtual=web}":                                          1,
 		"ipvsd_certificate_expiry_timestamp_seconds{virtual=web,real=192.168.0.101:80}":      float64(testTime.Unix()),
+		"ipvsd_certificate_lifetime_seconds{virtual=web,real=192.168.0.101:80}":              3600,
 		"ipvsd_check_duration_seconds{virtual=web} count":                                    2,
 		"ipvsd_cluster_active": 1,
 		"ipvsd_ready":          1,
@@ -143,6 +144,7 @@ func TestMetricsText(t *testing.T) {
 		"ipvsd_real_server_connections_total{virtual=web,real=192.168.0.102:80}", // isn't in the kernel
 		"ipvsd_check_duration_seconds{virtual=left the file} count",
 		"ipvsd_certificate_expiry_timestamp_seconds{virtual=web,real=192.168.0.102:80}", // no certificate
+		"ipvsd_certificate_lifetime_seconds{virtual=web,real=192.168.0.102:80}",
 		"ipvsd_real_server_drain_deadline_timestamp_seconds{virtual=web,real=192.168.0.101:80}",
 	} {
 		if _, ok := got[series]; ok {

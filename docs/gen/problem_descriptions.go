@@ -227,7 +227,7 @@ var problemDescriptions = map[string]problemDescription{
 		args:    []any{"{2 findings}"},
 	},
 	"certificate_expires": {
-		meaning: "A real server's certificate expires within 14 days, or has expired.",
+		meaning: "A real server's certificate has expired, or has less than 14 days and less than a quarter of its lifetime left.",
 		args:    []any{"{web-tls}", "{web1 (192.0.2.11:443)}", "expires soon"},
 		reason:  "valid until {2027-01-10 12:00}",
 	},
