@@ -9,5 +9,5 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	scenario.Main(m, lab.Suite{Long: []string{"TestGuide", "TestLostMajority", "TestInit"}})
+	scenario.Main(m, lab.Suite{Long: []string{"TestGuide", "TestLostMajority", "TestInit"}, Nftables: []string{"TestRecipeHTTP3"}})
 }
