@@ -46,7 +46,7 @@ real = [{ name = "app1", address = "10.0.0.3:1" }, { name = "app2", address = "1
 func parseIn(t *testing.T, dir, text string) *config.Config {
 	t.Helper()
 	head := fmt.Sprintf("[director]\nstate_dir = %q\nmaintenance_dir = %q\n", dir, filepath.Join(dir, "maintenance"))
-	cfg, _, err := config.Parse("f", []byte(head+text))
+	cfg, _, err := config.Parse("f", []byte(head+inForm(t, text)))
 	if err != nil {
 		t.Fatal(err)
 	}
