@@ -23,6 +23,7 @@ type director struct {
 	number   int // in its address on each segment
 	priority int
 	proxy    *lab.Web // the program that it tracks, if any
+	ownRules string   // what the operator has appended to /etc/nftables.conf
 }
 
 func (d *director) String() string { return d.Name }

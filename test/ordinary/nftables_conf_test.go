@@ -21,19 +21,19 @@ const statefulPolicy = `table inet filter {
 }
 `
 
-// statefulNftables closes all but what "ipvsd firewall" opens. Its rules stand at the end of the file, which the
-// operator loads after each change.
+// statefulNftables closes all but what "ipvsd firewall" opens. After each change, the operator appends these rules
+// to the file, as the manual says, and loads it.
 func statefulNftables(f *testFarm) {
-	debians := f.ruleset
-	f.ruleset = func(d *director) string {
-		return debians(d) + statefulPolicy + d.Host.Run(farm.Binary(), "firewall", "--format", "nftables", "-c", d.Config())
+	f.equip(func(d *director) { d.ownRules = statefulPolicy })
+	f.afterWrite = func(d *director) {
+		d.ownRules += d.Host.Run(farm.Binary(), "firewall", "--format", "nftables", "-c", d.Config())
+		d.loadRuleset()
 	}
-	f.afterWrite = (*director).loadRuleset
 }
 
 // loadRuleset does what "systemctl reload nftables" does.
 func (d *director) loadRuleset() {
-	d.Host.Run("nft", "-f", d.Save("nftables.conf", d.farm.ruleset(d)))
+	d.Host.Run("nft", "-f", d.Save("nftables.conf", farm.ReadFile(d.T, "/etc/nftables.conf")+d.ownRules))
 }
 
 // reloadFirewall lets each server send 50 packets a second on each connection meanwhile.
