@@ -331,17 +331,22 @@ func DistinctProblems(st *status.Status) (list []status.Problem) {
 
 // Tally counts the virtual services and the real servers by state.
 func Tally(st *status.Status) (virtuals, reals string) {
+	const keptOut = "kept out"
 	services, servers := map[string]int{}, map[string]int{}
 	for i := range st.Virtuals {
 		services[st.Virtuals[i].State()]++
 		for _, real := range st.Virtuals[i].Reals {
-			servers[real.ShownState()]++
+			if real.KeptOut() {
+				servers[keptOut]++
+			} else {
+				servers[real.ShownState()]++
+			}
 		}
 	}
 	delete(servers, status.StateFallback)
 	states := []string{
 		status.StateUp, status.StateFallback, status.StateDown, status.StateUnknown, status.StateUnchecked, status.StateLeaving,
-		status.StateDraining, status.StateDrained, status.StateDisabled, status.StateMaintenance,
+		status.StateDraining, status.StateDrained, status.StateDisabled, status.StateMaintenance, keptOut,
 	}
 	return countStates("service", services, states), countStates("server", servers, states)
 }

@@ -21,7 +21,7 @@ func awaitOnlyMissingVIP(f *farm.Farm, real string) {
 			return false
 		}
 		p := s.Problems[0]
-		return p.Code == "real_lacks_vip" && p.Real == real && p.Severity == status.Warning
+		return p.Code == "real_lacks_vip" && p.Real == real && p.Severity == status.Warning && !p.Since.IsZero()
 	})
 }
 
@@ -43,7 +43,7 @@ func TestServerWithoutVIP(t *testing.T) {
 			scenario.NoneFailed(t, load.Report())
 			repair := "ipvsd realserver setup --vip " + f.vip
 			oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-			scenario.Says(t, oneLine(f.WantExit(2, "status")), real+" seems to lack the VIP", repair)
+			scenario.Says(t, oneLine(f.WantExit(2, "status")), real+" seems to lack the VIP", repair, "1 up, 1 kept out", "up, 1 of 2")
 			scenario.Says(t, oneLine(f.Must("explain", real)), "seems to lack the VIP", repair)
 			if _, cure := scenario.ExamineDirector(f.Director, "--fix").Finding("missing-vip"); !strings.Contains(cure, repair) {
 				t.Errorf("the doctor's cure is %q, want %q", cure, repair)
