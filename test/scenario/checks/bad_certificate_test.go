@@ -22,7 +22,7 @@ import (
 func TestSharedCertificateExpires(t *testing.T) {
 	const first, second = "192.168.0.101:443", "192.168.0.102:443"
 	c := farm.NewCluster(t, 2)
-	cert, caFile := selfSigned(t, "www.example.com", time.Minute)
+	cert, caFile := expiringCertificate(t, "www.example.com", time.Minute)
 	c.Nodes[0].WebTLS(":443", "web1", cert)
 	two := c.Nodes[1].WebTLS(":443", "web2", cert)
 	c.StartServices(fmt.Sprintf(`[[virtual]]
@@ -59,8 +59,8 @@ check = { type = "https", virtualhost = "www.example.com", ca_file = %q, interva
 	scenario.NoneFailed(t, load.Stop())
 }
 
-// selfSigned returns a certificate, and a file with which a check trusts it.
-func selfSigned(t *testing.T, name string, left time.Duration) (cert tls.Certificate, caFile string) {
+// expiringCertificate returns a certificate, and a file with which a check trusts it.
+func expiringCertificate(t *testing.T, name string, left time.Duration) (cert tls.Certificate, caFile string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
