@@ -3,8 +3,10 @@ package ability
 import (
 	"testing"
 
+	"github.com/ipvsd/ipvsd/checker"
 	"github.com/ipvsd/ipvsd/cluster"
 	"github.com/ipvsd/ipvsd/cluster/core"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func TestMissingMarkRule(t *testing.T) {
@@ -44,5 +46,20 @@ func TestMarkRuleStaysBesideAnObstacle(t *testing.T) {
 	}
 	if found.Add("key", core.ServesNobody, "closed"); found["key"].MarkRule != core.HasMarkRule {
 		t.Errorf("got %v, want the rule to stay", found["key"])
+	}
+}
+
+func TestMarkHasThePortsAndObstaclesOfAllItsVIPs(t *testing.T) {
+	in := inputOf(t, "up", "[[virtual]]\naddress = '192.0.2.20-192.0.2.21:443'\nfwmark = 118\nreal = ['192.0.2.11']")
+	in.Decision[table.ByMark(table.IPv4, 118)] = in.Decision[in.Config.Virtuals[0].Service.ServiceKey]
+	in.Verdict = func(table.Pair) checker.State { return checker.Up }
+	found := Obstacles{}
+	found.Add("192.0.2.21", core.ServesNobody, "no route")
+	got := judge(in, found)[in.Config.Groups[0].Name].Services[1]
+	if got.Why != "no route" {
+		t.Errorf("got the reason %q, want the obstacle of the second VIP", got.Why)
+	}
+	if want := "192.0.2.20:443/tcp 192.0.2.21:443/tcp"; got.Ports != want {
+		t.Errorf("got the ports %q, want %q", got.Ports, want)
 	}
 }

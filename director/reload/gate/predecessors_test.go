@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ipvsd/ipvsd/director/config"
+	"github.com/ipvsd/ipvsd/director/table"
 )
 
 func parseVirtual(t *testing.T, keys string) *config.Config {
@@ -56,6 +57,27 @@ func TestUntestedPortOfAMark(t *testing.T) {
 		v := &parseVirtual(t, marked+keys).Virtuals[0]
 		if got := untestedPort(v, &v.Reals[0]).String(); got != want {
 			t.Errorf("%s: got %s, want %s", keys, got, want)
+		}
+	}
+}
+
+func TestPlanCountsNoClosedConnectionsOfAMark(t *testing.T) {
+	const marked = `address = "192.0.2.100:80,443", fwmark = 118, `
+	before := parseVirtual(t, marked+`real = ["192.0.2.1"]`)
+	for _, after := range []string{marked + `real = []`, `address = "192.0.2.100:80", real = []`} {
+		now, v := running(before, "up"), &before.Virtuals[0]
+		now.Facts.Ours = map[table.ServiceKey]bool{v.Service.ServiceKey: true}
+		have := table.Have{
+			State: now.Facts.Last.Table(),
+			Reals: map[table.Pair]table.Counters{pairOf(v, v.Reals[0].Addr): {Active: 2, Inactive: 50}},
+		}
+		steps, _ := now.Steps(parseVirtual(t, after), have)
+		var got uint32
+		for _, s := range steps {
+			got += s.Finishing + s.Cuts
+		}
+		if got != 2 {
+			t.Errorf("%s: got %d connections, want 2", after, got)
 		}
 	}
 }
