@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/round/decide"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -33,7 +34,9 @@ func testSuspendsForVIP(t *testing.T, keys string) {
 	} {
 		var v view
 		var server decide.RealServer
-		server.Unresponsive.NoVIP = c.noVIP
+		if c.noVIP {
+			server.Unresponsive.Kind = passive.NoVIP
+		}
 		v.Config = cfg
 		v.Virtuals = map[table.ServiceKey]config.Virtual{p.Service: web}
 		v.Reals = decide.RealServers{p: server}

@@ -62,7 +62,7 @@ func (f *farm) describe(t *testing.T, s *server, word string) {
 		f.beginProbe(s, onSYN, testNow)
 	case "refused", "silent": // for n seconds
 		s.state = stateFailed
-		f.setFailure(s, &Failure{Refused: word == "refused", Since: time.Now().Add(-time.Duration(n) * time.Second)})
+		f.setFailure(s, &Failure{Kind: map[string]Kind{"refused": Refusing}[word], Since: time.Now().Add(-time.Duration(n) * time.Second)})
 	case "retransmitting":
 		s.state, s.stopRetransmitting = stateSilent, func() {}
 	case "outdated", "readmitted": // for a second

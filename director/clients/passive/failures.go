@@ -105,8 +105,8 @@ func (w *Watcher) applyFollowUp(ctx context.Context, s *server, a answer, wasOut
 	if wasOutdated {
 		w.renewFailure(s)
 	}
-	if a.Refused && !s.failure.Refused {
-		w.setFailure(s, &Failure{Refused: true, Reason: a.Reason, Since: s.failure.Since})
+	if a.Refused && s.failure.Kind == Silent {
+		w.setFailure(s, &Failure{Kind: Refusing, Reason: a.Reason, Since: s.failure.Since})
 		if now >= s.nextTry { // the refusal answers a retransmission of the first SYN
 			s.nextTry = now + s.followUpPause(0)
 		}
@@ -117,7 +117,7 @@ func (w *Watcher) applyFollowUp(ctx context.Context, s *server, a answer, wasOut
 // so that this server doesn't get all their clients.
 func (w *Watcher) endFailure(s *server, e event, now time.Duration) {
 	w.move(s, e, now)
-	if s.roundTrip == 0 && !s.failure.Refused { // the server may have been far away, and not silent
+	if s.roundTrip == 0 && s.failure.Kind == Silent { // the server may have been far away, and not silent
 		latest, _ := w.passedCheck(s, time.Time{})
 		s.roundTrip = min(latest.Duration, singleTimeout)
 	}
@@ -146,7 +146,7 @@ func (s *server) mayBeBackWith(other *server) bool {
 	if s.down || s.failure.Outdated {
 		return false
 	}
-	sameKind := s.failure.Refused == other.failure.Refused
+	sameKind := s.failure.Kind == other.failure.Kind
 	sameTime := s.failure.Since.Sub(other.failure.Since).Abs() <= sameCause
 	return sameKind && sameTime && s.sharesService(other)
 }
@@ -157,7 +157,7 @@ func (w *Watcher) stillFails(s *server, now time.Duration) bool {
 	if s.state == stateSilent {
 		return now >= s.outdatedAt+returnLag
 	}
-	clientsDecide := s.failure.Refused && s.budget(now) <= 0
+	clientsDecide := s.failure.Kind == Refusing && s.budget(now) <= 0
 	clientsFail := s.conns.suspicious && s.conns.failing()
 	if clientsDecide && clientsFail {
 		return true

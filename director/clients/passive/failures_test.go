@@ -61,7 +61,7 @@ func TestAnswerToFollowUp(t *testing.T) {
 		withServers(t, c.server, func(t *testing.T, f *farm, s *server) {
 			f.applyFollowUp(t.Context(), s, answer{Result: c.answer}, false, testNow)
 			failure, failed := f.Failures()[s.reals[0].pair()]
-			if got := (outcome{failed, failure.Refused, failure.Outdated, f.rechecks}); got != c.want {
+			if got := (outcome{failed, failure.Kind == Refusing, failure.Outdated, f.rechecks}); got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})

@@ -149,7 +149,7 @@ func (w *Watcher) applyFailedSYN(s *server, a answer, shortLived bool, now time.
 	packetLoss := a.pingAnswered && a.pingLost
 	switch {
 	case a.Refused:
-		w.beginFailure(s, onRefusal, Failure{Refused: true, Reason: a.Reason}, now)
+		w.beginFailure(s, onRefusal, Failure{Kind: Refusing, Reason: a.Reason}, now)
 	case !a.NoAnswer || onlyDirectorDropped:
 		w.move(s, onNoFinding, now)
 	case packetLoss: // the answers to the SYN may have been lost, too

@@ -165,7 +165,10 @@ func (f *farm) describe(t *testing.T, r *config.Real, word string) {
 	case "only-here", "only-here-for-long":
 		known.DownHere = DownHere{Until: start.Add(time.Second), Settled: word != "only-here"}
 	case "silent", "resets", "outdated":
-		known.Unresponsive = passive.Failure{Reason: word, Refused: word == "resets", Outdated: word == "outdated"}
+		known.Unresponsive = passive.Failure{Reason: word, Outdated: word == "outdated"}
+		if word == "resets" {
+			known.Unresponsive.Kind = passive.Refusing
+		}
 	case "admits", "rejects":
 		f.Verdicts[config.CheckID(pair)] = checker.Up
 		known.Account = map[string]Account{"admits": Admits, "rejects": Rejects}[word]

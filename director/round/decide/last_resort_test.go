@@ -33,7 +33,7 @@ func TestLastResort(t *testing.T) {
 				r.Check.Target = netip.AddrPortFrom(netip.Addr{}, c.checkPort)
 			}
 			f.Reals.Change(server(1), func(r *RealServer) {
-				r.Unresponsive = passive.Failure{Refused: true, Outdated: true, Readmitted: true}
+				r.Unresponsive = passive.Failure{Kind: passive.Refusing, Outdated: true, Readmitted: true}
 			})
 			f.expect(t, c.want)
 		})

@@ -10,7 +10,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/config"
 )
 
-var readmitted = passive.Failure{Refused: true, Outdated: true, Readmitted: true}
+var readmitted = passive.Failure{Kind: passive.Refusing, Outdated: true, Readmitted: true}
 
 // The facts are about the first real server.
 func TestObservedFacts(t *testing.T) {

@@ -3,6 +3,7 @@ package decide
 import (
 	"net/netip"
 
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/round/pool"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -21,7 +22,7 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 		}
 		pair := table.Pair{Service: v.Service.ServiceKey, Real: v.Reals[i].Addr}
 		failure := in.Reals[pair].Unresponsive
-		if hashLosesSessions(v, s.Entry.Reals[pair.Real].Weight, failure.Refused) {
+		if hashLosesSessions(v, s.Entry.Reals[pair.Real].Weight, failure.Kind) {
 			continue
 		}
 		if !failure.Outdated || in.Last.Reason(pair).Rule == Suspended {
@@ -31,7 +32,7 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 	for _, addr := range s.dispensable(suspended) {
 		failure := in.Reals.of(v, addr).Unresponsive
 		why := "suspended, it accepts no connections: " + failure.Reason
-		if failure.NoVIP {
+		if failure.LacksVIP() {
 			why = "suspended, it seems to lack the VIP"
 		}
 		s.zero(addr, Suspended, why)
@@ -40,11 +41,11 @@ func (in input) suspend(s *Service, v *config.Virtual, d pool.Decision) {
 
 // hashLosesSessions reports whether a suspension would move clients that a hash of their address ties to a working real server.
 // A file that sets the fallback flag has accepted that.
-func hashLosesSessions(v *config.Virtual, weight uint32, refused bool) bool {
+func hashLosesSessions(v *config.Virtual, weight uint32, kind passive.Kind) bool {
 	if !v.FallbackDefault || v.Service.Flags&table.Sched2 != 0 {
 		return false
 	}
-	mayHavePaused := v.Quiescent && !refused
+	mayHavePaused := v.Quiescent && kind == passive.Silent
 	movesOthers := v.Service.Scheduler == "sh" && weight > 1 // sh fills its table by the weights, and counts 0 as 1
 	return mayHavePaused || movesOthers
 }

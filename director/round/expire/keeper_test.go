@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/kernel/conns"
 	"github.com/ipvsd/ipvsd/director/kernel/sysctl"
 	"github.com/ipvsd/ipvsd/director/round/decide"
@@ -209,12 +210,12 @@ func TestWhichDrainsKeepSessions(t *testing.T) {
 			"it is down",
 			func(f *testFarm, _ *decide.RealServer) { f.facts.Verdicts[f.run.Checks[f.a]] = checker.Down }, false,
 		},
-		{"it accepts nothing", func(_ *testFarm, r *decide.RealServer) { r.Unresponsive.Refused = true }, false},
+		{"it accepts nothing", func(_ *testFarm, r *decide.RealServer) { r.Unresponsive.Kind = passive.Refusing }, false},
 		{"its check fails after enable", func(_ *testFarm, r *decide.RealServer) { r.Return.Failed = true }, false},
 		{"its agent says 0 %", func(_ *testFarm, r *decide.RealServer) { r.PercentChange = -100 }, false},
 		{"it is suspended without the VIP", func(f *testFarm, r *decide.RealServer) {
 			f.quiesce(f.a, decide.Suspended)
-			r.Unresponsive.NoVIP = true
+			r.Unresponsive.Kind = passive.NoVIP
 		}, false},
 	} {
 		f := newTestFarm(t, stickyService)

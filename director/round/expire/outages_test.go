@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/round/decide"
 	"github.com/ipvsd/ipvsd/director/table"
@@ -109,7 +110,9 @@ func TestWhichProgramsAreBroken(t *testing.T) {
 		f := newTestFarm(t, stickyService)
 		tt.last.Start = time.Now()
 		f.setStatus(f.a, checker.Status{Streak: tt.streak, Last: tt.last})
-		f.facts.Reals.Change(f.a, func(r *decide.RealServer) { r.Unresponsive.Refused = tt.acceptsNothing })
+		if tt.acceptsNothing {
+			f.facts.Reals.Change(f.a, func(r *decide.RealServer) { r.Unresponsive.Kind = passive.Refusing })
+		}
 		tracker := tracker{checks: f}
 		tracker.update(t.Context(), f.run, &f.facts)
 		wantEqual(t, tt.name, len(tracker.broken) > 0, tt.want)
@@ -127,7 +130,7 @@ func TestSinceWhenOthersServe(t *testing.T) {
 		{"the first has no weight", func(f *testFarm) { f.quiesce(f.a, decide.Up) }, 2},
 		{"it has failed a check", func(f *testFarm) { f.setStatus(f.a, checker.Status{Since: time.Unix(1, 0)}) }, 2},
 		{"it accepts nothing", func(f *testFarm) {
-			f.facts.Reals.Change(f.a, func(r *decide.RealServer) { r.Unresponsive.Refused = true })
+			f.facts.Reals.Change(f.a, func(r *decide.RealServer) { r.Unresponsive.Kind = passive.Refusing })
 		}, 2},
 	} {
 		f := newTestFarm(t, tcpService)

@@ -29,7 +29,7 @@ func TestFailures(t *testing.T) {
 		return func(_ *Collector, from *Sources) { from.Unresponsive = map[table.Pair]passive.Failure{pair: failure} }
 	}
 	up, down := verdict(checker.Up), verdict(checker.Down)
-	silent, refuses := suspend(passive.Failure{Reason: "no answer"}), suspend(passive.Failure{Refused: true})
+	silent, refuses := suspend(passive.Failure{Reason: "no answer"}), suspend(passive.Failure{Kind: passive.Refusing})
 	readmitted := suspend(passive.Failure{Outdated: true, Readmitted: true})
 	accepts := func(_ *Collector, from *Sources) { from.Unresponsive = nil }
 	drain := func(f *Collector, _ *Sources) { f.SetOverrides(override.Effects{pair: override.Quiesce}, nil) }

@@ -10,7 +10,7 @@ import (
 
 // unresponsiveEvents reports that the passive check has found a failure, or that it is over.
 func (s *server) unresponsiveEvents(is decide.Observed) []event.Event {
-	if is.Unresponsive.NoVIP != s.before.Unresponsive.NoVIP {
+	if is.Unresponsive.LacksVIP() != s.before.Unresponsive.LacksVIP() {
 		return []event.Event{s.missingVIPEvent(is.Unresponsive)}
 	}
 	if is.IsUnresponsive() == s.before.IsUnresponsive() {
@@ -37,7 +37,7 @@ func (s *server) unresponsiveEvents(is decide.Observed) []event.Event {
 // Its end is no proof of a repair, because it also expires.
 func (s *server) missingVIPEvent(failure passive.Failure) event.Event {
 	name := s.run.Describe(s.pair)
-	if !failure.NoVIP {
+	if !failure.LacksVIP() {
 		const what = "is no longer assumed to lack the VIP"
 		return event.Event{
 			Kind: event.Weight, Pair: s.pair, Before: "unresponsive", Message: "real server " + what, Text: name + " " + what,

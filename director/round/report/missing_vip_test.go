@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ipvsd/ipvsd/checker"
+	"github.com/ipvsd/ipvsd/director/clients/passive"
 	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/round/decide"
 	"github.com/ipvsd/ipvsd/director/round/facts"
@@ -41,7 +42,10 @@ func TestStatusNamesMissingVIP(t *testing.T) {
 		s := Snapshot{
 			Running: facts.Running{Config: cfg}, Reals: decide.RealServers{}, Checker: sameVerdict(c.verdict),
 		}
-		s.Reals.Change(pair, func(r *decide.RealServer) { r.Unresponsive.NoVIP = c.noVIP })
+		if c.noVIP {
+			failure := passive.Failure{Kind: passive.NoVIP, VIP: pair.Service.Addr.Addr()}
+			s.Reals.Change(pair, func(r *decide.RealServer) { r.Unresponsive = failure })
+		}
 		if got := s.Virtual(v, table.Have{}, time.Now()).Reals[0].MissingVIP; got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
