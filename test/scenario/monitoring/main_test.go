@@ -8,4 +8,9 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-func TestMain(m *testing.M) { scenario.Main(m, lab.Suite{Long: []string{"TestAlertmanager"}}) }
+func TestMain(m *testing.M) {
+	scenario.Main(m, lab.Suite{
+		Long:     []string{"TestAlertmanager"},
+		Nftables: []string{"TestPeopleReadPortsOfMark", "TestReloadRefusesTakenMark"},
+	})
+}
