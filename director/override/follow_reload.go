@@ -97,12 +97,14 @@ func (b Set) serversOf(virtuals []status.Virtual) (all []server) {
 	for _, v := range virtuals {
 		for _, r := range v.Reals {
 			if addr, err := netip.ParseAddrPort(r.Address); err == nil && r.Verdict != "" {
-				all = append(all, server{v.Service, v.Name, addr, r.Name, r.Hold, r.Holds[min(1, len(r.Holds)):], v.Ports})
+				others := r.Holds[min(1, len(r.Holds)):]
+				all = append(all, server{v.Service, v.Name, addr, r.Name, r.Hold, others, v.Ports})
 			}
 		}
 		for _, m := range removed {
 			if m.Service.String() == v.Service {
-				all = append(all, server{v.Service, v.Name, m.Real, "", &status.Override{Wish: string(RemoveReal)}, nil, v.Ports})
+				hold := &status.Override{Wish: string(RemoveReal)}
+				all = append(all, server{v.Service, v.Name, m.Real, "", hold, nil, v.Ports})
 			}
 		}
 	}

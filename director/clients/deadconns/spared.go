@@ -13,7 +13,8 @@ import (
 )
 
 // The kernel's list of connections names no virtual service, and the director doesn't know which packets get a firewall
-// mark without an address. So a connection of a real server can fit several virtual services. This file decides which ones a cut spares.
+// mark without an address. So a connection of a real server can fit several virtual services. This file decides which
+// ones a cut spares.
 
 // Member is a real server that stays in a virtual service.
 type Member struct {

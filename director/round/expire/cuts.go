@@ -77,7 +77,8 @@ func Members(run facts.Running, d decide.Decision) (members []deadconns.Member) 
 		v := run.Virtuals[key]
 		for _, r := range s.Entry.Reals {
 			members = append(members, deadconns.Member{
-				Name: run.ServiceName(key), Service: s.Entry.Service, Marked: v.Marked, Real: r, CheckPort: checkPort(v, r),
+				Name: run.ServiceName(key), Service: s.Entry.Service, Marked: v.Marked,
+				Real: r, CheckPort: checkPort(v, r),
 			})
 		}
 	}
