@@ -34,9 +34,8 @@ func (e *entry) left(now uint32) int { return int(records.Left(e.head[:])) - int
 type origin uint32
 
 const (
-	local    origin = iota // this kernel
-	repeated               // this kernel, after an earlier record with the same key
-	copied                 // another director
+	local  origin = iota // this kernel
+	copied               // another director
 	origins
 )
 

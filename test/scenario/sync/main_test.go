@@ -13,6 +13,6 @@ func TestMain(m *testing.M) {
 	scenario.Main(m, lab.Suite{
 		Mem:      small,
 		Long:     []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable"},
-		Nftables: []string{"TestServerResets", "TestSyncUnderNAT"},
+		Nftables: []string{"TestSyncUnderNAT"},
 	})
 }

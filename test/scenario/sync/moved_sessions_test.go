@@ -14,6 +14,27 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
+// dialSticky returns a connection that a quiet server has answered.
+// It ends with a reset, after which the kernel keeps its entry for only 10 s.
+func dialSticky(t *testing.T, user *lab.Host) (conn net.Conn) {
+	t.Helper()
+	err := user.Do(func() (err error) {
+		dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: -1}
+		conn, err = dialer.Dial("tcp", farm.VIP4+":11")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	_ = conn.(*net.TCPConn).SetLinger(0)
+	fmt.Fprintln(conn)
+	if _, err := fmt.Fscanln(conn, new(string)); err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}
+
 // stickyPair has a large table, and four users with sessions. Two of them are on the first real server.
 type stickyPair struct {
 	largePair
@@ -30,7 +51,7 @@ func startStickyPair(t *testing.T) stickyPair {
 	p := stickyPair{largePair: startPair(c, scenario.OnBothNodes("sticky", keys))}
 	users := scenario.NewStickyUsers(c.Network, 4).Hosts
 	for _, user := range users {
-		p.older = append(p.older, dialFrom(t, user, 0, farm.VIP4+":11"))
+		p.older = append(p.older, dialSticky(t, user))
 	}
 	servers := templates(p.active)
 	for _, user := range users {
@@ -49,7 +70,7 @@ func startStickyPair(t *testing.T) stickyPair {
 func (p stickyPair) move() {
 	p.active.WantExit(0, "drain", scenario.Web1, "--move-sessions")
 	for _, user := range p.movers {
-		dialFrom(p.T, user, 0, farm.VIP4+":11").Close()
+		dialSticky(p.T, user).Close()
 	}
 	p.active.WantExit(0, "enable", scenario.Web1)
 }
