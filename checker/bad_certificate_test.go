@@ -67,7 +67,8 @@ func TestCheckAfterBadCertificate(t *testing.T) {
 			srv.TLS = &tls.Config{Certificates: []tls.Certificate{tt.cert}}
 			srv.StartTLS()
 			spec := tt.spec
-			spec.Type, spec.Target = Type(or(string(spec.Type), "https")), netip.MustParseAddrPort(srv.Listener.Addr().String())
+			spec.Type = Type(or(string(spec.Type), "https"))
+			spec.Target = netip.MustParseAddrPort(srv.Listener.Addr().String())
 			spec.ServerName, spec.CAFile, spec.Timeout = site, caFile, time.Minute
 
 			var transcript strings.Builder
@@ -93,7 +94,8 @@ func TestCheckAfterBadCertificate(t *testing.T) {
 }
 
 func TestCertificatesThatNoClientAccepts(t *testing.T) {
-	for _, err := range []error{x509.CertificateInvalidError{Reason: x509.IncompatibleUsage}, x509.UnhandledCriticalExtension{}} {
+	wrongUsage := x509.CertificateInvalidError{Reason: x509.IncompatibleUsage}
+	for _, err := range []error{wrongUsage, x509.UnhandledCriticalExtension{}} {
 		spec := Spec{Type: HTTPS, ServerName: "www.example"}
 		if spec.goesOnAfter(err, &x509.Certificate{DNSNames: []string{spec.ServerName}}) {
 			t.Errorf("the check goes on after %q", err)

@@ -26,7 +26,8 @@ const (
 func TestRecipeHTTP3(t *testing.T) {
 	machines := map[string]string{"web1": "web1", "web2": "web2", "web3": "web3", "lb1": "lb1", "lb2": "lb2"}
 	r := newRecipe(t, "docs/http3.md", machines)
-	for name, end := range map[string]string{"web1": "101", "web2": "102", "web3": "106", "lb1": "103", "lb2": "104", "client": "10"} {
+	ends := map[string]string{"web1": "101", "web2": "102", "web3": "106", "lb1": "103", "lb2": "104", "client": "10"}
+	for name, end := range ends {
 		r.hosts[name].AddAddr("eth0", "fd00::"+end+"/64")
 	}
 	r.sh("client", "mkdir -p /srv/caddy") // all hosts share it
@@ -60,8 +61,9 @@ func TestRecipeHTTP3(t *testing.T) {
 	r.awaitPage("^web[12]$")
 
 	r.sh("web1", "sed -i /default_bind/d /etc/caddy/Caddyfile; systemctl restart caddy")
-	r.sh("lb1", "cp "+r.dir+"/pebble.pem /etc/ssl/certs; systemctl restart ipvsd") // or its doctor would wait for ten minutes
-	r.await("lb1", "(ipvsd status || echo fails) | tr -s ' \\n' ' ' | grep 'https4 192.168.0.101.* replies to UDP requests.* fails $'")
+	r.sh("lb1", "cp pebble.pem /etc/ssl/certs; systemctl restart ipvsd") // or its doctor would wait for ten minutes
+	r.await("lb1", "(ipvsd status || echo fails) | tr -s ' \\n' ' ' | "+
+		"grep 'https4 192.168.0.101.* replies to UDP requests.* fails $'")
 }
 
 // serveACME starts pebble on the client. The lab's systemctl points Caddy at it.
@@ -98,7 +100,8 @@ func (r *recipe) usersStay() {
 	r.sh("client", "touch seen6; "+visit)
 	r.await("lb1", "ipvsd failover --lossless")
 	r.sh("client", visit)
-	r.run(&block{place: "the user's servers", text: "uniq -c seen4; uniq -c seen6", output: []string{"4 web…", "12 web…"}}, "client")
+	oneEach := []string{"4 web…", "12 web…"}
+	r.run(&block{place: "the user's servers", text: "uniq -c seen4; uniq -c seen6", output: oneEach}, "client")
 	r.await("lb2", "ipvsd failover")
 }
 
@@ -116,7 +119,9 @@ func (r *recipe) streamOutlastsHealthPage() {
 	if strings.Contains(client.Output(), served) {
 		r.t.Fatal("the client was served before the checks failed")
 	}
-	lab.Within(r.t, time.Minute, "the open connection is served", func() bool { return strings.Contains(client.Output(), served) })
+	lab.Within(r.t, time.Minute, "the open connection is served", func() bool {
+		return strings.Contains(client.Output(), served)
+	})
 	r.sh("web1", "touch /var/www/html/health")
 	r.sh("web2", "touch /var/www/html/health")
 	r.await("lb1", "ipvsd status")
