@@ -92,7 +92,8 @@ func (w queuedChange) chatLine(director string) string {
 	case w.isRole():
 		line += fmt.Sprintf(" is now %s for group %s", status.RoleText(w.Role.To), verbatim(w.Role.Group))
 	case w.Real.IsValid():
-		line += fmt.Sprintf(": real server %s of %s is %s", verbatim(w.realLabel()), verbatim(w.virtualLabel()), w.state())
+		line += fmt.Sprintf(": real server %s of %s is %s",
+			verbatim(w.realLabel()), verbatim(w.virtualLabel()), w.state())
 	default:
 		line += fmt.Sprintf(": virtual service %s is %s", verbatim(w.virtualLabel()), w.state())
 	}

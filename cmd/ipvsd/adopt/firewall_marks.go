@@ -17,7 +17,8 @@ func (m machine) keepalivedTables(out io.Writer) []marks.KeepalivedTable {
 	for _, t := range tables {
 		for _, e := range t.Entries {
 			if !slices.ContainsFunc(m.cfg.Virtuals, e.Marks) {
-				fmt.Fprintf(out, "warning: keepalived's group has %s, but the file doesn't, so it ends with the switch\n", e.Ports)
+				fmt.Fprintf(out, "warning: keepalived's group has %s, but the file doesn't, so it ends with the switch\n",
+					e.Ports)
 			}
 		}
 	}
@@ -33,7 +34,8 @@ func (m machine) adoptFirewallMarks(out io.Writer, dryRun bool) error {
 		} else if err := t.Adopt(); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%s keepalived's nftables table %s, which the director removes after its next start\n", verb, t)
+		fmt.Fprintf(out, "%s keepalived's nftables table %s, which the director removes after its next start\n",
+			verb, t)
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ func (s *explainer) problemsNow(match func(status.Problem) bool) {
 		}
 		switch {
 		case p.Code == "clients_fail" && (s.status.Cluster == nil || p.Director == s.status.Cluster.Name):
-			s.quote(cure, "Clients of %s have failed since %s: %s.", s.virtualLabel(p.Virtual), s.when(p.Since), p.Reason)
+			s.quote(cure, "Clients of %s have failed since %s: %s.",
+				s.virtualLabel(p.Virtual), s.when(p.Since), p.Reason)
 		case p.Since.IsZero():
 			s.quote(cure, "Problem now, at %s: %s.", s.clock(s.now), open(p.Text))
 		default:
@@ -74,7 +75,8 @@ func (s *explainer) realNow(virtual, addr string) {
 	}
 	r := FindReal(s.status, virtual, addr)
 	if r == nil {
-		s.say("At %s the running configuration no longer has %s in %s.", s.clock(s.now), config.WithoutZeroPort(addr), s.virtualLabel(virtual))
+		s.say("At %s the running configuration no longer has %s in %s.",
+			s.clock(s.now), config.WithoutZeroPort(addr), s.virtualLabel(virtual))
 		return
 	}
 	text := fmt.Sprintf("Now, at %s, %s of %s is %s", s.clock(s.now), r.Label(), s.virtualLabel(virtual),
@@ -193,7 +195,8 @@ func (s *explainer) virtualNow(v *status.Virtual) {
 			out = append(out, fmt.Sprintf("%s is %s: %s", r.Label(), render.StateWords(r.ShownState()), open(r.Reason)))
 		}
 	}
-	text := fmt.Sprintf("Now, at %s, %d of %s of %s serve", s.clock(s.now), serving, table.Count(all, "real server"), v.Label())
+	text := fmt.Sprintf("Now, at %s, %d of %s of %s serve",
+		s.clock(s.now), serving, table.Count(all, "real server"), v.Label())
 	if serving == 1 {
 		text += "s"
 	}

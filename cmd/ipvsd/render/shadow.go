@@ -87,7 +87,8 @@ func (r *renderer) differences(title string, list []status.Difference) {
 			}
 		}
 		text := fmt.Sprintf("%s %s: %s, for %s (ipvsd: %s; kernel: %s); why: %s", d.Since.Local().Format(time.DateTime),
-			strings.TrimSpace(d.Virtual+" "+config.WithoutZeroPort(d.Real)), words, lasted(d.Seconds), d.Ipvsd, d.Kernel, d.Why)
+			strings.TrimSpace(d.Virtual+" "+config.WithoutZeroPort(d.Real)), words, lasted(d.Seconds),
+			d.Ipvsd, d.Kernel, d.Why)
 		entries = append(entries, cell{text: strings.Join(terminal.Wrap(terminal.Clean(text), r.opts.Width-4), "\n    ")})
 	}
 	r.list(title, entries)

@@ -123,7 +123,7 @@ func (v *virtual) identifyGroup() {
 }
 
 // kernelIgnores reports whether the output must leave out the port of a real server with nat, because clients keep
-// their own with keepalived. A joined group keeps a port that it has itself, so that its sticky sessions outlast a switch.
+// their own with keepalived. A joined group keeps a port that it has itself, so its sticky sessions last.
 func (v *virtual) kernelIgnores(port uint16) bool {
 	hasPort := func(t target) bool { return t.port == port }
 	return v.sticky && v.to.groupMarked && !slices.ContainsFunc(v.to.members, hasPort)

@@ -62,7 +62,8 @@ func tableFor(family table.Family, services []service, conntrack bool) nft.Table
 		for _, vip := range s.VIPs() {
 			if !seen[vip] && s.untracksICMP() {
 				seen[vip] = true
-				add(&early, vip.String()+": untrack ICMP for the path MTU", matchAddress(vip), matchTooBig(family), untrack)
+				add(&early, vip.String()+": untrack ICMP for the path MTU",
+					matchAddress(vip), matchTooBig(family), untrack)
 			}
 		}
 	}

@@ -83,7 +83,8 @@ func bystanders(cfg *config.Config, v *config.Virtual, own []netip.Addr) (list [
 			}
 			for _, protocol := range []table.Protocol{table.TCP, table.UDP, table.SCTP} {
 				for _, port := range []uint16{ssh, p.First - 1, p.First, p.Last + 1} {
-					if near := config.PortOf(protocol, netip.AddrPortFrom(p.Addr, port)); port != 0 && !v.Overlaps(near) {
+					near := config.PortOf(protocol, netip.AddrPortFrom(p.Addr, port))
+					if port != 0 && !v.Overlaps(near) {
 						list = append(list, packet{family: family}.toPorts(near))
 					}
 				}

@@ -55,7 +55,8 @@ func Adopted(cfg *config.Config) []KeepalivedTable {
 	return slices.DeleteFunc(tables, func(t KeepalivedTable) bool { return !t.Adopted })
 }
 
-func keepalivedTables(cfg *config.Config, chains map[nft.TableID][]string, maps []nft.MarkMap) (list []KeepalivedTable) {
+func keepalivedTables(cfg *config.Config, chains map[nft.TableID][]string, maps []nft.MarkMap) []KeepalivedTable {
+	var list []KeepalivedTable
 	for id, names := range chains {
 		t := KeepalivedTable{TableID: id, Adopted: slices.Contains(names, adoptedChain)}
 		isForeign := func(name string) bool { return name != keepalivedChain && name != adoptedChain }

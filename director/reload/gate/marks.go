@@ -26,7 +26,8 @@ func (g *Gate) judgeMarks(v *Verdict) {
 		taken, _ := firewall.TakenMarks(g.cfg) // rules that can't be read refuse nothing
 		for _, marked := range added {
 			if key := marked.Service.ServiceKey; taken[key] {
-				text := fmt.Sprintf("%s would get packets that are not for it, because this machine's firewall gives them the mark %d",
+				text := fmt.Sprintf("%s would get packets that are not for it, "+
+					"because this machine's firewall gives them the mark %d",
 					marked.Label(), key.FWMark)
 				v.refuse(g.problem(marked.Line, text, "that with another fwmark"), Wait{})
 			}

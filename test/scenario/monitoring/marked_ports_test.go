@@ -15,7 +15,7 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// kernelWords are the kernel's terms for a virtual service with a firewall mark. The steps for ipvsadm have to use them.
+// kernelWords are the kernel's terms for a virtual service with a firewall mark. Only steps for ipvsadm use them.
 var (
 	kernelWords = regexp.MustCompile(`.*(fwmark.118|\.10[12]:0\b).*`)
 	ipvsadmStep = regexp.MustCompile(`-[aAdDeE] -f 118( -r \S+)?`)
