@@ -91,7 +91,7 @@ func TestStatusOfAgreesWithStatus(t *testing.T) {
 		web := whole.Virtuals[0]
 		want := status.Status{
 			PID: whole.PID, Config: whole.Config, Kernel: whole.Kernel,
-			Virtuals: []status.Virtual{{Name: web.Name, Service: web.Service, Reals: web.Reals[:2]}},
+			Virtuals: []status.Virtual{{Name: web.Name, Service: web.Service, Ports: web.Ports, Reals: web.Reals[:2]}},
 		}
 		want.Config.Unmanaged = true
 		if diff := cmp.Diff(want, b.d.StatusOf(t.Context(), status.Part{Reals: []string{"web1", "web2"}})); diff != "" {

@@ -130,7 +130,8 @@ func TestSocketsForResets(t *testing.T) {
 }
 
 func TestWhatSocketOptionsRead(t *testing.T) {
-	tcp := table.ServiceKey{Protocol: table.TCP}
+	vip := netip.MustParseAddrPort("192.0.2.10:80")
+	tcp := table.ByAddr(table.TCP, vip)
 	for _, c := range []struct {
 		name    string
 		service table.ServiceKey
@@ -140,7 +141,7 @@ func TestWhatSocketOptionsRead(t *testing.T) {
 	}{
 		{name: "TCP", service: tcp, want: "options"},
 		{name: "a firewall mark", service: table.ServiceKey{FWMark: 1}, want: "options"},
-		{name: "UDP", service: table.ServiceKey{Protocol: table.UDP}},
+		{name: "UDP", service: table.ByAddr(table.UDP, vip)},
 		{name: "IPv6", service: tcp, hasIPv6: true, want: "proc"},
 		{name: "an error", service: tcp, err: unix.ESRCH, want: "options proc"},
 	} {
