@@ -65,6 +65,7 @@ type SiteReport struct {
 type SiteFailure struct {
 	Began  time.Time
 	First  bool   // of its connection
+	Open   bool   // a server had accepted its connection, so no director could have saved it
 	Server string // the last one that the connection's SYN has reached; empty if none
 }
 

@@ -32,6 +32,7 @@ type siteConnection struct {
 	reached *siteServer // by the latest SYN
 	owner   *siteServer // has a socket for it
 
+	accepted    bool // by a server
 	established bool
 	closing     bool          // the client has sent its FIN
 	ends        time.Duration // like Site.now; set by the first answer
@@ -106,7 +107,7 @@ func (s *Site) transmit(c *siteConnection) {
 // forget ends a connection on the client. A request that waits has failed.
 func (s *Site) forget(c *siteConnection) {
 	if r := c.request; r != nil {
-		failure := SiteFailure{Began: s.began.Add(r.began), First: r.first}
+		failure := SiteFailure{Began: s.began.Add(r.began), First: r.first, Open: c.accepted}
 		if c.reached != nil {
 			failure.Server = c.reached.name
 		}

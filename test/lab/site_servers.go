@@ -78,7 +78,7 @@ func (s *siteServer) accept(client netip.AddrPort, c *siteConnection) {
 		return
 	}
 	if c != nil {
-		c.owner = s
+		c.owner, c.accepted = s, true
 		s.site.report.Accepted[s.name]++
 	}
 	s.send(client, SYN|ACK, 1)

@@ -83,11 +83,28 @@ func TestSiteWithFailedServer(t *testing.T) {
 					t.Errorf("%d requests have ended, want %d", got, r.Connections)
 				}
 				for _, f := range r.Failed {
-					if f.Server != "web1" {
-						t.Fatalf("a request failed at %q, want web1", f.Server)
+					if f.Server != "web1" || f.Open {
+						t.Fatalf("got the failure %+v, want a new connection at web1", f)
 					}
 				}
 			})
+		}
+	}
+}
+
+func TestSiteLosesOpenConnections(t *testing.T) {
+	site, _, servers := newSite(t, "dr")
+	site.Rush(1000)
+	time.Sleep(50 * time.Millisecond) // all have sent their SYN, and most wait for the page
+	site.SetServer(servers[0], lab.Silent)
+	time.Sleep(lab.SitePatience + time.Second)
+	failed := site.Report().Failed
+	if len(failed) == 0 {
+		t.Fatal("no request has failed")
+	}
+	for _, f := range failed {
+		if !f.Open {
+			t.Fatalf("got the failure %+v, want one on an open connection", f)
 		}
 	}
 }

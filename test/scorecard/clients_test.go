@@ -27,6 +27,7 @@ type clients struct {
 	idle    []*socket // keep-alive connections that are ready for a request
 
 	waiting, served, failed, slow int
+	broken                        int // on a busy farm: failed requests on open connections, which failed leaves out
 }
 
 func (c *clients) request() {
@@ -65,9 +66,10 @@ func (c *clients) connect() *socket {
 		source := c.sources[c.opened%len(c.sources)]
 		must(c.run.t, unix.Bind(fd, &unix.SockaddrInet4{Addr: source.As4()}))
 	}
+	ports := c.run.setup.ports()
 	c.opened++
 	// After an error, the socket is readable and has no answer.
-	_ = unix.Connect(fd, &unix.SockaddrInet4{Addr: c.run.setup.vip().As4(), Port: port})
+	_ = unix.Connect(fd, &unix.SockaddrInet4{Addr: c.run.setup.vip().As4(), Port: ports[c.opened%len(ports)]})
 	return c.run.sockets.add(fd)
 }
 

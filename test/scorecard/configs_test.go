@@ -17,7 +17,15 @@ func (d *director) ipvsdTOML(withRetry bool) string {
 
 func (s setup) ipvsdService() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "[[virtual]]\nname = \"web\"\naddress = \"%s:%d\"\n", s.vip(), port)
+	b.WriteString("[[virtual]]\nname = \"web\"\n")
+	if s.has(marked) {
+		fmt.Fprintf(&b, "address = \"%s:%d,%d\"\nfwmark = 1\n", s.vip(), port, securePort)
+	} else {
+		fmt.Fprintf(&b, "address = \"%s:%d\"\n", s.vip(), port)
+	}
+	if s.has(snat) {
+		b.WriteString("snat = true\n")
+	}
 	fmt.Fprintf(&b, "scheduler = %q\nforward = %q\n", s.scheduler, s.forward)
 	b.WriteString("real = [\n")
 	for _, addr := range serverAddrs {
@@ -64,7 +72,14 @@ func (d *director) ldirectordCF() string {
 
 func (s setup) keepalivedService() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "virtual_server %s %d {\nprotocol %s\ndelay_loop %.0f\n", s.vip(), port, strings.ToUpper(s.protocol()), s.interval.Seconds())
+	realPort := port
+	if s.has(marked) {
+		realPort = 0 // each connection keeps its port
+		b.WriteString("virtual_server fwmark 1 {\nip_family inet\n")
+	} else {
+		fmt.Fprintf(&b, "virtual_server %s %d {\nprotocol %s\n", s.vip(), port, strings.ToUpper(s.protocol()))
+	}
+	fmt.Fprintf(&b, "delay_loop %.0f\n", s.interval.Seconds())
 	fmt.Fprintf(&b, "lb_algo %s\nlb_kind %s\n", s.scheduler, strings.ToUpper(s.forward))
 	if s.has(sticky) {
 		b.WriteString("persistence_timeout 300\n")
@@ -77,13 +92,26 @@ func (s setup) keepalivedService() string {
 	if s.has(initChecks) {
 		limits = fmt.Sprintf("connect_port %d\nconnect_timeout 2\nretry 1\ndelay_before_retry 2", checkPort)
 	}
+	if s.has(marked) { // like ipvsd, it checks both ports
+		limits = fmt.Sprintf("connect_port %d\n%s\n}\nTCP_CHECK {\nconnect_port %d\n%[2]s", port, limits, securePort)
+	}
 	if !s.rivalsRemove() {
 		check = "inhibit_on_failure\n" + check
 	}
 	for _, addr := range serverAddrs {
-		fmt.Fprintf(&b, "real_server %s %d {\nweight %d\n%s\n%s\n}\n}\n", addr, port, s.weight(), check, limits)
+		fmt.Fprintf(&b, "real_server %s %d {\nweight %d\n%s\n%s\n}\n}\n", addr, realPort, s.weight(), check, limits)
 	}
 	return b.String() + "}\n"
+}
+
+// rivalRules are the rules for nft that ipvsd writes by itself.
+func (s setup) rivalRules() string {
+	chain := "type nat hook postrouting priority srcnat; ip saddr " + inSubnet(outside(0)) + " masquerade"
+	if s.has(marked) {
+		const format = "type filter hook prerouting priority mangle; ip daddr %s tcp dport { %d, %d } meta mark set 1"
+		chain = fmt.Sprintf(format, s.vip(), port, securePort)
+	}
+	return "table ip rival {\nchain web {\n" + chain + "\n}\n}\n"
 }
 
 func (c *cluster) ipvsdTOML(m *member) string {

@@ -38,7 +38,7 @@ func canPlay(program string, c cell) bool {
 	case keepalived:
 		return !c.story.takesOut
 	case ldirectord:
-		return !c.setup.isCluster()
+		return !c.setup.isCluster() && !c.setup.has(marked)
 	}
 	return true
 }
@@ -84,6 +84,12 @@ func startDirector(t *testing.T, h *lab.Host, s setup, withRetry bool) *director
 		path := filepath.Join(t.TempDir(), name)
 		farm.WriteFile(t, path, text, 0o644)
 		return path
+	}
+	if d.program != ipvsd && s.needsNftables() {
+		h.Run("nft", "-f", save("rules.nft", s.rivalRules()))
+	}
+	if d.program != ipvsd && s.has(snat) {
+		h.SetSysctl("net.ipv4.vs.conntrack", "1")
 	}
 	switch {
 	case d.program == keepalived:

@@ -98,11 +98,23 @@ func brokenPromise(o outcome) string {
 	return o.Violation
 }
 
-// missedGoal says by how much a crash on a farm with persistence fails more than half of keepalived's requests; "" if it doesn't.
+// goal returns the part of keepalived's failures that a cell may have, and its name; 0 if it has no goal.
+func (c cell) goal() (part float64, name string) {
+	switch {
+	case c.setup.traffic.busy:
+		return 0.1, "a tenth"
+	case c.story.crash && c.setup.has(sticky):
+		return 0.5, "half"
+	}
+	return 0, ""
+}
+
+// missedGoal says by how much a cell misses its goal; "" if it doesn't.
 func missedGoal(c cell, mine score, entries []entry) string {
+	part, name := c.goal()
 	for _, e := range entries {
-		if c.story.crash && c.setup.has(sticky) && e.who == keepalived && mine.Failed > e.score.Failed/2 {
-			return fmt.Sprintf("failed: %.1f, more than half of keepalived's %.1f", mine.Failed, e.score.Failed)
+		if part > 0 && e.who == keepalived && mine.Failed > part*e.score.Failed {
+			return fmt.Sprintf("failed: %.1f, more than %s of keepalived's %.1f", mine.Failed, name, e.score.Failed)
 		}
 	}
 	return ""

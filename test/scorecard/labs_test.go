@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,8 +15,8 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// runsVar names the file to which a lab writes the outcomes of its runs, by the cell's name.
-const runsVar = "SCORECARD_RUNS"
+// runsLine begins the line in which a lab prints the outcomes of its runs, by the cell's name. In qemu, it can write no file.
+const runsLine = "outcomes of the runs: "
 
 // labs start kernels with a virtual clock, in which this test binary plays cells.
 type labs struct {
@@ -28,10 +27,6 @@ type labs struct {
 
 // play boots a lab, and returns the outcomes of each cell's runs.
 func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[string][]outcome, _ error) {
-	dir, err := os.MkdirTemp(l.dir, "")
-	if err != nil {
-		return nil, err
-	}
 	exe, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -40,15 +35,14 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 	for _, c := range cells {
 		names = append(names, regexp.QuoteMeta(c.name))
 	}
-	file := filepath.Join(dir, "runs.json")
 	var stdout, stderr bytes.Buffer // two goroutines write them
 	status, err := lab.Exec(ctx, lab.Job{
 		Argv: []string{
 			exe, "-test.run=^TestScorecard$", fmt.Sprint("-test.v=", *logs),
 			"-cells=^(" + strings.Join(names, "|") + ")$", fmt.Sprint("-rounds=", rounds),
 		},
-		Env:      append(os.Environ(), runsVar+"="+file),
-		Writable: []string{dir},
+		Env:      append(os.Environ(), "GUEST_PACKAGES=keepalived"), // for qemu
+		Nftables: cells[0].setup.needsNftables(),
 		Clock:    l.clock,
 		Limit:    time.Duration(rounds) * 20 * time.Minute,
 		Stdout:   &stdout,
@@ -60,11 +54,8 @@ func (l labs) play(ctx context.Context, cells []cell, rounds int) (runs map[stri
 	if *logs {
 		fmt.Print(&stdout, &stderr)
 	}
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(data, &runs)
+	_, data, _ := strings.Cut(stdout.String(), runsLine)
+	err = json.NewDecoder(strings.NewReader(data)).Decode(&runs)
 	return runs, err
 }
 
@@ -88,5 +79,5 @@ func playInside(t *testing.T, cells []cell) {
 	}
 	data, err := json.Marshal(runs)
 	must(t, err)
-	must(t, os.WriteFile(os.Getenv(runsVar), data, 0o600))
+	fmt.Printf("%s%s\n", runsLine, data)
 }

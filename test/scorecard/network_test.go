@@ -10,7 +10,13 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-const port = 80
+const (
+	port       = 80
+	securePort = 443 // with the option mark
+
+	// With snat, a server tells clients from checks by their ports. The director's own are higher.
+	lastClientPort = 30_000
+)
 
 // All hosts are on one bridge. With nat, the clients and the VIP are in a subnet of their own.
 func inside(n byte) netip.Addr  { return netip.AddrFrom4([4]byte{192, 0, 2, n}) }
@@ -36,6 +42,9 @@ func inSubnet(a netip.Addr) string { return a.String() + "/24" }
 // addClientHost also returns the clients' addresses, if they have several.
 func addClientHost(net *lab.Net, s setup) (h *lab.Host, sources []netip.Addr) {
 	h = net.Host("clients", inSubnet(s.front(1)))
+	if s.has(snat) {
+		h.SetSysctl("net.ipv4.ip_local_port_range", fmt.Sprint(1024, lastClientPort))
+	}
 	if s.hasUsers() {
 		for i := range byte(userCount) {
 			sources = append(sources, s.front(201+i))
@@ -56,6 +65,7 @@ func addDirectorHost(net *lab.Net, s setup) *lab.Host {
 func addServerHost(net *lab.Net, s setup, addr netip.Addr, withRetry bool) *lab.Host {
 	h := net.Host("server-"+addr.String(), inSubnet(addr))
 	switch {
+	case s.has(snat):
 	case s.forward == "nat":
 		h.Route(inSubnet(outside(0)), directorAddr.String())
 	case withRetry:

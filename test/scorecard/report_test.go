@@ -17,10 +17,16 @@ type table struct {
 
 var tables = []table{
 	{
-		has:    func(s setup) bool { return !s.isCluster() && !s.hasUsers() },
+		has:    func(s setup) bool { return !s.isCluster() && !s.hasUsers() && !s.traffic.busy },
 		legend: "failed requests / requests slower than a second / seconds that a healthy server had no weight",
 		format: func(s score) string { return fmt.Sprintf("%.0f/%.0f/%.1f", s.Failed, s.Slow, s.Unweighted) },
 		rivals: []string{ldirectord, keepalived},
+	},
+	{
+		has:    func(s setup) bool { return s.traffic.busy },
+		legend: "failed new connections / failed requests on open ones / requests slower than a second",
+		format: func(s score) string { return fmt.Sprintf("%.0f/%.0f/%.0f", s.Failed, s.Broken, s.Slow) },
+		rivals: []string{keepalived},
 	},
 	{
 		has:    setup.hasUsers,

@@ -244,6 +244,7 @@ func (r *run) outcome(withRetry bool) outcome {
 		Failed:     float64(r.clients.failed),
 		Slow:       float64(r.clients.slow),
 		Unweighted: r.unweighted.Seconds(),
+		Broken:     float64(r.clients.broken),
 	}}
 	var lost int
 	for _, s := range r.servers {

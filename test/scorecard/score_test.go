@@ -4,10 +4,10 @@ import "cmp"
 
 // score has the figures of a cell, as the mean of its runs.
 type score struct {
-	Failed     float64 // requests without a good answer
+	Failed     float64 // requests without a good answer; on a busy farm only those of new connections
 	Slow       float64 // requests whose good answer took more than a second
 	Unweighted float64 // seconds that a healthy server had no weight, added up for all servers
-	Broken     float64 // in a cluster: long connections that ended
+	Broken     float64 // in a cluster: long connections that ended; on a busy farm: failed requests on open ones
 	Moves      float64 // in a cluster: how often a director added the VIP
 	Moved      float64 // with persistence or a hash scheduler: users whom a second server has answered
 }

@@ -108,7 +108,7 @@ func judgeTable(t *testing.T, r *report, cells []cell, farms map[string]farmRuns
 		must(t, err)
 		o := combine(runs[c.name])
 		scores[c.name] = o.score
-		problem := verdict(c, o, r.stored.of(c.name))
+		problem := verdict(c, o, r.stored.bars(c))
 		r.add(c, o.score, problem)
 		r.printRounds(c, runs[c.name])
 		if c.setup.has(retry) && !hasRetry(farm.Binary(), c.setup) {
@@ -139,7 +139,7 @@ func playFarm(ctx context.Context, kernels labs, cells []cell, before stored) (m
 	}
 	doubtful := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool {
 		o := combine(runs[c.name])
-		return brokenPromise(o) != "" || verdict(c, o, before.of(c.name)) == ""
+		return brokenPromise(o) != "" || verdict(c, o, before.bars(c)) == ""
 	})
 	if len(doubtful) == 0 {
 		return runs, nil

@@ -25,8 +25,8 @@ type server struct {
 	host *lab.Host
 	addr netip.Addr
 
-	listener    *socket
-	datagrams   *socket // with the option udp
+	listeners   map[int]*socket // by port
+	datagrams   *socket         // with the option udp
 	connections []*connection
 	silent      bool      // the machine drops all packets
 	readyAt     time.Time // until then, the program answers 503
@@ -46,7 +46,9 @@ type connection struct {
 
 func (s *server) starting() bool { return s.run.sockets.now.Before(s.readyAt) }
 
-func (s *server) sick() bool { return s.listener.closed() || s.silent || s.starting() }
+func (s *server) killed() bool { return s.listeners[port].closed() }
+
+func (s *server) sick() bool { return s.killed() || s.silent || s.starting() }
 
 func (s *server) newSocket(kind int) (fd int) {
 	must(s.run.t, s.host.Do(func() (err error) {
@@ -56,15 +58,23 @@ func (s *server) newSocket(kind int) (fd int) {
 	return fd
 }
 
-func (s *server) start() {
+func (s *server) listen(number int) *socket {
 	fd := s.newSocket(unix.SOCK_STREAM)
 	must(s.run.t, errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
-		unix.Bind(fd, &unix.SockaddrInet4{Port: port}),
+		unix.Bind(fd, &unix.SockaddrInet4{Port: number}),
 		unix.Listen(fd, 511),
 	))
-	s.listener = s.run.sockets.add(fd)
-	s.listener.readable = s.accept
+	listener := s.run.sockets.add(fd)
+	listener.readable = func() { s.accept(number) }
+	return listener
+}
+
+func (s *server) start() {
+	s.listeners = map[int]*socket{}
+	for _, number := range s.run.setup.ports() {
+		s.listeners[number] = s.listen(number)
+	}
 	s.tellSite()
 	if s.run.setup.has(udp) {
 		s.datagrams = s.run.sockets.add(s.newSocket(unix.SOCK_DGRAM))
@@ -84,8 +94,10 @@ func (s *server) answerDatagrams() {
 }
 
 func (s *server) kill() {
-	s.accept() // the kernel has accepted these for the program
-	s.listener.close()
+	for number, listener := range s.listeners {
+		s.accept(number) // the kernel has accepted these for the program
+		listener.close()
+	}
 	s.tellSite()
 	s.hasFailed = true
 	if s.datagrams != nil {
@@ -117,19 +129,24 @@ func (s *server) setSilent(silent bool) {
 	s.host.LossOut(percent)
 }
 
-func (s *server) accept() {
+func (s *server) accept(number int) {
 	s.connections = slices.DeleteFunc(s.connections, (*connection).closed)
 	for {
-		fd, peer, err := unix.Accept4(s.listener.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		fd, peer, err := unix.Accept4(s.listeners[number].fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		if err != nil {
 			return
 		}
-		c := &connection{socket: s.run.sockets.add(fd), client: netip.AddrFrom4(peer.(*unix.SockaddrInet4).Addr)}
+		from := peer.(*unix.SockaddrInet4)
+		c := &connection{socket: s.run.sockets.add(fd), client: netip.AddrFrom4(from.Addr)}
 		s.connections = append(s.connections, c)
-		if c.client == directorAddr {
-			s.serveCheck(c)
-		} else {
+		isCheck := c.client == directorAddr && from.Port > lastClientPort
+		switch {
+		case !isCheck:
 			s.beginPage(c)
+		case number == port:
+			s.serveCheck(c)
+		default:
+			c.close() // the check of another port only connects
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (s *server) tellSite() {
 	case site == nil:
 	case s.silent:
 		site.SetServer(s.host, lab.Silent)
-	case s.listener.closed():
+	case s.killed():
 		site.SetServer(s.host, lab.Refusing)
 	default:
 		site.SetServer(s.host, lab.Serving)
@@ -58,7 +58,13 @@ func (r *run) countSite() {
 	report := r.site.Report()
 	r.clients.served += report.Answered
 	r.clients.slow += report.Slow
-	r.clients.failed += len(report.Failed)
+	for _, request := range report.Failed {
+		if request.Open {
+			r.clients.broken++
+		} else {
+			r.clients.failed++
+		}
+	}
 }
 
 // settleSite waits until each open connection has sent another request, so that no director gains by an early end.

@@ -85,6 +85,23 @@ func (s stored) of(cell string) []entry {
 	return slices.DeleteFunc(slices.Clone(s.entries), func(e entry) bool { return e.cell != cell })
 }
 
+// bars returns the entries that a cell is judged by. With snat or a mark, it must also be as good as the same farm without.
+func (s stored) bars(c cell) []entry {
+	entries := s.of(c.name)
+	for _, option := range nftablesOptions {
+		if !c.setup.has(option) {
+			continue
+		}
+		for _, e := range s.of(strings.Replace(c.name, " "+option, "", 1)) {
+			if e.isRelease() {
+				e.who += " without " + option
+				entries = append(entries, e)
+			}
+		}
+	}
+	return entries
+}
+
 // set adds an entry, or replaces the one with its cell and name. Entries of a cell stay together.
 func (s *stored) set(e entry) {
 	s.entries = slices.DeleteFunc(s.entries, func(old entry) bool { return old.cell == e.cell && old.who == e.who })
@@ -102,6 +119,9 @@ func TestStoredFileFitsTheCells(t *testing.T) {
 	for _, c := range cells {
 		if !slices.ContainsFunc(s.of(c.name), entry.isRelease) {
 			t.Errorf("%s has no result of a release; record one", c.name)
+		}
+		if c.setup.needsNftables() && len(s.bars(c)) == len(s.of(c.name)) {
+			t.Errorf("%s has no farm without its option to compare with", c.name)
 		}
 	}
 	for _, e := range s.entries {

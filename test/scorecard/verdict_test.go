@@ -70,6 +70,31 @@ func TestStickyVerdict(t *testing.T) {
 	}
 }
 
+func TestBusyVerdict(t *testing.T) {
+	c := cell{setup: mustParseSetup("dr wrr 1500 10 busy")}
+	entries := []entry{{who: keepalived, score: score{Failed: 1000, Broken: 700}}}
+	for mine, want := range map[score]string{
+		{Failed: 100, Broken: 800}: "",
+		{Failed: 101}:              "failed: 101.0, more than a tenth of keepalived's 1000.0",
+	} {
+		if got := verdict(c, outcome{score: mine}, entries); got != want {
+			t.Errorf("%+v: got %q, want %q", mine, got, want)
+		}
+	}
+}
+
+func TestMarkMustCostNothing(t *testing.T) {
+	c := cell{name: "dr rr 50 10 quick mark dead", setup: mustParseSetup("dr rr 50 10 quick mark")}
+	s := stored{entries: []entry{
+		{cell: "dr rr 50 10 quick dead", who: "0.13", score: score{Failed: 2}},
+		{cell: c.name, who: "0.14", score: score{Failed: 50}},
+	}}
+	const want = "failed: 50.0, but 0.13 without mark has 2.0"
+	if got := verdict(c, outcome{score: score{Failed: 50}}, s.bars(c)); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestGrayVerdict(t *testing.T) {
 	release := []entry{{who: "0.10", score: score{Failed: 10, Moves: 1}}}
 	scored := func(failed, broken, moves float64) outcome {
