@@ -193,6 +193,9 @@ func showMaintenancePage(f *testFarm) {
 func flap(f *testFarm) {
 	s := f.servers[0]
 	f.takesOut(s, nextCheck)
+	if f.marked && f.udp { // a mark has one weight for TCP and UDP, so the server is removed from both
+		f.resting.Forget(s.Name)
+	}
 	s.health.Close()
 	time.Sleep(noticeTime + nextCheck)
 	f.expectUnused(s)

@@ -26,7 +26,7 @@ const statefulPolicy = `table inet filter {
 func statefulNftables(f *testFarm) {
 	f.equip(func(d *director) { d.ownRules = statefulPolicy })
 	f.afterWrite = func(d *director) {
-		d.ownRules += d.Host.Run(farm.Binary(), "firewall", "--format", "nftables", "-c", d.Config())
+		d.ownRules += d.Host.Run("sh", "-ec", `"$0" firewall --format nftables -c "$1" 2>/dev/null`, farm.Binary(), d.Config())
 		d.loadRuleset()
 	}
 }
