@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
