@@ -89,17 +89,6 @@ func (w *holding) after(t time.Time) []change {
 	return slices.Clone(w.changes[i:])
 }
 
-// taken is how often the address came to the host since then.
-func (w *holding) taken(t time.Time) int {
-	n := 0
-	for _, c := range w.after(t) {
-		if c.holds {
-			n++
-		}
-	}
-	return n
-}
-
 // heldBy tells for how long, from then until now, none and more than one of the
 // hosts had the address.
 func heldBy(all []*holding, from, to time.Time) (none, many time.Duration) {

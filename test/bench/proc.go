@@ -72,15 +72,6 @@ func family(root int) map[int]stat {
 	return out
 }
 
-// cpu is the processor time that a process and all below it have used.
-func cpu(root int) time.Duration {
-	var sum time.Duration
-	for _, st := range family(root) {
-		sum += st.cpu
-	}
-	return sum
-}
-
 // memory is the resident memory of a process and all below it, now and at its
 // highest, in MB.
 func memory(root int) (now, high float64) {
