@@ -17,7 +17,8 @@ func TestOneExtraRunAtATime(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := startChecker(t, Options{})
 			l, addr := listenTCP(t)
-			c.Set([]Watch{{ID: ids[0], Spec: &Spec{Type: HTTP, Target: addr, Interval: time.Hour, Timeout: time.Minute}}})
+			spec := &Spec{Type: HTTP, Target: addr, Interval: time.Hour, Timeout: time.Minute}
+			c.Set([]Watch{{ID: ids[0], Spec: spec}})
 			first, err := l.Accept()
 			if err != nil {
 				t.Fatal(err)
@@ -30,7 +31,8 @@ func TestOneExtraRunAtATime(t *testing.T) {
 				ask(c, t.Context()) // the server accepts no further connection, so each run lasts
 			}
 			runs := make(chan uint8, 1)
-			if err := c.do(t.Context(), func(s *schedule) { runs <- s.all[ids[0]][0].job.Load().extraRuns }); err != nil {
+			count := func(s *schedule) { runs <- s.all[ids[0]][0].job.Load().extraRuns }
+			if err := c.do(t.Context(), count); err != nil {
 				t.Fatal(err)
 			}
 			if got := <-runs; got != 1 {

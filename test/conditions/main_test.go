@@ -88,7 +88,8 @@ func TestTimeoutHoldsNothing(t *testing.T) {
 	if err := run(t.Context(), &out, o); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := out.String(), "(the tests didn't finish)\nthe unit tests miss 1 of 1,"; !strings.Contains(got, want) {
+	const want = "(the tests didn't finish)\nthe unit tests miss 1 of 1,"
+	if got := out.String(); !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -21,7 +21,8 @@ const (
 	markedPorts = "address = \"192.0.2.10:80,443\"\nfwmark = 1"
 )
 
-// TestStoredLeavingServer: a real server has asked a release for a drain, and has stopped. It stays excused until the stored time.
+// TestStoredLeavingServer: a real server has asked a release for a drain, and has stopped.
+// It stays excused until the stored time.
 func TestStoredLeavingServer(t *testing.T) {
 	write := func(c *farm.Cluster, release string) { letServerLeave(c, release, onePort) }
 	withStored(t, "0.14", write, func(c *farm.Cluster, _ string) { expectLeaving(c, leavingFile(onePort)) })
@@ -35,13 +36,17 @@ func TestStoredMarkedService(t *testing.T) {
 		letServerLeave(c, release, markedPorts)
 		d.Must("drain", "192.0.2.13", "--virtual", "web", "--reason", "repair", "--wait")
 		d.HangUp(noHTTP + refused)
-		lab.Eventually(c.T, "the file is refused", func() bool { return strings.Contains(d.Proc.Output(), "reload refused") })
+		lab.Eventually(c.T, "the file is refused", func() bool {
+			return strings.Contains(d.Proc.Output(), "reload refused")
+		})
 		d.StopWith(syscall.SIGTERM, stopLimit)
 	}
 	withStored(t, "0.14", write, func(c *farm.Cluster, _ string) {
 		expectLeaving(c, refused)
 		expectReals(c.Directors[0], map[string]string{
-			"web 192.0.2.11:0": "weight 0", "web 192.0.2.12:0": "weight 1", "web 192.0.2.13:0": "weight 0, drain for repair",
+			"web 192.0.2.11:0": "weight 0",
+			"web 192.0.2.12:0": "weight 1",
+			"web 192.0.2.13:0": "weight 0, drain for repair",
 		})
 		for _, url := range []string{"http://192.0.2.10:80/", "http://192.0.2.10:443/"} {
 			if got, err := c.Client.Get(url, time.Second); !strings.Contains(got, "web12") {

@@ -15,7 +15,8 @@ import (
 	"github.com/ipvsd/ipvsd/test/lab"
 )
 
-// runsLine begins the line in which a lab prints the outcomes of its runs, by the cell's name. In qemu, it can write no file.
+// runsLine begins the line in which a lab prints the outcomes of its runs, by the cell's name.
+// In qemu, it can write no file.
 const runsLine = "outcomes of the runs: "
 
 // labs start kernels with a virtual clock, in which this test binary plays cells.

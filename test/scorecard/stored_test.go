@@ -85,7 +85,8 @@ func (s stored) of(cell string) []entry {
 	return slices.DeleteFunc(slices.Clone(s.entries), func(e entry) bool { return e.cell != cell })
 }
 
-// bars returns the entries that a cell is judged by. With snat or a mark, it must also be as good as the same farm without.
+// bars returns the entries that a cell is judged by.
+// With snat or a mark, it must also be as good as the same farm without.
 func (s stored) bars(c cell) []entry {
 	entries := s.of(c.name)
 	for _, option := range nftablesOptions {

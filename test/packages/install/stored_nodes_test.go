@@ -102,7 +102,9 @@ func TestStoredRetry(t *testing.T) {
 				case *stored.Writing:
 					bootNode(t, software, nil).store(archive, "--retry", "81")
 				case version == "0.11" || hasArchive(version, name+"-retry"):
-					runRow(t, name, []string{"networkd"}, func(t *testing.T) { bootNode(t, software, nil).upgradeRetry(archive) })
+					runRow(t, name, []string{"networkd"}, func(t *testing.T) {
+						bootNode(t, software, nil).upgradeRetry(archive)
+					})
 				}
 			}
 		})
