@@ -18,6 +18,7 @@ func TestReportNamesWhatAnotherDirectorLoses(t *testing.T) {
 	withDirectors(t, func(net *network) {
 		two := net.nodes["lb2"]
 		want := reload.Report{Name: "lb2", Kept: two.file + ".replaced.1"}
+		want.Changes = []string{"[cluster] profile standard -> relaxed"} // no virtual service remains
 		var services strings.Builder
 		for port := 1000; port < 1200; port++ {
 			name := fmt.Sprintf("shop-%.12x", sha256.Sum256(fmt.Append(nil, port)))
