@@ -31,3 +31,20 @@ func TestCompareThePortsOfAMark(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingPortOfAMarkIsNotAlwaysALoss(t *testing.T) {
+	const key, both, one = "fwmark 118/ipv4", "192.0.2.10:80/tcp 192.0.2.10:443/tcp", "192.0.2.10:80/tcp"
+	standby := Ability{Services: []Service{{Key: key, Level: ServesAll, Ports: one}}}
+	for name, c := range map[string]struct {
+		holder Service
+		gained int
+	}{
+		"the holder serves nobody":   {Service{Key: key, Level: ServesNobody, Ports: both}, 1},
+		"the service has no clients": {Service{Key: key, Level: ServesAll, Ports: both, Unused: true}, 0},
+	} {
+		got := Ability{Services: []Service{c.holder}}.Compare(standby)
+		if len(got.Lost) > 0 || len(got.Gained) != c.gained {
+			t.Errorf("%s: got %+v, want no loss, and %d gains", name, got, c.gained)
+		}
+	}
+}
