@@ -55,6 +55,9 @@ func running(cfg *config.Config, reals ...string) *Now {
 		if now.Facts.Verdicts[id] = checker.Up; strings.Contains(reals[i], "down") {
 			now.Facts.Verdicts[id] = checker.Down
 		}
+		if strings.Contains(reals[i], "expired") {
+			now.Facts.Reals.Change(pairOf(v, r.Addr), func(r *decide.RealServer) { r.BadCert = true })
+		}
 	}
 	now.Facts.Last = decide.Table(cfg, &now.Facts, table.Have{}, time.Now(), nil)
 	now.Busy = map[table.ServiceKey]string{v.Service.ServiceKey: v.Name}
@@ -111,6 +114,8 @@ func TestServices(t *testing.T) {
 		{"all are replaced by healthy ones", "", "1:up", "2:up,3:down", 2, "loads", false},
 		{"all are replaced by wrong ones", "", "1:up", "2:down", 1, "waits", false},
 		{"the only healthy one is removed", "", "1:up,2:down", "2:down", 1, "waits", false},
+		{"only an expired one is left", "", "1:up,2:down-expired", "3:down,2:down-expired", 2, "waits", false},
+		{"an expired one serves already", "", "1:down-expired", "1:down-expired,2:down", 0, "loads", false},
 		{"all get weight 0", "", "1:up", "1:down weight=0", 0, "warns", false},
 		{"the only healthy one gets weight 0", "", "1:up,2:down", "1:up weight=0,2:down", 1, "warns", false},
 		{"all are replaced by one that is off", "", "1:up", "2:off", 0, "warns", false},
