@@ -315,3 +315,17 @@ func TestDefaultSchedulerWithOnePacket(t *testing.T) {
 		}
 	}
 }
+
+// Such a farm works if its servers listen on the clients' ports, too. Its stored file and servers must open.
+func TestIgnoredPortStopsNoDirector(t *testing.T) {
+	file := markedAt("192.0.2.10:80,443", `forward = "nat"`, `persistence = "5m"`, `real = ["10.0.0.1:8080"]`)
+	cfg, _, err := Parse("f", []byte(file))
+	if cfg == nil || err == nil {
+		t.Fatalf("got %v, want an error beside a configuration to start with", err)
+	}
+	added := RealChange{Service: cfg.Virtuals[0].Service.ServiceKey, Addr: netip.MustParseAddrPort("10.0.0.2:8080")}
+	cfg, refused := cfg.WithReals([]RealChange{added})
+	if got := cfg.Virtuals[0].Reals; len(got) != 2 {
+		t.Errorf("got %d real servers, want 2; refused: %v", len(got), refused)
+	}
+}

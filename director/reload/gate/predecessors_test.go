@@ -2,6 +2,7 @@ package gate
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -58,6 +59,16 @@ func TestUntestedPortOfAMark(t *testing.T) {
 		if got := untestedPort(v, &v.Reals[0]).String(); got != want {
 			t.Errorf("%s: got %s, want %s", keys, got, want)
 		}
+	}
+}
+
+func TestUntestedPortOfAListedServerWithPersistence(t *testing.T) {
+	cfg := parseVirtual(t, `address = "192.0.2.100:3389", fwmark = 118, forward = "nat", persistence = "5m", real = []`)
+	listed := config.RealChange{Service: cfg.Virtuals[0].Service.ServiceKey, Addr: netip.MustParseAddrPort("192.0.2.1:8080")}
+	cfg, _ = cfg.WithReals([]config.RealChange{listed})
+	v := &cfg.Virtuals[0]
+	if got, want := untestedPort(v, &v.Reals[0]).String(), "192.0.2.1:3389"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
