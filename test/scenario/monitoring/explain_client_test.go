@@ -105,7 +105,7 @@ func TestExplainClient(t *testing.T) {
 	f.explain("192.168.0.17", 0, "2 connections to 1-ipv4.\n +2 ESTABLISHED on "+real4,
 		"all clients of 192.168.0.16/28 on "+real4+` for 4m(49|50)s more`,
 		"1 connection to 2-ipv4.\n +1 ESTABLISHED on "+other+".*\n.*the scheduler wlc",
-		"1 connection to marked", "Persistence keeps it on 192.168.0.101:0")
+		"1 connection to marked", "Persistence keeps it on 192.168.0.101 for")
 	f.explain("::ffff:192.168.0.30", 0, "no connection to 1-ipv4.\nPersistence keeps all clients of 192.168.0.16/28 on "+real4)
 	f.explain("192.168.0.32", 1, "no connection and no persistence")
 	f.explain("[FD00::17]", 0, "1 ESTABLISHED on "+regexp.QuoteMeta(real6), "all clients of fd00::/64 on "+regexp.QuoteMeta(real6))
