@@ -10,7 +10,11 @@ import (
 )
 
 func (f *testFarm) phoneService(vip string) string {
-	return fmt.Sprintf("address = %q\nprotocol = \"udp\"", hostPort(vip, phonePort))
+	keys := fmt.Sprintf("address = %q\nprotocol = \"udp\"", hostPort(vip, phonePort))
+	if len(f.active) > 1 { // several holders need it for UDP
+		keys += "\nquiescent = true"
+	}
+	return keys
 }
 
 // addServiceForEarlySenders has a UDP client on a fixed port, like a phone or a VPN peer. It sends before its service exists.
