@@ -15,6 +15,11 @@ func (v *Virtual) Label() string { return config.VirtualLabel(v.Name, v.Ports) }
 // Where returns the addresses and ports of the virtual service, or its firewall mark if the file names none.
 func (v *Virtual) Where() string { return cmp.Or(config.PortList(v.Ports), v.Service) }
 
+// ID returns what an operator may call the virtual service by.
+func (v *Virtual) ID() config.VirtualID {
+	return config.VirtualID{Name: v.Name, Service: v.Service, Ports: strings.Join(v.Ports, " ")}
+}
+
 // HasProtocol reports whether the file names a protocol for the virtual service.
 func (v *Virtual) HasProtocol(p table.Protocol) bool {
 	suffix := "/" + p.String()

@@ -8,8 +8,6 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-const ftpPort = 21 // its data connections have other ports
-
 // VirtualOf is config.Config.VirtualOf for the running configuration. Any goroutine may call it.
 type VirtualOf func(table.ServiceKey) *config.Virtual
 
@@ -17,7 +15,7 @@ type VirtualOf func(table.ServiceKey) *config.Virtual
 // Without ports, any may: the kernel's list shows no firewall marks.
 func mayArriveAt(ports []config.Ports, protocol table.Protocol, to netip.AddrPort) bool {
 	return len(ports) == 0 || slices.ContainsFunc(ports, func(p config.Ports) bool {
-		anyPort := p.First == 0 || p.First == ftpPort
+		anyPort := p.First == 0 || p.First == config.FTPPort // its data connections have other ports
 		return p.Protocol == protocol && (p.Has(to) || anyPort && p.Addr == to.Addr())
 	})
 }
