@@ -7,10 +7,10 @@ import (
 )
 
 // A check can run to its end although the server's certificate has failed it. All real servers often share one
-// certificate, and Result.BadCert then tells the director which of them still work.
+// certificate, and Result.BadCert then shows which of them still work.
 
-// goesOnAfter reports whether a check runs to its end after this error about the server's certificate.
-func (s *Spec) goesOnAfter(err error, cert *x509.Certificate) bool {
+// continuesAfter reports whether a check runs to its end after this error about the server's certificate.
+func (s *Spec) continuesAfter(err error, cert *x509.Certificate) bool {
 	if s.Follow || s.Quirks.LWP { // a redirect would carry the request to another connection
 		return false
 	}
@@ -34,7 +34,7 @@ func clientsMayAccept(err error) bool {
 	return errors.As(err, new(x509.UnknownAuthorityError))
 }
 
-// withBadCert returns the result of a check that went on after err. The rest, r, can neither pass the check nor ask
+// withBadCert returns the result of a check that continued after err. The rest, r, can neither pass the check nor ask
 // for anything, because it may come from an unverified server.
 func (r Result) withBadCert(err error) Result {
 	failure := Result{Reason: explainTLS(err), BadCert: r.OK, HasPage: r.HasPage, Sample: r.Sample}

@@ -97,8 +97,8 @@ func TestCertificatesThatNoClientAccepts(t *testing.T) {
 	wrongUsage := x509.CertificateInvalidError{Reason: x509.IncompatibleUsage}
 	for _, err := range []error{wrongUsage, x509.UnhandledCriticalExtension{}} {
 		spec := Spec{Type: HTTPS, ServerName: "www.example"}
-		if spec.goesOnAfter(err, &x509.Certificate{DNSNames: []string{spec.ServerName}}) {
-			t.Errorf("the check goes on after %q", err)
+		if spec.continuesAfter(err, &x509.Certificate{DNSNames: []string{spec.ServerName}}) {
+			t.Errorf("the check continues after %q", err)
 		}
 	}
 }

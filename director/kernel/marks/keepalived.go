@@ -12,7 +12,7 @@ import (
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
-// With nftables_ipvs, keepalived marks the packets of each group. Its table outlives a killed keepalived, and goes on
+// With nftables_ipvs, keepalived marks the packets of each group. Its table outlives a killed keepalived, and keeps
 // sending clients to virtual services that nobody checks. The table may have any name, so it is known by its parts.
 const (
 	keepalivedChain = "in"

@@ -37,7 +37,7 @@ real = [{ address = "fd00::101" }, { address = "fd00::102" }]
 `, scenario.Target(farm.VIP4, 80), snat, scenario.Target(farm.VIP6, 80))
 }
 
-// TestSNATNeedsNftables: on a kernel without nftables for IPv4, the director says so and goes on.
+// TestSNATNeedsNftables: on a kernel without nftables for IPv4, the director reports that and keeps running.
 func TestSNATNeedsNftables(t *testing.T) {
 	f := farm.New(t, 2)
 	f.StartWebs()
