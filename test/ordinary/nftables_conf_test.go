@@ -3,6 +3,8 @@ package ordinary
 import (
 	"time"
 
+	"github.com/ipvsd/ipvsd/test/lab"
+
 	"github.com/ipvsd/ipvsd/test/internal/farm"
 )
 
@@ -43,9 +45,9 @@ func reloadFirewall(f *testFarm) {
 	}
 	streams := f.openPushes()
 	end := time.Now().Add(3 * time.Second)
-	wait := streams.start("during the reload", func(c pushed) error {
+	wait := streams.Start(func(c lab.Pushed) error {
 		for ; time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-			if err := send(c.server, c.client, 100); err != nil {
+			if err := lab.Send(c.Server, c.Client, 100); err != nil {
 				return err
 			}
 		}
@@ -55,5 +57,7 @@ func reloadFirewall(f *testFarm) {
 	for _, d := range f.directors {
 		d.loadRuleset()
 	}
-	wait()
+	if broken := wait(); len(broken) > 0 {
+		f.t.Errorf("%d of %d connections broke during the reload: %v", len(broken), len(streams.Conns), broken[0])
+	}
 }
