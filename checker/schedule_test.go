@@ -423,6 +423,23 @@ func TestOnlyMarkedChecksAreExcused(t *testing.T) {
 	}
 }
 
+func TestSilenceOfOneTargetIsExcused(t *testing.T) {
+	full, other := netip.MustParseAddrPort("10.0.0.1:80"), netip.MustParseAddrPort("10.0.0.2:80")
+	excuse := func(target netip.AddrPort) string { return map[netip.AddrPort]string{full: "no port"}[target] }
+	s := New(Options{ExcuseTarget: excuse}).newSchedule(t.Context())
+	defer s.close()
+	for _, tt := range []struct {
+		target netip.AddrPort
+		err    error
+		want   bool
+	}{{full, context.DeadlineExceeded, true}, {other, context.DeadlineExceeded, false}, {full, syscall.ECONNREFUSED, false}} {
+		r := failed(tt.err, connecting, time.Second)
+		if s.excuse(&sharedCheck{spec: &Spec{}, target: tt.target}, &r); r.Void != tt.want {
+			t.Errorf("%+v: got %+v", tt, r)
+		}
+	}
+}
+
 func TestSilenceCountsWhileOthersAnswer(t *testing.T) {
 	for silent, want := range map[string]State{"a": Down, "a b": Down, "a b c": Up, "a b c d": Up} {
 		f := newFakes()

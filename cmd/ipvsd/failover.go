@@ -29,8 +29,8 @@ up to a minute for connection sync to catch up. If connections would break, it s
 why, and fails over 5 s later unless you stop it.
 
 --lossless is for scripts. It fails over only to a director that is known to have
-all connections, even with --force. It refuses if connection sync is off, if a
-virtual service has snat, or if connections that end on a director would break.
+all connections, even with --force. It refuses if connection sync is off, if the address
+for snat doesn't move with the VIP, or if connections that end on a director would break.
 
 The command refuses a director that is known to be unable to serve a virtual service
 that works now. After the failover it watches new clients for a few seconds, and
@@ -70,15 +70,20 @@ func unpinAddresses(ctx context.Context, e *env, client *api.Client) error {
 
 const (
 	tableWait    = time.Minute
+	lossesWait   = 800 * time.Millisecond
 	timeToCancel = 5 * time.Second
 )
 
 func failover(ctx context.Context, e *env, client *api.Client, request api.FailoverRequest) error {
 	before, warnings := awaitTables(ctx, e, client, request.To)
-	warns := len(warnings) > 0 && !request.Lossless
+	var losses []string
+	if !request.Lossless {
+		losses = append(slices.Sorted(maps.Values(warnings)), askForLosses(ctx, client, request)...)
+	}
+	warns := len(losses) > 0
 	if warns {
-		for _, name := range slices.Sorted(maps.Keys(warnings)) {
-			fmt.Fprintln(e.stderr, "warning:", terminal.Clean(warnings[name]))
+		for _, loss := range losses {
+			fmt.Fprintln(e.stderr, "warning:", terminal.Clean(loss))
 		}
 		fmt.Fprintf(e.stderr, "moving in %.0f s; Ctrl-C leaves the VIPs where they are\n", timeToCancel.Seconds())
 		if !worker.Sleep(ctx, timeToCancel) {
@@ -93,7 +98,7 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 		return fmt.Errorf("failover: %s", terminal.Clean(a.Reason))
 	}
 	if a.Warning != "" && !warns {
-		fmt.Fprintln(e.stderr, "warning:", a.Warning)
+		fmt.Fprintln(e.stderr, "warning:", terminal.Clean(a.Warning))
 	}
 	moves := func(g cluster.GroupStatus) bool {
 		return !g.Shared() && g.Holder != request.To && (request.Group == "" || request.Group == g.Name)
@@ -109,6 +114,17 @@ func failover(ctx context.Context, e *env, client *api.Client, request api.Failo
 	}
 	_, err = fmt.Fprintf(e.stdout, "%s; %s\n", a.Reason, outcome)
 	return err
+}
+
+// askForLosses returns why connections break whichever director takes over. A director that hangs doesn't delay the move for long.
+func askForLosses(ctx context.Context, client *api.Client, request api.FailoverRequest) []string {
+	ctx, cancel := context.WithTimeout(ctx, lossesWait)
+	defer cancel()
+	var warning string
+	if client.Post(ctx, "/v1/failover/losses", request, &warning) != nil || warning == "" {
+		return nil
+	}
+	return []string{warning}
 }
 
 // awaitTables waits while a director that may take over is receiving the connections. Without a status it returns

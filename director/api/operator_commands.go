@@ -49,6 +49,7 @@ type Commands struct {
 	// Without a cluster, these are nil.
 	ApplyAll func(context.Context, rollout.Request) (reload.Result, error)
 	Move     func(context.Context, FailoverRequest) (status.FailoverResult, error)
+	Losses   func(context.Context, FailoverRequest) (warning string)
 	Unpin    func(context.Context) error
 	Rotate   func(ctx context.Context, anew bool) (gossip.Rotation, error)
 	Withdraw func(context.Context, override.DirectorRequest) override.DirectorResponse
@@ -142,7 +143,7 @@ func (c Commands) Register(mux *http.ServeMux) {
 		alone := handleLarge(maxFile, func(context.Context, json.RawMessage) (any, error) {
 			return nil, errors.New("this director is not in a cluster: its configuration has no [cluster]")
 		})
-		for _, path := range []string{"apply/all", "failover", "failover/unpin", "cluster/rotate", string(override.Withdraw), string(override.Announce)} {
+		for _, path := range []string{"apply/all", "failover", "failover/losses", "failover/unpin", "cluster/rotate", string(override.Withdraw), string(override.Announce)} {
 			mux.Handle("POST /v1/"+path, alone)
 		}
 		mux.Handle("POST "+losslessPath, alone)
@@ -153,6 +154,9 @@ func (c Commands) Register(mux *http.ServeMux) {
 	mux.Handle("POST "+losslessPath, handleSlow(moveTimeout, func(ctx context.Context, q FailoverRequest) (status.FailoverResult, error) {
 		q.Lossless = true
 		return c.Move(ctx, q)
+	}))
+	mux.Handle("POST /v1/failover/losses", handleJSON(func(ctx context.Context, q FailoverRequest) (string, error) {
+		return c.Losses(ctx, q), nil
 	}))
 	mux.Handle("POST /v1/failover/unpin", handleJSON(func(ctx context.Context, _ struct{}) (struct{}, error) {
 		return struct{}{}, c.Unpin(ctx)

@@ -121,7 +121,7 @@ func stayingGateways(severity Severity) func(*Facts) []Finding {
 				Reason: "the real servers with nat in this subnet have no VIP as their gateway; " +
 					"after a failover, their replies still go to this director, and all clients fail",
 				Fix: fmt.Sprintf("on each director, add a [[vip]] with an unused address of %s and interface = %q, "+
-					"and make it the real servers' default gateway; or set snat", g.own.Addr.Masked(), g.own.Interface),
+					"and make it the real servers' default gateway; or set snat to an address that fails over", g.own.Addr.Masked(), g.own.Interface),
 			}
 			if doubt != "" {
 				x.Reason += ", unless " + doubt

@@ -53,7 +53,7 @@ var networkChecks = []string{arpCheck, skewCheck}
 // after a failover, and the status has no other line that says so.
 var outageChecks = []string{
 	"forwarding", "snat", "firewall", "backup-only", "subnet-route", "client-route", "ftp", "memory", udpSourceCheck,
-	gatewayCheck,
+	gatewayCheck, sourcePortsCheck,
 }
 
 // findingKey identifies a finding across rounds.

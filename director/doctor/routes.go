@@ -168,7 +168,8 @@ func natBypass(f *Facts) (out []Finding) {
 				Object: v.Name,
 				Reason: fmt.Sprintf("the VIP and real servers with nat are both in %s: the servers reply directly to clients in that "+
 					"subnet, and to all clients if the director is not their gateway; without source NAT, such connections fail", h.Addr.Masked()),
-				Fix: `add snat = true to the virtual service, or prepare the servers for forward = "dr" as in docs/forwarding.md`,
+				Fix: "add " + f.Config.SNATAdvice(addr) +
+					` to the virtual service, or prepare the servers for forward = "dr" as in docs/forwarding.md`,
 			})
 			break
 		}

@@ -25,7 +25,7 @@ type localQuestion struct {
 	Groups []string `json:"groups"` // those that move
 }
 
-// checkLocalConnections asks all directors whether a move breaks connections that end on them.
+// checkLocalConnections asks all directors whether a move breaks connections that depend on them.
 func (m *Member) checkLocalConnections(ctx context.Context, s cluster.Status, move Move) error {
 	var q localQuestion
 	for _, g := range movingGroups(s, move) {
@@ -54,7 +54,7 @@ func (m *Member) answerLocalQuestion(ctx context.Context, request []byte) []byte
 	return peers.AnswerJSON(request, func(q localQuestion) string { return m.localLoss(ctx, q) })
 }
 
-// localLoss returns why a move breaks connections that end on this machine, or "".
+// localLoss returns why a move breaks connections that end on this machine, or that only it can forward. Otherwise it returns "".
 func (m *Member) localLoss(ctx context.Context, q localQuestion) string {
 	l := localMachine{cfg: m.cfg.Load(), holds: map[netip.Addr]bool{}, keeps: map[netip.Addr]bool{}, redirects: firewall.TranslatingChain}
 	for _, g := range l.cfg.Groups {
@@ -101,6 +101,9 @@ func (l localMachine) loss() string {
 	for i := range l.cfg.Virtuals {
 		v := &l.cfg.Virtuals[i]
 		addrs := l.movingAddresses(v)
+		if why := l.unsynchronized(v, len(addrs) > 0); why != "" {
+			return why
+		}
 		if len(addrs) == 0 {
 			continue
 		}
@@ -139,6 +142,24 @@ func (l localMachine) loss() string {
 	return ""
 }
 
+// unsynchronized returns why no other director can continue the connections that a virtual service has here, or "".
+func (l localMachine) unsynchronized(v *config.Virtual, moves bool) string {
+	why := snatLoss(v, l.vips)
+	if why == "" && moves && !l.cfg.Cluster.Sync.Enabled {
+		why = v.Name + " has clients, and [cluster.sync] is off"
+	}
+	hasClients := func(real netip.AddrPort) bool { return l.hasClients(v, real) }
+	if why == "" || !slices.ContainsFunc(l.have.State[v.Service.ServiceKey].Addrs(), hasClients) {
+		return ""
+	}
+	return why
+}
+
+func (l localMachine) hasClients(v *config.Virtual, real netip.AddrPort) bool {
+	counters := l.have.Reals[table.Pair{Service: v.Service.ServiceKey, Real: real}]
+	return counters.Active > 0 || v.HasProtocol(table.UDP) && counters.Inactive > 0
+}
+
 const twoServers = "see docs/two-servers.md"
 
 // movingAddresses returns the addresses of a virtual service that move. Port 0 stands for a range, or unknown ports.
@@ -164,8 +185,6 @@ func (l localMachine) serverLoss(v *config.Virtual, real table.Real, addrs []net
 	anyIn := func(set map[netip.Addr]bool) bool {
 		return slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return set[a.Addr()] })
 	}
-	counters := l.have.Reals[table.Pair{Service: v.Service.ServiceKey, Real: real.Addr}]
-	hasClients := counters.Active > 0 || v.HasProtocol(table.UDP) && counters.Inactive > 0
 	isFallback := v.Fallback != nil && v.Fallback.Addr == real.Addr
 	getsClients := anyIn(l.holds) && real.Weight > 0 && !isFallback
 	onLo := anyIn(l.keeps)
@@ -173,7 +192,7 @@ func (l localMachine) serverLoss(v *config.Virtual, real table.Real, addrs []net
 		onLo = onLo || slices.ContainsFunc(l.cfg.VIPs, func(vip config.VIP) bool { return l.keeps[vip.Address.Addr()] })
 	}
 	switch {
-	case !hasClients && !getsClients:
+	case !l.hasClients(v, real.Addr) && !getsClients:
 		return ""
 	case real.Addr.Addr().IsLoopback():
 		return fmt.Sprintf("%s sends clients to %s, which is another machine after a failover", v.Name, real.Addr)

@@ -2,8 +2,10 @@ package member
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
+	"github.com/ipvsd/ipvsd/director/config"
 	"github.com/ipvsd/ipvsd/director/table"
 )
 
@@ -53,5 +55,47 @@ func TestProgramBesideMarkedPorts(t *testing.T) {
 		if got := l.loss(); (got != "") != want {
 			t.Errorf("a client of port %d: got %q, want a loss: %t", port, got, want)
 		}
+	}
+}
+
+// TestMoveBreaksUnsynchronizedConnections has a real server on another machine.
+func TestMoveBreaksUnsynchronizedConnections(t *testing.T) {
+	vip, other := netip.MustParseAddr("192.0.2.10"), netip.MustParseAddr("192.0.2.11")
+	own, moving := config.SNAT{Enabled: true}, config.SNAT{Enabled: true, Address: vip}
+	for _, c := range []struct {
+		snat        config.SNAT
+		sync        bool
+		moves       netip.Addr
+		connections uint32
+		want        string
+	}{
+		{own, true, vip, 1, "uses snat"},
+		{own, true, vip, 0, ""},
+		{own, true, other, 1, ""},
+		{moving, true, vip, 1, ""},
+		{moving, false, vip, 1, "[cluster.sync] is off"},
+		{config.SNAT{}, false, vip, 0, ""},
+		{config.SNAT{}, false, other, 1, ""},
+	} {
+		key, server := table.ByMark(table.IPv4, 1), netip.MustParseAddrPort("10.0.0.1:80")
+		l := localMachine{
+			cfg: markedIn(t, `address = "192.0.2.10:80"`), vips: []netip.Addr{c.moves},
+			redirects: func(...netip.AddrPort) string { return "" },
+		}
+		l.cfg.Virtuals[0].SNAT, l.cfg.Cluster.Sync.Enabled = c.snat, c.sync
+		l.have.State = table.State{key: {Reals: map[netip.AddrPort]table.Real{server: {Addr: server}}}}
+		l.have.Reals = map[table.Pair]table.Counters{{Service: key, Real: server}: {Active: c.connections}}
+		if got := l.loss(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestSNATOfAMarkInTwoGroups(t *testing.T) {
+	first, second := netip.MustParseAddr("192.0.2.10"), netip.MustParseAddr("192.0.2.11")
+	v := &config.Virtual{SNAT: config.SNAT{Enabled: true, Address: first}}
+	v.Service.FWMark, v.Marked = 118, []config.Ports{{Addr: first}, {Addr: second}}
+	if snatLoss(v, []netip.Addr{first}) == "" || snatLoss(v, []netip.Addr{first, second}) != "" {
+		t.Error("want a loss only while one of its VIPs stays")
 	}
 }

@@ -119,3 +119,37 @@ func TestPreemptFollowsVerdict(t *testing.T) {
 		}
 	}
 }
+
+// TestWithoutSNAT asks lb1 about the standby lb2. lb3 is active, and lb4 is another standby.
+func TestWithoutSNAT(t *testing.T) {
+	works, full := stream.Condition{Sources: "a"}, stream.Condition{Sources: "a", NoSources: "full"}
+	for _, c := range []struct {
+		odd       string
+		condition stream.Condition
+		dead      bool
+		want      string
+	}{
+		{"lb2", works, false, ""},
+		{"lb2", full, false, "lb2: full"},
+		{"lb3", full, false, "lb3: full"},
+		{"lb3", full, true, ""},
+		{"lb4", full, false, ""},
+		{"", full, false, ""},
+		{"lb2", stream.Condition{}, false, "lb2 runs an older release"},
+		{"lb3", stream.Condition{Sources: "b"}, false, "lb3 runs an older release, or has other addresses"},
+	} {
+		members := []cluster.Member{{Name: "lb1", Self: true}, {Name: "lb2"}, {Name: "lb3", Active: []string{"web"}}, {Name: "lb4"}}
+		if c.dead {
+			members[2].State = "dead"
+		}
+		got := withoutSNAT(members[1], members, func(director string) stream.Condition {
+			if director == c.odd {
+				return c.condition
+			}
+			return works
+		})
+		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

@@ -21,7 +21,8 @@ type ConnectionWait struct {
 
 // Run returns the last state of the cluster, and a warning for each director that may take over and lacks connections, by name.
 func (w ConnectionWait) Run(ctx context.Context) (last cluster.Status, warnings map[string]string) {
-	lacks := func(m cluster.Member) bool { return m.Sync.Lacks() && (w.To == "" || w.To == m.Name) }
+	mayTakeOver := func(m cluster.Member) bool { return w.To == "" || w.To == m.Name }
+	lacks := func(m cluster.Member) bool { return m.Sync.Lacks() && mayTakeOver(m) }
 	receives := func(m cluster.Member) bool { return lacks(m) && m.Sync.State == "receiving" }
 	for began := time.Now(); ; {
 		last = w.Cluster()
@@ -40,6 +41,8 @@ func (w ConnectionWait) Run(ctx context.Context) (last cluster.Status, warnings 
 	for _, m := range last.Members {
 		if lacks(m) {
 			warnings[m.Name] = fmt.Sprintf("connections break if %s takes over: %s", m.Name, m.Sync.Reason)
+		} else if mayTakeOver(m) && m.Sync != nil && m.Sync.WithoutSNAT != "" {
+			warnings[m.Name] = fmt.Sprintf("connections with snat can break if %s takes over (%s)", m.Name, m.Sync.WithoutSNAT)
 		}
 	}
 	return last, warnings

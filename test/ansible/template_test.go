@@ -14,7 +14,7 @@ func TestTemplate(t *testing.T) {
 	for variables, want := range map[string]string{
 		"unused=1":         "dr, tunnel 0, snat false, 0 [[vip]]",
 		"ipvsd_method=gue": "tun, tunnel 1, snat false, 0 [[vip]]",
-		"ipvsd_method=nat": "nat, tunnel 0, snat true, 0 [[vip]]",
+		"ipvsd_method=nat": "nat, tunnel 0, snat 192.168.0.105, 0 [[vip]]",
 		"ipvsd_method=nat ipvsd_gateway=192.168.0.254": "nat, tunnel 0, snat false, 1 [[vip]]",
 	} {
 		dir := t.TempDir()
@@ -36,7 +36,7 @@ func TestTemplate(t *testing.T) {
 		if name := cfg.RealNames.Of(v.Reals[1].Addr); name != "web2" {
 			t.Errorf("%s: the second real server has the name %q", variables, name)
 		}
-		got := fmt.Sprintf("%s, tunnel %d, snat %t, %d [[vip]]", v.Reals[1].Forward, v.Reals[1].Tunnel.Type, v.SNAT.Enabled, len(cfg.VIPs))
+		got := fmt.Sprintf("%s, tunnel %d, snat %s, %d [[vip]]", v.Reals[1].Forward, v.Reals[1].Tunnel.Type, v.SNAT, len(cfg.VIPs))
 		if got != want {
 			t.Errorf("%s: %s, want %s", variables, got, want)
 		}

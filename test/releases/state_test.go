@@ -32,7 +32,7 @@ var previous = builds.Previous()
 const stopLimit = 10 * time.Second
 
 func TestMain(m *testing.M) {
-	nftables := []string{"TestStoredMarkedService"}
+	nftables := []string{"TestStoredMarkedService", "TestRollingUpgradeWithSNAT"}
 	lab.Suite{Prepare: build, Separate: true, Nftables: nftables, Rest: "make test-releases"}.Main(m)
 }
 

@@ -218,5 +218,8 @@ func connectionsOf(m cluster.Member) string {
 	if m.Sync.Lacks() {
 		return m.Name + " lacks connections: " + m.Sync.Reason
 	}
+	if m.Sync.WithoutSNAT != "" {
+		return m.Name + " may lack connections with snat (" + m.Sync.WithoutSNAT + "), and has the others"
+	}
 	return m.Name + " has all connections"
 }

@@ -66,8 +66,11 @@ function syncText(c) {
   if (c.sync.error) return "Connection sync fails: " + c.sync.error + ".";
   const alone = !c.members.some((m) => !m.self && m.state === "alive");
   if (alone) return "No other director is alive, so none gets the connections.";
-  const words = { complete: "has all connections" };
-  const about = (m) => `${m.name} ${words[m.sync.state] ?? "lacks connections"}${m.sync.reason ? ": " + m.sync.reason : ""}.`;
+  const about = ({ name, sync }) => {
+    if (sync.state !== "complete") return `${name} lacks connections${sync.reason ? ": " + sync.reason : ""}.`;
+    if (sync.without_snat) return `${name} may lack connections with snat (${sync.without_snat}), and has the others.`;
+    return `${name} has all connections.`;
+  };
   return c.members.filter((m) => m.sync).map(about).join(" ") || "Connection sync is running.";
 }
 

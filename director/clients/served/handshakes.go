@@ -32,7 +32,7 @@ type Handshakes struct {
 	open    map[[2]netip.AddrPort]*Handshake // by client and virtual address
 }
 
-// synID is what no forwarding method changes in a SYN.
+// synID is what a forwarded SYN keeps. Only snat can change the port, so port 0 stands for the last SYN with a sequence number.
 type synID struct {
 	port uint16
 	seq  uint32
@@ -92,7 +92,7 @@ func (h *Handshakes) add(b []byte, link *unix.SockaddrLinklayer) *Handshake {
 		return h.addForwarded(b, outer.To.Addr(), mac)
 	case link.Pkttype != unix.PACKET_HOST:
 	case outer.Opens():
-		h.arrived[synID{outer.From.Port(), outer.Seq}] = outer
+		h.arrived[synID{outer.From.Port(), outer.Seq}], h.arrived[synID{0, outer.Seq}] = outer, outer
 	case outer.Flags&(packet.FIN|packet.RST) != 0:
 		if c := h.open[[2]netip.AddrPort{outer.From, outer.To}]; c != nil && !c.Ended {
 			c.Ended = true
@@ -106,9 +106,13 @@ func (h *Handshakes) add(b []byte, link *unix.SockaddrLinklayer) *Handshake {
 func (h *Handshakes) addForwarded(b []byte, to netip.Addr, mac [6]byte) *Handshake {
 	for _, at := range h.offsets {
 		out, _ := packet.Parse(b[min(at, len(b)):])
-		id := synID{out.From.Port(), out.Seq}
-		if in, arrived := h.arrived[id]; arrived && out.Opens() {
-			delete(h.arrived, id)
+		in, arrived := h.arrived[synID{out.From.Port(), out.Seq}]
+		if !arrived {
+			in, arrived = h.arrived[synID{0, out.Seq}]
+		}
+		if arrived && out.Opens() {
+			delete(h.arrived, synID{in.From.Port(), in.Seq})
+			delete(h.arrived, synID{0, in.Seq})
 			c := &Handshake{Client: in.From, Virtual: in.To, To: netip.AddrPortFrom(to, out.To.Port()), MAC: mac}
 			h.open[[2]netip.AddrPort{in.From, in.To}] = c
 			return c

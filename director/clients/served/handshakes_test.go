@@ -47,6 +47,7 @@ func TestHandshakes(t *testing.T) {
 			"dr":                {syn, vip},
 			"nat":               {tcpPacket(client, otherPort, packet.SYN), otherPort},
 			"snat":              {tcpPacket(netip.AddrPortFrom(vip.Addr(), client.Port()), real, packet.SYN), real},
+			"snat, new port":    {tcpPacket(netip.AddrPortFrom(vip.Addr(), 1024), real, packet.SYN), real},
 			"ipip":              {tunnel(unix.IPPROTO_IPIP, 0), real},
 			"gre":               {tunnel(unix.IPPROTO_GRE, 4), real},
 			"gre with checksum": {tunnel(unix.IPPROTO_GRE, 8), real},

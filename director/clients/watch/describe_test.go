@@ -51,7 +51,7 @@ func TestRepairOfFailingClients(t *testing.T) {
 		{table.ServiceKey{FWMark: 1}, served.Failure{Cause: served.NotScheduled}, `; "ipvsd doctor" checks this director's firewall`},
 		{table.ServiceKey{Protocol: table.TCP}, served.Failure{Cause: served.Refused}, ""},
 	} {
-		f := Describe(new(config.Config).VirtualOf(c.key), c.failure, nil)
+		f := Describe(new(config.Config), new(config.Config).VirtualOf(c.key), c.failure)
 		if f.Repair == "" || strings.Contains(f.Repair, "doctor") || f.Cure != f.Repair+c.advice {
 			t.Errorf("%+v: %+v", c.failure, f)
 		}
@@ -67,7 +67,7 @@ func TestHintNamesVIPAndMethod(t *testing.T) {
 		f.Cause = served.Incomplete
 		f.To = netip.MustParseAddrPort("192.0.2.10:80")
 		want := `"ipvsd realserver status --vip 192.0.2.10 --method ` + method + `"`
-		if got := Describe(new(config.Virtual), f, nil).Cure; !strings.Contains(got, want) {
+		if got := Describe(new(config.Config), new(config.Virtual), f).Cure; !strings.Contains(got, want) {
 			t.Errorf("%q lacks %s", got, want)
 		}
 	}
@@ -82,7 +82,7 @@ func TestCauseOfNATWithoutReplies(t *testing.T) {
 		for real := range strings.FieldsSeq(reals) {
 			f.Reals = append(f.Reals, netip.MustParseAddrPort(real))
 		}
-		if got := Describe(new(config.Virtual), f, nil).Cure; !strings.Contains(got, want) {
+		if got := Describe(new(config.Config), new(config.Virtual), f).Cure; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q in it", reals, got, want)
 		}
 	}
@@ -113,8 +113,24 @@ func TestAdviceForAMarkBesideAnAddress(t *testing.T) {
 	v := &config.Virtual{Marked: []config.Ports{config.ParsePorts("192.0.2.10:80/tcp")}}
 	v.Service.FWMark = 118
 	for cause, wrong := range map[served.Cause]string{served.NotScheduled: "firewall mark", served.Incomplete: "path ="} {
-		if got := Describe(v, served.Failure{Cause: cause}, nil).Cure; strings.Contains(got, wrong) {
+		if got := Describe(new(config.Config), v, served.Failure{Cause: cause}).Cure; strings.Contains(got, wrong) {
 			t.Errorf("got %q, want nothing about %q", got, wrong)
+		}
+	}
+}
+
+func TestAdviceAboutSNAT(t *testing.T) {
+	vip := netip.MustParseAddrPort("192.0.2.10:80")
+	cfg := &config.Config{Cluster: &config.Cluster{}, Groups: []config.Group{{VIPs: []netip.Addr{vip.Addr()}}}}
+	cfg.Cluster.Sync.Enabled = true
+	f := served.Failure{Cause: served.NoAnswer, Forward: table.NAT, To: vip, Reals: []netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:80")}}
+	for snat, want := range map[config.SNAT]string{
+		{}:                                   `or set snat = "192.0.2.10".`,
+		{Enabled: true}:                      "most likely a firewall",
+		{Enabled: true, Address: vip.Addr()}: "need a route to 192.0.2.10",
+	} {
+		if got := Describe(cfg, &config.Virtual{SNAT: snat}, f).Cure; !strings.Contains(got, want) {
+			t.Errorf("with snat = %s: got %q, want %q in it", snat, got, want)
 		}
 	}
 }

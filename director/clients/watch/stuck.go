@@ -32,7 +32,7 @@ func describeStuck(cfg *config.Config, found map[table.Pair]served.Stuck) *stuck
 			if !ok || len(all[v.Name]) == most {
 				continue
 			}
-			cause, cure := stuckCause(v, r.Real, s.To.Addr())
+			cause, cure := stuckCause(cfg, v, r.Real, s.To.Addr())
 			reason := fmt.Sprintf("a handshake with %s got stuck on %s, which has served no client yet. %s",
 				s.To, cfg.RealNames.Label(r.Addr), cause)
 			hint := status.ClientFailure{Since: s.Since, Reals: []string{r.Addr.String()}, Reason: reason, Cure: cure}
@@ -42,7 +42,7 @@ func describeStuck(cfg *config.Config, found map[table.Pair]served.Stuck) *stuck
 	return &all
 }
 
-func stuckCause(v *config.Virtual, r table.Real, vip netip.Addr) (cause, cure string) {
+func stuckCause(cfg *config.Config, v *config.Virtual, r table.Real, vip netip.Addr) (cause, cure string) {
 	switch {
 	case r.Forward != table.NAT:
 		return "If clients hang, that server most likely lacks the VIP; run this command there",
@@ -52,7 +52,7 @@ func stuckCause(v *config.Virtual, r table.Real, vip netip.Addr) (cause, cure st
 			"open the port on that server, and let this director forward to it"
 	}
 	return "If clients hang, its replies most likely bypass this director",
-		`make the director the gateway of that server, as "ipvsd realserver setup -h" shows for nat, or set snat`
+		`make the director the gateway of that server, as "ipvsd realserver setup -h" shows for nat, or set ` + cfg.SNATAdvice(vip)
 }
 
 // MethodFlag returns the options of `ipvsd realserver setup` for a real server's forwarding method; it is empty for dr.

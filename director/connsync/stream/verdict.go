@@ -47,6 +47,19 @@ func (s *Stream) Verdict(director string) Verdict {
 	}
 }
 
+// Condition returns the last one that another director has reported, or with "" this one's.
+func (s *Stream) Condition(director string) Condition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if director == "" {
+		return s.view.Condition
+	}
+	if in := s.receivers[director]; in != nil {
+		return in.last.Condition
+	}
+	return Condition{}
+}
+
 // fresh returns the session from a director, if its last report still counts.
 func (s *Stream) fresh(director string) *receiver {
 	if in := s.receivers[director]; in != nil && in.last.Number > 0 && time.Since(s.heard[director]) < staleAfter {

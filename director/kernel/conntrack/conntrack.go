@@ -1,4 +1,6 @@
-// Package conntrack measures whether the kernel drops new connections because its connection tracking table is full.
+// Package conntrack reads and writes the kernel's connection tracking table.
+//   - entries.go: its entries; messages.go, socket.go: their way by netlink
+//   - conntrack.go, counters.go: whether the kernel drops new connections because the table is full
 //
 // A table at its limit proves nothing: the kernel makes room by evicting an unanswered flow, and drops a packet only if
 // it finds none nearby. Source: __nf_conntrack_alloc in net/netfilter/nf_conntrack_core.c of the kernel (6.1).

@@ -70,9 +70,8 @@ func tableFor(family table.Family, services []service, conntrack bool) nft.Table
 
 	t := nft.Table{Family: family, Name: ownTable}
 	if conntrack && slices.ContainsFunc(services, func(s service) bool { return s.forget }) {
-		t.Objects = append(t.Objects, forgetObject(family))
-		forget := []*nl.RtAttr{nft.Expression("objref",
-			nft.Number(unix.NFTA_OBJREF_IMM_TYPE, unix.NFT_OBJECT_CT_TIMEOUT), nft.Text(unix.NFTA_OBJREF_IMM_NAME, forgetName))}
+		t.Objects = append(t.Objects, nft.TCPTimeout(family, forgetName, nft.SYNSent, 0))
+		forget := []*nl.RtAttr{nft.SetTimeout(forgetName)}
 		add(&input, "only SYN", matchStart(table.TCP, differs), leave)
 		for _, s := range services {
 			if key := s.Service.ServiceKey; s.forget {
@@ -151,18 +150,9 @@ func matchTooBig(family table.Family) []*nl.RtAttr {
 		nft.Payload(unix.NFT_PAYLOAD_TRANSPORT_HEADER, 0, 1), nft.Compare(equal, tooBig[family].typ))
 }
 
-const forgetName = "forget"
-
-// forgetObject returns timeouts with which an unanswered SYN leaves no entry. The
+// forgetName names timeouts with which an unanswered SYN leaves no entry. The
 // client's next packet is then new, as it is without the sysctl, and not invalid.
-func forgetObject(family table.Family) []*nl.RtAttr {
-	const attrNetwork, attrTransport, attrTimeouts, attrSYNSent = 1, 2, 3, 1 // NFTA_CT_TIMEOUT_…, CTA_TIMEOUT_TCP_SYN_SENT
-	return []*nl.RtAttr{
-		nft.Text(unix.NFTA_OBJ_NAME, forgetName), nft.Number(unix.NFTA_OBJ_TYPE, unix.NFT_OBJECT_CT_TIMEOUT),
-		nft.Nested(unix.NFTA_OBJ_DATA, nl.NewRtAttr(attrNetwork, []byte{0, nft.Family(family)}),
-			nl.NewRtAttr(attrTransport, []byte{unix.IPPROTO_TCP}), nft.Nested(attrTimeouts, nft.Number(attrSYNSent, 0))),
-	}
-}
+const forgetName = "forget"
 
 // applyTables gives the kernel our tables for these services, and reports whether it had others.
 func applyTables(services []service, conntrack bool) (changed bool, err error) {

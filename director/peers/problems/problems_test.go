@@ -114,7 +114,7 @@ func TestFailingRealsOfOtherDirector(t *testing.T) {
 			failure.Reals = append(failure.Reals, netip.AddrPortFrom(netip.MustParseAddr("192.0.2.11"), uint16(8000+i)))
 		}
 		failure.Cause, failure.To = served.Refused, netip.MustParseAddrPort("192.0.2.1:80")
-		f := watch.Describe(new(config.Virtual), failure, nil)
+		f := watch.Describe(new(config.Config), new(config.Virtual), failure)
 		own := status.Status{Active: true, Virtuals: []status.Virtual{{Name: "web", Serving: true, ClientsFail: f}}}
 		own.Diagnose(time.Now())
 		synctest.Test(t, func(t *testing.T) {

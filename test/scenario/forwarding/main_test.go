@@ -15,6 +15,9 @@ var smallMachines = map[string]string{
 
 var withNftables = []string{
 	"TestSNAT",
+	"TestSNATBesideSavedRuleset",
+	"TestSNATFreesClosedPorts",
+	"TestSNATRunsOutOfPorts",
 	"TestFTPWithSNAT",
 	"TestRetryWithSNAT",
 

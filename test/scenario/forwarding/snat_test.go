@@ -1,11 +1,9 @@
 package forwarding
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -101,7 +99,6 @@ real = [{ address = "192.168.0.101" }]
 	answers(false)
 	f.Reload(snatFile(false))
 	answers(false)
-	snatFailover(f)
 }
 
 // connectedPair returns both ends of a connection to a virtual service.
@@ -132,34 +129,4 @@ func pushes(from, to net.Conn) error {
 	_ = to.SetReadDeadline(time.Now().Add(10 * time.Second))
 	_, err := to.Read(make([]byte, 1))
 	return err
-}
-
-// snatFailover shows which connections survive a failover: the translation of the
-// source is in the old director's conntrack table, and only a client's packet makes a new one.
-func snatFailover(f *farm.Farm) {
-	t := f.T
-	f.Proc.Signal(syscall.SIGTERM)
-	_ = f.Proc.Wait(10 * time.Second)
-	c := farm.ClusterOf(f, 2)
-	c.StartWith(func(i int) string {
-		return c.File(i, farm.Witnessed) + `
-[[virtual]]
-address = "192.168.0.105:9"
-forward = "nat"
-snat = "192.168.0.105"
-check = { type = "on" }
-real = [{ address = "192.168.0.101" }]
-`
-	})
-	upServer, upClient := connectedPair(t, f.Nodes[0], ":9", f.Client, scenario.Target(farm.VIP4, 9))
-	downServer, downClient := connectedPair(t, f.Nodes[0], ":9", f.Client, scenario.Target(farm.VIP4, 9))
-	time.Sleep(scenario.SyncDelay)
-	c.Directors[0].Must("failover")
-	c.AwaitHolder("loadb2")
-	if err := errors.Join(pushes(upClient, upServer), pushes(upServer, upClient)); err != nil {
-		t.Errorf("the connection on which the client sends first: %v", err)
-	}
-	if pushes(downServer, downClient) == nil {
-		t.Error("the connection on which the server sends first survives, but docs/connection-sync.md says that it doesn't")
-	}
 }

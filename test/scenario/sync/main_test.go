@@ -11,8 +11,11 @@ import (
 func TestMain(m *testing.M) {
 	small := map[string]string{"TestTableAfterFlood": "320M"} // it fills the memory
 	scenario.Main(m, lab.Suite{
-		Mem:      small,
-		Long:     []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable"},
-		Nftables: []string{"TestSyncUnderNAT"},
+		Mem:  small,
+		Long: []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable", "TestSNATForLateStandby"},
+		Nftables: []string{
+			"TestSyncUnderNAT", "TestFailoverWarnsOfSNAT", "TestSNATCopiesReturn", "TestSNATFailover", "TestSNATForLateStandby",
+			"TestSNATInSeveralGroups", "TestSNATKeepsFTPLogin", "TestSNATWithReusedPorts",
+		},
 	})
 }
