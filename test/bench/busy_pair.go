@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -14,9 +15,15 @@ type busyPair struct {
 	*segment
 	farm            *lab.Host
 	forward         string // "dr" or "nat"
+	snat            bool
 	sender          frameSender
 	active, standby *director // nil without directors
 }
+
+const (
+	snatMethod = "snat" // nat with the VIP as the source
+	pushPort   = 9      // only with snat
+)
 
 var busyReals = []string{"192.168.0.11", "192.168.0.12", "192.168.0.13", "192.168.0.14"}
 
@@ -38,19 +45,27 @@ const statefulFirewall = `table inet filter {
 func (b *bench) busyPair(forward string) *busyPair {
 	p := &busyPair{segment: b.segment(lab.New(b.stage), "lan", 0), forward: forward}
 	p.ports = nil
+	sources := frameClients
+	if p.snat = forward == snatMethod; p.snat {
+		p.forward, sources = "nat", shared+"/32"
+	}
 	p.farm = p.host("farm", busyReals[0])
 	for _, addr := range busyReals[1:] {
 		p.farm.AddAddr("eth0", addr+"/24")
 	}
-	realServer(p.farm, shared)
+	if p.snat {
+		p.farm.Web(":80", p.farm.Name)
+	} else {
+		realServer(p.farm, shared)
+	}
 	const sink = `tc qdisc add dev eth0 ingress
 		tc filter add dev eth0 parent ffff: protocol ip u32 match ip "$0" "$1" action drop`
 	p.client.Run("sh", "-ec", sink, "dst", frameClients)
-	p.farm.Run("sh", "-ec", sink, "src", frameClients)
+	p.farm.Run("sh", "-ec", sink, "src", sources)
 
-	p.sender = frameSender{clients: b.outlet(p.client, p.farm), servers: b.outlet(p.farm, p.client), nat: forward == "nat"}
+	p.sender = frameSender{clients: b.outlet(p.client, p.farm), servers: b.outlet(p.farm, p.client), nat: p.forward == "nat"}
 	if p.sender.nat {
-		p.sender.listener = b.listener(p.farm)
+		p.sender.listener = b.listener(p.farm, netip.MustParsePrefix(sources))
 	}
 	return p
 }
@@ -68,6 +83,12 @@ func (p *busyPair) start(k kind, firewall bool) {
 		}
 		if firewall {
 			l.host.Run("nft", statefulFirewall)
+		}
+		if p.snat && !k.ours() {
+			d.addSNAT(l, d.directors[1-i])
+		}
+		if firewall || p.snat {
+			l.host.Run("modprobe", "nf_conntrack")
 			l.host.SetSysctl("net.netfilter.nf_conntrack_checksum", "0") // a network card would have checked it
 		}
 		if k.ours() {
@@ -90,7 +111,13 @@ func (p *busyPair) start(k kind, firewall bool) {
 }
 
 func (p *busyPair) ipvsdServices() string {
-	return fmt.Sprintf(`[[pool]]
+	snat, pushes := "", ""
+	if p.snat {
+		snat = fmt.Sprintf("snat = %q", shared)
+		const text = "[[virtual]]\naddress = \"%s:%d\"\npool = \"web\"\nforward = \"nat\"\ncheck = { type = \"on\" }\n%s\n"
+		pushes = fmt.Sprintf(text, shared, pushPort, snat)
+	}
+	return pushes + fmt.Sprintf(`[[pool]]
 name = "web"
 real = [{ address = "%[1]s" }]
 [[virtual]]
@@ -99,6 +126,7 @@ pool = "web"
 scheduler = "wlc"
 forward = %[3]q
 check = { type = "http", request = "/", status = 200, interval = "2s", timeout = "2s" }
+%[4]s
 [[virtual]]
 address = "%[2]s:53"
 protocol = "udp"
@@ -106,7 +134,7 @@ pool = "web"
 scheduler = "wlc"
 forward = %[3]q
 check = { type = "on" }
-`, strings.Join(busyReals, `" }, { address = "`), shared, p.forward)
+`, strings.Join(busyReals, `" }, { address = "`), shared, p.forward, snat)
 }
 
 func (p *busyPair) keepalivedServices() string {
@@ -121,6 +149,9 @@ func (p *busyPair) keepalivedServices() string {
 	}
 	service("TCP", 80, "HTTP_GET {\nconnect_timeout 2\nurl {\npath /\nstatus_code 200\n}\n}\n")
 	service("UDP", 53, "")
+	if p.snat {
+		service("TCP", pushPort, "")
+	}
 	return b.String()
 }
 

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -29,6 +31,7 @@ type exchange struct {
 	port     uint16
 	frames   []frame
 	known    bool // it reuses the last knownClients clients
+	late     int  // so many of the last frames come a quarter of a second later
 }
 
 const (
@@ -51,6 +54,9 @@ var (
 		{reply: true, flags: lab.FIN | lab.ACK, seq: 5201, ack: 1102},
 		{flags: lab.ACK, seq: 1102, ack: 5202},
 	}}
+	// A standby needs no copy of a connection that is over when its first record leaves.
+	lastingConnection = exchange{protocol: unix.IPPROTO_TCP, port: 80, frames: shortConnection.frames, late: 3}
+
 	openConnection = exchange{protocol: unix.IPPROTO_TCP, port: 80, frames: shortConnection.frames[:4]}
 	laterPacket    = exchange{protocol: unix.IPPROTO_TCP, port: 80, known: true, frames: []frame{
 		{flags: lab.ACK, seq: 1101, ack: 5001},
@@ -61,17 +67,19 @@ var (
 // synOptions are those of a real client: MSS, SACK and window scaling.
 var synOptions = []byte{2, 4, 5, 180, 1, 1, 4, 2, 1, 3, 3, 7}
 
-// firstPackets is a socket filter for the clients' SYNs and UDP packets, which show the scheduler's choice.
-var firstPackets = []unix.SockFilter{
-	{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 14 + 12},
-	{Code: unix.BPF_ALU | unix.BPF_AND, K: 0xfffe0000},
-	{Code: unix.BPF_JMP | unix.BPF_JEQ, K: 198<<24 | 18<<16, Jf: 5},
-	{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 14 + 9},
-	{Code: unix.BPF_JMP | unix.BPF_JEQ, K: unix.IPPROTO_UDP, Jt: 2},
-	{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 14 + 20 + 13},
-	{Code: unix.BPF_JMP | unix.BPF_JEQ, K: lab.SYN, Jf: 1},
-	{Code: unix.BPF_RET, K: 64},
-	{Code: unix.BPF_RET},
+// firstPackets returns a socket filter for the SYNs and UDP packets from some sources, which show the scheduler's choice.
+func firstPackets(sources netip.Prefix) []unix.SockFilter {
+	return []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 14 + 12},
+		{Code: unix.BPF_ALU | unix.BPF_AND, K: math.MaxUint32 << (32 - sources.Bits())},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: binary.BigEndian.Uint32(sources.Addr().AsSlice()), Jf: 5},
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 14 + 9},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: unix.IPPROTO_UDP, Jt: 2},
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 14 + 20 + 13},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: lab.SYN, Jf: 1},
+		{Code: unix.BPF_RET, K: 64},
+		{Code: unix.BPF_RET},
+	}
 }
 
 // frameSender writes the frames of many clients, and with nat those of their real servers.
@@ -81,6 +89,7 @@ type frameSender struct {
 	listener         int // a socket for the firstPackets that reach the real servers
 	nat              bool
 	next             int // the number of the next new client
+	waiting          [][batchClients]flow
 
 	buffers  [batchClients][400]byte
 	vectors  [batchClients]unix.Iovec
@@ -99,6 +108,7 @@ type outlet struct {
 // flow is a client and its real server.
 type flow struct {
 	client netip.AddrPort
+	source netip.AddrPort // what the server sees
 	server netip.Addr
 }
 
@@ -119,7 +129,7 @@ func (b *bench) outlet(from, to *lab.Host) outlet {
 
 // listener returns a socket for the firstPackets that reach a host. It is bound to eth0, because a socket for all
 // interfaces would add to the cost of each packet in each namespace.
-func (b *bench) listener(h *lab.Host) (fd int) {
+func (b *bench) listener(h *lab.Host, sources netip.Prefix) (fd int) {
 	b.stage.must(h.Do(func() error {
 		link, err := net.InterfaceByName("eth0")
 		if err != nil {
@@ -129,7 +139,8 @@ func (b *bench) listener(h *lab.Host) (fd int) {
 			return err
 		}
 		const allProtocols = unix.ETH_P_ALL << 8 // in network byte order
-		program := unix.SockFprog{Len: uint16(len(firstPackets)), Filter: &firstPackets[0]}
+		filter := firstPackets(sources)
+		program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 		return errors.Join(
 			unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program),
 			unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 1}),
@@ -154,10 +165,11 @@ func (s *frameSender) send(e exchange, n, perSecond int) error {
 	var flows [batchClients]flow
 	for done := 0; done < n; {
 		for i := range flows {
-			flows[i] = flow{s.client(e, done), vip}
+			client := s.client(e, done)
+			flows[i] = flow{client, client, vip}
 			done++
 		}
-		for i, f := range e.frames {
+		for i, f := range e.frames[:len(e.frames)-e.late] {
 			if err := s.sendAll(e, f, &flows, vip); err != nil {
 				return err
 			}
@@ -167,7 +179,26 @@ func (s *frameSender) send(e exchange, n, perSecond int) error {
 				}
 			}
 		}
+		if err := s.sendLate(e, &flows, perSecond, vip); err != nil {
+			return err
+		}
 		pauseUntil(began.Add(time.Duration(done) * time.Second / time.Duration(perSecond)))
+	}
+	return nil
+}
+
+// sendLate adds flows to those that wait for their late frames, and ends the oldest.
+func (s *frameSender) sendLate(e exchange, flows *[batchClients]flow, perSecond int, vip netip.Addr) error {
+	if e.late == 0 {
+		return nil
+	}
+	s.waiting = append(s.waiting, *flows)
+	for ; len(s.waiting) > 1+perSecond/4/batchClients; s.waiting = slices.Delete(s.waiting, 0, 1) {
+		for _, f := range e.frames[len(e.frames)-e.late:] {
+			if err := s.sendAll(e, f, &s.waiting[0], vip); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -181,10 +212,13 @@ func (s *frameSender) client(e exchange, i int) netip.AddrPort {
 	}
 	host := k / 4 * 40503 & 0x1ffff // an odd factor, so each address has its turn
 	addr := netip.AddrFrom4([4]byte{198, byte(18 + host>>16), byte(host >> 8), byte(host)})
+	if e.late > 0 { // snat has more work if ports repeat, so they are spread as on Linux
+		return netip.AddrPortFrom(addr, uint16(32768+uint32(k)*2654435761>>7%28232))
+	}
 	return netip.AddrPortFrom(addr, uint16(1024+host%256*200+k>>19*4+k%4))
 }
 
-// learnServers reads which real servers got the first packets.
+// learnServers reads which real servers got the first packets, and from which sources. One processor keeps their order.
 func (s *frameSender) learnServers(flows *[batchClients]flow) error {
 	for i := range flows {
 		s.vectors[i].SetLen(len(s.buffers[i]))
@@ -192,8 +226,8 @@ func (s *frameSender) learnServers(flows *[batchClients]flow) error {
 	err := s.transfer(unix.SYS_RECVMMSG, s.listener)
 	for i := range flows {
 		ip := s.buffers[i][14:]
-		client := netip.AddrPortFrom(netip.AddrFrom4([4]byte(ip[12:])), binary.BigEndian.Uint16(ip[20:]))
-		flows[i] = flow{client, netip.AddrFrom4([4]byte(ip[16:]))}
+		flows[i].source = netip.AddrPortFrom(netip.AddrFrom4([4]byte(ip[12:])), binary.BigEndian.Uint16(ip[20:]))
+		flows[i].server = netip.AddrFrom4([4]byte(ip[16:]))
 	}
 	return err
 }
@@ -209,7 +243,7 @@ func (s *frameSender) sendAll(e exchange, f frame, flows *[batchClients]flow, vi
 	for i, flow := range flows {
 		from, to := flow.client, netip.AddrPortFrom(vip, e.port)
 		if f.reply {
-			from, to = netip.AddrPortFrom(flow.server, e.port), flow.client
+			from, to = netip.AddrPortFrom(flow.server, e.port), flow.source
 		}
 		ethernet := append(append(append(s.buffers[i][:0], out.to...), out.from...), 8, 0)
 		s.vectors[i].SetLen(len(f.appendTo(ethernet, e.protocol, from, to)))

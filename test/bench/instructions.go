@@ -164,9 +164,16 @@ func (p *busyPair) directorsUsage() usage {
 		return usage{}
 	}
 	return usage{
-		daemon:  float64(onProcessor(p.active.proc.PID())),
-		standby: float64(onProcessor(p.standby.proc.PID()) + onProcessor(newestBackupDaemon())),
+		daemon:  float64(p.active.onProcessor()),
+		standby: float64(p.standby.onProcessor() + onProcessor(newestBackupDaemon())),
 	}
+}
+
+func (l *director) onProcessor() time.Duration {
+	if l.conntrackd == nil {
+		return onProcessor(l.proc.PID())
+	}
+	return onProcessor(l.proc.PID()) + onProcessor(l.conntrackd.PID())
 }
 
 // newestBackupDaemon returns the kernel thread of the backup daemon in the newest namespace that has one.

@@ -22,8 +22,8 @@ const resultsPage = "docs/performance.md"
 var questions = map[string][]string{
 	"How long do clients wait in a failover?":     {"haproxy", "failover/clean-stop", "failover/machine-dead", "failover/process-killed"},
 	"How much CPU time and memory does it need?":  {"cpu", "sticky", "https/ecdsa", "small", "memory"},
-	"What does connection sync cost and achieve?": {"sync", "survival"},
-	"What does forwarding cost?":                  {"instructions/dr", "instructions/nat"},
+	"What does connection sync cost and achieve?": {"sync", "survival", "snat/survival"},
+	"What does forwarding cost?":                  {"instructions/dr", "instructions/nat", "snat/cost"},
 	"What does the larger hash table achieve?":    {"forwarding"},
 	"How long do commands and scrapes take?":      {"scrape", "commands"},
 }

@@ -107,6 +107,7 @@ type director struct {
 	argv       []string
 	api        *api.Client // nil: keepalived
 	proc       *lab.Proc   // the last one
+	conntrackd *lab.Proc   // nil: it has none
 }
 
 // duo puts two more directors on the segment. They don't run yet.
