@@ -438,6 +438,14 @@ func TestSilenceOfOneTargetIsExcused(t *testing.T) {
 			t.Errorf("%+v: got %+v", tt, r)
 		}
 	}
+	j, start := &sharedCheck{spec: &Spec{}, target: full}, time.Now()
+	for i, run := range "--!!+--!" { // +: an answer; -: an excused silence; !: one that counts
+		r := failed(map[bool]error{false: context.DeadlineExceeded, true: syscall.ECONNREFUSED}[run == '+'], connecting, time.Second)
+		r.Start = start.Add(time.Duration(i) * targetPatience / 2)
+		if s.excuse(j, &r); r.Void != (run == '-') {
+			t.Errorf("run %d: got %+v", i, r)
+		}
+	}
 }
 
 func TestSilenceCountsWhileOthersAnswer(t *testing.T) {

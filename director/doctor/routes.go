@@ -168,7 +168,7 @@ func natBypass(f *Facts) (out []Finding) {
 				Object: v.Name,
 				Reason: fmt.Sprintf("the VIP and real servers with nat are both in %s: the servers reply directly to clients in that "+
 					"subnet, and to all clients if the director is not their gateway; without source NAT, such connections fail", h.Addr.Masked()),
-				Fix: "add " + f.Config.SNATAdvice(addr) +
+				Fix: "add " + f.Config.SNATAdvice(&v, addr, []netip.Prefix{h.Addr}) +
 					` to the virtual service, or prepare the servers for forward = "dr" as in docs/forwarding.md`,
 			})
 			break

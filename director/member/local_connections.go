@@ -198,6 +198,8 @@ func (l localMachine) serverLoss(v *config.Virtual, real table.Real, addrs []net
 		return fmt.Sprintf("%s sends clients to %s, which is another machine after a failover", v.Name, real.Addr)
 	case real.Forward == table.Tun:
 		return fmt.Sprintf("%s sends clients to the director itself by tun, and not by dr; %s", v.Name, twoServers)
+	case real.Forward == table.NAT && v.SNAT.Enabled:
+		return fmt.Sprintf("%s sends clients to the director itself, which sees another source after a failover with snat", v.Name)
 	case real.Forward == table.DR && !onLo:
 		return fmt.Sprintf("%s sends clients to the director itself, but lo doesn't have the VIP; %s", v.Name, twoServers)
 	}

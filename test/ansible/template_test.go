@@ -15,7 +15,8 @@ func TestTemplate(t *testing.T) {
 		"unused=1":         "dr, tunnel 0, snat false, 0 [[vip]]",
 		"ipvsd_method=gue": "tun, tunnel 1, snat false, 0 [[vip]]",
 		"ipvsd_method=nat": "nat, tunnel 0, snat 192.168.0.105, 0 [[vip]]",
-		"ipvsd_method=nat ipvsd_gateway=192.168.0.254": "nat, tunnel 0, snat false, 1 [[vip]]",
+		`{"ipvsd_method": "nat", "ipvsd_vips": ["203.0.113.5"]}`: "nat, tunnel 0, snat true, 0 [[vip]]",
+		"ipvsd_method=nat ipvsd_gateway=192.168.0.254":           "nat, tunnel 0, snat false, 1 [[vip]]",
 	} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, "ipvsd.toml")

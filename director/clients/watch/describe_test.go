@@ -120,14 +120,14 @@ func TestAdviceForAMarkBesideAnAddress(t *testing.T) {
 }
 
 func TestAdviceAboutSNAT(t *testing.T) {
-	vip := netip.MustParseAddrPort("192.0.2.10:80")
+	vip := netip.MustParseAddrPort("127.0.0.10:80") // each machine has this subnet
 	cfg := &config.Config{Cluster: &config.Cluster{}, Groups: []config.Group{{VIPs: []netip.Addr{vip.Addr()}}}}
 	cfg.Cluster.Sync.Enabled = true
 	f := served.Failure{Cause: served.NoAnswer, Forward: table.NAT, To: vip, Reals: []netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:80")}}
 	for snat, want := range map[config.SNAT]string{
-		{}:                                   `or set snat = "192.0.2.10".`,
+		{}:                                   `or set snat = "127.0.0.10".`,
 		{Enabled: true}:                      "most likely a firewall",
-		{Enabled: true, Address: vip.Addr()}: "need a route to 192.0.2.10",
+		{Enabled: true, Address: vip.Addr()}: "need a route to 127.0.0.10",
 	} {
 		if got := Describe(cfg, &config.Virtual{SNAT: snat}, f).Cure; !strings.Contains(got, want) {
 			t.Errorf("with snat = %s: got %q, want %q in it", snat, got, want)

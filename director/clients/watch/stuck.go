@@ -52,7 +52,7 @@ func stuckCause(cfg *config.Config, v *config.Virtual, r table.Real, vip netip.A
 			"open the port on that server, and let this director forward to it"
 	}
 	return "If clients hang, its replies most likely bypass this director",
-		`make the director the gateway of that server, as "ipvsd realserver setup -h" shows for nat, or set ` + cfg.SNATAdvice(vip)
+		`make the director the gateway of that server, as "ipvsd realserver setup -h" shows for nat, or set ` + snatAdvice(cfg, v, vip)
 }
 
 // MethodFlag returns the options of `ipvsd realserver setup` for a real server's forwarding method; it is empty for dr.

@@ -22,7 +22,7 @@ const (
 	problemFlushed = "its conntrack table was flushed"
 )
 
-// sentinel is an entry that no packet has. If it is gone, so are the copies.
+// sentinel is an entry that no packet has. If it is gone, so are the copies. A single deleted copy returns only with its next record.
 var sentinel = conntrack.Entry{
 	Original: conntrack.Flow{Protocol: table.UDP, From: loopback(1), To: loopback(0)},
 	Reply:    conntrack.Flow{Protocol: table.UDP, From: loopback(0), To: loopback(1)},
@@ -47,15 +47,19 @@ type watch struct {
 // one goroutine. standby says whether this director needs the connections of another.
 func (c *Copier) Check(cfg *config.Config, standby bool) (addresses, problem string) {
 	w := &c.watch
-	if cfg != w.cfg {
-		w.cfg = cfg
-		c.selection.Store(selectionOf(cfg))
-	}
 	s := c.selection.Load()
+	if cfg != w.cfg {
+		w.cfg, s = cfg, selectionOf(cfg)
+	}
 	if s == nil {
+		c.selection.Store(nil)
 		*w = watch{cfg: cfg}
 		return "", ""
 	}
+	if own, err := c.Own(); err == nil || c.own.Load() == nil {
+		c.own.Store(&own)
+	}
+	c.selection.Store(s)
 	hasRoom := func() bool { return !standby || !c.Conntrack.IsFull() }
 	switch found := c.findProblem(standby); {
 	case found != "" && found != w.problem:

@@ -27,6 +27,7 @@ var (
 	client     = at("198.51.100.1:40000")
 	vip        = at("192.0.2.10:80")
 	web1, web2 = at("10.0.0.1:80"), at("10.0.0.2:80")
+	onDirector = at("10.0.0.3:80")
 	source     = at("192.0.2.10:1024")
 )
 
@@ -64,6 +65,7 @@ func newMachine(cfg *config.Config) *machine {
 		m.with(func() { c, known = m.last[key] })
 		return c, known
 	}
+	m.Own = func() (map[netip.Addr]bool, error) { return map[netip.Addr]bool{onDirector.Addr(): true}, nil }
 	m.Check(cfg, true)
 	m.requests = 0
 	return m
@@ -178,6 +180,7 @@ func TestWhatIsCopied(t *testing.T) {
 		{"a mark without an address", handMarked, otherVIP, open, 900, 1},
 		{"closed since", snatKey, connection{closed: true}, open, 0, 1},
 		{"another program's NAT", snatKey, connection{source: at("10.0.0.100:1024")}, open, 0, 1},
+		{"a real server on the standby", snatKey, connection{real: onDirector}, open, 0, 1},
 		{"reset at once", snatKey, connection{}, open + " CLOSE", 0, 0},
 		{"closed at once", snatKey, connection{}, open + " TIME_WAIT", 0, 0},
 		{"SCTP", snatKey, connection{protocol: table.SCTP}, open, 0, 0},

@@ -2,7 +2,7 @@
 //
 // Virtual services are changed through github.com/moby/ipvs. Reads and changes of real servers use our own generic
 // netlink code (include/uapi/linux/ip_vs.h, net/netfilter/ipvs/ip_vs_ctl.c), because moby/ipvs reads weights as 16
-// bits and counters as 32 bits.
+// bits and counters as 32 bits, and lacks the persistence engine, tunnels and batches.
 //   - errors.go: what the kernel's error numbers mean, and which package to install without IPVS; the texts of the
 //     errors are in table/kernel_interface.go
 //   - load_module.go: loads the module ip_vs, and checks the rights of this process

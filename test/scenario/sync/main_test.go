@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 		Long: []string{"TestCopyKeepsMemoryLimit", "TestSlowHandshakesInLargeTable", "TestSNATForLateStandby"},
 		Nftables: []string{
 			"TestSyncUnderNAT", "TestFailoverWarnsOfSNAT", "TestSNATCopiesReturn", "TestSNATFailover", "TestSNATForLateStandby",
-			"TestSNATInSeveralGroups", "TestSNATKeepsFTPLogin", "TestSNATWithReusedPorts",
+			"TestSNATInSeveralGroups", "TestSNATKeepsFTPLogin", "TestSNATToServerOnStandby", "TestSNATWithReusedPorts",
 		},
 	})
 }

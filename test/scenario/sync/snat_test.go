@@ -108,6 +108,16 @@ func TestSNATInSeveralGroups(t *testing.T) {
 	scenario.AllContinue(t, "after the swap", p.pushes)
 }
 
+// TestSNATToServerOnStandby: the standby has its own conntrack entry for such a connection, and no copy may replace it.
+func TestSNATToServerOnStandby(t *testing.T) {
+	p := newSNATPair(t)
+	p.pushes = lab.ServePushes(pushPort, p.two.Host)
+	p.StartServices(snatService(farm.VIP4, pushPort, `real = ["192.168.0.112"]`))
+	p.open(farm.VIP4, 20000)
+	scenario.AllContinue(t, "without a failover", p.pushes)
+	scenario.Says(t, p.one.WantExit(1, "failover", "--lossless"), "sends clients to the director itself")
+}
+
 // TestFailoverWarnsOfSNAT: with the director's own address, each failover breaks the connections, and clients get a reset.
 func TestFailoverWarnsOfSNAT(t *testing.T) {
 	p := newSNATPair(t)
