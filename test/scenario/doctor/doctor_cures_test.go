@@ -482,6 +482,8 @@ var curesWithoutCase = map[string]string{
 	"routing":     "the cure is the files in deploy/routing, which TestRoutingDaemons runs with the doctor for both families",
 	"ftp-ports":   "it needs ufw: TestFTPWithSNAT follows it for both families",
 
+	"source-ports": "it needs nftables: TestSNATRunsOutOfPorts follows it",
+
 	"nat-gateway":      "it needs two directors: TestGatewayStays",
 	"nat-gateway-note": "it has the cure of nat-gateway",
 	"mark-rule":        "it needs two directors: TestMissingMarkRule",

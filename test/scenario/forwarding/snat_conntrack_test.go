@@ -103,6 +103,13 @@ func TestSNATRunsOutOfPorts(t *testing.T) {
 	if r := load.Stop(); len(r.Failed) == 0 {
 		t.Errorf("no client has failed: %v", r)
 	}
+
+	f.Nodes[0].Web(":81", "web1") // the doctor's cure
+	f.Reload(strings.Replace(snatFile(true), `{ address = "192.168.0.102" }`, `{ address = "192.168.0.101:81" }`, 1))
+	lab.Eventually(t, "web1 serves at its other port", func() bool {
+		name, _ := f.Client.Get("http://"+farm.VIP4+"/", 900*time.Millisecond)
+		return name == "web1"
+	})
 	time.Sleep(seconds * time.Second)
 	f.Await("the status forgets the ports", func(s status.Status) bool { return !namesPorts(s) })
 }
