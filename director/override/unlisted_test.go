@@ -176,3 +176,22 @@ func TestRealSetResetsUnlistedServer(t *testing.T) {
 		}
 	}
 }
+
+// TestLateListHasNoSay: another director has seen the address pass to another server. If this one upheld the hold, the
+// other would resume it, and keep it for as long as a trial lasts.
+func TestLateListHasNoSay(t *testing.T) {
+	for lists, want := range map[string]int{"": 0, "1:90=b": 1, "1:80=a": 1} {
+		f := newListingFarm(t)
+		f.list("1:80=a 1:90=b")
+		f.disable("1")
+		f.list(lists)
+		records := f.set.Records()
+		for i := range records {
+			records[i].Ended = true
+		}
+		f.Merge(records)
+		if got := len(*f.disputes.Load()); got != want {
+			t.Errorf("with the list %q: it upholds %d holds, want %d", lists, got, want)
+		}
+	}
+}
