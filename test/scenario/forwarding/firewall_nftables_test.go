@@ -283,7 +283,7 @@ func TestNftablesFirewall(t *testing.T) {
 		func() {
 			w.nft(rules)
 			time.Sleep(500 * time.Millisecond)
-			if tables := w.sh("nft list tables"); strings.Count(tables, "ipvsd") != 4 {
+			if tables := w.sh("nft list tables"); strings.Count(tables, "ipvsd") != 6 {
 				t.Errorf("half a second after flush ruleset, the tables are\n%s", tables)
 			}
 		},
