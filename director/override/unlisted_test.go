@@ -195,3 +195,32 @@ func TestLateListHasNoSay(t *testing.T) {
 		}
 	}
 }
+
+// TestHoldArrivesAfterItsServerHasLeft is for a director that was stopped, or has read the list first.
+func TestHoldArrivesAfterItsServerHasLeft(t *testing.T) {
+	for returns, want := range map[string]int{"1:80=a": 1, "1:80=b": 0} {
+		other, f := newListingFarm(t), newListingFarm(t)
+		other.list("1:80=a")
+		other.disable("1")
+		f.list("1:80=a")
+		f.list("")
+		f.Merge(other.set.Records())
+		wantText(t, "notes", fmt.Sprint(f.UnlistedNotes()), "named a, is not listed, but held")
+		f.list(returns)
+		wantEqual(t, "held as "+returns, f.held(), want)
+	}
+}
+
+func TestExpiredHoldOfNamedServerStaysEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newListingFarm(t)
+		f.list("1:80=a")
+		f.disable("1")
+		f.list("")
+		f.wait(keepNamed + time.Second)
+		f.wait(time.Second)
+		wantEqual(t, "notes", len(f.UnlistedNotes()), 0)
+		f.list("1:80=a")
+		wantEqual(t, "held", f.held(), 0)
+	})
+}
