@@ -23,11 +23,12 @@ import (
 // localQuestion is a request with the topic peers.Lossless. The reply is why connections would break, or "".
 type localQuestion struct {
 	Groups []string `json:"groups"` // those that move
+
+	OnlyForwarded bool `json:"only_forwarded,omitempty"` // leaves out the connections that end on a director
 }
 
 // checkLocalConnections asks all directors whether a move breaks connections that depend on them.
-func (m *Member) checkLocalConnections(ctx context.Context, s cluster.Status, move Move) error {
-	var q localQuestion
+func (m *Member) checkLocalConnections(ctx context.Context, s cluster.Status, move Move, q localQuestion) error {
 	for _, g := range movingGroups(s, move) {
 		q.Groups = append(q.Groups, g.Name)
 	}
@@ -75,6 +76,9 @@ func (m *Member) localLoss(ctx context.Context, q localQuestion) string {
 	if l.have, err = m.kernel.Read(ctx); err != nil {
 		return "the IPVS table can't be read: " + err.Error()
 	}
+	if q.OnlyForwarded {
+		return l.forwardedLoss()
+	}
 	l.own, _ = m.ServerAddresses()
 	isOurs := func(a netip.AddrPort) bool { return strings.HasSuffix(l.cfg.HTTP.Listen, fmt.Sprint(":", a.Port())) }
 	l.connected = slices.DeleteFunc(connectedAddresses(l.vips), isOurs) // the dashboard and Prometheus connect again
@@ -101,9 +105,6 @@ func (l localMachine) loss() string {
 	for i := range l.cfg.Virtuals {
 		v := &l.cfg.Virtuals[i]
 		addrs := l.movingAddresses(v)
-		if why := l.unsynchronized(v, len(addrs) > 0); why != "" {
-			return why
-		}
 		if len(addrs) == 0 {
 			continue
 		}
@@ -137,6 +138,16 @@ func (l localMachine) loss() string {
 	for _, a := range l.connected {
 		if !followed[a] && !followed[netip.AddrPortFrom(a.Addr(), 0)] {
 			return fmt.Sprintf("clients are connected to a program at %s, and its connections can't move", a)
+		}
+	}
+	return ""
+}
+
+func (l localMachine) forwardedLoss() string {
+	for i := range l.cfg.Virtuals {
+		v := &l.cfg.Virtuals[i]
+		if why := l.unsynchronized(v, len(l.movingAddresses(v)) > 0); why != "" {
+			return why
 		}
 	}
 	return ""

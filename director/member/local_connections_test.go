@@ -85,7 +85,7 @@ func TestMoveBreaksUnsynchronizedConnections(t *testing.T) {
 		l.cfg.Virtuals[0].SNAT, l.cfg.Cluster.Sync.Enabled = c.snat, c.sync
 		l.have.State = table.State{key: {Reals: map[netip.AddrPort]table.Real{server: {Addr: server}}}}
 		l.have.Reals = map[table.Pair]table.Counters{{Service: key, Real: server}: {Active: c.connections}}
-		if got := l.loss(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := l.forwardedLoss(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}
