@@ -84,6 +84,7 @@ func joinSchedule(seed uint64) string {
 }
 
 func TestJoinSchedules(t *testing.T) {
+	t.Parallel()
 	runs := uint64(max(*simRuns/20, 150))
 	if !fullSize() {
 		runs = 20

@@ -1,8 +1,7 @@
 package core
 
 import (
-	"fmt"
-	"hash/fnv"
+	"hash/maphash"
 	"slices"
 	"strings"
 	"testing"
@@ -62,6 +61,17 @@ func (f *farm) misled(i int) bool {
 	return false
 }
 
+var bothServed, digestSeed = abilityOf("AA"), maphash.MakeSeed()
+
+// digestOf covers all that differs between the reports of a farm.
+func digestOf(a Ability) uint64 {
+	type content struct {
+		services [2]Service
+		penalty  int
+	}
+	return maphash.Comparable(digestSeed, content{[2]Service(a.Services), a.Penalty})
+}
+
 func (f *farm) exchange(n *node) {
 	w := f.w
 	w.after(w.between(ms(50), simExchange), func() { f.exchange(n) })
@@ -71,7 +81,7 @@ func (f *farm) exchange(n *node) {
 	if f.misled(n.i) { // until the next reports arrive, a handover may begin
 		w.check.misledTo = w.now + 3*simExchange + sum(w.plan.timers, waitSuccessor)
 	}
-	a := abilityOf("AA")
+	a := Ability{Services: slices.Clone(bothServed.Services)}
 	for s := range a.Services {
 		a.Services[s].Wait = simWait
 		if f.seen[n.i][s] {
@@ -83,9 +93,7 @@ func (f *farm) exchange(n *node) {
 		a.Faults = map[string]int{"command": n.weight}
 	}
 	a.Settle(n.core.abilities[n.name].Groups[w.groups[0]], n.kernelNow()-n.base)
-	sum := fnv.New64()
-	fmt.Fprint(sum, a)
-	f.reports[n.i] = Abilities{Director: n.name, Digest: sum.Sum64(), Groups: map[string]Ability{}}
+	f.reports[n.i] = Abilities{Director: n.name, Digest: digestOf(a), Groups: map[string]Ability{}}
 	for g, name := range w.groups {
 		f.reports[n.i].Groups[name] = a
 		if n.runs() && n.core.groups[g].withdrawn != f.withdrawn[n.i] {
@@ -183,6 +191,7 @@ func abilitySchedule(w *world) string {
 
 // TestAbilitySchedules holds the invariants of TestSchedules, and that each group ends where it is served best, and stays.
 func TestAbilitySchedules(t *testing.T) {
+	t.Parallel()
 	runs := uint64(max(*simRuns/10, 300))
 	if !fullSize() {
 		runs = 40

@@ -329,6 +329,7 @@ func lastingPlan(seed uint64) plan {
 }
 
 func runLasting(t *testing.T, planFor func(seed uint64) plan, damages []damage) {
+	t.Parallel()
 	first, runs := simFirst(), uint64(max(*simRuns/10, 200))
 	if !fullSize() {
 		runs = 20
