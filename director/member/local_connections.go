@@ -29,9 +29,7 @@ type localQuestion struct {
 
 // checkLocalConnections asks all directors whether a move breaks connections that depend on them.
 func (m *Member) checkLocalConnections(ctx context.Context, s cluster.Status, move Move, q localQuestion) error {
-	for _, g := range movingGroups(s, move) {
-		q.Groups = append(q.Groups, g.Name)
-	}
+	q.Groups = namesOf(movingGroups(s, move))
 	if len(q.Groups) == 0 {
 		return nil
 	}
@@ -58,11 +56,7 @@ func (m *Member) answerLocalQuestion(ctx context.Context, request []byte) []byte
 // localLoss returns why a move breaks connections that end on this machine, or that only it can forward. Otherwise it returns "".
 func (m *Member) localLoss(ctx context.Context, q localQuestion) string {
 	l := localMachine{cfg: m.cfg.Load(), holds: map[netip.Addr]bool{}, keeps: map[netip.Addr]bool{}, redirects: firewall.TranslatingChain}
-	for _, g := range l.cfg.Groups {
-		if slices.Contains(q.Groups, g.Name) {
-			l.vips = append(l.vips, g.VIPs...)
-		}
-	}
+	l.vips = vipsOf(l.cfg, q.Groups)
 	for _, h := range m.Interfaces().Held {
 		if h.Managed {
 			l.holds[h.Addr.Addr()] = true

@@ -1,7 +1,6 @@
 package snat
 
 import (
-	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -66,11 +65,7 @@ func (s portSample) exhausted(cfg *config.Config) (servers []netip.AddrPort) {
 
 // serverPorts returns where nat sends the clients of a virtual service. A range counts with its first port.
 func serverPorts(v *config.Virtual) (list []netip.AddrPort) {
-	servers := v.Reals
-	if v.Fallback != nil {
-		servers = append(slices.Clip(servers), config.Real{Real: *v.Fallback})
-	}
-	for _, r := range servers {
+	for _, r := range v.RealsAndFallback() {
 		if r.Addr.Port() != 0 {
 			list = append(list, r.Addr)
 			continue
@@ -92,7 +87,10 @@ func (s portSample) taken(source netip.Addr, server netip.AddrPort) float64 {
 	if s.entries < portCount*exhaustedShare {
 		return 0
 	}
-	if source = cmp.Or(source, s.ownSource(server)); !source.IsValid() {
+	if !source.IsValid() {
+		source = s.ownSource(server)
+	}
+	if !source.IsValid() {
 		return 0
 	}
 	return max(s.takenFor(table.TCP, source, server), s.takenFor(table.UDP, source, server))

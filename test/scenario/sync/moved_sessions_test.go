@@ -93,6 +93,7 @@ func TestSessionsMoveWhileStandbyIsStopped(t *testing.T) {
 	p.standby.Stop()
 	p.move()
 	p.standby.LaunchReady()
+	lab.Eventually(t, "the standby has all connections", p.standby.HasAllConnections) // that must be true at once
 	p.awaitAll()
 }
 
